@@ -98,7 +98,7 @@ function(hanse_test name)
   target_compile_definitions(${name} PRIVATE HANSE_VECTORS_DIR="${HANSE_VECTORS_DIR}"
                                              HANSE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
   if(NOT arg_LABEL STREQUAL sim)
-    hanse_compile_quickly(${name})
+    target_compile_options(${name} PRIVATE -O0) # optimising these tests takes longer than running them
   endif()
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${HANSE_TEST_TIMEOUT_S})
