@@ -66,16 +66,16 @@ void plumtree::broadcast(const shared_bytes& payload, time_ms now, dissemination
   ++stats_.broadcast;
   const auto id = blake2b_256(payload.view());
   if (seen_.contains(id)) return;
-  remember(id, 0, payload);
+  remember(id, {0, payload, context_.self, now});
   forward(id, 1, payload, context_.self, now);
 }
 
-void plumtree::remember(const digest& id, std::uint32_t hop, const shared_bytes& payload) {
-  if (!seen_.emplace(id, seen_entry{hop, payload}).second) return;
+void plumtree::remember(const digest& id, const seen_entry& seen) {
+  if (!seen_.emplace(id, seen).second) return;
   seen_order_.push_back(id);
-  if (!payload.empty()) {
+  if (!seen.payload.empty()) {
     cached_.push_back(id);
-    cached_bytes_ += payload.size();
+    cached_bytes_ += seen.payload.size();
   }
   while (cached_.size() > config_.cache_max || cached_bytes_ > config_.cache_bytes_max) {
     auto& oldest = seen_.at(cached_.front()); // seen_max > cache_max: it is still there
@@ -179,7 +179,7 @@ expected<unit> plumtree::receive(const identity& from, byte_view body, time_ms n
   case tree_kind::payloads:
     return receive_payloads(from, in, now, out);
   case tree_kind::announcements:
-    return receive_announcements(from, in, now);
+    return receive_announcements(from, in, now, out);
   case tree_kind::graft:
     return receive_grafts(from, in, now);
   case tree_kind::prune:
@@ -223,7 +223,8 @@ void plumtree::take(const identity& from, std::uint32_t hop, shared_bytes payloa
     if (p && ++p->invalid >= config_.invalid_max) score_out(from, errc::bad_signature, now, out);
     return;
   }
-  remember(id, hop, verdict == payload_verdict::fresh ? payload : shared_bytes{});
+  const seen_entry seen{hop, verdict == payload_verdict::fresh ? payload : shared_bytes{}, from, now};
+  remember(id, seen);
   const auto missing = missing_.find(id);
   if (p && missing != missing_.end() && missing->second.asked == from) ++p->kept;
   if (verdict == payload_verdict::fresh) {
@@ -231,22 +232,30 @@ void plumtree::take(const identity& from, std::uint32_t hop, shared_bytes payloa
     stats_.last_hop = std::max(stats_.last_hop, hop);
     forward(id, std::min(hop + 1, hop_max), payload, from, now);
     if (p) p->eager = true;
-    if (p && missing != missing_.end()) optimise(from, hop, missing->second, out);
+    if (missing != missing_.end())
+      for (const auto& [announcer, its_hop] : missing->second.announcers) optimise(announcer, its_hop, seen, now, out);
   }
   if (missing != missing_.end()) forget_missing(missing);
 }
 
-// Replaces `from` by an announcer that is much closer to the source.
-void plumtree::optimise(const identity& from, std::uint32_t hop, const missing_entry& m, dissemination_effects& out) {
-  for (const auto& [announcer, announced_hop] : m.announcers) {
-    if (announcer == from || hop < announced_hop + config_.optimisation_hops || !peers_.contains(announcer)) continue;
-    graft(announcer, {}, out);
-    prune(from, out);
-    return;
-  }
+// Replaces the link that brought a payload by that of an announcer, if this was a shortcut for several payloads in a
+// row. One payload is not enough: a shortcut for one publisher is a detour for most others, and makes a shared tree
+// deeper.
+void plumtree::optimise(const identity& announcer, std::uint32_t hop, const seen_entry& seen, time_ms now,
+                        dissemination_effects& out) {
+  const auto lazy = peers_.find(announcer), eager = peers_.find(seen.from);
+  if (lazy == peers_.end() || lazy->second.eager || eager == peers_.end() || !eager->second.eager) return;
+  const bool is_in_time = now <= seen.at + config_.announce_ms; // a payload would not have been held back
+  auto& shortcuts = lazy->second.shortcuts;
+  shortcuts = is_in_time && hop + config_.optimisation_hops <= seen.hop ? shortcuts + 1 : 0;
+  if (shortcuts < config_.optimisation_payloads) return;
+  graft(announcer, {}, out);
+  prune(seen.from, out);
+  for (auto& [id, p] : peers_) p.shortcuts = 0;
 }
 
-expected<unit> plumtree::receive_announcements(const identity& from, msgpack_reader& in, time_ms now) {
+expected<unit> plumtree::receive_announcements(const identity& from, msgpack_reader& in, time_ms now,
+                                               dissemination_effects& out) {
   std::vector<announcement> announced(in.array(2 * announcements_in_message_max) / 2);
   for (auto& a : announced) {
     a.hop = static_cast<std::uint32_t>(in.unsigned_integer(hop_max));
@@ -257,7 +266,10 @@ expected<unit> plumtree::receive_announcements(const identity& from, msgpack_rea
   if (p == peers_.end()) return ok();
   const auto wait = std::max(config_.graft_min_ms, config_.graft_rtts * overlay_.rtt_ms(config_.rtt_initial_ms));
   for (const auto& a : announced) {
-    if (seen_.contains(a.id)) continue;
+    if (const auto seen = seen_.find(a.id); seen != seen_.end()) {
+      optimise(from, a.hop, seen->second, now, out);
+      continue;
+    }
     auto it = missing_.find(a.id);
     if (it == missing_.end()) {
       if (missing_.size() >= config_.missing_max || p->second.missing >= config_.missing_max / 8) break;
@@ -281,15 +293,10 @@ expected<unit> plumtree::receive_grafts(const identity& from, msgpack_reader& in
   if (it == peers_.end()) return ok();
   auto& p = it->second;
   p.eager = true;
-  const auto grown = std::min<std::uint64_t>(now - p.credit_at, 1000) * config_.graft_bytes_per_second / 1000;
-  p.credit = std::min(config_.graft_bytes_per_second, p.credit + grown);
-  if (p.credit_at == 0) p.credit = config_.graft_bytes_per_second;
-  p.credit_at = std::max<time_ms>(now, 1);
   for (const auto& id : ids) {
     const auto seen = seen_.find(id);
     if (seen == seen_.end() || seen->second.payload.empty()) continue;
-    if (p.credit < seen->second.payload.size()) break;
-    p.credit -= seen->second.payload.size();
+    if (grafted_.take(from, now, seen->second.payload.size()) > 0) break;
     p.payloads.push_back({std::min(seen->second.hop + 1, hop_max), seen->second.payload});
   }
   return ok();

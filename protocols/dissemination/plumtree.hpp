@@ -1,7 +1,7 @@
 // "plumtree/1": sends payloads along a spanning tree of the overlay, and announcements along its other links. If a
 // payload is late, the link of an announcement becomes part of the tree. The overlay is HyParView (hyparview.hpp).
 // Source: Leitão, Pereira, Rodrigues, "Epidemic broadcast trees" (SRDS 2007). Beyond the paper, neighbours are scored,
-// and timers follow the measured round trips.
+// timers follow the measured round trips, and the tree changes only for a shortcut that several payloads confirm.
 //
 // Scores: a neighbour is banned for `ban_ms` when it has sent `invalid_max` invalid payloads, or when it has failed to
 // send what it announced `broken_max` times, and at least eight times as often as it succeeded.
@@ -9,6 +9,7 @@
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/protocols/dissemination/hyparview.hpp"
+#include "hanse/protocols/wire/quota.hpp"
 
 #include <deque>
 
@@ -17,16 +18,17 @@ namespace hanse {
 /// Limits and timers.
 struct plumtree_config {
   hyparview_config overlay;
-  std::uint32_t optimisation_hops = 7;              ///< the paper's threshold
-  std::uint32_t announce_ms = 10;                   ///< how long announcements are collected
-  std::uint32_t rtt_initial_ms = 200;               ///< assumed until it is measured
+  std::uint32_t optimisation_hops = 3;     ///< a link becomes part of the tree if it would have saved so many hops
+  std::uint32_t optimisation_payloads = 4; ///< for so many payloads in a row; the paper has 1
+  std::uint32_t announce_ms = 10;          ///< how long announcements are collected
+  std::uint32_t rtt_initial_ms = 200;      ///< assumed until it is measured
   std::uint32_t graft_rtts = 10, graft_min_ms = 60; ///< time from an announcement to the first graft
   std::uint32_t regraft_min_ms = 40; ///< time to the next graft: one and a half round trips, at least this
   std::size_t seen_max = 32'768;     ///< payloads that are recognised as duplicates
   std::size_t cache_max = 2048;      ///< payloads kept for grafts
   std::size_t cache_bytes_max = 32 * 1024 * 1024;
   std::size_t missing_max = 8192; ///< announced payloads that have not come; one neighbour may have an eighth
-  std::uint64_t graft_bytes_per_second = 8 << 20; ///< sent to each neighbour for grafts; also the largest burst
+  std::uint64_t graft_bytes_per_second = 8 << 20; ///< sent to each neighbour for grafts
   std::uint32_t invalid_max = 3;
   std::uint32_t broken_max = 12;
 };
@@ -61,13 +63,14 @@ private:
     std::vector<payload_entry> payloads;     ///< for the next flush
     std::vector<announcement> announcements; ///< for the first flush after announce_at_
     std::uint32_t invalid = 0, broken = 0, kept = 0;
-    std::size_t missing = 0; ///< entries of missing_ that it announced first
-    std::uint64_t credit = 0;
-    time_ms credit_at = 0;
+    std::uint32_t shortcuts = 0; ///< its announcements in a row that showed a shorter way than the tree's
+    std::size_t missing = 0;     ///< entries of missing_ that it announced first
   };
   struct seen_entry {
     std::uint32_t hop = 0;
     shared_bytes payload; ///< empty if it is not kept (any more)
+    identity from;
+    time_ms at = 0;
   };
   struct missing_entry {
     std::vector<std::pair<identity, std::uint32_t>> announcers; ///< not asked yet, with their hops; at most 8
@@ -77,12 +80,14 @@ private:
   };
 
   expected<unit> receive_payloads(const identity& from, msgpack_reader& in, time_ms now, dissemination_effects& out);
-  expected<unit> receive_announcements(const identity& from, msgpack_reader& in, time_ms now);
+  expected<unit> receive_announcements(const identity& from, msgpack_reader& in, time_ms now,
+                                       dissemination_effects& out);
   expected<unit> receive_grafts(const identity& from, msgpack_reader& in, time_ms now);
   void take(const identity& from, std::uint32_t hop, shared_bytes payload, time_ms now, dissemination_effects& out);
   void forward(const digest& id, std::uint32_t hop, const shared_bytes& payload, const identity& but, time_ms now);
-  void remember(const digest& id, std::uint32_t hop, const shared_bytes& payload);
-  void optimise(const identity& from, std::uint32_t hop, const missing_entry& m, dissemination_effects& out);
+  void remember(const digest& id, const seen_entry& seen);
+  void optimise(const identity& announcer, std::uint32_t hop, const seen_entry& seen, time_ms now,
+                dissemination_effects& out);
   void send_payloads(const identity& to, peer& p, dissemination_effects& out);
   void send_announcements(const identity& to, peer& p, dissemination_effects& out);
   void graft(const identity& to, const std::vector<digest>& ids, dissemination_effects& out);
@@ -102,6 +107,7 @@ private:
   std::deque<digest> seen_order_;
   std::deque<digest> cached_; ///< the ids in seen_ that have a payload
   std::size_t cached_bytes_ = 0;
+  rate_limiter grafted_{{config_.graft_bytes_per_second, SIZE_MAX, 1000}};
   missing_table missing_;
   time_ms missing_due_ = UINT64_MAX; ///< at or before the first due time
   std::optional<time_ms> announce_at_;

@@ -29,4 +29,17 @@ TEST_CASE("plumtree reaches all nodes with far fewer copies than a flood, which 
   CHECK(trial.flood().reliability == 1);
 }
 
+TEST_CASE("a tree that many publishers share becomes shallow again after nodes have failed") {
+  overlay_trial trial{1000, 1, {1, 1, 200}};
+  const auto last_hop = [&trial](int messages) {
+    double sum = 0;
+    for (int i = 0; i < messages; ++i) sum += trial.broadcast(1000).last_hop;
+    return sum / messages;
+  };
+  const auto before = last_hop(20);
+  trial.fail(0.4);
+  (void)last_hop(100);
+  CHECK(last_hop(50) < before + 3);
+}
+
 } // namespace overlay_trial_test

@@ -16,6 +16,7 @@ plumtree_config trial_config() {
   plumtree_config c;
   c.overlay.shuffle_ms = cycle_ms;
   c.overlay.ping_ms = cycle_ms;
+  c.seen_max = c.cache_max = 32; // messages are sent one after the other
   return c;
 }
 

@@ -120,6 +120,26 @@ TEST_CASE("plumtree: a new payload is forwarded to eager neighbours, and a dupli
   CHECK(t.node.eager() == std::vector{t.all[1], t.all[3]});
 }
 
+TEST_CASE("plumtree: a link joins the tree when it would have been shorter, and no slower, four times in a row") {
+  tree t{2};
+  REQUIRE(t.node.receive(t.all[2], body(3), 0, t.out)); // prune
+  int number = 0;
+  const auto announce = [&](int times, std::uint64_t hop, time_ms later_ms) {
+    for (int i = 0; i < times; ++i) {
+      const auto p = payload(++number);
+      const auto now = static_cast<time_ms>(100 * number);
+      CHECK(t.node.receive(t.all[1], payloads_message(9, p), now, t.out));
+      CHECK(t.node.receive(t.all[2], announcement(hop, blake2b_256(p.view())), now + later_ms, t.out));
+    }
+    return t.node.eager();
+  };
+  CHECK(announce(4, 2, 50) == std::vector{t.all[1]});
+  CHECK(announce(3, 2, 5) == std::vector{t.all[1]});
+  CHECK(announce(1, 8, 5) == std::vector{t.all[1]});
+  CHECK(announce(3, 2, 5) == std::vector{t.all[1]});
+  CHECK(announce(1, 2, 5) == std::vector{t.all[2]});
+}
+
 TEST_CASE("plumtree: only fresh payloads are forwarded, and a neighbour that sends invalid ones is banned") {
   tree t{3};
   t.to.verdict = payload_verdict::unwanted;
