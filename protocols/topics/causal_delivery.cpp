@@ -132,7 +132,9 @@ payload_verdict impl::offer(const identity& from, const shared_bytes& wire, bool
   for (std::size_t i = 0; i < parcel->events.size(); ++i)
     accept(std::move(scratch_[i]), {parcel, static_cast<std::uint32_t>(i)}, from, is_repair, now, out);
   scratch_.clear();
-  return forked_.contains(parcel->publisher) ? payload_verdict::unwanted : payload_verdict::fresh;
+  if (!forked_.contains(parcel->publisher)) return payload_verdict::fresh;
+  drain_all(now, out); // events that waited for this publisher go on
+  return payload_verdict::unwanted;
 }
 
 // Takes one verified event.
@@ -151,7 +153,7 @@ void impl::accept(topic_event&& e, slot&& where, const identity& from, bool is_r
   }
   if (is_repair) ++stats_.repaired;
   if (joined_ && e.seq == c->delivered + 1) {
-    if (!follows(*c, e)) return refuse_event(*c, e, from, now, out);
+    if (!follows(*c, e)) return refuse_event(*c, where, out);
     if (deps_satisfied(e, from, now)) {
       deliver(*c, std::move(e), std::move(where), now, out);
       if (!waiting_.empty()) drain_all(now, out);
@@ -305,9 +307,9 @@ bool impl::drain(chain& c, time_ms now, multicast_effects& out, bool history_onl
     if (history_only && c.delivered >= c.joined_at) break;
     auto& held = c.pending.begin()->second;
     if (!follows(c, held.event)) {
-      refuse_event(c, held.event, held.from, now, out);
+      refuse_event(c, held.where, out);
       forget_pending(c);
-      break;
+      return true; // events that waited for this chain may go on
     }
     if (!deps_satisfied(held.event, held.from, now)) break;
     auto next = std::move(held);
@@ -342,7 +344,13 @@ void impl::forget_pending(chain& c, std::uint64_t up_to) {
   if (c.pending.empty()) waiting_.erase(c.key);
 }
 
-// Two events have the same place in a chain, which proves a fork.
+// Handles an event that does not continue the last one that was delivered. Together, the two prove a fork.
+void impl::refuse_event(chain& c, const slot& next, multicast_effects& out) {
+  ++stats_.dropped;
+  if (const auto* tip = stored(c, c.delivered)) fork(*tip, next, c.key.publisher, out);
+}
+
+// Makes the proof of a fork from two events that contradict each other.
 void impl::fork(const slot& a, const slot& b, const identity& publisher, multicast_effects& out) {
   fork_proof proof{parcel_alone(*a.parcel, a.index), parcel_alone(*b.parcel, b.index)};
   if (b.id() < a.id()) std::swap(proof.first, proof.second);

@@ -158,7 +158,6 @@ void causal_multicast::peers_changed(std::vector<identity> members, std::vector<
   const bool grew = members.size() > impl_->members_.size();
   impl_->members_ = std::move(members);
   impl_->near_ = std::move(near);
-  std::erase_if(impl_->peers_, [&](const auto& p) { return !impl_->is_member(p.first); });
   if (grew && impl_->joined_) impl_->news(now); // a new or returning member may lack something
 }
 

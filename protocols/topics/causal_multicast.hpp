@@ -39,7 +39,7 @@ struct multicast_config {
   std::uint32_t digest_rounds = 8;       ///< digests after the last change; then one every idle_digest_ms
   std::uint32_t idle_digest_ms = 10'000; ///< finds events that a partition hid
   std::size_t digest_fanout = 3;         ///< peers that get a digest
-  std::uint32_t digest_reply_ms = 200;   ///< shortest time between two answers to digests of a peer
+  std::uint32_t digest_reply_ms = 200;   ///< a peer gets one answer to its digests in this time
   std::uint32_t want_delay_ms = 20;      ///< before a missing event is requested, since it may only be late
   std::uint32_t want_timeout_ms = 200;   ///< then the next source is asked; grows by half each time
   std::uint32_t want_timeout_max_ms = 2000;
@@ -50,7 +50,6 @@ struct multicast_config {
   std::uint32_t join_tries = 10;          ///< members asked without success; then the node starts alone
   std::uint32_t join_alone_ms = 1000;     ///< how long a node without other members waits before it starts alone
   std::uint64_t answer_bytes_per_second = 8 << 20; ///< to each peer, in answer to its wants and joins
-  std::uint64_t answer_bytes_burst = 8 << 20;
 };
 
 /// Where the signed bytes of an event are, for code that keeps them longer than this machine does.

@@ -1,5 +1,5 @@
 // Causal multicast: finds and fetches missing events. Digests find a lost last event, which leaves no gap. Wants go to
-// nodes that said that there is more, to nearby peers, to the publisher, and to others. The credit of a peer bounds
+// nodes that said that there is more, to nearby peers, to the publisher, and to others. The quota of a peer bounds
 // what it can ask for.
 #include "hanse/protocols/topics/internal/causal_state.hpp"
 
@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t hints_max = 4;
 constexpr std::size_t refusals_max = 16;
-constexpr std::size_t digest_bytes = 4096; ///< what answering a digest costs of a peer's credit, roughly
+constexpr std::size_t digest_bytes = 4096; ///< what answering a digest costs of a peer's quota, roughly
 
 } // namespace
 
@@ -163,15 +163,6 @@ void impl::drop_dependencies_on(const chain& c) {
     }
 }
 
-// Handles an event that does not continue the one that we delivered. Its sender has the other branch and is asked for
-// it.
-void impl::refuse_event(chain& c, const topic_event& e, const identity& from, time_ms now, multicast_effects& out) {
-  ++stats_.dropped;
-  if (c.blamed_ms != 0 && now < c.blamed_ms + config_.want_timeout_ms) return;
-  c.blamed_ms = std::max<time_ms>(now, 1);
-  if (e.seq > 1 && is_member(from)) send(from, multicast_want{{{c.key, e.seq - 1, e.seq - 1}}}, out);
-}
-
 // Something was delivered, or a member arrived: send digests for a while.
 void impl::news(time_ms now) {
   digest_rounds_left_ = config_.digest_rounds;
@@ -221,20 +212,9 @@ void impl::send_digests(time_ms now, multicast_effects& out) {
 }
 
 bool impl::spend(const identity& peer, std::uint64_t bytes, time_ms now) {
-  auto& p = peers_[peer]; // only members get here, see receive
-  if (p.credit_at == 0) {
-    p.credit = config_.answer_bytes_burst;
-  } else {
-    const auto grown = std::min<std::uint64_t>(now - p.credit_at, 3'600'000) * config_.answer_bytes_per_second / 1000;
-    p.credit = std::min(config_.answer_bytes_burst, p.credit + grown);
-  }
-  p.credit_at = std::max<time_ms>(now, 1);
-  if (p.credit < bytes) {
-    ++stats_.refused;
-    return false;
-  }
-  p.credit -= bytes;
-  return true;
+  if (answered_.take(peer, now, bytes) == 0) return true;
+  ++stats_.refused;
+  return false;
 }
 
 void impl::on(const identity& from, const multicast_digest& d, time_ms now, multicast_effects& out) {
@@ -254,10 +234,7 @@ void impl::on(const identity& from, const multicast_digest& d, time_ms now, mult
     if (mark.seq < c->delivered) ahead.marks.push_back({c->key, c->delivered});
   }
   if (ahead.marks.empty() || !joined_) return;
-  auto& p = peers_[from];
-  if (p.digest_answered && now < *p.digest_answered + config_.digest_reply_ms) return;
-  if (!spend(from, digest_bytes, now)) return;
-  p.digest_answered = now;
+  if (digests_answered_.take(from, now) > 0 || !spend(from, digest_bytes, now)) return;
   ++stats_.digests_sent;
   send(from, ahead, out);
 }

@@ -216,11 +216,15 @@ expected<fork_proof> decode_fork_proof(byte_view wire, event_verifier& verifier)
   HANSE_CHECK(in.finish());
   HANSE_TRY(const auto a, read_side(proof.first, &verifier));
   HANSE_TRY(const auto b, read_side(proof.second, &verifier));
-  if (a.event.topic != b.event.topic || a.event.chain != b.event.chain || a.event.seq != b.event.seq)
-    return error{errc::bad_value, "events of different places"};
+  if (a.event.topic != b.event.topic || a.event.chain != b.event.chain)
+    return error{errc::bad_value, "events of different chains"};
   if (a.event.mode == event_mode::unreliable || b.event.mode == event_mode::unreliable)
     return error{errc::bad_value, "unreliable events have no place"};
-  if (!(a.id < b.id)) return error{errc::bad_value, "no contradiction"};
+  const auto denies = [](const side& x, const side& y) {
+    return x.event.seq == y.event.seq + 1 && x.event.previous != y.id;
+  };
+  const bool is_fork = a.event.seq == b.event.seq || denies(a, b) || denies(b, a);
+  if (!is_fork || !(a.id < b.id)) return error{errc::bad_value, "no contradiction"};
   return proof;
 }
 

@@ -143,7 +143,8 @@ expected<unit> verify_parcel(const event_parcel& parcel, event_verifier& verifie
 /// index.
 bytes parcel_alone(const event_parcel& parcel, std::size_t index);
 
-/// The proof that a publisher forked: two signed events with the same place in its chain.
+/// The proof that a publisher forked: two signed events with the same place in its chain, or an event and a successor
+/// that names another one as its predecessor.
 struct fork_proof {
   bytes first; ///< parcels of one event each; the one with the smaller id first
   bytes second;

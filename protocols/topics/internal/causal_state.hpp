@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/protocols/topics/causal_multicast.hpp"
+#include "hanse/protocols/wire/quota.hpp"
 
 #include <deque>
 #include <map>
@@ -46,7 +47,6 @@ public:
     std::deque<slot> stored;     ///< the last delivered events, without gaps
     std::map<std::uint64_t, held_event> pending;
     time_ms changed_ms = 0;
-    time_ms blamed_ms = 0; ///< when a peer was last asked for an event that contradicts our tip
     // repair
     std::vector<identity> hints; ///< nodes that said that there is more, latest first
     time_ms want_at = 0;         ///< 0: nothing is missing
@@ -64,12 +64,6 @@ public:
     chain_key key;
     std::uint64_t loose_seq = 0;
     std::vector<std::pair<shared_bytes, event_mode>> queue;
-  };
-
-  struct peer_state {
-    std::uint64_t credit = 0; ///< bytes that answers may still use
-    time_ms credit_at = 0;
-    std::optional<time_ms> digest_answered;
   };
 
   // causal_multicast.cpp
@@ -104,6 +98,7 @@ public:
   chain* find_or_make(const chain_key& key, bool verified);
   void evict(chain& c);
   bool is_over(const chain_key& key) const;
+  void refuse_event(chain& c, const slot& next, multicast_effects& out);
   void fork(const slot& a, const slot& b, const identity& publisher, multicast_effects& out);
   void forked(const identity& publisher, fork_proof proof, multicast_effects& out);
   bool may_publish(const identity& publisher) const { return !authorised_ || authorised_(publisher); }
@@ -118,7 +113,6 @@ public:
   void send_wants(time_ms now, multicast_effects& out);
   void give_up(chain& c, time_ms now, multicast_effects& out);
   void drop_dependencies_on(const chain& c);
-  void refuse_event(chain& c, const topic_event& e, const identity& from, time_ms now, multicast_effects& out);
   void send_digests(time_ms now, multicast_effects& out);
   std::vector<chain_mark> digest_marks(bool idle, time_ms now);
   void news(time_ms now);
@@ -168,7 +162,8 @@ public:
 
   std::vector<identity> members_; ///< ascending
   std::vector<identity> near_;
-  std::map<identity, peer_state> peers_; ///< members only
+  rate_limiter answered_{{config_.answer_bytes_per_second, SIZE_MAX, 1000}}; ///< bytes; only members get answers
+  rate_limiter digests_answered_{{1, SIZE_MAX, config_.digest_reply_ms}};
 
   std::optional<time_ms> digest_at_;
   std::uint32_t digest_rounds_left_ = 0;

@@ -366,23 +366,22 @@ TEST_CASE("causal multicast: a lost fork proof is sent again, but only to nodes 
   }
 }
 
-TEST_CASE("causal multicast: if an event continues an unknown branch, its sender is asked for that branch") {
-  peer a{0}, a2{0}, b{1};
+TEST_CASE("causal multicast: an event that continues another branch proves a fork, and nothing waits for it") {
+  peer a{0}, a2{0}, b{1}, c{2};
   a.publishes(0);
   a2.publishes(0);
+  c.publishes(2);
   a2.now += 5; // gives the event another content
   const auto one = a.publish(0, 1), other = a2.publish(0, 2);
+  c.offer(other);
   b.offer(one);
-  b.delivered();
+  b.offer(c.publish(2));
+  CHECK(b.delivered() == order{{publisher(0), 1}});
   b.offer(alone(other, 1), 3);
-  CHECK(b.delivered().empty());
-  const auto wants = b.take<peer_message>();
-  REQUIRE(wants.size() == 1);
-  CHECK(wants[0].to == node(3));
-  multicast_events answer;
-  answer.parcels = {alone(other, 0)};
-  CHECK(b.multicast.receive(node(3), encode(multicast_control{answer}), b.now, b.out));
-  CHECK(b.take<multicast_forked>().size() == 1);
+  CHECK(b.delivered() == order{{publisher(2), 1}});
+  const auto forks = b.take<multicast_forked>();
+  REQUIRE(forks.size() == 1);
+  CHECK(decode_fork_proof(encode(forks[0].proof), c.verifier));
 }
 
 TEST_CASE("causal multicast: unreliable events are delivered once, in any order, and not requested if lost") {
@@ -428,10 +427,9 @@ TEST_CASE("causal multicast: events wait for a limited number of unknown publish
   CHECK(c.delivered() == order{{publisher(13), 1}});
 }
 
-TEST_CASE("causal multicast: a peer gets no more answers than its credit allows") {
+TEST_CASE("causal multicast: a peer gets no more answers than its quota allows") {
   multicast_config config;
-  config.answer_bytes_burst = 100'000;
-  config.answer_bytes_per_second = 1000;
+  config.answer_bytes_per_second = 100'000;
   peer a{0, config};
   a.publishes(0);
   for (int i = 0; i < 100; ++i) a.publish(0, 1);

@@ -133,7 +133,7 @@ TEST_CASE("parcel: an event is refused if somebody else than its publisher signe
   CHECK(verify_parcel(*read, verifier).code() == errc::bad_signature);
 }
 
-TEST_CASE("fork proof: only two different signed events for the same place prove a fork") {
+TEST_CASE("fork proof: only two signed events that contradict each other prove a fork") {
   key_event_verifier verifier;
   auto other = sample(1, 3);
   other.body = shared_bytes{to_bytes("something else")};
@@ -144,9 +144,16 @@ TEST_CASE("fork proof: only two different signed events for the same place prove
   CHECK(forked_event(*proof)->chain == sample(1).chain);
   CHECK_FALSE(decode_fork_proof(encode(fork_proof{b, a}), verifier));
   CHECK_FALSE(decode_fork_proof(encode(fork_proof{a, a}), verifier));
-  const auto later = parcel_alone(parcel_of(1, {sample(1, 4)}), 0);
-  CHECK_FALSE(decode_fork_proof(encode(fork_proof{a, later}), verifier));
-  CHECK_FALSE(decode_fork_proof(encode(fork_proof{later, a}), verifier));
+  const auto is_fork = [&](const topic_event& x, const topic_event& y) {
+    const auto one = parcel_alone(parcel_of(1, {x}), 0), two = parcel_alone(parcel_of(1, {y}), 0);
+    return decode_fork_proof(encode(fork_proof{one, two}), verifier) ||
+           decode_fork_proof(encode(fork_proof{two, one}), verifier);
+  };
+  auto next = sample(1, 4);
+  next.previous = event_id(encode(other));
+  CHECK_FALSE(is_fork(other, next));
+  CHECK(is_fork(sample(1, 3), next));
+  CHECK_FALSE(is_fork(sample(1, 2), next));
   const auto forged = parcel_alone(parcel_of(2, {other}), 0);
   CHECK_FALSE(decode_fork_proof(encode(fork_proof{a, forged}), verifier));
   CHECK_FALSE(decode_fork_proof(encode(fork_proof{forged, a}), verifier));
