@@ -5,7 +5,7 @@
 #include "hanse/crypto/random.hpp"
 #include "hanse/sim/agenda.hpp"
 
-#include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -105,7 +105,7 @@ private:
   using path_key = std::pair<std::string, std::string>; // from, to
   struct direction {                                    // from one end to the other
     path_key path;
-    std::deque<item> under_way;
+    std::list<item> under_way;
     time_ms last_at = 0;                  // of the latest item: a stream keeps its order
     std::optional<time_ms> blocked_since; // when the first item was held up
   };

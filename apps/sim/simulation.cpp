@@ -264,7 +264,7 @@ private:
     r.converged_ms = converged_at_ == 0 ? 0 : converged_at_ - world_.what.duration_ms;
     r.real_signatures = world_.signing.real();
     r.interrupted = interrupted_;
-    r.counters = world_.counters;
+    for (const auto& [name, n] : world_.counters) r.counters.emplace(name, n);
     r.counters["records"] = world_.hash.records();
     if (world_.domain) r.counters["events_delivered"] = world_.domain->events.deliveries();
     add_delays(r, "message", world_.message_delays);

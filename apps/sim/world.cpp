@@ -2,8 +2,6 @@
 
 #include "hanse/sim/nodes/sim_node.hpp"
 
-#include <sstream>
-
 namespace hanse::sim {
 
 namespace {
@@ -12,7 +10,7 @@ namespace {
 constexpr std::uint64_t network_stream = 1, signing_stream = 2, chaos_stream = 3;
 
 /// The names of all counters of a run.
-constexpr const char* counted =
+constexpr std::string_view counted =
     "sent refused delivered confirmed failed in_doubt payloads payloads_lost payloads_repeated payloads_late bytes "
     "starts crashes commits disk_errors pauses clock_jumps dials links links_lost adverts_learned misdeeds "
     "role_changes writes removals promotions operations_refused events events_refused topic_joins gaps proofs";
@@ -33,8 +31,10 @@ world::world(const scenario& s, std::uint64_t seed_of_run, trace_log* log_of_run
     : what(s), seed(seed_of_run), net(run_stream(seed, network_stream), usual_path(s)),
       signing(is_real(s, seed), run_stream(seed, signing_stream)), chaos(run_stream(seed, chaos_stream)),
       judge(s.node_count()), log(log_of_run) {
-  std::istringstream names{counted};
-  for (std::string name; names >> name;) counters[name] = 0;
+  for (std::size_t at = 0, end = 0; end != counted.npos; at = end + 1) {
+    end = counted.find(' ', at);
+    counters[counted.substr(at, end - at)] = 0;
+  }
   judge.expect(s.expect);
   if (s.domain) domain = std::make_unique<domain_setup>(s, seed, judge);
 }

@@ -91,7 +91,7 @@ struct world {
   std::unique_ptr<domain_setup> domain; ///< null if the scenario has no domain
   trace_hash hash;
   trace_log* log;
-  std::map<std::string, std::uint64_t> counters; ///< all counters of a run, including those that are 0
+  std::unordered_map<std::string_view, std::uint64_t> counters; ///< all counters of a run, including those that are 0
   std::map<errc, std::uint64_t> dropped;
   std::vector<std::unique_ptr<sim_node>> nodes;
   std::unordered_map<identity, std::uint32_t> owners;

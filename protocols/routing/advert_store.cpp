@@ -4,6 +4,7 @@
 #include "hanse/protocols/routing/advert_store.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace hanse {
 
@@ -13,16 +14,18 @@ constexpr std::byte node_key{'n'};
 constexpr std::byte engine_key{'e'};
 constexpr std::byte trust_key{'t'};
 
+bytes prefixed(std::byte first, byte_view rest) {
+  bytes all(1 + rest.size(), first);
+  std::ranges::copy(rest, all.begin() + 1);
+  return all;
+}
+
 bytes key_of(std::byte kind, const identity& id) {
-  bytes key{kind};
-  append(key, id.wire());
-  return key;
+  return prefixed(kind, id.wire());
 }
 
 bytes value_of(advert_origin origin, byte_view wire) {
-  bytes value{static_cast<std::byte>(origin)};
-  append(value, wire);
-  return value;
+  return prefixed(static_cast<std::byte>(origin), wire);
 }
 
 void erase_key(std::byte kind, const identity& id, advert_effects* out) {
@@ -71,15 +74,20 @@ std::vector<identity> sorted_keys(const Map& map) {
 /// Moves an entry to the end of the eviction order. Entries that are never evicted are not in it.
 template <class Entry>
 void advert_store::rank(eviction_order& order, const identity& id, Entry& e, bool used) {
-  order.erase({e.last, id});
-  e.last = usage{e.last.used || used, ++clock_};
-  if (e.origin == advert_origin::learned) order.emplace(e.last, id);
+  unrank(order, e.last);
+  e.last.used = e.last.used || used;
+  auto& list = order[e.last.used];
+  if (e.origin == advert_origin::learned) e.last.place = list.insert(list.end(), id);
+}
+
+void advert_store::unrank(eviction_order& order, usage& last) {
+  if (last.place) order[last.used].erase(*std::exchange(last.place, std::nullopt));
 }
 
 bool advert_store::make_room(bool nodes, advert_effects* out) {
-  auto& order = nodes ? node_order_ : engine_order_;
-  if (order.empty()) return false;
-  const auto victim = order.begin()->second;
+  const auto& [unused, used] = nodes ? node_order_ : engine_order_;
+  if (unused.empty() && used.empty()) return false;
+  const auto victim = unused.empty() ? used.front() : unused.front();
   if (nodes)
     erase_node(victim, out);
   else
@@ -170,7 +178,7 @@ void advert_store::unhost(const identity& engine, const identity& node) {
 void advert_store::erase_node(const identity& id, advert_effects* out) {
   const auto it = nodes_.find(id);
   if (it == nodes_.end()) return;
-  node_order_.erase({it->second.last, id});
+  unrank(node_order_, it->second.last);
   if (it->second.advert) {
     summary_.toggle(id, it->second.advert->value.version);
     erase_key(node_key, id, out);
@@ -182,7 +190,7 @@ void advert_store::erase_node(const identity& id, advert_effects* out) {
 void advert_store::erase_engine(const identity& id, advert_effects* out) {
   const auto it = engines_.find(id);
   if (it == engines_.end()) return;
-  engine_order_.erase({it->second.last, id});
+  unrank(engine_order_, it->second.last);
   unhost(id, it->second.advert.value.node);
   summary_.toggle(id, it->second.advert.value.version);
   erase_key(engine_key, id, out);

@@ -7,6 +7,7 @@
 #include "hanse/protocols/wire/durable.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -105,6 +106,10 @@ struct engine_listing {
 /// cannot evict everything that others have told.
 class advert_store {
 public:
+  advert_store() = default;
+  advert_store(advert_store&&) = default; ///< a copy would point into the original
+  advert_store& operator=(advert_store&&) = default;
+
   /// Stores an advert whose signature was verified, and appends effects on success. `teller` is the node that sent it;
   /// none: the operator, or this node. An own or pinned advert keeps its origin when learned versions update it.
   /// Errors: `stale` (an older version), `already_exists` (the same version; the first one stays. The detail says
@@ -172,8 +177,7 @@ public:
 private:
   struct usage {
     bool used = false;
-    std::uint64_t order = 0;
-    friend auto operator<=>(const usage&, const usage&) = default;
+    std::optional<std::list<identity>::iterator> place; ///< in the eviction order; learned entries only
   };
   struct node_entry {
     std::optional<signed_node_advert> advert;
@@ -190,13 +194,14 @@ private:
     usage last;
     identity teller;
   };
-  using eviction_order = std::set<std::pair<usage, identity>>; // learned entries only; the first one is evicted next
+  using eviction_order = std::array<std::list<identity>, 2>; ///< by `used`; the first entry is evicted next
 
   node_entry* touch_node(const identity& id, advert_effects* out, const identity& teller = {});
   bool make_room(bool nodes, advert_effects* out);
   void erase_node(const identity& id, advert_effects* out);
   void erase_engine(const identity& id, advert_effects* out);
   void unhost(const identity& engine, const identity& node);
+  static void unrank(eviction_order& order, usage& last);
   template <class Entry>
   void rank(eviction_order& order, const identity& id, Entry& e, bool used);
 
@@ -209,7 +214,6 @@ private:
   // One and a half times the size of a table: so one teller can hold up to half of a full table.
   quota<> node_tellers_{advert_nodes_max + advert_nodes_max / 2};
   quota<> engine_tellers_{advert_engines_max + advert_engines_max / 2};
-  std::uint64_t clock_ = 0; ///< counts touches, for the eviction order
   advert_summary summary_;
 };
 

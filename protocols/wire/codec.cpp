@@ -14,8 +14,9 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t canonical_nan = 0x7ff8'0000'0000'0000;
+constexpr std::size_t first_capacity = 64; ///< saves a small value from growing its buffer several times
 
-/// What msgpack::packer writes into: the head of one value, which goes to the buffer in one piece.
+/// What msgpack::packer writes into: the head of one value.
 struct head_buffer {
   std::array<std::byte, 9> data;
   std::size_t size = 0;
@@ -35,7 +36,8 @@ void pack(bytes& out, F&& write) {
   head_buffer buffer;
   msgpack::packer<head_buffer> packer{buffer};
   write(packer);
-  out.insert(out.end(), buffer.data.begin(), buffer.data.begin() + static_cast<std::ptrdiff_t>(buffer.size));
+  if (out.capacity() == 0) out.reserve(first_capacity);
+  for (std::size_t i = 0; i < buffer.size; ++i) out.push_back(buffer.data[i]); // quicker than insert, for so few
 }
 
 std::uint64_t big_endian(byte_view data) noexcept {

@@ -8,6 +8,8 @@ namespace {
 
 // An empty reader keeps this much memory for the next bytes. Larger: more memory for each idle link.
 constexpr std::size_t kept_capacity = 4096;
+// The most that the buffer grows at once. Smaller: long frames are copied more often.
+constexpr std::size_t growth_max = 16;
 
 std::size_t read_u32(byte_view v) noexcept {
   const auto* p = as_uint8(v);
@@ -45,8 +47,11 @@ void frame_reader::compact() {
 std::span<std::byte> frame_reader::prepare(std::size_t size) {
   compact();
   if (filling_.size() < filled_ + size) {
-    // Doubles the buffer, so that a long frame that arrives in many small chunks takes linear time.
-    if (filling_.capacity() < filled_ + size) filling_.reserve(std::max(filled_ + size, 2 * filled_));
+    // The buffer at least doubles, so that a frame that arrives in many small chunks takes linear time. It grows faster
+    // for a frame that says that it is long, but only in proportion to what has really arrived.
+    const auto announced = filled_ < frame_header_size ? 0 : std::min(read_u32(filling_), limit_);
+    const auto wanted = std::clamp(announced + announced / 2, 2 * filled_, growth_max * filled_);
+    if (filling_.capacity() < filled_ + size) filling_.reserve(std::max(filled_ + size, wanted));
     filling_.resize(filled_ + size);
   }
   return std::span{filling_}.subspan(filled_, size);

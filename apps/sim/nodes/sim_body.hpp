@@ -22,11 +22,9 @@ inline std::uint64_t number_in(byte_view body) {
   return out;
 }
 
-/// FNV-1a, with which the checkers recognise bodies.
+/// The hash by which the checkers recognise bodies.
 inline std::uint64_t fingerprint(byte_view body) {
-  std::uint64_t h = 14695981039346656037U;
-  for (const auto b : body) h = (h ^ std::to_integer<std::uint64_t>(b)) * 1099511628211U;
-  return h;
+  return std::hash<std::string_view>{}(as_text(body));
 }
 
 /// The protocol of simulated engines.

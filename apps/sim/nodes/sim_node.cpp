@@ -266,13 +266,13 @@ void sim_node::begin_commit() {
   later(1 + random_.below(commit_max_ms), [this] { end_commit(); });
 }
 
-void sim_node::apply(const std::deque<write_request>& group) {
-  for (const auto& request : group)
-    for (const auto& r : request.records) {
+void sim_node::apply(std::vector<write_request>& group) {
+  for (auto& request : group)
+    for (auto& r : request.records) {
       if (r.value.empty())
         disk_.erase({r.table, r.key});
       else
-        disk_[{r.table, r.key}] = r.value;
+        disk_[{std::move(r.table), std::move(r.key)}] = std::move(r.value);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "hanse/transport/router/router.hpp"
 
 #include <deque>
+#include <list>
 #include <optional>
 #include <set>
 
@@ -89,7 +90,7 @@ private:
     endpoint_id endpoint = 0;
     identity peer;
     bool up = false;
-    std::deque<outbound> queue;
+    std::list<outbound> queue;
     time_ms timer_at = 0; ///< virtual; 0: not armed
   };
   /// The domain and the topics in one life of the node.
@@ -110,7 +111,7 @@ private:
     std::unordered_map<link_id, connection> connections; ///< never iterated, because its order is not deterministic
     std::unordered_map<endpoint_id, link_id> by_endpoint;
     std::set<link_id> dirty; ///< connections with messages to send
-    std::deque<write_request> waiting, committing;
+    std::vector<write_request> waiting, committing;
     bool commit_under_way = false;
     time_ms router_timer = 0, services_timer = 0;
     std::uint64_t last_lie = 0;       ///< id of the latest message that a byzantine node invented
@@ -130,7 +131,7 @@ private:
   void save(std::string_view table, std::vector<key_value_write> writes, std::function<void()> then = {});
   void begin_commit();
   void end_commit();
-  void apply(const std::deque<write_request>& group);
+  void apply(std::vector<write_request>& group); ///< moves its records to the disk
   void finish();
 
   // sim_node_router.cpp: the effects of the router, and the engine
