@@ -34,3 +34,8 @@ endforeach()
 
 # With another preset than release, benchmarks are only built to see that they compile.
 hanse_compile_quickly(end_to_end lattice dissemination primitives simulation blocks topics content)
+
+if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
+  add_test(NAME bench_content COMMAND content 2)
+  set_tests_properties(bench_content PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "get again")
+endif()

@@ -28,12 +28,15 @@ T must(expected<T> result, const char* what) {
 /// A member_node with its actor system.
 struct bench_node {
   struct config : caf::actor_system_config {
-    config() { set("caf.scheduler.max-threads", 2); }
+    config() {
+      hanse::init_global_meta_objects();
+      set("caf.scheduler.max-threads", 2);
+      set("caf.scheduler.policy", "sharing"); // as the program `hanse` does
+    }
   };
 
   /// Without a directory, it keeps everything in memory.
   explicit bench_node(std::uint64_t seed, const std::filesystem::path& directory = {}) {
-    init_global_meta_objects();
     node_options o;
     o.key = key_of(seed);
     o.data_dir = directory;

@@ -3,6 +3,8 @@
 // topics [--events N] [--seconds S]. Times are from CLOCK_MONOTONIC, which the processes share.
 #include "bench/node_process.hpp"
 
+#include "hanse/apps/runtime/memory_reuse.hpp"
+
 #include <caf/stateful_actor.hpp>
 
 #include <algorithm>
@@ -17,7 +19,8 @@ using std::chrono::milliseconds;
 constexpr std::size_t body_size = 128;          // bytes, as in end_to_end.cpp
 constexpr std::uint64_t credit_events = 32'768; // events that the slowest receiver may still lack
 constexpr std::uint64_t report_every = 2048;    // events between a receiver's reports
-constexpr std::size_t under_way_max = 2048;     // publications that the node has not answered yet
+constexpr std::size_t burst = 512; // events for one request, as in end_to_end.cpp: CAF searches open requests linearly
+constexpr std::size_t under_way_max = 4; // bursts that the node has not answered yet
 
 std::uint64_t now_ns() {
   return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
@@ -62,12 +65,14 @@ struct source {
 
   void run(caf::event_based_actor* self) {
     while (under_way < under_way_max && sent < credit.load()) {
-      ++sent, ++under_way;
-      self->request(topics, caf::infinite, publish_atom_v, topic_publication{topic, {}, body, event_mode::causal})
+      sent += burst, ++under_way;
+      const topic_publication event{topic, {}, body, event_mode::causal};
+      for (std::size_t i = 1; i < burst; ++i) caf::anon_send(topics, publish_atom_v, event);
+      self->request(topics, caf::infinite, publish_atom_v, event)
           .then(
               [this, self] {
                 --under_way;
-                if (under_way < under_way_max / 2) run(self);
+                run(self);
               },
               [](const caf::error& e) {
                 std::fprintf(stderr, "topics: not published: %s\n", to_string(e).c_str());
@@ -230,6 +235,7 @@ int main(int argc, char** argv) {
     if (std::strcmp(argv[i], "--events") == 0) events = static_cast<unsigned>(std::stoul(argv[i + 1]));
     if (std::strcmp(argv[i], "--seconds") == 0) seconds = std::stod(argv[i + 1]);
   }
+  hanse::app::keep_freed_memory(); // as the program `hanse` does
   std::signal(SIGPIPE, SIG_IGN);
   two_processes(seconds);
   ten_nodes(events);
