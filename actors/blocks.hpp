@@ -14,7 +14,7 @@ namespace hanse {
 
 struct block_options {
   std::filesystem::path directory = {};                   ///< blocks.db is made there; empty: in memory only
-  storage_registry storage = storage_registry::builtin(); ///< what a domain may use; also `teach` it to node_domains
+  storage_registry storage = storage_registry::builtin(); ///< what a domain may use
   std::map<identity, std::uint64_t> quotas = {};          ///< bytes, by domain
   block_store_config store = {};
   const char* vfs = nullptr; ///< for tests: an SQLite VFS that injects faults

@@ -34,7 +34,8 @@ struct member_node {
                                      const std::function<expected<unit>(hanse::node&)>& host = {}) {
     for (auto& protocols : {domain_node_protocols(), topic_node_protocols(), block_node_protocols(b.storage)})
       options.speaks.insert(options.speaks.end(), protocols.begin(), protocols.end());
-    b.storage.teach(d.protocols);
+    d.protocols.storage = b.storage;
+    d.protocols.dissemination = t.dissemination;
     if (b.directory.empty()) b.directory = options.data_dir;
     member_node m;
     HANSE_TRY(m.node, hanse::node::start(system, std::move(options)));

@@ -55,16 +55,17 @@ struct flood final : dissemination {
   dissemination_stats counts;
 };
 
-/// A node with this registry can join domains that use "flood/1".
+/// A node with this registry in its `topic_options` can join domains that use "flood/1".
 dissemination_registry with_flood() {
   auto registry = dissemination_registry::builtin();
-  registry.add("flood/1", [](const auto& context, const auto& params) -> expected<std::unique_ptr<dissemination>> {
+  const auto make = [](const auto& context, const auto& params) -> expected<std::unique_ptr<dissemination>> {
     std::uint64_t fanout = 4;
     param_reader in{params};
     in.number("fanout", 1, 16, fanout);
     HANSE_CHECK(in.finish());
     return std::unique_ptr<dissemination>{std::make_unique<flood>(context, fanout)};
-  });
+  };
+  (void)registry.add({"flood", 1, 0}, make);
   return registry;
 }
 // [flood]

@@ -2,19 +2,17 @@
 // program adds its own protocols here before the node starts.
 #pragma once
 
-#include "hanse/domains/config/protocol_registry.hpp"
 #include "hanse/domains/membership/membership_protocol.hpp"
+#include "hanse/domains/storage/storage_protocol.hpp"
+#include "hanse/protocols/dissemination/dissemination.hpp"
 
 namespace hanse {
-
-/// Checks whether this node can run the protocol with these parameters. Errors: `bad_config`.
-using protocol_check = std::function<expected<unit>(const protocol_parameters&)>;
 
 /// Known protocols by kind.
 struct domain_protocols {
   protocol_registry<membership_factory> membership;
-  protocol_registry<protocol_check> dissemination;
-  protocol_registry<protocol_check> storage;
+  dissemination_registry dissemination;
+  storage_registry storage;
 
   /// The protocols that Hanse has: membership blocklace/1.0; dissemination full-mesh/1.0, plumtree/1.0; storage
   /// blocks/1.0.

@@ -35,8 +35,8 @@ storage_registry storage_registry::builtin() {
 expected<std::unique_ptr<storage_protocol>> storage_registry::make(const protocol_id& id,
                                                                    const storage_context& context,
                                                                    const protocol_parameters& parameters) const {
-  HANSE_TRY(const auto found, factories_.find(id));
-  auto made = (*found.factory)(context, parameters);
+  HANSE_TRY(const auto code, find(id));
+  auto made = (*code.factory)(context, parameters);
   if (!made) return error{made.code(), id.name + "/" + std::to_string(id.major) + ": " + made.error().detail};
   return made;
 }
@@ -48,13 +48,6 @@ expected<unit> storage_registry::check(const protocol_id& id, const protocol_par
   const auto nobody = key_pair::generate(random); // any key will do, as the machine never runs
   HANSE_CHECK(make(id, {store, nobody, random, {}}, parameters));
   return ok();
-}
-
-void storage_registry::teach(domain_protocols& protocols) const {
-  protocols.storage = {};
-  for (const auto& id : known())
-    (void)protocols.storage.add(
-        id, [all = *this, id](const protocol_parameters& parameters) { return all.check(id, parameters); });
 }
 
 } // namespace hanse

@@ -3,10 +3,11 @@
 #pragma once
 
 #include "hanse/crypto/random.hpp"
-#include "hanse/domains/config/domain_protocols.hpp"
+#include "hanse/domains/membership/membership_protocol.hpp"
 #include "hanse/domains/storage/block_store.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/protocols/wire/peer_message.hpp"
+#include "hanse/protocols/wire/protocol_registry.hpp"
 
 #include <functional>
 #include <memory>
@@ -135,15 +136,11 @@ struct storage_context {
 using storage_factory =
     std::function<expected<std::unique_ptr<storage_protocol>>(const storage_context&, const protocol_parameters&)>;
 
-/// Storage protocols by name and version. Copyable. Add your own before the node starts, and `teach` the same registry
-/// to the node's domains, so that the node can enter domains that name it.
-class storage_registry {
+/// Storage protocols by name and version. Copyable. Add your own before the node starts.
+class storage_registry : public protocol_registry<storage_factory> {
 public:
   /// With blocks/1.0. Its parameters: serve_trust_min, fetch_lease_s, window_max, search_rounds_max.
   static storage_registry builtin();
-
-  /// Errors: those of protocol_registry::add.
-  expected<unit> add(protocol_id id, storage_factory make) { return factories_.add(std::move(id), std::move(make)); }
 
   /// Errors: those of protocol_registry::find; `bad_config` (a parameter unknown to the protocol, or out of range).
   expected<std::unique_ptr<storage_protocol>> make(const protocol_id& id, const storage_context& context,
@@ -151,14 +148,6 @@ public:
 
   /// Whether `make` would succeed. Errors: the same.
   expected<unit> check(const protocol_id& id, const protocol_parameters& parameters) const;
-
-  /// Makes `protocols` accept exactly the storage protocols of this registry.
-  void teach(domain_protocols& protocols) const;
-
-  std::vector<protocol_id> known() const { return factories_.known(); }
-
-private:
-  protocol_registry<storage_factory> factories_;
 };
 
 } // namespace hanse

@@ -26,6 +26,7 @@ expected<std::unique_ptr<dissemination>> make_plumtree(const dissemination_conte
   in.number("shuffle_ms", 1000, 3'600'000, config.overlay.shuffle_ms);
   in.number("ping_ms", 100, 600'000, config.overlay.ping_ms);
   in.number("optimisation_hops", 1, 1000, config.optimisation_hops);
+  in.number("optimisation_payloads", 1, 1000, config.optimisation_payloads);
   HANSE_CHECK(in.finish());
   return std::unique_ptr<dissemination>{std::make_unique<plumtree>(context, config)};
 }
@@ -34,26 +35,20 @@ expected<std::unique_ptr<dissemination>> make_plumtree(const dissemination_conte
 
 dissemination_registry dissemination_registry::builtin() {
   dissemination_registry r;
-  r.add("full-mesh/1", make_full_mesh);
-  r.add("plumtree/1", make_plumtree);
+  (void)r.add({"full-mesh", 1, 0}, make_full_mesh);
+  (void)r.add({"plumtree", 1, 0}, make_plumtree);
   return r;
 }
 
 expected<std::unique_ptr<dissemination>> dissemination_registry::make(const std::string& name,
                                                                       const dissemination_context& context,
                                                                       const dissemination_params& params) const {
-  const auto it = factories_.find(name);
-  if (it == factories_.end())
-    return error{errc::unsupported_protocol, "no dissemination protocol " + name + " here; there are " + known()};
-  auto made = it->second(context, params);
+  const auto id = parse_protocol_id(name);
+  if (!id) return error{errc::unsupported_protocol, name + ": " + id.error().detail};
+  HANSE_TRY(const auto code, find(*id));
+  auto made = (*code.factory)(context, params);
   if (!made) return error{made.code(), name + ": " + made.error().detail};
   return made;
-}
-
-std::string dissemination_registry::known() const {
-  std::string all;
-  for (const auto& [name, factory] : factories_) all += (all.empty() ? "" : ", ") + name;
-  return all;
 }
 
 expected<unit> dissemination_registry::check(const std::string& name, const dissemination_params& params) const {

@@ -6,6 +6,7 @@
 #include "hanse/crypto/random.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/protocols/wire/peer_message.hpp"
+#include "hanse/protocols/wire/protocol_registry.hpp"
 
 #include <functional>
 #include <map>
@@ -104,25 +105,17 @@ using dissemination_factory =
     std::function<expected<std::unique_ptr<dissemination>>(const dissemination_context&, const dissemination_params&)>;
 
 /// Protocols by name ("full-mesh/1"). Copyable. Add your own before you pass the registry to `topics`.
-class dissemination_registry {
+class dissemination_registry : public protocol_registry<dissemination_factory> {
 public:
   /// With "full-mesh/1" and "plumtree/1".
   static dissemination_registry builtin();
 
-  /// Replaces a protocol that has the same name.
-  void add(const std::string& name, dissemination_factory make) { factories_[name] = std::move(make); }
-
-  /// Errors: `unsupported_protocol`; `bad_config` (a parameter that the protocol does not know, or out of its range).
+  /// Errors: those of `find`; `bad_config` (a parameter that the protocol does not know, or out of its range).
   expected<std::unique_ptr<dissemination>> make(const std::string& name, const dissemination_context& context,
                                                 const dissemination_params& params = {}) const;
 
   /// Whether `make` would succeed. Errors: the same.
   expected<unit> check(const std::string& name, const dissemination_params& params) const;
-
-private:
-  std::string known() const;
-
-  std::map<std::string, dissemination_factory> factories_;
 };
 
 /// Reads unsigned parameters within limits, and finds unknown ones.

@@ -38,7 +38,7 @@ struct block_fixture : node_fixture {
     o.on_fatal = [&fatal = h->fatal](const error&) { ++fatal; };
     h->n = start("mem://blocks-" + std::to_string(seed), std::move(o));
     domain_options d;
-    options.storage.teach(d.protocols);
+    d.protocols.storage = options.storage;
     auto domains = node_domains::start(*h->n, std::move(d));
     REQUIRE(domains);
     h->domains = std::move(*domains);

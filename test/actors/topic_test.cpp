@@ -15,11 +15,14 @@ using namespace hanse;
 namespace {
 
 struct topic_fixture : node_fixture {
+  topic_options options;
+  protocol_stack stack = domain_config{}.stack;
+
   std::unique_ptr<member_node> host(std::uint64_t seed, const std::filesystem::path& data_dir = {}) {
     node_options o;
     o.key = key_of(seed);
     o.data_dir = data_dir;
-    auto m = member_node::start(system, options_at("mem://topics-" + std::to_string(seed), std::move(o)));
+    auto m = member_node::start(system, options_at("mem://topics-" + std::to_string(seed), std::move(o)), {}, options);
     REQUIRE(m);
     return std::make_unique<member_node>(std::move(*m));
   }
@@ -30,6 +33,7 @@ struct topic_fixture : node_fixture {
     c.domain = key_of(owner).identity();
     c.version = 1;
     c.name = "lab";
+    c.stack = stack;
     c.introducers = {make_introducer(*parse_ticket((*hosts.begin())->node->ticket()))};
     for (auto* h : hosts) REQUIRE(h->domains->enter({sign(c, key_of(owner)), {}, "", ""}));
     for (auto* h : hosts) {
@@ -88,6 +92,22 @@ shared_bytes text(const std::string& t) {
 }
 
 } // namespace
+
+TEST_CASE_FIXTURE(topic_fixture, "a domain can use a dissemination protocol that the program has registered") {
+  stack.dissemination.id = {"mine", 1, 0};
+  REQUIRE(options.dissemination.add(stack.dissemination.id, [](const auto& context, const auto& params) {
+    return dissemination_registry::builtin().make("full-mesh/1", context, params);
+  }));
+  auto a = host(198), b = host(199);
+  const auto advert = topic_of(197, domain_of(196, {a.get(), b.get()}));
+  const auto topic = advert.value.topic;
+  REQUIRE(a->topics->add(advert));
+  const auto log = std::make_shared<event_log>();
+  REQUIRE(b->topics->listen(topic, listener(system, log)));
+  REQUIRE(joins(*b, topic));
+  REQUIRE(a->topics->publish(topic, text("hello")));
+  CHECK(eventually([&] { return log->size() == 1; }));
+}
 
 TEST_CASE_FIXTURE(topic_fixture, "every subscriber gets all events, and no answer before its question") {
   auto a = host(101), b = host(102), c = host(103);

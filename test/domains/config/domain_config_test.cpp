@@ -2,7 +2,7 @@
 // protocols.
 #include "domains/samples.hpp"
 
-#include "hanse/domains/config/protocol_registry.hpp"
+#include "hanse/protocols/wire/protocol_registry.hpp"
 
 #include <functional>
 

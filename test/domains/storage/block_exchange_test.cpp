@@ -334,15 +334,13 @@ TEST_CASE("the registry creates blocks/1 with its parameters, and says why it re
   CHECK(registry.check(blocks_protocol(), {{"window_max", "0"}}).code() == errc::bad_config);
   CHECK(registry.check({"carrier-pigeon", 1, 0}, {}).code() == errc::unsupported_protocol);
   CHECK(registry.check({"blocks", 2, 0}, {}).code() == errc::unsupported_version);
-  domain_protocols protocols = domain_protocols::builtin();
   storage_registry own;
   REQUIRE(own.add({"mine", 1, 0}, [](const storage_context& c, const protocol_parameters&) {
     return expected<std::unique_ptr<storage_protocol>>{
         std::make_unique<block_exchange>(c.store, c.key, c.random, block_exchange_config{})};
   }));
-  own.teach(protocols);
-  CHECK(protocols.storage.find({"mine", 1, 0}));
-  CHECK_FALSE(protocols.storage.find(blocks_protocol()));
+  CHECK(own.check({"mine", 1, 0}, {}));
+  CHECK_FALSE(own.find(blocks_protocol()));
 }
 
 } // namespace block_exchange_test

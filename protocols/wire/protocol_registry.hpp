@@ -3,7 +3,7 @@
 // machine of that kind.
 #pragma once
 
-#include "hanse/domains/config/domain_config.hpp"
+#include "hanse/protocols/wire/protocol_id.hpp"
 
 #include <algorithm>
 #include <map>
