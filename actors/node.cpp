@@ -8,6 +8,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/store_shell.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
+#include "hanse/transport/router/start_notices.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
 
@@ -256,6 +257,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   HANSE_TRY(auto known, result->peers());
   for (auto& p : known)
     if (p.pinned) compat::anon_send(core->router, dial_atom_v, p.id, std::string{});
+  compat::anon_send(core->router, start_notices(self, std::move(known)));
   return result;
 }
 

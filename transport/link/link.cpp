@@ -11,6 +11,8 @@ namespace {
 constexpr std::size_t read_chunk = 64 * 1024;
 // Room per read of the session: one record at most, and less if little has arrived.
 constexpr std::size_t read_min = 1024, read_max = 16 * 1024;
+// How long a node that stops waits for a silent peer, beyond some round trips, once the system has all its bytes.
+constexpr time_ms stop_silence_ms = 500;
 
 } // namespace
 
@@ -247,7 +249,7 @@ void link::tick(time_ms now, link_effects& fx) {
   metrics_.update_rate(now);
   if (const auto why = overdue()) {
     refuse(*why, fx);
-  } else if (state_ == link_state::draining && now >= drain_until_) {
+  } else if (state_ == link_state::draining && now >= next_timer()) {
     session_->shutdown(fx.output);
     end(drain_why_, fx);
   } else if (state_ == link_state::up && now >= ping_at()) {
@@ -263,7 +265,8 @@ time_ms link::next_timer() const noexcept {
   case link_state::handshake:
     return started_ + config_.handshake_ms;
   case link_state::draining:
-    return drain_until_;
+    if (drain_why_ != errc::cancelled || unwritten_ > 0) return drain_until_;
+    return std::min(drain_until_, std::max(last_input_, last_written_) + stop_silence_ms + 4 * metrics_.rtt_us / 1000);
   case link_state::up:
     break;
   default:

@@ -87,6 +87,7 @@ void router::peer_up(const identity& peer) {
   directory_.set_connected(peer, true);
   watches_.found(peer);
   run<unicast_effects>([&](auto& fx) {
+    unicast_.destination_reachable(peer, scope_.now(), fx);
     for (const auto& engine : directory_.adverts().engines_of(peer))
       unicast_.destination_reachable(engine, scope_.now(), fx);
   });

@@ -109,6 +109,15 @@ TEST_CASE("reliable unicast: retransmissions become rarer up to a limit, and a n
   CHECK(a.told().empty()); // no second retransmission, because an ack may be on its way
 }
 
+TEST_CASE(
+    "reliable unicast: a new link repeats the messages that the destination held, because it may have restarted") {
+  script_node a;
+  a.sent('a', 'b', 1, t0);
+  a.control('b', 'a', unicast_ack{t0 * 1000 + 1, 0, {}, {true}, {}, false}, t0 + 10);
+  a.machine.destination_reachable(engine('b'), t0 + 20, a.out);
+  CHECK(a.told() == lines{"transmit again a>b#1"});
+}
+
 TEST_CASE("reliable unicast: a message that selective acks show as missing is sent again before its timeout") {
   script_node a;
   for (message_id i = 1; i <= 5; ++i) a.sent('a', 'b', i, t0);
