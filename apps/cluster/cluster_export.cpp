@@ -13,9 +13,10 @@ namespace {
 
 using nlohmann::json;
 
-/// What a container runs: it writes the node's files and becomes the node.
-constexpr auto start_node = "umask 077; cd /var/lib/hanse && printf %s \"$KEY\" >node.key && "
-                            "printf %s \"$CONFIG\" >config.json && exec hanse node run config.json";
+/// Writes the node's files and becomes the node. Kubernetes opens all files to the group when it mounts a volume again.
+constexpr auto start_node =
+    "umask 077; cd /var/lib/hanse && printf %s \"$KEY\" >node.key && mkdir -p data && "
+    "chmod -R go= node.key data && printf %s \"$CONFIG\" >config.json && exec hanse node run config.json";
 
 json service_of(const std::string& name, const std::string& image, const json& variables) {
   return {{"image", image},           {"hostname", name},        {"command", {"sh", "-c", start_node}},
@@ -60,6 +61,8 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
                                {"selector", {{"app", "hanse"}}}}}}});
   auto services = json::object(), volumes = json::object();
   for (const auto& [name, base] : plan.nodes) {
+    if (for_kubernetes && name.find_first_of("._") != name.npos)
+      return error{errc::bad_config, "Kubernetes allows neither \".\" nor \"_\" in a name; rename the node " + name};
     const auto key = key_pair::generate(random);
     HANSE_CHECK(write_key_file(key_file, key, std::nullopt, random));
     const auto key_text = read_text_file(key_file, key_file_size_max);
@@ -71,7 +74,8 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
     config.update(
         {{"key_file", "node.key"}, {"listen", {"tls://0.0.0.0:7480"}}, {"advertise", {address}}, {"peers", tickets}});
     tickets.push_back(to_ticket(sign(node_advert{key.identity(), 1, {{address, 1}}, {}, name}, key)));
-    const json variables{{"KEY", *key_text}, {"CONFIG", config.dump()}};
+    const json variables{
+        {"KEY", *key_text}, {"CONFIG", config.dump()}, {"HANSE_SOCKET", "/var/lib/hanse/data/control.sock"}};
     items.push_back(stateful_set_of(name, image, variables));
     services[name] = service_of(name, image, variables);
     volumes[name] = json::object();

@@ -94,6 +94,7 @@ os.execvpe("sh", service["command"], {**os.environ, **service["environment"]})
 END_OF_PYTHON
 for i in 1 2; do
   PATH=$(dirname "$hanse"):$PATH ip netns exec $here-$i sh -c "mount -t tmpfs tmpfs /var/lib; mkdir /var/lib/hanse
+    mkdir -m 770 /var/lib/hanse/data; install -m 660 /dev/null /var/lib/hanse/node.key # as Kubernetes leaves them
     mount --bind names /etc/hosts; exec python3 container n$i" >container$i.log 2>&1 &
   started+=($!)
 done
