@@ -134,14 +134,16 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   } else {
     disk->table = std::make_unique<memory_block_table>();
   }
-  disk->random.fill(options.store.scrub_start.bytes);
+  core->services->random().fill(options.store.scrub_start.bytes);
   HANSE_TRY(disk->store, block_store::open(*disk->table, options.store));
   auto setup = std::make_shared<const block_setup>(
       block_setup{options.storage, std::move(options.quotas), options.store.quota_bytes});
   using impl = block_actor::stateful_impl<block_shell>;
+  const bool is_simulated = core->services->run_actors([] { return true; }); // then no actor may have its own thread
   auto actor = caf::actor_cast<block_actor>(
-      durable ? n.system().spawn<impl, caf::detached>(core, domains.handle(), std::move(disk), std::move(setup))
-              : n.system().spawn<impl>(core, domains.handle(), std::move(disk), std::move(setup)));
+      durable && !is_simulated
+          ? n.system().spawn<impl, caf::detached>(core, domains.handle(), std::move(disk), std::move(setup))
+          : n.system().spawn<impl>(core, domains.handle(), std::move(disk), std::move(setup)));
   std::unique_ptr<node_blocks> result{new node_blocks{core, domains.handle(), actor}};
   std::set<std::string> names;
   for (const auto& id : options.storage.known()) names.insert(id.name);
@@ -154,7 +156,7 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
 expected<eris_key> node_blocks::secret_of(const put_request& wish) {
   if (wish.is_private) {
     eris_key secret{};
-    system_random{}.fill(secret);
+    core_->services->random().fill(secret);
     return secret;
   }
   HANSE_TRY(const auto answer, ask<std::vector<bytes>>(*core_, domains_, secret_atom_v, wish.domain));

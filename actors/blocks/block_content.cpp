@@ -78,7 +78,7 @@ caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content
   };
   if (wish.is_private) {
     eris_key secret;
-    disk_->random.fill(secret);
+    core_->services->random().fill(secret);
     with_secret(secret);
     return promise;
   }

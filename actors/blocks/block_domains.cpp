@@ -44,8 +44,8 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
     e.protocol = wanted;
     if (const auto q = setup_->quotas.find(report.domain); q != setup_->quotas.end())
       store().set_quota(report.domain, q->second);
-    auto made =
-        setup_->storage.make(wanted.id, {store(), *core_->key, disk_->random, report.domain}, wanted.parameters);
+    auto made = setup_->storage.make(wanted.id, {store(), *core_->key, core_->services->random(), report.domain},
+                                     wanted.parameters);
     if (made) {
       e.machine = *std::move(made);
       if (const auto trees = trees_.find(report.domain); trees != trees_.end())

@@ -33,7 +33,6 @@ inline constexpr std::size_t block_commits_max = 4096;             ///< requests
 struct block_disk {
   std::unique_ptr<block_table> table;
   std::optional<block_store> store;
-  system_random random;
 };
 
 /// What the actor is made with.

@@ -16,6 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr auto poll_interval = 20ms;      // between two attempts
 constexpr auto request_max = 15s;         // for a request without a timeout of its own
+constexpr auto answer_grace = 1s;         // for a node to say how a request ended whose time is up
 constexpr auto exit_grace = 1s;           // for a process to end after it has closed its output
 constexpr auto stop_grace = 5s;           // between SIGTERM and SIGKILL
 constexpr std::size_t tail_bytes = 65536; // read from the end of a log
@@ -62,12 +63,12 @@ struct cluster::node {
 
   fs::path config_file() const { return directory / "config.json"; }
   fs::path log() const { return directory / "node.log"; }
+  bool runs() { return process ? !process->ended() : wanted; } ///< a simulated node has no process
 
   node_summary summary() {
     std::lock_guard lock{mutex};
     const auto identity = ready.is_object() ? ready["identity"].get<std::string>() : "";
-    const auto running = process && !process->ended();
-    return {name, identity, directory, socket, process ? process->pid() : 0, starts, running, paused};
+    return {name, identity, directory, socket, process ? process->pid() : 0, starts, runs(), paused};
   }
 };
 
@@ -92,6 +93,7 @@ cluster::node& cluster::find(const std::string& name) const {
 }
 
 expected<unit> cluster::make_network(step_scope& scope) {
+  if (options_.simulation) network_facts_.kind = "simulated";
   if (!options_.hosts.empty()) {
     if (plan_.network == network_kind::namespaces)
       return error{errc::bad_config, "hosts have their own network; with \"network\": \"auto\" the scenario runs there "
@@ -104,7 +106,7 @@ expected<unit> cluster::make_network(step_scope& scope) {
               remote_hosts::connect(options_.hosts, names, options_.directory, starter_, scope.deadline, scope.abort));
     return ok();
   }
-  if (plan_.network == network_kind::loopback) return ok();
+  if (plan_.network == network_kind::loopback || options_.simulation) return ok();
   auto made = cluster_network::make(plan_, options_.keep);
   if (!made && plan_.network == network_kind::automatic) {
     network_facts_.note = "loopback, as no network namespaces can be made: " + made.error().detail;
@@ -125,7 +127,9 @@ expected<unit> cluster::make_network(step_scope& scope) {
 
 expected<unit> cluster::prepare(step_scope& scope) {
   HANSE_CHECK(make_network(scope));
-  system_random random;
+  for (std::uint32_t i = 0; i < nodes_.size() && network() && network_facts_.note.empty(); ++i)
+    for (const auto& link : plan_.scenario.links)
+      if (sim::in_group(plan_.scenario, i, link.to)) HANSE_CHECK(network()->shape(nodes_[i]->name, link.path));
   for (auto& n : nodes_) {
     HANSE_CHECK(make_private_directory(n->directory));
     auto config = *n->config;
@@ -136,8 +140,8 @@ expected<unit> cluster::prepare(step_scope& scope) {
     if (hosts_) n->socket = n->directory.string() + ".sock"; // which leads to that one
     HANSE_CHECK(write_new_file(n->config_file(), config.dump(2) + "\n"));
     auto key_file = n->directory / config.value("key_file", "node.key");
-    if (fs::exists(key_file)) continue;
-    HANSE_CHECK(write_key_file(key_file, key_pair::generate(random), std::nullopt, random));
+    if (options_.simulation || fs::exists(key_file)) continue;
+    HANSE_CHECK(write_key_file(key_file, key_pair::generate(random_), std::nullopt, random_));
   }
   return hosts_ ? hosts_->copy_cluster(options_.program) : ok();
 }
@@ -152,16 +156,19 @@ expected<unit> cluster::launch(node& n) {
   spec.directory = n.directory; // files that an engine writes without a path stay there
   spec.die_with_parent = !options_.keep;
   if (network_) spec.network = network_->network_of(n.name);
-  HANSE_TRY(auto process, starter_.start(std::move(spec)));
+  if (options_.simulation) HANSE_CHECK(options_.simulation->start(n.name));
   std::lock_guard lock{n.mutex};
-  n.process.emplace(std::move(process));
+  if (!options_.simulation) {
+    HANSE_TRY(auto process, starter_.start(std::move(spec)));
+    n.process.emplace(std::move(process));
+  }
   n.wanted = true;
   n.paused = false;
   ++n.starts;
   return ok();
 }
 
-expected<unit> cluster::await_ready(node& n, step_scope& scope) {
+control_result cluster::read_ready_line(node& n, step_scope& scope) {
   unique_fd output;
   {
     std::lock_guard lock{n.mutex};
@@ -181,6 +188,11 @@ expected<unit> cluster::await_ready(node& n, step_scope& scope) {
                                         " before it was ready"};
   }
   if (!line) return error{line.error().code, n.name + " is not ready"};
+  return ready;
+}
+
+expected<unit> cluster::await_ready(node& n, step_scope& scope) {
+  HANSE_TRY(auto ready, options_.simulation ? ask(n.name, {{"command", "status"}}, scope) : read_ready_line(n, scope));
   identities_.put(n.name, ready["identity"]);
   std::lock_guard lock{n.mutex};
   n.ready = std::move(ready);
@@ -206,6 +218,11 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope) {
 expected<unit> cluster::end(const std::string& name, int signal, step_scope& scope) {
   auto& n = find(name);
   scope.involve(name);
+  if (options_.simulation) {
+    if (!std::exchange(n.wanted, false)) return error{errc::not_found, name + " is not running"};
+    options_.simulation->end(name, signal == SIGKILL);
+    return ok();
+  }
   bool may_fail = signal != SIGTERM;
   {
     std::lock_guard lock{n.mutex};
@@ -235,23 +252,27 @@ expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& 
   auto& n = find(name);
   scope.involve(name);
   std::lock_guard lock{n.mutex};
-  if (!n.process || n.process->ended()) return error{errc::not_found, name + " is not running"};
-  n.process->signal(paused ? SIGSTOP : SIGCONT);
+  if (!n.runs()) return error{errc::not_found, name + " is not running"};
+  n.process ? n.process->signal(paused ? SIGSTOP : SIGCONT) : options_.simulation->pause(name, paused);
   n.paused = paused;
   return ok();
 }
 
-control_result cluster::ask(const std::string& name, const json& request, step_scope& scope) {
+control_result cluster::ask(const std::string& name, const json& request, step_scope& scope, int file) {
   scope.involve(name);
   auto limit = scope.left();
-  if (!request.contains("timeout_ms")) limit = std::min<milliseconds>(limit, request_max);
-  auto answer = ask_node(find(name).socket, request, limit, &scope.abort);
+  if (request.contains("timeout_ms"))
+    limit += answer_grace;
+  else if (file < 0)
+    limit = std::min<milliseconds>(limit, request_max);
+  auto answer = options_.simulation ? options_.simulation->ask(name, request, limit, file)
+                                    : ask_node(find(name).socket, request, limit, &scope.abort, file);
   if (answer || answer.error() == errc::cancelled) return answer;
   return error{answer.error().code, name + ": " + answer.error().detail};
 }
 
 expected<unit> cluster::check_alive(milliseconds grace) {
-  auto deadline = steady_now() + grace;
+  auto deadline = steady_now() + (options_.simulation ? 0ms : grace);
   do {
     for (auto& n : nodes_) {
       std::lock_guard lock{n->mutex};
@@ -271,10 +292,6 @@ expected<std::string> cluster::ticket_of(const std::string& name) {
   return n.ready["ticket"].get<std::string>();
 }
 
-fs::path cluster::socket_of(const std::string& name) const {
-  return find(name).socket;
-}
-
 expected<std::string> cluster::send_file(const fs::path& file, const std::string& name) const {
   if (!hosts_) return fs::absolute(file).string();
   HANSE_TRY(const auto there, hosts_->send(fs::absolute(file), name));
@@ -283,10 +300,6 @@ expected<std::string> cluster::send_file(const fs::path& file, const std::string
 
 expected<unit> cluster::fetch_file(const fs::path& file, const std::string& name) const {
   return hosts_ ? hosts_->fetch(file, name) : ok();
-}
-
-fs::path cluster::directory_of(const std::string& name) const {
-  return find(name).directory;
 }
 
 std::string cluster::log_tail(const std::string& name, std::size_t lines) const {

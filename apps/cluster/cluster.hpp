@@ -2,9 +2,8 @@
 #pragma once
 
 #include "hanse/apps/cluster/child_process.hpp"
-#include "hanse/apps/cluster/cluster_network.hpp"
 #include "hanse/apps/cluster/remote_hosts.hpp"
-#include "hanse/apps/control/control_backend.hpp"
+#include "hanse/apps/cluster/simulated_nodes.hpp"
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
 
@@ -15,10 +14,11 @@
 namespace hanse::app {
 
 struct cluster_options {
-  std::filesystem::path program;       ///< runs a node as PROGRAM node run --json CONFIG
-  std::filesystem::path directory;     ///< contains a directory for each node
-  bool keep = false;                   ///< nodes may outlive this process
-  std::vector<std::string> hosts = {}; ///< the machines that run the nodes; none: this one
+  std::filesystem::path program;         ///< runs a node as PROGRAM node run --json CONFIG
+  std::filesystem::path directory;       ///< contains a directory for each node
+  bool keep = false;                     ///< nodes may outlive this process
+  std::vector<std::string> hosts = {};   ///< the machines that run the nodes; none: this one
+  simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
 };
 
 /// The deadline of a step, and the nodes that it used. Their logs are shown if the step fails. Thread-safe.
@@ -106,7 +106,7 @@ struct kept_content {
 
 /// The network of the nodes, for the output and the report.
 struct network_summary {
-  std::string kind = "loopback"; ///< or "namespaces", "hosts"
+  std::string kind = "loopback"; ///< or "namespaces", "hosts", "simulated"
   std::string links;             ///< of namespaces: "veth" (plain or with netem), "emulated"
   std::string note;              ///< where the network differs from the scenario, and why
   std::string removal;           ///< how to remove it, if it is kept
@@ -134,11 +134,11 @@ public:
   /// Pauses a node's process with SIGSTOP, or resumes it with SIGCONT.
   expected<unit> pause(const std::string& node, bool paused, step_scope& scope);
 
-  /// Sends a request to a node's control socket. Waits at most until the step's deadline.
-  control_result ask(const std::string& node, const nlohmann::json& request, step_scope& scope);
+  /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
+  control_result ask(const std::string& node, const nlohmann::json& request, step_scope& scope, int file = -1);
 
-  /// The control socket of a node, for requests that `ask` does not cover.
-  std::filesystem::path socket_of(const std::string& node) const;
+  /// Returns the source of keys, which follows from the seed in a simulation.
+  random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
 
   /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
   expected<std::string> identity_of(const endpoint& e, step_scope& scope);
@@ -163,15 +163,14 @@ public:
   expected<std::string> send_file(const std::filesystem::path& file, const std::string& node) const;
   expected<unit> fetch_file(const std::filesystem::path& file, const std::string& node) const;
 
-  /// Returns a node's directory, in which its process runs.
-  std::filesystem::path directory_of(const std::string& node) const;
-
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 
-  /// The namespaces, between `prepare` and `stop_all`. Null if there are none; the summary's note says why.
-  cluster_network* network() const noexcept { return network_.get(); }
+  /// The network, between `prepare` and `stop_all`. Null if steps cannot change it; the summary's note says why.
+  network_control* network() const noexcept {
+    return network_ ? static_cast<network_control*>(network_.get()) : options_.simulation;
+  }
   const network_summary& network_facts() const noexcept { return network_facts_; }
 
   void stop_all();
@@ -189,11 +188,13 @@ private:
   node& find(const std::string& name) const;
   expected<unit> make_network(step_scope& scope);
   expected<unit> launch(node& n);
+  control_result read_ready_line(node& n, step_scope& scope);
   expected<unit> await_ready(node& n, step_scope& scope);
   expected<std::string> value_of(const std::string& variable, step_scope& scope);
 
   const scenario_file& plan_;
   cluster_options options_;
+  system_random random_;
   process_starter starter_;                  ///< must outlive the nodes, so it is declared before them
   std::unique_ptr<cluster_network> network_; ///< fixed after `prepare`
   std::unique_ptr<remote_hosts> hosts_;      ///< fixed after `prepare`

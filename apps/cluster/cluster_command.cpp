@@ -13,17 +13,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-struct run_options {
-  std::string scenario;
-  std::string report;
-  std::string junit;
-  std::string logs;
-  std::string file;
-  std::vector<std::string> set;
-  std::string hosts;
-  bool keep = false;
-};
-
 expected<fs::path> make_directory() {
   std::error_code ec;
   auto base = fs::temp_directory_path(ec);
@@ -32,7 +21,7 @@ expected<fs::path> make_directory() {
   return fs::path{text};
 }
 
-expected<scenario_variables> variables_of(const run_options& o) {
+expected<scenario_variables> variables_of(const cluster_arguments& o) {
   scenario_variables variables;
   if (!o.file.empty()) variables["file"] = fs::absolute(o.file).string();
   for (const auto& text : o.set) {
@@ -45,7 +34,7 @@ expected<scenario_variables> variables_of(const run_options& o) {
 }
 
 /// The command fails if a report cannot be written, even after a successful run, because other programs rely on it.
-void write_reports(command_context& c, const run_options& o, const run_report& report) {
+void write_reports(command_context& c, const cluster_arguments& o, const run_report& report) {
   const auto write = [&](const std::string& file, const std::string& text) {
     if (file.empty()) return;
     if (auto written = replace_file(file, text); !written) c.fail("write the report", written.error());
@@ -66,33 +55,6 @@ void collect_logs(command_context& c, const fs::path& directory, const run_repor
   }
 }
 
-void cluster_run_command(command_context& c, const run_options& o) {
-  auto variables = variables_of(o);
-  if (!variables) return c.usage_error(variables.error().detail);
-  auto plan = load_scenario(o.scenario, scenario_runner::processes, *variables);
-  if (!plan) return c.fail("read the scenario", plan.error());
-  std::vector<std::string> hosts;
-  if (!o.hosts.empty()) {
-    auto list = read_hosts(o.hosts);
-    if (!list) return c.fail("read the hosts", list.error());
-    hosts = *std::move(list);
-  }
-  std::error_code ec;
-  auto program = fs::read_symlink("/proc/self/exe", ec);
-  if (ec) return c.fail("find this program's file", {errc::io_error, ec.message()});
-  auto directory = make_directory();
-  if (!directory) return c.fail("make a directory for the nodes", directory.error());
-
-  interrupt_watch interrupts;
-  timeline shown{c.out, style_of_stdout(), c.json};
-  auto report = cluster_run{*plan, {program, *directory, o.keep, hosts}, shown, interrupts.abort}.run();
-  if (!o.logs.empty()) collect_logs(c, o.logs, report);
-  if (!report.kept && (report.ok || report.interrupted)) fs::remove_all(*directory, ec);
-  c.print(to_json(report), [&] { print_summary(c.out, report); });
-  if (!report.ok) c.exit_code = exit_failed;
-  write_reports(c, o, report);
-}
-
 struct export_options {
   std::string scenario;
   std::string compose, kubernetes; ///< where to write; one of them
@@ -109,12 +71,52 @@ void cluster_export_command(command_context& c, const export_options& o) {
   else
     written = text.error();
   if (!written) return c.fail("export the cluster", written.error());
-  const auto next = (o.compose.empty() ? "kubectl apply -f " : "docker compose up -f ") + file;
+  const auto next =
+      (o.compose.empty() ? "kubectl apply -f " : "docker compose -f ") + file + (o.compose.empty() ? "" : " up");
   c.print({{"file", file}, {"nodes", plan->nodes.size()}},
           [&] { c.out << file << " has " << plan->nodes.size() << " nodes and their keys\nnext  " << next << '\n'; });
 }
 
 } // namespace
+
+std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& o, scenario_runner runner) {
+  const auto variables = variables_of(o);
+  auto plan = variables ? load_scenario(o.scenario, runner, *variables, o.seed) : variables.error();
+  if (plan) return *std::move(plan);
+  variables ? c.fail("read the scenario", plan.error()) : c.usage_error(plan.error().detail);
+  return std::nullopt;
+}
+
+void run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan, scenario_runner runner) {
+  std::vector<std::string> hosts;
+  if (!o.hosts.empty()) {
+    auto list = read_hosts(o.hosts);
+    if (!list) return c.fail("read the hosts", list.error());
+    hosts = *std::move(list);
+  }
+  std::error_code ec;
+  auto program = fs::read_symlink("/proc/self/exe", ec);
+  if (ec) return c.fail("find this program's file", {errc::io_error, ec.message()});
+  auto directory = make_directory();
+  if (!directory) return c.fail("make a directory for the nodes", directory.error());
+
+  interrupt_watch interrupts;
+  auto simulation =
+      runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
+  if (!simulation) {
+    fs::remove(*directory, ec);
+    return c.fail("simulate the nodes", simulation.error());
+  }
+  timeline shown{c.out, style_of_stdout(), c.json};
+  auto report =
+      cluster_run{plan, {program, *directory, o.keep, hosts, simulation->get()}, shown, interrupts.abort}.run();
+  simulation->reset();
+  if (!o.logs.empty()) collect_logs(c, o.logs, report);
+  if (!report.kept && (report.ok || report.interrupted)) fs::remove_all(*directory, ec);
+  c.print(to_json(report), [&] { print_summary(c.out, report); });
+  if (!report.ok) c.exit_code = exit_failed;
+  write_reports(c, o, report);
+}
 
 void add_cluster_commands(CLI::App& program, command_context& context) {
   auto* cluster = program.add_subcommand("cluster", "Run several nodes for a test");
@@ -122,7 +124,7 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
   cluster->footer("Example:\n  hanse cluster run demo.json");
 
   auto* r = cluster->add_subcommand("run", "Run a scenario: start its nodes, perform its steps, stop the nodes");
-  auto o = std::make_shared<run_options>();
+  auto o = std::make_shared<cluster_arguments>();
   r->add_option("SCENARIO.json", o->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
   r->add_option("--report", o->report, "Write a JSON report to this file")->type_name("FILE.json");
   r->add_option("--junit", o->junit, "Write a JUnit report to this file, with a case for each step")
@@ -137,7 +139,10 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
   r->add_option("--set", o->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
   r->footer("Exit status 1 if a step fails. Ctrl-C stops every node.\n\n"
             "Example:\n  hanse cluster run demo.json --file README.md --report report.json");
-  r->callback([&context, o] { cluster_run_command(context, *o); });
+  r->callback([&context, o] {
+    if (const auto plan = read_scenario(context, *o, scenario_runner::processes))
+      run_cluster(context, *o, *plan, scenario_runner::processes);
+  });
 
   auto* e = cluster->add_subcommand("export", "Write a scenario's nodes as a manifest for containers");
   auto to = std::make_shared<export_options>();

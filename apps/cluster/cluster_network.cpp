@@ -5,7 +5,6 @@
 
 #include "hanse/apps/cluster/child_process.hpp"
 #include "hanse/apps/commands/text_file.hpp"
-#include "hanse/apps/commands/text_table.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -135,9 +134,6 @@ expected<unit> cluster_network::build(const scenario_file& plan, bool keep) {
   }
   HANSE_CHECK(ip_batch(prefix_, ports));
   if (emulated_) emulated_->start();
-  for (std::uint32_t i = 0; i < members_.size() && unshaped_.empty(); ++i)
-    for (const auto& link : plan.scenario.links)
-      if (sim::in_group(plan.scenario, i, link.to)) HANSE_CHECK(shape(members_[i].name, link.path));
   return ok();
 }
 

@@ -6,14 +6,28 @@
 
 namespace hanse::app {
 
-/// Thread-safe after `make`. The destructor removes the namespaces, unless `keep` was called.
-class cluster_network {
+/// What steps can do to a network, real or simulated.
+class network_control {
 public:
-  /// Removes what killed runs have left, creates namespaces and links, and shapes the links as the scenario says. With
-  /// `keep`, nodes and network may outlive this process. Errors, whose detail says what to do: `permission_denied` (not
-  /// root), `not_found` (no iproute2), `io_error`.
+  virtual ~network_control() = default;
+
+  /// Shapes a node's link from now on. Only if links can be shaped. Error: `io_error`.
+  virtual expected<unit> shape(const std::string& node, const sim_path& path) = 0;
+
+  /// Drops all packets between the groups, of which each node must be in one. A single group ends the partition.
+  /// Packets that are already on their way may still arrive. Packets from `mute` nodes to other nodes are dropped, too.
+  virtual expected<unit> partition(const std::vector<std::vector<std::string>>& groups,
+                                   const std::vector<std::string>& mute) = 0;
+};
+
+/// Thread-safe after `make`. The destructor removes the namespaces, unless `keep` was called.
+class cluster_network final : public network_control {
+public:
+  /// Removes what killed runs have left, and creates namespaces and links. With `keep`, nodes and network may outlive
+  /// this process. Errors, whose detail says what to do: `permission_denied` (not root), `not_found` (no iproute2),
+  /// `io_error`.
   static expected<std::unique_ptr<cluster_network>> make(const scenario_file& plan, bool keep);
-  ~cluster_network();
+  ~cluster_network() override;
   cluster_network(const cluster_network&) = delete;
   cluster_network& operator=(const cluster_network&) = delete;
 
@@ -25,13 +39,9 @@ public:
   const std::string& links() const noexcept { return links_; }
   const std::string& unshaped_because() const noexcept { return unshaped_; }
 
-  /// Shapes a node's link from now on. Only if links can be shaped. Error: `io_error`.
-  expected<unit> shape(const std::string& node, const sim_path& path);
-
-  /// Drops all packets between the groups, of which each node must be in one. A single group ends the partition.
-  /// Packets that are already on their way may still arrive. Packets from `mute` nodes to other nodes are dropped, too.
+  expected<unit> shape(const std::string& node, const sim_path& path) override;
   expected<unit> partition(const std::vector<std::vector<std::string>>& groups,
-                           const std::vector<std::string>& mute = {});
+                           const std::vector<std::string>& mute) override;
 
   /// Leaves the network to the nodes that keep running, and returns the command that removes it.
   std::string keep();

@@ -9,6 +9,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t log_lines = 15;
+constexpr auto round_pause = 1ms;   // between repetitions, so that virtual time passes even if no step waits
 constexpr auto death_grace = 200ms; // a node that dies during a step closes its socket before it has ended
 
 std::uint64_t micros(std::chrono::steady_clock::duration d) {
@@ -23,9 +24,8 @@ struct cluster_run::background {
   std::atomic<bool> join_wanted = false;
   bool joined = false;
   std::unique_ptr<step_scope> scope;
-  std::shared_future<step_result> outcome; ///< its destructor waits for the steps
-
-  bool has_ended() const { return outcome.wait_for(0s) == std::future_status::ready; }
+  step_result outcome = errc::internal; ///< valid when the worker has ended
+  std::optional<task> worker;
 };
 
 cluster_run::cluster_run(const scenario_file& plan, cluster_options options, timeline& shown, stop_event& abort)
@@ -54,7 +54,7 @@ run_report cluster_run::run() {
     auto told = std::any_of(records_.begin(), records_.end(), [](auto& r) { return !r.problem.empty(); });
     if (!told) report.problem = to_string(end.error());
   }
-  for (auto& b : backgrounds_) b.outcome.wait();
+  for (auto& b : backgrounds_) b.worker.reset();
   report.ok = end.has_value();
   conclude(report);
   return report;
@@ -154,7 +154,7 @@ void cluster_run::start_background(const scenario_step& step, step_record& recor
   b.record = &record;
   b.scope = std::make_unique<step_scope>(std::min(deadline_, steady_now() + step.timeout), abort_);
   shown_.note("in the background: " + step.name);
-  b.outcome = std::async(std::launch::async, [this, &b] { return work(b); });
+  b.worker.emplace([this, &b] { b.outcome = work(b); });
 }
 
 step_result cluster_run::work(background& b) {
@@ -173,7 +173,7 @@ step_result cluster_run::work(background& b) {
     }
     all.detail = std::move(detail);
     ++rounds;
-  } while (outcome && b.step->repeat && !b.join_wanted);
+  } while (outcome && b.step->repeat && !b.join_wanted && !abort_.wait_until(steady_now() + round_pause));
   if (rounds > 1) all.detail = std::to_string(rounds) + " rounds, each: " + all.detail;
   return outcome ? step_result{all} : outcome;
 }
@@ -181,13 +181,13 @@ step_result cluster_run::work(background& b) {
 expected<unit> cluster_run::join_one(background& b, step_scope& scope) {
   if (b.joined) return ok();
   b.join_wanted = true;
-  while (!b.has_ended()) {
-    if (auto waited = scope.pause(); !waited && !b.has_ended())
+  while (!b.worker->has_ended()) {
+    if (auto waited = scope.pause(); !waited && !b.worker->has_ended())
       return error{waited.error().code, "\"" + b.step->name + "\" goes on"};
   }
   b.joined = true;
-  finish(*b.record, b.outcome.get(), *b.scope);
-  if (!b.outcome.get()) return b.outcome.get().error();
+  finish(*b.record, b.outcome, *b.scope);
+  if (!b.outcome) return b.outcome.error();
   return ok();
 }
 
@@ -204,7 +204,7 @@ step_result cluster_run::join(const std::vector<std::string>& names, step_scope&
 
 expected<unit> cluster_run::check_backgrounds() {
   for (auto& b : backgrounds_) {
-    if (b.joined || !b.has_ended() || b.outcome.get()) continue;
+    if (b.joined || !b.worker->has_ended() || b.outcome) continue;
     step_scope scope{deadline_, abort_};
     return join_one(b, scope);
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/apps/cluster/timeline.hpp"
+#include "hanse/apps/commands/command.hpp"
 
 #include <list>
 
@@ -39,6 +40,20 @@ void print_summary(std::ostream& out, const run_report& report);
 /// failed step is a `failure` with the end of its nodes' logs, a step that was not reached is `skipped`, and a problem
 /// that no step caused is an `error`.
 std::string to_junit(const run_report& report, std::uint64_t now_ms);
+
+/// The command line of a run.
+struct cluster_arguments {
+  std::string scenario, report, junit, logs, file, hosts;
+  std::vector<std::string> set;
+  std::optional<std::uint64_t> seed;
+  bool keep = false;
+};
+
+/// Reads the scenario that the arguments name. Returns nothing after it has reported an error.
+std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& a, scenario_runner runner);
+
+/// Runs the steps of a scenario, prints the result, and writes the reports.
+void run_cluster(command_context& c, const cluster_arguments& a, const scenario_file& plan, scenario_runner runner);
 
 /// One run. `abort` ends it early, after Ctrl-C or a failure.
 class cluster_run {

@@ -47,7 +47,7 @@ private:
   std::ostream& out_;
   const output_style style_;
   const bool quiet_;
-  const steady_time start_ = std::chrono::steady_clock::now();
+  const steady_time start_ = steady_now();
   std::mutex mutex_;    ///< for one line at a time
   std::string running_; ///< the step that runs; guarded by mutex_
 };

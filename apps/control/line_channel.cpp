@@ -110,8 +110,18 @@ void stop_event::set() noexcept {
   [[maybe_unused]] auto n = ::write(fd_.get(), &one, sizeof one); // can only fail when it is set already
 }
 
+bool stop_event::wait_until(steady_time deadline) const noexcept {
+  if (auto* time = virtual_time::current()) return time->wait([this] { return is_set(); }, deadline);
+  return await_readable(fd_.get(), deadline) && set_;
+}
+
 bool await_readable(int fd, steady_time deadline) noexcept {
-  pollfd entry{fd, POLLIN, 0};
+  return await_poll(fd, POLLIN, deadline);
+}
+
+bool await_poll(int fd, short events, steady_time deadline) noexcept {
+  pollfd entry{fd, events, 0};
+  if (auto* time = virtual_time::current()) return time->wait([&] { return ::poll(&entry, 1, 0) > 0; }, deadline);
   while (true) {
     const auto n = ::poll(&entry, 1, poll_timeout(deadline));
     if (n >= 0 || errno != EINTR) return n > 0;

@@ -1,21 +1,14 @@
 // Text lines over local stream sockets, with limits on length and time. Linux only: SO_PEERCRED, eventfd.
 #pragma once
 
+#include "hanse/apps/control/tasks.hpp"
 #include "hanse/apps/control/unique_fd.hpp"
 #include "hanse/crypto/error.hpp"
 
-#include <atomic>
-#include <chrono>
 #include <filesystem>
 #include <optional>
 
 namespace hanse::app {
-
-using steady_time = std::chrono::steady_clock::time_point;
-
-inline steady_time steady_now() {
-  return std::chrono::steady_clock::now();
-}
 
 /// The longest path that fits a socket address.
 inline constexpr std::size_t socket_path_max = 107;
@@ -34,6 +27,7 @@ bool peer_is_owner(int socket) noexcept;
 
 /// Waits until `fd` is readable, which for a pidfd means that its process has ended. Returns false at `deadline`.
 bool await_readable(int fd, steady_time deadline) noexcept;
+bool await_poll(int fd, short events, steady_time deadline) noexcept; ///< the same for any events of poll(2)
 
 /// An event that several threads can poll for. It stays set. A thread that sees it also sees earlier writes.
 class stop_event {
@@ -44,7 +38,7 @@ public:
   int fd() const noexcept { return fd_.get(); }
 
   /// Waits for the event. Returns false at `deadline`.
-  bool wait_until(steady_time deadline) const noexcept { return await_readable(fd_.get(), deadline) && set_; }
+  bool wait_until(steady_time deadline) const noexcept;
 
 private:
   unique_fd fd_;

@@ -21,14 +21,6 @@ log_level level_of(const std::string& text) {
   return static_cast<log_level>(std::ranges::find(names, text) - std::begin(names)); // the configuration was checked
 }
 
-void register_types() {
-  [[maybe_unused]] static const bool once = [] {
-    hanse::init_global_meta_objects();
-    engines::init_global_meta_objects();
-    return true;
-  }();
-}
-
 /// Opens the UDP sockets before the node starts, which advertises their ports. Null if dtls is not allowed.
 expected<std::unique_ptr<datagram_sockets>> open_datagrams(const node_config& config) {
   if (std::ranges::find(config.schemes, "dtls") == config.schemes.end()) return std::unique_ptr<datagram_sockets>{};
@@ -81,6 +73,16 @@ constexpr const char* for_programs[] = {"content_get",   "content_put", "dial_en
 
 } // namespace
 
+expected<unit> register_types(const node_config& config) {
+  [[maybe_unused]] static const bool once = [] {
+    hanse::init_global_meta_objects();
+    engines::init_global_meta_objects();
+    return true;
+  }();
+  for (auto& file : config.plugins) HANSE_CHECK(load_plugin(file));
+  return ok();
+}
+
 runtime_config::runtime_config() {
   auto threads = std::max(2u, std::thread::hardware_concurrency());
   set("caf.scheduler.max-threads", std::size_t{threads});
@@ -89,9 +91,9 @@ runtime_config::runtime_config() {
   set("caf.logger.file.verbosity", "quiet");
 }
 
-runtime_backend::runtime_backend(node_config c, node_secrets s, end_handler end)
-    : config(std::move(c)), secrets(std::move(s)), on_end(std::move(end)), system(caf_config),
-      registry(engines::builtin()) {
+runtime_backend::runtime_backend(node_config c, node_secrets s, end_handler end, caf::actor_system* shared)
+    : config(std::move(c)), secrets(std::move(s)), on_end(std::move(end)),
+      system(shared ? *shared : own_system.emplace(caf_config)), registry(engines::builtin()) {
   for (const auto& table :
        {node_commands(), engine_commands(), domain_commands(), topic_commands(), block_commands(), upkeep_commands(),
         runtime_commands{{"dial_engine", dial_engine},
@@ -114,9 +116,7 @@ runtime_backend::~runtime_backend() {
 
 expected<std::unique_ptr<control_backend>> start_node(const node_config& config, node_secrets secrets,
                                                       end_handler on_end) {
-  register_types();
-  for (auto& file : config.plugins)
-    HANSE_CHECK(load_plugin(file)); // before the actor_system: CAF wants all types first
+  HANSE_CHECK(register_types(config));
   auto backend = std::make_unique<runtime_backend>(config, std::move(secrets), std::move(on_end));
   HANSE_CHECK(backend->start());
   return std::unique_ptr<control_backend>{std::move(backend)};
@@ -133,6 +133,7 @@ expected<unit> runtime_backend::start() {
       return error{errc::bad_config, "peers: " + to_string(added.error())};
   for (auto& peer : config.permanent_links)
     compat::anon_send(parts.node->core()->router, dial_atom_v, peer, std::string{});
+  if (simulate) return ok(); // the rest needs sockets
   HANSE_CHECK(serve_operators(*this));
   auto server = control_server::start(config.data_dir / "client.sock", *this, true);
   if (server)
@@ -181,6 +182,7 @@ expected<unit> runtime_backend::start_parts() {
   HANSE_TRY(auto udp, open_datagrams(config));
   if (udp && config.advertise.empty())
     for (auto& a : udp->addresses()) o.advertise_too.push_back(a);
+  if (simulate) simulate(o);
   block_options blocks;
   blocks.quotas = config.blocks.quotas;
   blocks.store.quota_bytes = config.blocks.quota_bytes;

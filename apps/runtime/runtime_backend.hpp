@@ -39,13 +39,17 @@ expected<unit> serve_operators(runtime_backend& n);
 control_result host_engine(runtime_backend& n, control_request& request);
 control_result dial_engine(runtime_backend& n, control_request& request);
 
+/// Loads the plug-ins and registers all message types. CAF needs them before the first actor system exists.
+expected<unit> register_types(const node_config& config);
+
 /// CAF's configuration for the program: two or more workers, no log of its own.
 struct runtime_config : caf::actor_system_config {
   runtime_config();
 };
 
 struct runtime_backend final : control_backend {
-  runtime_backend(node_config config, node_secrets secrets, end_handler on_end);
+  /// Simulated nodes use a `shared` actor system.
+  runtime_backend(node_config config, node_secrets secrets, end_handler on_end, caf::actor_system* shared = nullptr);
   ~runtime_backend() override;
 
   /// Starts the node and its engines. Errors: see start_node.
@@ -60,7 +64,7 @@ struct runtime_backend final : control_backend {
   std::string name_of(const identity& id);
 
   /// Loads the key in `file`, or creates it if there is none.
-  expected<key_pair> engine_key(const std::filesystem::path& file);
+  expected<key_pair> engine_key(node& n, const std::filesystem::path& file);
   expected<identity> spawn(node& n, const engine_config& engine, engine_options options);
   expected<unit> start_engines(node& n);
   std::filesystem::path engines_dir() const { return config.data_dir / "engines"; }
@@ -74,7 +78,9 @@ struct runtime_backend final : control_backend {
   end_handler on_end;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> log_file{nullptr, std::fclose};
   runtime_config caf_config;
-  caf::actor_system system;
+  std::optional<caf::actor_system> own_system;
+  caf::actor_system& system;
+  std::function<void(node_options&)> simulate; ///< replaces clock, network and disk; empty in a real node
   engine_registry registry;
   std::atomic<bool> ready = false;
   std::shared_ptr<void> health; ///< null without metrics

@@ -37,13 +37,9 @@ error failure_of(const char* doing, int number) {
 
 /// Waits until the file can be read or written. Stops with `cancelled` if `tell` returns false meanwhile.
 expected<unit> await_file(int file, short event, const std::function<bool()>& tell) {
-  while (true) {
-    pollfd entry{file, event, 0};
-    const auto ready = ::poll(&entry, 1, static_cast<int>(progress_interval.count()));
-    if (ready > 0) return ok();
-    if (ready < 0 && errno != EINTR) return failure_of("wait for", errno);
+  while (!await_poll(file, event, steady_now() + progress_interval))
     if (!tell()) return errc::cancelled;
-  }
+  return ok();
 }
 
 expected<std::size_t> read_file(int file, std::span<std::byte> into, const std::function<bool()>& tell) {

@@ -277,7 +277,7 @@ expected<key_pair> program_key(runtime_backend& n, const std::string& name) {
   if (n.local_engine(name)) return error{errc::already_exists, "an engine called " + name + " runs on this node"};
   const auto keys = n.engines_dir() / "clients";
   HANSE_CHECK(make_private_directory(keys));
-  return n.engine_key(keys / (name + ".key"));
+  return n.engine_key(*n.parts.node, keys / (name + ".key"));
 }
 
 } // namespace

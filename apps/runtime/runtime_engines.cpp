@@ -52,7 +52,7 @@ control_result spawn_engine(runtime_backend& n, control_request& r) {
   std::error_code ignored; // there may be none
   if (has_new_key) fs::remove(n.engines_dir() / (e.name + ".key"), ignored);
   engine_options options;
-  HANSE_TRY(options.key, n.engine_key(n.engines_dir() / (e.name + ".key")));
+  HANSE_TRY(options.key, n.engine_key(*n.parts.node, n.engines_dir() / (e.name + ".key")));
   for (const auto& d : serves) {
     HANSE_TRY(const auto domain, n.resolve_domain(d));
     options.serves.push_back(domain);
@@ -134,13 +134,13 @@ expected<identity> runtime_backend::spawn(node& n, const engine_config& e, engin
   return id;
 }
 
-expected<key_pair> runtime_backend::engine_key(const fs::path& file) {
+expected<key_pair> runtime_backend::engine_key(node& n, const fs::path& file) {
   auto key = load_key_file(file, [this]() -> expected<secret_bytes> {
     if (secrets.passphrase) return *secrets.passphrase;
     return error{errc::wrong_passphrase, "the engine's key is encrypted, the node's is not"};
   });
   if (key || key.code() != errc::not_found) return key;
-  system_random random;
+  auto& random = n.services().random();
   auto fresh = key_pair::generate(random);
   const auto passphrase = secrets.passphrase ? std::optional<byte_view>{*secrets.passphrase} : std::nullopt;
   HANSE_CHECK(write_key_file(file, fresh, passphrase, random));
@@ -156,7 +156,7 @@ expected<unit> runtime_backend::start_engines(node& n) {
   for (auto& e : config.engines) {
     if (fs::exists(engines_dir() / (e.name + ".exported"))) continue; // it lives on another node now
     engine_options options;
-    HANSE_TRY(options.key, engine_key(e.key_file.empty() ? engines_dir() / (e.name + ".key") : e.key_file));
+    HANSE_TRY(options.key, engine_key(n, e.key_file.empty() ? engines_dir() / (e.name + ".key") : e.key_file));
     options.serves = e.serves;
     if (auto made = spawn(n, e, std::move(options)); !made)
       return error{made.code(), "engine " + e.name + ": " + made.error().detail};

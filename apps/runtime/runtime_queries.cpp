@@ -195,7 +195,7 @@ control_result send(runtime_backend& n, control_request& r) {
   HANSE_CHECK(resolve_scope(n, wishes));
   m.routing = wishes.routing;
   m.transport = wishes.transport;
-  system_random{}.fill(m.trace.bytes);
+  n.parts.node->services().random().fill(m.trace.bytes);
   HANSE_TRY(const auto known, n.parts.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
   if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
     compat::anon_send(n.parts.domains->handle(), find_atom_v, m.destination);
@@ -362,13 +362,21 @@ post ping_to(const identity& node, std::uint32_t ttl_ms) {
 expected<answer> wait_for(runtime_backend& n, post p, milliseconds timeout) {
   // The node gives up a little earlier than the caller, to tell whether the message may have been handled.
   p.message.ttl_ms = ttl_of(timeout - timeout / 20);
-  const auto may_be_handled = p.reliable ? errc::in_doubt : errc::cancelled;
+  const auto may_be_handled = p.reliable;
   const auto deadline = steady_now() + timeout;
   auto future = n.parts.node->send(std::move(p));
-  while (future.wait_until(std::min(deadline, steady_now() + look_every)) != std::future_status::ready) {
-    if (n.ending) return error{may_be_handled, "the node stops"};
+  const auto await = [&](steady_time by) {
+    const auto is_ready = [&](milliseconds within = {}) {
+      return future.wait_for(within) == std::future_status::ready;
+    };
+    auto* time = virtual_time::current();
+    return time ? time->wait(is_ready, by) : is_ready(std::chrono::ceil<milliseconds>(by - steady_now()));
+  };
+  while (!await(std::min(deadline, steady_now() + look_every))) {
+    if (n.ending) return error{may_be_handled ? errc::in_doubt : errc::cancelled, "the node stops"};
     if (steady_now() >= deadline)
-      return error{errc::timed_out, "no answer within " + std::to_string(timeout.count()) + " ms"};
+      return error{may_be_handled ? errc::in_doubt : errc::timed_out,
+                   "no answer within " + std::to_string(timeout.count()) + " ms"};
   }
   auto a = future.get();
   if (a.fault) return error_of(*a.fault);

@@ -283,14 +283,19 @@ void read_common(object_reader& in, scenario_file& f) {
   f.ready_timeout = milliseconds{1000 * in.number("ready_timeout_s", 1, 3'600, 30)};
 }
 
-/// The part of a file that only processes know.
-void read_processes(object_reader& in, scenario_file& f) {
+/// Reads the part for whole nodes, which are processes unless they are simulated.
+void read_cluster(object_reader& in, scenario_file& f, bool is_simulated) {
   scenario_names names;
+  names.is_simulated = is_simulated;
+  if (is_simulated) f.network = network_kind::automatic;
   if (f.scenario.node_count() > processes_max)
     return in.problem("nodes", "expected at most " + std::to_string(processes_max) + " processes");
   read_nodes(in, f, names);
   for (const auto& g : f.scenario.groups)
-    if (g.region != sim::cloud_region{}) in.problem("nodes", "only the simulator knows regions");
+    if (g.region != sim::cloud_region{})
+      in.problem("nodes", "only the simulator knows regions, in a file without steps");
+  for (const auto& link : f.scenario.links)
+    if (link.from != "*") in.problem("links", "only the simulator knows \"from\", in a file without steps");
   if (f.network == network_kind::loopback && !f.scenario.links.empty())
     in.problem("links", "processes need \"network\": \"namespaces\" (or \"auto\") beside it");
   names.network = f.network;
@@ -342,7 +347,7 @@ sim_path read_path(object_reader& in) {
 }
 
 expected<scenario_file> parse_scenario(std::string_view text, const std::filesystem::path& file, scenario_runner runner,
-                                       const scenario_variables& variables) {
+                                       const scenario_variables& variables, std::optional<std::uint64_t> seed) {
   HANSE_TRY(auto original, json_document::parse(text, file, scenario_size_max));
   problem_list problems{original};
   auto root = original.root();
@@ -367,23 +372,21 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
       problems.add(problem.substr(0, colon), problem.substr(colon + 2));
     }
   if (problems.empty()) read_schedule(in, f);
-  if (runner == scenario_runner::simulator) {
-    if (const auto* steps = in.find("steps"); steps && steps->is_array() && !steps->empty())
-      in.problem("steps[0]", "the simulator cannot do the step \"" + field(steps->front(), "do") +
-                                 "\" yet; `hanse cluster run` can");
-  } else if (problems.empty()) {
-    read_processes(in, f);
-  }
-  for (const auto* key : {"schedule", "defaults", "steps"}) (void)in.find(key);
+  if (seed) f.seed = seed;
+  if (seed) f.schedule.reset(); // it belongs to the seed of the file
+  const bool is_simulated = runner == scenario_runner::simulator;
+  if (const auto* steps = in.find("steps"); problems.empty() && (!is_simulated || (steps && !steps->empty())))
+    read_cluster(in, f, is_simulated);
+  for (const auto* key : {"schedule", "defaults"}) (void)in.find(key);
   in.finish();
   if (!problems.empty()) return problems.to_error();
   return f;
 }
 
 expected<scenario_file> load_scenario(const std::filesystem::path& file, scenario_runner runner,
-                                      const scenario_variables& variables) {
+                                      const scenario_variables& variables, std::optional<std::uint64_t> seed) {
   HANSE_TRY(const auto text, read_text_file(file, scenario_size_max));
-  return parse_scenario(text, file, runner, variables);
+  return parse_scenario(text, file, runner, variables, seed);
 }
 
 json scenario_schema() {

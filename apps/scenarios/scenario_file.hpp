@@ -54,7 +54,7 @@ struct scenario_file {
   std::optional<std::uint64_t> seed = {};                ///< of the schedule and of all random choices
   std::optional<std::vector<sim::action>> schedule = {}; ///< replaces the one that follows from the seed
 
-  // For processes only.
+  // For processes, and for the simulator if the file has steps.
   network_kind network = network_kind::loopback;
   bool shapes_links = false;          ///< a step or the start shapes them
   milliseconds timeout{300'000};      ///< for the whole run
@@ -69,12 +69,13 @@ enum class scenario_runner { simulator, processes };
 /// Values of the scenario's variables from the command line. They replace those in "set".
 using scenario_variables = std::map<std::string, std::string>;
 
-/// Errors: `bad_config` with everything that is wrong, one a line with file, line and key path; `not_found`,
-/// `too_long`, `io_error`.
+/// `seed` replaces that of the file. Errors: `bad_config` with everything that is wrong, one a line with file, line and
+/// key path; `not_found`, `too_long`, `io_error`.
 expected<scenario_file> load_scenario(const std::filesystem::path& file, scenario_runner runner,
-                                      const scenario_variables& variables = {});
+                                      const scenario_variables& variables = {}, std::optional<std::uint64_t> seed = {});
 expected<scenario_file> parse_scenario(std::string_view text, const std::filesystem::path& file, scenario_runner runner,
-                                       const scenario_variables& variables = {});
+                                       const scenario_variables& variables = {},
+                                       std::optional<std::uint64_t> seed = {});
 
 /// Returns the JSON Schema of scenario files, with what docs/reference/scenarios.md says about each step.
 nlohmann::json scenario_schema();

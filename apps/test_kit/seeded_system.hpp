@@ -27,6 +27,10 @@ public:
   /// Ends an actor before it handles anything else.
   void kill(std::size_t job);
 
+  /// Takes a job out of the list until `put_back`, which returns all such jobs.
+  void set_aside(std::size_t job);
+  void put_back();
+
   std::uint64_t now_us() const noexcept;
   std::uint64_t next_timer_us() const noexcept; ///< UINT64_MAX: none
   void advance_us(std::uint64_t by);
@@ -34,6 +38,7 @@ public:
 private:
   class impl;
   std::unique_ptr<impl> impl_;
+  std::vector<caf::resumable*> aside_;
 };
 
 } // namespace hanse::test

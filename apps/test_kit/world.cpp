@@ -38,6 +38,7 @@ world::world(std::uint64_t seed, const sim_path& path)
 
 world::~world() {
   agenda_ = {};
+  for (auto& [name, h] : hosts_) pause(name, false);
   for (auto& [name, h] : hosts_) h.now.reset();
   end_crashed_actors();
   targets_.clear();
@@ -60,9 +61,6 @@ member_node& world::start(const std::string& name, set_up engines, node_options 
   expect(!h.now, "a node is started once");
   h.engines = std::move(engines);
   h.options = std::move(options);
-  auto disk = database::open(":memory:");
-  expect(disk.has_value(), "there is memory for a disk");
-  h.disk = std::make_shared<database>(std::move(*disk));
   boot(name, h);
   return *h.now;
 }
@@ -72,15 +70,52 @@ void world::restart(const std::string& name) {
   if (!h.now) boot(name, h);
 }
 
-void world::boot(const std::string& name, host& h) {
-  const auto before = spawned_.back().second;
+node_tuning& world::power_on(const std::string& name, node_options& o) {
+  auto& h = hosts_[name];
+  if (!h.disk) {
+    auto disk = database::open(":memory:");
+    expect(disk.has_value(), "there is memory for a disk");
+    h.disk = std::make_shared<database>(std::move(*disk));
+  }
   h.life = ++lives_;
   spawn_for(h.life);
+  net_.listen(name);
+  o.listen = {"mem://" + name};
+  o.memory = memory_;
+  auto tuning = std::make_shared<node_tuning>(o.tuning ? *o.tuning : node_tuning{});
+  tuning->environment.now_us = [this] { return wall_start_us + system_.now_us(); };
+  tuning->environment.random = std::make_shared<seeded_random>(random_.next_u64());
+  tuning->environment.run_actors = [this](const auto& done) { run(now_ms() + answer_ms, done); };
+  tuning->store = h.disk;
+  o.tuning = tuning;
+  return *tuning;
+}
+
+void world::power_off(const std::string& name) {
+  net_.crash(name, now_ms());
+  memory_->forget(name);
+  dead_.insert(hosts_.at(name).life);
+  pause(name, false);
+}
+
+void world::work_for(const std::string& name) {
+  spawn_for(hosts_.at(name).life);
+}
+
+void world::pause(const std::string& name, bool paused) {
+  if (paused) paused_.insert(hosts_.at(name).life);
+  if (!paused && paused_.erase(hosts_.at(name).life) > 0) system_.put_back();
+}
+
+bool world::is_paused(const std::string& name) const {
+  return paused_.contains(hosts_.at(name).life);
+}
+
+void world::boot(const std::string& name, host& h) {
+  const auto before = spawned_.back().second;
   auto o = h.options;
   o.name = name;
   if (!o.key) o.key = key("node " + name);
-  o.listen = {"mem://" + name};
-  o.memory = memory_;
   for (auto& protocols : {domain_node_protocols(), topic_node_protocols()})
     o.speaks.insert(o.speaks.end(), protocols.begin(), protocols.end());
   if (!o.sink) {
@@ -91,13 +126,7 @@ void world::boot(const std::string& name, host& h) {
       note(line);
     };
   }
-  auto tuning = std::make_shared<node_tuning>(o.tuning ? *o.tuning : node_tuning{});
-  tuning->environment.now_us = [this] { return wall_start_us + system_.now_us(); };
-  tuning->environment.random = std::make_shared<seeded_random>(random_.next_u64());
-  tuning->environment.run_actors = [this](const auto& done) { run(now_ms() + answer_ms, done); };
-  tuning->store = h.disk;
-  o.tuning = std::move(tuning);
-  net_.listen(name);
+  power_on(name, o);
 
   member_node m;
   auto node = hanse::node::start(actors(), std::move(o));
@@ -124,9 +153,7 @@ void world::crash(const std::string& name) {
   auto& h = hosts_.at(name);
   if (!h.now) return;
   note(name + " crashes");
-  net_.crash(name, now_ms());
-  memory_->forget(name);
-  dead_.insert(h.life);
+  power_off(name);
   const auto core = h.now->node->core();
   for (const auto& engine : core->locals()) {
     dead_engines_.insert(engine->id());
@@ -217,7 +244,9 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
 void world::step() {
   const auto job = random_.below(system_.jobs()); // CAF guarantees no order between actors
   if (is_dead(job)) return system_.kill(job);
-  spawn_for(life_of(system_.actor_of(job)));
+  const auto life = life_of(system_.actor_of(job));
+  if (paused_.contains(life)) return system_.set_aside(job);
+  spawn_for(life);
   system_.run(job);
 }
 

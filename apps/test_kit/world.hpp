@@ -62,6 +62,10 @@ public:
   void crash(const std::string& name);
   void restart(const std::string& name); ///< after a crash
 
+  /// Pauses or resumes a node. Its actors handle nothing meanwhile, but its clock goes on.
+  void pause(const std::string& name, bool paused);
+  bool is_paused(const std::string& name) const;
+
   bool is_up(const std::string& name) const;
   member_node& member(const std::string& name); ///< valid until the node crashes
   node& operator[](const std::string& name) { return *member(name).node; }
@@ -72,6 +76,13 @@ public:
   /// Creates a domain with these members, or a topic in a domain.
   identity domain(const std::string& name, const std::vector<std::string>& members);
   identity topic(const identity& domain, const std::string& name, const std::string& member);
+
+  // --- nodes that the caller starts and destroys itself ---
+
+  /// Begins a life of a node, and gives `options` its clock, randomness, network and disk. Returns their tuning.
+  node_tuning& power_on(const std::string& name, node_options& options);
+  void power_off(const std::string& name); ///< its actors handle nothing more, and its links break
+  void work_for(const std::string& name);  ///< the actors that the caller spawns next belong to this node
 
   // --- requests ---
 
@@ -100,6 +111,7 @@ public:
   // --- time ---
 
   time_ms now_ms() const noexcept { return system_.now_us() / 1000; } ///< since the world began
+  bool is_idle() const noexcept { return system_.jobs() == 0; }       ///< no actor has work until time passes
   void run_for(time_ms duration);
   bool run_until(const std::function<bool()>& done, time_ms timeout_ms = 60'000);
   void after(time_ms delay, std::function<void()> action); ///< while the world runs
@@ -152,7 +164,7 @@ private:
   std::map<std::string, host> hosts_;
   std::map<std::string, key_pair> keys_;
   std::vector<std::pair<caf::actor_id, std::uint32_t>> spawned_; ///< life of a node by its first actor; 0: the test
-  std::set<std::uint32_t> dead_;                                 ///< lives
+  std::set<std::uint32_t> dead_, paused_;                        ///< lives
   std::set<caf::actor_id> dead_engines_;
   std::uint32_t lives_ = 0, depth_ = 0;
   kept_faults kept_faults_;

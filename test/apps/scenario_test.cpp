@@ -209,8 +209,8 @@ TEST_CASE("each runner refuses steps and faults that it does not support, and na
   const auto refused = [&](const std::string& more, scenario_runner who) {
     return parse_scenario(rules + more + "}", "s.json", who).error().detail;
   };
-  CHECK(has(refused(R"("steps": [{"do": "add"}])", scenario_runner::simulator),
-            "steps[0]: the simulator cannot do the step \"add\" yet; `hanse cluster run` can"));
+  CHECK(has(refused(R"("steps": [{"do": "run", "command": "true"}])", scenario_runner::simulator),
+            "steps[0].do: the simulator cannot do the step \"run\"; `hanse cluster run` can"));
   for (const auto* fault : {"loss", "clog", "clock_jump", "disk_error", "byzantine"})
     CHECK(has(refused(R"("faults": [{"do": ")" + std::string{fault} + "\"}]", scenario_runner::processes),
               "faults[0].do: processes cannot do \"" + std::string{fault} + "\" yet; `hanse sim run` can"));

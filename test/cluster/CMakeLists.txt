@@ -22,6 +22,12 @@ add_test(NAME cluster_demo
   COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/demo.json --file ${PROJECT_SOURCE_DIR}/README.md)
 set_tests_properties(cluster_demo PROPERTIES LABELS cluster TIMEOUT 240)
 
+add_test(NAME sim_steps COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/simulated_steps.sh $<TARGET_FILE:hanse_program>)
+set_tests_properties(sim_steps PROPERTIES LABELS sim TIMEOUT 120)
+
+add_test(NAME cluster_outage_steps COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/outages.json)
+set_tests_properties(cluster_outage_steps PROPERTIES LABELS cluster TIMEOUT 120)
+
 add_test(NAME cluster_topics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/topics.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_topics PROPERTIES LABELS cluster TIMEOUT 180)
 

@@ -155,14 +155,11 @@ step_result run_load(const load_plan& plan, step_work& w) {
     }
   };
   std::vector<std::atomic<std::uint64_t>> next(plan.from.size()); // the number of each caller's next call
-  std::vector<std::thread> threads;
-  for (std::size_t i = 0; i < next.size(); ++i)
-    for (std::uint64_t k = 0; k < std::min<std::uint64_t>(plan.at_once, calls); ++k)
-      threads.emplace_back([&, i] { call_on(plan.from[i], next[i]); });
-  for (auto& thread : threads) thread.join();
+  run_tasks(next.size() * std::min<std::uint64_t>(plan.at_once, calls),
+            [&](std::size_t i) { call_on(plan.from[i % next.size()], next[i % next.size()]); });
   if (w.scope.abort.is_set()) return errc::cancelled;
 
-  const auto seconds = std::chrono::duration<double>(steady_now() - begin).count();
+  const auto seconds = std::max(1e-6, std::chrono::duration<double>(steady_now() - begin).count());
   const auto answered = t.latencies_us.size(), made = answered + t.failed;
   if (t.failed > plan.failed_max)
     return error{errc::bad_value,
@@ -236,7 +233,7 @@ step_action send_file(step_reader& r) {
       HANSE_TRY(const auto stat, app::call(w, {to.node, ""}, receiver, "file_receiver/1.0", json::array({"stat"})));
       if (stat.at(4) != true || stat.at(1) != hash)
         return "the file has not arrived; the receiver says " + compact(stat);
-      copy = w.nodes.directory_of(to.node) / stat.at(0).get<std::string>();
+      copy = w.nodes.directory() / to.node / stat.at(0).get<std::string>();
       return std::string{};
     }));
     HANSE_CHECK(w.nodes.fetch_file(copy, to.node));

@@ -42,7 +42,7 @@ step_action domain_create(step_reader& r) {
   if (instances.empty()) r.in.problem("", "one of the keys \"introducers\" and \"instances\" is missing");
   r.names.domains.push_back(name);
   return [=](step_work& w) -> step_result {
-    system_random random;
+    auto& random = w.nodes.random();
     cluster_domain d;
     if (publisher.empty()) {
       d.owner = std::make_shared<const key_pair>(key_pair::generate(random));

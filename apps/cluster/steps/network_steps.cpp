@@ -32,8 +32,8 @@ step_action shape_link(step_reader& r) {
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   const auto path = read_path(r.in);
-  return on_network([=](cluster_network& network, step_work& w) -> step_result {
-    if (!network.unshaped_because().empty()) return step_outcome{0, w.nodes.network_facts().note, true};
+  return on_network([=](network_control& network, step_work& w) -> step_result {
+    if (!w.nodes.network_facts().note.empty()) return step_outcome{0, w.nodes.network_facts().note, true};
     for (const auto& node : nodes) {
       w.scope.involve(node);
       HANSE_CHECK(network.shape(node, path));
@@ -75,8 +75,8 @@ step_action partition(step_reader& r) {
   if (!rest.empty()) groups.push_back(std::move(rest));
   if (!seen.empty() && groups.size() < 2) r.in.problem("groups", "expected at least two groups of nodes");
   const auto one_way = r.in.flag("one_way");
-  return on_network([=, all = r.names.nodes](cluster_network& network, step_work&) -> step_result {
-    HANSE_CHECK(one_way ? network.partition({all}, groups.front()) : network.partition(groups));
+  return on_network([=, all = r.names.nodes](network_control& network, step_work&) -> step_result {
+    HANSE_CHECK(one_way ? network.partition({all}, groups.front()) : network.partition(groups, {}));
     if (one_way) return step_outcome{1, "nobody hears " + joined(groups.front())};
     std::string text;
     for (const auto& group : groups) text += (text.empty() ? "" : " | ") + joined(group);
@@ -86,8 +86,8 @@ step_action partition(step_reader& r) {
 
 step_action heal(step_reader& r) {
   check_network(r);
-  return on_network([all = r.names.nodes](cluster_network& network, step_work&) -> step_result {
-    HANSE_CHECK(network.partition({all}));
+  return on_network([all = r.names.nodes](network_control& network, step_work&) -> step_result {
+    HANSE_CHECK(network.partition({all}, {}));
     return step_outcome{1, "all reach all"};
   });
 }

@@ -112,6 +112,7 @@ step_action stop_engine(step_reader& r) {
 
 /// Runs a command in this machine's shell. `may_end` names a node that may end by itself because of that.
 step_action run_command(step_reader& r) {
+  if (r.names.is_simulated) r.in.problem("do", "the simulator cannot do the step \"run\"; `hanse cluster run` can");
   const auto command = r.in.required_text("command"), may_end = r.in.has("may_end") ? r.node("may_end") : "";
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto filled, w.nodes.fill(command, w.scope));

@@ -27,7 +27,7 @@ step_result play(const std::vector<timed_step>& steps, bool has_faults, step_wor
   std::mutex mutex;
   std::size_t failed = 0;
   std::optional<error> first, wrong;
-  const auto work = [&] {
+  run_tasks(std::min(actions_at_once, steps.size()), [&](std::size_t) {
     for (auto i = next++; i < steps.size(); i = next++) {
       const auto& [at, step] = steps[i];
       if (w.scope.abort.wait_until(std::min(begin + at, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
@@ -42,10 +42,7 @@ step_result play(const std::vector<timed_step>& steps, bool has_faults, step_wor
       if (!wrong && (done.code() == errc::bad_value || !has_faults)) wrong = why;
       if (wrong) next = steps.size();
     }
-  };
-  std::vector<std::thread> threads;
-  for (std::size_t i = 0; i < std::min(actions_at_once, steps.size()); ++i) threads.emplace_back(work);
-  for (auto& t : threads) t.join();
+  });
   if (w.scope.abort.is_set()) return errc::cancelled;
   if (wrong) return *wrong;
   return step_outcome{steps.size() - failed,
@@ -76,12 +73,11 @@ public:
 
 private:
   void refuse(const std::string& place, std::string_view what) {
-    in_.problem(place, "processes cannot do \"" + std::string{what} + "\" yet; `hanse sim run` can");
+    in_.problem(place,
+                "processes cannot do \"" + std::string{what} + "\" yet; `hanse sim run` can, in a file without steps");
   }
 
   void refuse() {
-    for (std::size_t i = 0; i < rules_.links.size(); ++i)
-      if (rules_.links[i].from != "*") refuse("links[" + std::to_string(i) + "].from", "from");
     for (std::size_t i = 0; i < rules_.workload.size(); ++i)
       if (const auto what = rules_.workload[i].what; what == sim::work_kind::leave || what == sim::work_kind::expel)
         refuse("workload[" + std::to_string(i) + "].do", to_string(what));

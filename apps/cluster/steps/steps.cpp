@@ -25,9 +25,7 @@ std::vector<scenario_step> read_inner_steps(step_reader& r) {
 step_action parallel(step_reader& r) {
   return [steps = read_inner_steps(r)](step_work& w) -> step_result {
     std::vector<step_result> outcomes(steps.size(), errc::internal);
-    std::vector<std::thread> threads;
-    for (std::size_t i = 0; i < steps.size(); ++i) threads.emplace_back([&, i] { outcomes[i] = perform(steps[i], w); });
-    for (auto& t : threads) t.join();
+    run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
     step_outcome all{0, "", !steps.empty()};
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
       const auto& one = outcomes[i];

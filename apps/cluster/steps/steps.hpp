@@ -22,6 +22,7 @@ struct scenario_names {
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
   network_kind network = network_kind::loopback;
   bool shapes_links = false;
+  bool is_simulated = false;
 };
 
 /// An engine or node of the cluster or, where a step names a domain, any member of the domain.

@@ -3,7 +3,6 @@
 
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/crypto/keys.hpp"
-#include "hanse/crypto/random.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/sim/checks/event_invariants.hpp"
@@ -19,8 +18,8 @@ struct checked_topic {
   struct participant {
     std::uint32_t index = 0;
     std::atomic<bool> follows = false;
-    std::mutex publishing; ///< one event at a time
-    std::mutex mutex;      ///< guards everything below
+    task_mutex publishing; ///< one event at a time
+    task_mutex mutex;      ///< guards everything below
     std::uint32_t life = 0;
     std::uint64_t subscription = 0;            ///< in this life; 0: none
     std::set<std::uint64_t> got, got_in_other; ///< in this life, and in earlier ones, which the history repeats
@@ -48,8 +47,7 @@ step_action topic_create(step_reader& r) {
   const auto topic = r.in.required_text("topic"), domain = r.domain(), node = r.node();
   r.names.topics.push_back(topic);
   return [=, names = r.names.nodes](step_work& w) -> step_result {
-    system_random random;
-    const auto key = key_pair::generate(random);
+    const auto key = key_pair::generate(w.nodes.random());
     topic_advert a;
     a.topic = key.identity();
     a.version = 1;
@@ -166,7 +164,7 @@ step_action topic_publish(step_reader& r) {
         if (const auto seen = collect(*t, other->first, w); !seen && seen.code() == errc::bad_value)
           return seen.error();
       next += milliseconds{every_ms};
-      std::this_thread::sleep_until(std::min(next, w.scope.deadline)); // the pace that the scenario asks for
+      if (w.scope.abort.wait_until(std::min(next, w.scope.deadline))) return errc::cancelled;
     }
     return step_outcome{count, node + " published " + std::to_string(count)};
   };

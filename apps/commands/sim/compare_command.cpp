@@ -91,6 +91,7 @@ expected<sim::scenario> scenario_of(const compare_arguments& a, const std::strin
   try {
     HANSE_TRY(const auto document, changed(nlohmann::json::parse(text), variant));
     HANSE_TRY(auto file, parse_scenario(document.dump(1), a.scenario, scenario_runner::simulator));
+    if (!file.steps.empty()) return error{errc::bad_config, "a comparison needs a scenario without steps"};
     return std::move(file.scenario);
   } catch (const nlohmann::json::exception& e) {
     return error{errc::bad_config, variant + ": " + e.what()};

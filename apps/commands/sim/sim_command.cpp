@@ -1,5 +1,5 @@
 // hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is hanse/sim.
-#include "hanse/apps/commands/command.hpp"
+#include "hanse/apps/cluster/cluster_run.hpp"
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
@@ -90,11 +90,8 @@ void print_failure(std::ostream& out, const scenario_file& file, const sim::shru
   if (!written.empty()) out << "Replay it: hanse sim run " << written.string() << " --trace trace.txt\n";
 }
 
-struct run_arguments {
-  std::string scenario;
-  std::optional<std::uint64_t> seed;
+struct run_arguments : cluster_arguments {
   std::uint32_t nodes = 0;
-  std::string report;
   std::string trace;
   std::string failures = ".";
 };
@@ -150,15 +147,18 @@ void write_trace(command_context& c, const std::string& file, const sim::trace_l
 }
 
 void run_command(command_context& c, const run_arguments& a) {
-  auto file = load_scenario(a.scenario, scenario_runner::simulator);
-  if (!file) return c.fail("read the scenario", file.error());
+  auto file = read_scenario(c, a, scenario_runner::simulator);
+  if (!file) return;
+  if (!file->steps.empty()) {
+    if (a.nodes != 0 || !a.trace.empty()) return c.usage_error("--nodes and --trace need a scenario without steps");
+    return run_cluster(c, a, *file, scenario_runner::simulator);
+  }
   if (a.nodes != 0) {
     if (a.nodes < file->scenario.groups.size())
       return c.usage_error("--nodes: the scenario has " + std::to_string(file->scenario.groups.size()) + " groups");
     file->scenario = with_nodes(std::move(file->scenario), a.nodes);
+    file->schedule.reset(); // it belongs to the nodes of the file
   }
-  if (a.seed || a.nodes != 0) file->schedule.reset(); // it belongs to the seed and the nodes of the file
-  if (a.seed) file->seed = a.seed;
   if (!file->seed) file->seed = 1;
 
   interrupt_watch interrupts;
@@ -243,6 +243,8 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   r->add_option("--seed", run->seed, "The seed of all randomness; by default that of the file, or 1");
   r->add_option("--nodes", run->nodes, "How many nodes to run; groups keep their proportions")
       ->check(CLI::Range(1U, sim::nodes_max));
+  r->add_option("--set", run->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
+  r->add_option("--logs", run->logs, "With steps: collect the nodes' logs in this directory")->type_name("DIR");
   r->add_option("--report", run->report, "Write a JSON report to this file");
   r->add_option("--trace", run->trace, "Write a trace: FILE.json for Perfetto or Chrome, any other name as text");
   r->add_option("--failures", run->failures, "Directory for sim-failure-SEED.json")->capture_default_str();

@@ -1,5 +1,6 @@
 // A node without a network for tests of the program: engines are functions, nodes talk over their control sockets, and
 // forwarding asks every peer in turn. Linked under the program's own main, it makes `hanse_fake`.
+#include "hanse/apps/cluster/simulated_nodes.hpp"
 #include "hanse/apps/commands/node_runtime.hpp"
 
 #include "hanse/apps/commands/text_file.hpp"
@@ -269,6 +270,10 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
     if (e.type == "unknown") return error{errc::not_found, "no engine type is called \"unknown\""};
   return std::unique_ptr<control_backend>{
       std::make_unique<fake_node>(config, secrets.key.identity(), std::move(on_end))};
+}
+
+expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file&, const std::filesystem::path&) {
+  return error{errc::bad_config, "fake nodes cannot be simulated"};
 }
 
 } // namespace hanse::app
