@@ -315,9 +315,6 @@ public:
                                   const transport_preferences& transport = {}, std::uint32_t ttl_ms = ttl_default_ms);
   expected<unit> set_trust(const identity& id, std::uint8_t trust);
 
-  /// For tests: sends messages that must be refused; see the program's `inject`.
-  void inject(const identity& target, const std::string& kind, std::uint32_t count, const identity& claim);
-
 private:
   explicit node(std::shared_ptr<node_core> core) : core_(std::move(core)) {}
 

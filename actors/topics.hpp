@@ -86,10 +86,6 @@ public:
   expected<topic_report> await(const identity& topic, const std::function<bool(const topic_report&)>& done,
                                std::uint32_t timeout_ms = 20'000);
 
-  /// For tests: sends `count` events of this node to the topic, even if it may not publish. Subscribers here do not get
-  /// them. Errors: `not_found` (this node takes no part).
-  expected<unit> inject(const identity& topic, std::uint32_t count);
-
   expected<std::vector<topic_report>> reports();
   expected<topic_report> report(const identity& topic); ///< Errors: `not_found`
 };

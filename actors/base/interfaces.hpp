@@ -42,7 +42,6 @@ CAF_ADD_ATOM(hanse, hanse, credit_atom) // what was received has been handled
 CAF_ADD_ATOM(hanse, hanse, closed_atom)
 CAF_ADD_ATOM(hanse, hanse, resume_atom) // a socket is ready
 CAF_ADD_ATOM(hanse, hanse, load_atom)
-CAF_ADD_ATOM(hanse, hanse, inject_atom)
 CAF_ADD_ATOM(hanse, hanse, find_atom)
 CAF_ADD_ATOM(hanse, hanse, retry_atom)
 CAF_ADD_ATOM(hanse, hanse, claim_atom)  // messages to an identity go to a service
@@ -98,7 +97,7 @@ using router_actor = caf::typed_actor<
     caf::result<void>(link_up_atom, uint64_t),           // the peer of a datagram session refuses ids up to here
     caf::result<void>(link_down_atom, uint64_t, error),  // a link has ended, or could not be opened
     caf::result<void>(dial_atom, identity, std::string), // keep a link to that node; its address, or empty
-    caf::result<void>(inject_atom, identity, std::vector<bytes>), // tests: unchanged payloads, to that node
+    caf::result<caf::strong_actor_ptr>(connected_atom, identity), // the link_actor for that node or engine
 
     // engines and services of this node
     caf::result<void>(register_atom, engine_entry),          // answers when it is advertised
@@ -175,7 +174,6 @@ using topic_actor = caf::typed_actor<
     caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
     caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
     caf::result<void>(publish_atom, topic_publication),                        //
-    caf::result<void>(inject_atom, identity, uint32_t), // tests: events in a topic, even without permission
     caf::result<uint64_t>(watch_atom, subscribe_request), caf::result<void>(remove_atom, uint64_t), // a subscription
     caf::result<topic_fetch>(find_atom, uint64_t, uint32_t, uint32_t), // of it: events at most, ms to wait
     caf::result<void>(keep_atom, identity, bool),                      //
@@ -183,7 +181,7 @@ using topic_actor = caf::typed_actor<
     caf::result<void>(changed_atom),                                   // ask for the domains again
     caf::result<void>(trees_atom),                                     //
     caf::result<void>(retry_atom, uint64_t, uint64_t),                 // a fetch has waited long enough
-    caf::result<void>(flush_atom), caf::result<void>(tick_atom)>;
+    caf::result<void>(flush_atom)>;
 
 /// The blocks of a node: a service for the storage protocols, and requests of operators and engines (blocks.hpp). A
 /// token identifies an operation, which ends with the actor that started it.
@@ -205,7 +203,7 @@ using block_actor = caf::typed_actor<
     caf::result<uint64_t>(collect_atom),                                // ends expired leases
     caf::result<verify_result>(verify_atom, digest, uint32_t),          // the next ones after that name
     caf::result<void>(learn_atom, topic_tree),                          //
-    caf::result<void>(changed_atom), caf::result<void>(retry_atom, uint64_t, uint64_t), caf::result<void>(tick_atom)>;
+    caf::result<void>(changed_atom), caf::result<void>(retry_atom, uint64_t, uint64_t)>;
 
 /// Opens the links that the router asks for, and listens.
 using transport_actor =
@@ -226,10 +224,9 @@ using link_actor = caf::typed_actor<caf::result<void>(std::vector<outbound>), //
                                     caf::result<void>(credit_atom),           // enough input was handled to read on
                                     caf::result<void>(connected_atom, caf::strong_actor_ptr), // mem://: the peer's link
                                     caf::result<void>(adverts_atom, std::vector<bytes>),
-                                    caf::result<void>(inject_atom, std::vector<bytes>), // tests: unchanged payloads
                                     caf::result<void>(remove_atom), // from itself: no more messages will come
                                     caf::result<void>(closed_atom, std::string), // mem://: the peer's link is gone
                                     caf::result<void>(stop_atom, error, bool),   // true: sends what waits first
-                                    caf::result<void>(flush_atom), caf::result<void>(tick_atom)>;
+                                    caf::result<void>(flush_atom)>;
 
 } // namespace hanse

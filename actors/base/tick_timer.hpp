@@ -1,35 +1,38 @@
-// The timer of an actor around a state machine that says when it wants to be called next. An earlier time may be set
-// while a later tick is under way. CAF cannot cancel delayed messages, so this class says which ticks to ignore.
+// The timer of an actor around a state machine that says when it wants to be called next.
 #pragma once
 
 #include "hanse/protocols/wire/envelope.hpp"
 
+#include <caf/disposable.hpp>
+
+#include <chrono>
 #include <optional>
 
 namespace hanse {
 
-/// Uses the wall clock. Because that may be set back, the last tick under way always counts.
+/// At most one tick is under way. The timer must be a member of the actor's state.
 class tick_timer {
 public:
-  /// Returns the delay of the next tick in milliseconds, or nothing if no new tick is needed.
-  std::optional<std::uint64_t> set(std::optional<time_ms> next, time_ms now) {
-    if (!next || (due_ && *due_ <= *next)) return std::nullopt;
-    due_ = *next;
-    ++under_way_;
-    return *next > now ? *next - now : 1;
-  }
+  tick_timer() = default;
+  tick_timer(const tick_timer&) = delete;
+  ~tick_timer() { pending_.dispose(); }
 
-  /// A tick has come. Returns false if it must be ignored, because another one follows in time.
-  bool came(time_ms now) {
-    if (under_way_ > 0) --under_way_;
-    if (under_way_ > 0 && due_ && now < *due_) return false;
-    due_.reset();
-    return true;
+  /// Lets the actor `self` call `tick` at `next`, unless an earlier tick is under way. Replaces a later one.
+  template <class Self, class F>
+  void set(Self* self, std::optional<time_ms> next, time_ms now, F tick) {
+    if (!next || *next >= due_) return;
+    pending_.dispose();
+    due_ = *next;
+    pending_ = self->run_delayed(std::chrono::milliseconds{due_ > now ? due_ - now : 1}, [this, tick] {
+      due_ = UINT64_MAX;
+      pending_ = {};
+      tick();
+    });
   }
 
 private:
-  std::optional<time_ms> due_;
-  std::size_t under_way_ = 0;
+  time_ms due_ = UINT64_MAX;
+  caf::disposable pending_;
 };
 
 } // namespace hanse

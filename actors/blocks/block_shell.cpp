@@ -78,7 +78,6 @@ block_actor::behavior_type block_shell::make_behavior() {
         if (const auto s = spreads_.find(token); s != spreads_.end() && s->second.round == round)
           answer_spread(token, true);
       },
-      [this](tick_atom) { tick(); },
   };
 }
 
@@ -177,7 +176,6 @@ void block_shell::go_on_all() {
 }
 
 void block_shell::tick() {
-  if (!timer_.came(now())) return;
   if (now() >= looked_ms_ + block_again_ms) domains_changed(); // changes of trust are not reported
   go_on_all();
 }
@@ -188,8 +186,7 @@ void block_shell::schedule() {
   for (const auto& [domain, e] : entries_)
     if (e.machine)
       if (const auto at = e.machine->next_timer()) next = next ? std::min(*next, *at) : *at;
-  if (const auto in_ms = timer_.set(next, now()))
-    compat::delayed_send_to_self(self_, std::chrono::milliseconds{*in_ms}, tick_atom_v);
+  timer_.set(self_, next, now(), [this] { tick(); });
 }
 
 void block_shell::send_posts() {

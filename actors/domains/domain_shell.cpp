@@ -95,7 +95,6 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       },
       [this](retry_atom, const identity& domain, bool) { fetch_archive(domain); },
       [this](tick_atom) {
-        if (!timer_.came(now())) return;
         domain_effects out;
         if (!std::exchange(started_, true)) node().start(now(), out);
         node().tick(now(), out);
@@ -215,8 +214,7 @@ void domain_shell::log(const domain_event& e) {
 
 void domain_shell::schedule() {
   const auto next = node().next_timer();
-  if (const auto in_ms = timer_.set(next, now()))
-    compat::delayed_send_to_self(self_, std::chrono::milliseconds{*in_ms}, tick_atom_v);
+  timer_.set(self_, next, now(), [this] { compat::send(self_, domain_actor{self_}, tick_atom_v); });
 }
 
 } // namespace hanse

@@ -75,10 +75,10 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](dial_atom, const identity& peer, const std::string& address) {
         run([&] { router_.keep_link(peer, address); });
       },
-      [this](inject_atom, const identity& target, std::vector<bytes>& payloads) {
+      [this](connected_atom, const identity& target) -> caf::result<caf::strong_actor_ptr> {
         const auto host = router_.known().host_of(target);
-        if (const auto link = router_.link_to(host ? host : target))
-          compat::send(self_, actor_of<link_actor>(link), inject_atom_v, std::move(payloads));
+        if (const auto link = router_.link_to(host ? host : target)) return link.as<caf::strong_actor_ptr>();
+        return to_caf(error{errc::unreachable, "there is no link to its node"});
       },
 
       [this](register_atom, engine_entry& e) {
@@ -218,7 +218,7 @@ void router_shell::finish() {
                                         self_->context());
     });
   }
-  set_timer();
+  timer_.set(self_, router_.next_timer(), services_->now_ms(), [this] { run([this] { router_.tick(); }); });
 }
 
 void router_shell::save(record_batch batch) {
@@ -226,19 +226,6 @@ void router_shell::save(record_batch batch) {
   compat::request(self_, store_, caf::infinite, write_atom_v, std::move(batch.records))
       .then([this, token = batch.token] { run([&] { router_.persisted(token); }); },
             [](const caf::error&) { /* the store has stopped the node */ });
-}
-
-/// Sets the only timer. Replaces it if the router must be called earlier.
-void router_shell::set_timer() {
-  const auto due = router_.next_timer();
-  if (!due || (timer_due_ && *timer_due_ <= *due)) return;
-  if (timer_) timer_.dispose();
-  timer_due_ = due;
-  const auto now = services_->now_ms();
-  timer_ = self_->run_delayed(std::chrono::milliseconds{*due > now ? *due - now : 1}, [this] {
-    timer_due_.reset();
-    run([this] { router_.tick(); });
-  });
 }
 
 /// Registers a service. Tells a new one which links are up.
@@ -279,7 +266,6 @@ void router_shell::stop() {
   for (const auto& s : router_.services().all()) compat::send(self_, actor_of<service_actor>(s), stop_atom_v);
   for (const auto& c : router_.services().carriers()) compat::send(self_, actor_of<carrier_actor>(c), stop_atom_v);
   run([this] { router_.close_links(); }); // after the last messages
-  if (timer_) timer_.dispose();
   self_->quit();
 }
 

@@ -4,10 +4,10 @@
 
 #include "hanse/actors/base/interfaces.hpp"
 #include "hanse/actors/base/services.hpp"
+#include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/router/post_queue.hpp"
 #include "hanse/transport/router/router.hpp"
 
-#include <caf/disposable.hpp>
 #include <caf/stateful_actor.hpp>
 
 namespace hanse {
@@ -32,7 +32,6 @@ private:
   template <class F>
   auto run(F input);
   void finish();
-  void set_timer();
   void save(record_batch batch);
   template <class F>
   caf::result<void> add_service(const caf::strong_actor_ptr& service, F add);
@@ -49,8 +48,7 @@ private:
   std::map<identity, std::vector<caf::weak_actor_ptr>> proxies_; ///< proxies that watch an engine
   std::vector<caf::weak_actor_ptr> followers_;                   ///< get changed_atom when the directory changes
   std::uint64_t told_changes_ = 0;
-  caf::disposable timer_; ///< there is only one
-  std::optional<time_ms> timer_due_;
+  tick_timer timer_;
 };
 
 } // namespace hanse

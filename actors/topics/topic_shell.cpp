@@ -63,15 +63,6 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         finish_burst();
         return promise;
       },
-      [this](inject_atom, const identity& topic, std::uint32_t count) -> caf::result<void> {
-        key_event_signer signer{*core_->key, machine_->random};
-        expected<unit> done = ok();
-        const shared_bytes body{*encode_body(std::string{"forged"})};
-        for (; done && count > 0 && epochs_ < topic_epochs_max; --count)
-          done = machine().forge(topic, signer, memory_.life + epochs_++, body, now());
-        finish_burst();
-        return answer_of(done);
-      },
       [this](watch_atom, subscribe_request& wish) { return answer_of(subscribe(std::move(wish))); },
       [this](remove_atom, std::uint64_t token) { unsubscribe(token); },
       [this](find_atom, std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
@@ -86,7 +77,6 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         if (i != subscriptions_.end() && i->second.round == round) answer_fetch(i->second);
       },
       [this](flush_atom) { flush(); },
-      [this](tick_atom) { tick(); },
   };
 }
 
@@ -186,7 +176,6 @@ void topic_shell::flush() {
 }
 
 void topic_shell::tick() {
-  if (!timer_.came(now())) return;
   run([this](auto& out) {
     machine().tick(now(), out);
     machine().flush(now(), out);
@@ -201,8 +190,7 @@ void topic_shell::tick() {
 void topic_shell::schedule() {
   auto next = machine().next_timer();
   if (const auto archives = next_archive_timer()) next = std::min(next.value_or(*archives), *archives);
-  if (const auto in_ms = timer_.set(next, now()))
-    compat::delayed_send_to_self(self_, std::chrono::milliseconds{*in_ms}, tick_atom_v);
+  timer_.set(self_, next, now(), [this] { tick(); });
 }
 
 /// Adds up dropped events. The machines count them by topic, the node's counters by reason.

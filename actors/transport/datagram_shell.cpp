@@ -55,11 +55,6 @@ datagram_actor::behavior_type datagram_shell::make_behavior() {
         found(to, std::move(addresses), why);
         schedule();
       },
-      [this](tick_atom) {
-        if (!timer_.came(now())) return;
-        tick();
-        schedule();
-      },
   };
 }
 
@@ -296,8 +291,10 @@ void datagram_shell::schedule() {
     if (const auto machine = e.machine->next_timer()) at = std::min(at, *machine);
     next = next ? std::min(*next, at) : at;
   }
-  if (const auto in_ms = timer_.set(next, now()))
-    compat::delayed_send_to_self(self_, std::chrono::milliseconds{*in_ms}, tick_atom_v);
+  timer_.set(self_, next, now(), [this] {
+    tick();
+    schedule();
+  });
 }
 
 void datagram_shell::stop() {

@@ -12,12 +12,11 @@
 namespace hanse {
 
 using datagram_actor =
-    caf::typed_actor<caf::result<void>(identity, way, std::vector<outbound>), //
-                     caf::result<void>(stop_atom),
+    caf::typed_actor<caf::result<void>(identity, way, std::vector<outbound>),
                      caf::result<void>(received_atom, std::vector<bytes>), // from the reading thread: sender, datagram
                      caf::result<void>(connected_atom, identity, std::vector<bytes>,
                                        error), // the addresses of a node, or why not
-                     caf::result<void>(tick_atom)>;
+                     caf::result<void>(stop_atom)>;
 
 inline constexpr std::size_t datagram_links_max = 1'024; ///< handshakes included
 inline constexpr std::size_t datagram_waiting_max = 256; ///< per node whose link is not up

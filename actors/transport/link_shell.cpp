@@ -61,11 +61,6 @@ link_actor::behavior_type link_shell::make_behavior() {
           }
         });
       },
-      [this](inject_atom, const std::vector<bytes>& payloads) {
-        run([&](auto& fx) {
-          for (auto& p : payloads) (void)link_.send_data(p, fx);
-        });
-      },
       [this](closed_atom, const std::string& why) {
         run([&](auto& fx) { link_.disconnected({errc::link_closed, why}, fx); });
       },
@@ -83,11 +78,6 @@ link_actor::behavior_type link_shell::make_behavior() {
         if (!ended_) send_waiting();
       },
       [this](remove_atom) { leave(); },
-      [this](tick_atom) {
-        if (!timer_.came(services_->now_ms())) return;
-        run([this](auto& fx) { link_.tick(services_->now_ms(), fx); });
-        measure();
-      },
   };
 }
 
@@ -108,8 +98,12 @@ void link_shell::take(std::vector<outbound> messages) {
   if (link_.state() != link_state::up) return give_back_unsent();
   if (flush_sent_) return;
   if (compat::mailbox_is_empty(self_)) return send_waiting();
-  flush_sent_ = true;
-  compat::send(self_, self_, flush_atom_v); // the batch is everything that is in the mailbox before this
+  send_later();
+}
+
+/// Goes on sending after everything that is in the mailbox now.
+void link_shell::send_later() {
+  if (!std::exchange(flush_sent_, true)) compat::send(self_, self_, flush_atom_v);
 }
 
 /// Returns waiting messages to the router, which finds another way for them. The link accepts none any more.
@@ -119,8 +113,8 @@ void link_shell::give_back_unsent() {
                  error{errc::link_closed, "the link has closed"});
 }
 
-/// Sends waiting messages until the socket accepts no more; the rest follows when it does. With `at_any_rate`,
-/// continues until the link accepts no more.
+/// Sends the next payload if the socket accepts it. The mailbox is read between payloads, so that small messages and
+/// answers need not wait for a long transfer. With `at_any_rate`, continues until the link accepts no more.
 void link_shell::send_waiting(bool at_any_rate) {
   link_effects effects;
   while (!outbox_.empty() && (at_any_rate || !socket_ || socket_->pending() == 0)) {
@@ -131,6 +125,9 @@ void link_shell::send_waiting(bool at_any_rate) {
     messages_out_ += *sent;
     link_.flush(services_->now_ms(), effects);
     write(effects.output); // is sent while the next payload is being signed
+    if (at_any_rate || outbox_.empty()) continue;
+    send_later();
+    break;
   }
   perform(effects);
 }
@@ -307,8 +304,10 @@ void link_shell::schedule_tick() {
   if (ended_) return;
   const auto now = services_->now_ms();
   const auto due = up_ ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
-  if (const auto in_ms = timer_.set(due, now))
-    compat::delayed_send_to_self(self_, std::chrono::milliseconds{*in_ms}, tick_atom_v);
+  timer_.set(self_, due, now, [this] {
+    run([this](auto& fx) { link_.tick(services_->now_ms(), fx); });
+    measure();
+  });
 }
 
 void link_shell::compare_clocks() {

@@ -59,6 +59,7 @@ private:
   };
 
   void take(std::vector<outbound> messages);
+  void send_later();
   void give_back_unsent();
   void send_waiting(bool at_any_rate = false);
   template <class F>

@@ -4,6 +4,7 @@
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/apps/runtime/json_body.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
+#include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/router/router.hpp"
 
@@ -297,12 +298,13 @@ control_result inject(runtime_backend& n, control_request& r) {
     return error{errc::permission_denied, "this node is not for testing; set \"testing\": true in its configuration"};
   if (kind == "unauthorised_event") {
     HANSE_TRY(const auto topic, n.resolve_topic(to));
-    HANSE_CHECK(n.parts.topics->inject(topic, count));
+    HANSE_TRY(const auto report, n.parts.topics->report(topic));
+    HANSE_CHECK(test::forge_events(*n.parts.node, report, count));
     return json{{"sent", count}};
   }
   HANSE_TRY(const auto target, n.resolve(to));
   HANSE_TRY(const auto claim, claimed.empty() ? identity{} : n.resolve(claimed));
-  n.parts.node->inject(target, kind, count, claim);
+  HANSE_CHECK(test::forge_messages(*n.parts.node, target, kind, count, claim));
   return json{{"sent", count}};
 }
 

@@ -165,11 +165,6 @@ public:
   expected<unit> publish(const identity& topic, const identity& publisher, shared_bytes body, event_mode mode,
                          time_ms now);
 
-  /// For tests: sends an event of `signer` even if it may not publish, as a lying node could. Nothing is stored here.
-  /// `epoch` must be higher each time. Errors: `not_found` (this node does not take part).
-  expected<unit> forge(const identity& topic, event_signer& signer, std::uint64_t epoch, shared_bytes body,
-                       time_ms now);
-
   // --- network ---
 
   /// Handles a body of `topics_protocol_name` from another node. Errors: those of msgpack_reader and of the parts,

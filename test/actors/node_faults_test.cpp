@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/store/database.hpp"
+#include "hanse/test/forgeries.hpp"
 
 namespace node_faults_test {
 
@@ -105,13 +106,14 @@ TEST_CASE("broken signatures, replays and impostors are refused and counted, and
   REQUIRE(a->add(b->ticket()));
   auto remote = a->remote<calculator_actor>(hosted->id);
   REQUIRE(f.ask(remote, calc::add_atom_v, 1, 2));
-  a->inject(hosted->id, "broken_signature", 3, {});
+  REQUIRE(test::forge_messages(*a, hosted->id, "broken_signature", 3));
   CHECK(f.eventually([&] { return f.drops(*b, errc::bad_signature) == 3; }));
-  a->inject(hosted->id, "replay", 3, {});
+  REQUIRE(test::forge_messages(*a, hosted->id, "replay", 3));
   CHECK(f.eventually([&] { return f.drops(*b, errc::replayed) == 3; }));
-  a->inject(hosted->id, "impostor", 3, {});
+  REQUIRE(test::forge_messages(*a, hosted->id, "impostor", 3));
   CHECK(f.eventually([&] { return f.drops(*b, errc::not_hosted) == 3; }));
-  a->inject(hosted->id, "impostor", 2, hosted->id); // claims to be an engine whose key it does not have
+  REQUIRE(test::forge_messages(*a, hosted->id, "impostor", 2,
+                               hosted->id)); // claims to be an engine whose key it does not have
   CHECK(f.eventually([&] { return f.drops(*b, errc::bad_signature) == 5; }));
   CHECK(f.eventually([&] { return b->peers()->at(0).reputation <= -100; })); // two payloads at least
   CHECK(static_cast<bool>(f.ask(remote, calc::add_atom_v, 2, 2)));

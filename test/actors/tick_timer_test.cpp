@@ -1,33 +1,35 @@
-// The timer of engines around machines: which ticks are sent, and which count.
+// The timer of actors around machines: which ticks come.
 #include "hanse/actors/base/tick_timer.hpp"
 
+#include <caf/action.hpp>
 #include <doctest/doctest.h>
+
+#include <map>
 
 namespace hanse::tick_timer_test {
 
-TEST_CASE("setting a timer to an earlier time does not double its ticks") {
-  tick_timer t;
-  CHECK(t.set(1000, 0) == 1000);
-  CHECK(t.set(1500, 0) == std::nullopt); // the first is soon enough
-  CHECK(t.set(100, 0) == 100);
-  CHECK(t.came(100));
-  CHECK(t.set(1100, 100) == 1000);
-  CHECK_FALSE(t.came(1000)); // of the first: the one for 1100 is under way
-  CHECK(t.set(1100, 1000) == std::nullopt);
-  CHECK(t.came(1100));
-}
+struct actor {
+  template <class F>
+  caf::disposable run_delayed(std::chrono::milliseconds delay, F f) {
+    return (actions[delay.count()] = caf::make_action(std::move(f))).as_disposable();
+  }
+  std::map<std::int64_t, caf::action> actions; ///< by their delay
+};
 
-TEST_CASE("a timer still works after the wall clock was set back") {
-  tick_timer t;
-  CHECK(t.set(10'000, 9'000) == 1000);
-  CHECK(t.came(500)); // nothing else would come
-  CHECK(t.set(600, 500) == 100);
-}
-
-TEST_CASE("a tick that was not requested is accepted") {
-  tick_timer t;
-  CHECK(t.came(0));
-  CHECK(t.set(0, 5) == 1);
+TEST_CASE("a timer has one tick under way, the earliest, until it is destroyed") {
+  actor self;
+  int ticks = 0;
+  {
+    tick_timer t;
+    for (const time_ms next : {1000, 1500, 100}) t.set(&self, next, 0, [&ticks] { ++ticks; });
+    CHECK(self.actions.size() == 2);
+    CHECK(self.actions.at(1000).disposed());
+    self.actions.at(100).run();
+    CHECK(ticks == 1);
+    t.set(&self, 200, 300, [] {}); // it is overdue
+    CHECK_FALSE(self.actions.at(1).disposed());
+  }
+  CHECK(self.actions.at(1).disposed());
 }
 
 } // namespace hanse::tick_timer_test
