@@ -74,8 +74,11 @@ const impl::slot* impl::stored(const chain& c, std::uint64_t seq) const {
 }
 
 // Whether the event adds nothing, neither to the order nor as proof of a fork.
-bool impl::is_known(const topic_event& e, const digest& id) {
+bool impl::is_known(const topic_event& e, const digest& id, time_ms now) {
   const auto* c = find(e.chain);
+  if ((!c || !c->tip) && e.mode != event_mode::unreliable &&
+      refuted_by({e.chain, e.seq}, std::min(e.published_ms, now)))
+    return false;
   if (!c) return is_over(e.chain);
   if (e.mode == event_mode::unreliable) {
     if (e.seq > c->loose_top) return false;
@@ -91,7 +94,7 @@ bool impl::is_known(const topic_event& e, const digest& id) {
 }
 
 // Judges a parcel without its signature. Returns nothing if it has to be verified.
-std::optional<payload_verdict> impl::screen(const event_parcel& parcel) {
+std::optional<payload_verdict> impl::screen(const event_parcel& parcel, time_ms now) {
   scratch_.clear();
   if (!may_publish(parcel.publisher)) {
     ++stats_.unauthorised;
@@ -108,7 +111,7 @@ std::optional<payload_verdict> impl::screen(const event_parcel& parcel) {
       ++stats_.invalid;
       return payload_verdict::invalid;
     }
-    is_new = is_new || !is_known(*event, parcel.ids[i]);
+    is_new = is_new || !is_known(*event, parcel.ids[i], now);
     scratch_.push_back(*std::move(event));
   }
   if (is_new) return {};
@@ -123,7 +126,7 @@ payload_verdict impl::offer(const identity& from, const shared_bytes& wire, bool
     ++stats_.invalid;
     return payload_verdict::invalid;
   }
-  if (const auto known = screen(*read)) return *known;
+  if (const auto known = screen(*read, now)) return *known;
   if (!verify_parcel(*read, verifier_)) {
     ++stats_.invalid;
     return payload_verdict::invalid;
@@ -138,6 +141,8 @@ payload_verdict impl::offer(const identity& from, const shared_bytes& wire, bool
 // Takes one verified event.
 void impl::accept(topic_event&& e, slot&& where, const identity& from, bool is_repair, time_ms now,
                   multicast_effects& out) {
+  if (const auto* known = find(e.chain); (!known || !known->tip) && e.mode != event_mode::unreliable)
+    drop_false_marks({e.chain, e.seq}, std::min(e.published_ms, now));
   auto* c = find_or_make(e.chain, true);
   if (!c || forked_.contains(e.chain.publisher)) return;
   if (e.mode == event_mode::unreliable) return accept_loose(*c, std::move(e), where.id(), out);

@@ -1,6 +1,7 @@
 // Causal multicast: joins a topic in which others take part already. A joining node keeps everything that arrives, asks
 // members how far each chain is, and delivers from there on. Of three answers, the middle one counts for each chain. So
 // one lying member can neither silence a publisher here nor make this node fetch all of its old events.
+// If only the liar answers, the signed events of the publisher refute its marks later.
 #include "hanse/protocols/topics/internal/causal_state.hpp"
 
 #include <algorithm>
@@ -10,6 +11,8 @@ namespace hanse {
 using impl = causal_multicast::impl;
 
 namespace {
+
+constexpr std::uint64_t events_per_ms_max = 10'000; ///< more than any publisher can sign
 
 // Returns the middle position for each chain, or the lower of two. If the answers are closed under causality, so is the
 // result, because it consists of their unions and intersections.
@@ -138,9 +141,12 @@ void impl::settle(const std::vector<chain_mark>& marks, time_ms now, multicast_e
     // Include publishers that may not publish: this node may only not know yet that they may. Otherwise, events before
     // the mark would be delivered after events that depend on them.
     if (forked_.contains(mark.chain.publisher)) continue;
+    const auto own = publishers_.find(mark.chain.publisher); // this node knows best how far its publishers are
+    if (own != publishers_.end() && own->second.key <= mark.chain) continue;
     auto* c = find_or_make(mark.chain, true);
     if (!c || c->delivered > 0) continue; // one of this node's own chains
     c->delivered = c->joined_at = mark.seq;
+    c->joined_ms = now;
     if (!c->pending.empty()) c->delivered = std::min(mark.seq, c->pending.begin()->first - 1);
     c->known = std::max(c->known, mark.seq);
   }
@@ -153,6 +159,31 @@ void impl::settle(const std::vector<chain_mark>& marks, time_ms now, multicast_e
   drain_all(now, out);
   for (auto& [key, c] : chains_)
     if (c.known > c.delivered && !forked_.contains(key.publisher)) need(c, now);
+}
+
+// Returns a chain whose mark is false if `event` is authentic, because the publisher cannot have got from there to the
+// mark before this node joined. A mark is confirmed once an event after it was delivered.
+impl::chain* impl::refuted_by(const chain_mark& event, time_ms published_ms) {
+  const auto& [key, seq] = event;
+  for (auto i = chains_.lower_bound(key); i != chains_.end() && i->first.publisher == key.publisher; ++i) {
+    auto& c = i->second;
+    if (c.tip || c.joined_at == 0 || c.delivered != c.joined_at) continue;
+    const auto left_ms = std::max(c.joined_ms + clock_skew_max_ms, published_ms) - published_ms;
+    const bool is_too_far = seq <= c.joined_at && (c.joined_at - seq) / events_per_ms_max >= left_ms;
+    if (c.key == key ? is_too_far : left_ms == 0) return &c;
+  }
+  return nullptr;
+}
+
+// Forgets invented epochs of the publisher of an authentic event. If the mark of the event's own chain was false, the
+// chain begins with this event.
+void impl::drop_false_marks(const chain_mark& event, time_ms published_ms) {
+  while (auto* c = refuted_by(event, published_ms)) {
+    if (c->key == event.chain)
+      c->delivered = c->known = c->joined_at = event.seq - 1;
+    else
+      evict(*c);
+  }
 }
 
 } // namespace hanse

@@ -174,6 +174,7 @@ expected<unit> causal_multicast::add_publisher(std::shared_ptr<event_signer> sig
   const chain_key key{publisher, std::min(epoch, wire_number_max)};
   const auto old = impl_->publishers_.find(publisher);
   if (old != impl_->publishers_.end() && old->second.key.epoch >= key.epoch) return errc::already_exists;
+  impl_->drop_false_marks({key, 1}, UINT64_MAX);
   if (!impl_->find_or_make(key, true)) return errc::table_full;
   impl_->publishers_[publisher] = {std::move(signer), key, 0, {}};
   return ok();

@@ -42,6 +42,7 @@ public:
     std::uint64_t known = 0;     ///< events up to here are said to exist
     std::uint64_t required = 0;  ///< the highest event that a held event depends on
     std::uint64_t joined_at = 0; ///< events up to here were published before this node joined
+    time_ms joined_ms = 0;       ///< when members said so
     std::uint64_t unheard = 0;   ///< events before `delivered` that were skipped while their publisher was unauthorised
     std::deque<slot> stored;     ///< the last delivered events, without gaps
     std::map<std::uint64_t, held_event> pending;
@@ -84,8 +85,8 @@ public:
   // causal_delivery.cpp
   payload_verdict offer(const identity& from, const shared_bytes& wire, bool is_repair, time_ms now,
                         multicast_effects& out);
-  std::optional<payload_verdict> screen(const event_parcel& parcel);
-  bool is_known(const topic_event& e, const digest& id);
+  std::optional<payload_verdict> screen(const event_parcel& parcel, time_ms now);
+  bool is_known(const topic_event& e, const digest& id, time_ms now);
   void accept(topic_event&& e, slot&& where, const identity& from, bool is_repair, time_ms now, multicast_effects& out);
   void accept_loose(chain& c, topic_event&& e, const digest& id, multicast_effects& out);
   void hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now);
@@ -136,6 +137,8 @@ public:
   void tick_joining(time_ms now, multicast_effects& out);
   void settle(const std::vector<chain_mark>& marks, time_ms now, multicast_effects& out);
   void settle_by_answers(time_ms now, multicast_effects& out);
+  chain* refuted_by(const chain_mark& event, time_ms published_ms);
+  void drop_false_marks(const chain_mark& event, time_ms published_ms);
   std::size_t opinions_wanted() const { return std::min<std::size_t>(3, members_.size()); }
 
   bool is_member(const identity& node) const;

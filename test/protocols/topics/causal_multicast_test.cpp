@@ -537,6 +537,48 @@ TEST_CASE("causal multicast: a member that lies to a newcomer about a publisher 
   CHECK(late.delivered() == order{{publisher(0), 2}});
 }
 
+TEST_CASE("causal multicast: if only a liar answers a newcomer, the publisher's next event refutes the marks") {
+  peer a{0}, late{5};
+  a.publishes(0);
+  std::vector<chain_mark> marks{{{publisher(0), 1}, 1000}};
+  order heard{{publisher(0), 1}};
+  SUBCASE("a mark that no publisher can reach is refuted at once") {
+    marks[0].seq = wire_number_max;
+  }
+  SUBCASE("a plausible mark holds while the publisher's clock may be ahead") {
+    heard.clear();
+  }
+  SUBCASE("a plausible mark is refuted after that") {
+    a.now += clock_skew_max_ms;
+  }
+  SUBCASE("invented later epochs are refuted, too") {
+    a.now += clock_skew_max_ms;
+    for (std::uint64_t epoch = 2; epoch < 8; ++epoch) marks.push_back({{publisher(0), epoch}, 1});
+  }
+  causal_multicast joiner{topic, node(4), late.verifier, late.random};
+  joiner.peers_changed({node(1)}, {}, late.now);
+  joiner.start(0, late.now);
+  CHECK(joiner.receive(node(1), encode(multicast_control{multicast_welcome{true, marks, {}}}), late.now, late.out));
+  REQUIRE(joiner.joined());
+  const auto parcel = a.publish(0);
+  for (int copy = 0; copy < 2; ++copy) joiner.offer(node(1), parcel, a.now, late.out);
+  CHECK(late.delivered() == heard);
+}
+
+TEST_CASE("causal multicast: a newcomer believes no marks of its own publishers") {
+  for (const bool is_added_first : {true, false}) {
+    peer late{5};
+    late.multicast = causal_multicast{topic, node(5), late.verifier, late.random};
+    if (is_added_first) late.publishes(0);
+    std::vector<chain_mark> marks;
+    for (std::uint64_t epoch = 1; epoch < 8; ++epoch) marks.push_back({{publisher(0), epoch}, wire_number_max});
+    late.multicast.resume(marks, late.now, late.out);
+    if (!is_added_first) late.publishes(0);
+    late.publish(0);
+    CHECK(late.multicast.marks() == std::vector<chain_mark>{{{publisher(0), 1}, 1}});
+  }
+}
+
 TEST_CASE("causal multicast: a newcomer waits for the answers of several members only until its timeout") {
   peer late{5};
   causal_multicast joiner{topic, node(4), late.verifier, late.random};
