@@ -103,8 +103,11 @@ void block_shell::receive(inbound& in) {
   if (m.protocol.name != speaks.name || m.protocol.major != speaks.major)
     return refuse("blocks_refused", in.peer, {errc::unsupported_version, "the domain uses " + to_string(speaks)});
   block_effects out;
+  const auto offered = [this] { return store().stats().puts + store().stats().refused; };
+  const auto before = offered();
   if (auto done = (*e)->machine->receive(in.peer, m.body.view(), now(), out); !done)
     refuse("blocks_refused", in.peer, done.error());
+  if (in.credit) in.credit->add_cost(tiny_blocks_cost_ms(offered() - before, m.body.size()));
   go_on(m.routing.domain, std::move(out));
 }
 

@@ -46,7 +46,8 @@ datagram_actor::behavior_type datagram_shell::make_behavior() {
       },
       [this](stop_atom) { stop(); },
       [this](received_atom, const std::vector<bytes>& what) {
-        credit_ = std::make_shared<const credit>([b = backlog_] { b->fetch_sub(1, std::memory_order_relaxed); });
+        credit_ = std::make_shared<const credit>(
+            [b = backlog_](std::uint32_t) { b->fetch_sub(1, std::memory_order_relaxed); });
         receive(what.at(0), what.at(1));
         credit_.reset();
         schedule();

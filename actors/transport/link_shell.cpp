@@ -8,6 +8,9 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t measure_every_ms = 1000;
+/// What an advert counts as until the router has verified it. Smaller: messages of other links wait behind more
+/// adverts.
+constexpr std::size_t advert_weight_bytes = link_under_way_max / 64;
 
 caf::byte_buffer to_caf_buffer(const bytes& data) {
   auto* first = reinterpret_cast<const compat::byte_type*>(data.data());
@@ -168,7 +171,9 @@ void link_shell::learn(const shared_bytes& payload) {
     return services_->counters.drop(wires.code());
   }
   spend(static_cast<std::uint32_t>(wires->size()) * advert_cost_ms);
-  internal::tell_adverts(self_, peers_.router, peer_, *std::move(wires), charge(payload.size()));
+  debt_.note_read(payload.size(), wires->size());
+  const auto weight = payload.size() + wires->size() * advert_weight_bytes;
+  internal::tell_adverts(self_, peers_.router, peer_, *std::move(wires), charge(weight));
 }
 
 /// Verifies a payload and appends its messages.
@@ -219,21 +224,22 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
 /// Counts received bytes as under way until all copies of the returned credit are gone.
 credit_ptr link_shell::charge(std::size_t size) {
   under_way_->bytes += size;
-  return std::make_shared<const credit>([work = under_way_, me = link_actor{self_}, size] {
+  return std::make_shared<const credit>([work = under_way_, me = link_actor{self_}, size](std::uint32_t cost_ms) {
+    work->cost_ms += cost_ms;
     if ((work->bytes -= size) <= link_under_way_max / 2 && work->paused.exchange(false))
       compat::anon_send(me, credit_atom_v);
   });
 }
 
 void link_shell::spend(std::uint32_t cost_ms) {
-  const auto now = services_->now_ms();
-  debt_until_ = std::max(debt_until_, now) + cost_ms;
+  debt_.add(cost_ms, services_->now_ms());
 }
 
 /// Stops reading from a peer while too many of its bytes are being handled, or while its debt is too large.
 void link_shell::pause_if_due() {
   const auto now = services_->now_ms();
-  const bool is_due = under_way_->bytes > link_under_way_max || debt_until_ > now + link_allowance_ms;
+  debt_.add(under_way_->cost_ms.exchange(0), now);
+  const bool is_due = under_way_->bytes > link_under_way_max || debt_.pause_ms(now) > 0;
   if (!is_due || !socket_ || ended_ || under_way_->paused) return;
   link_.set_reading(false, now); // the peer must not time out meanwhile
   resume_if_due();
@@ -243,9 +249,8 @@ void link_shell::pause_if_due() {
 void link_shell::resume_if_due() {
   const auto now = services_->now_ms();
   under_way_->paused = true;
-  if (debt_until_ > now + link_allowance_ms)
-    return compat::delayed_send_to_self(self_, std::chrono::milliseconds{debt_until_ - now - link_allowance_ms},
-                                        credit_atom_v);
+  if (const auto pause_ms = debt_.pause_ms(now))
+    return compat::delayed_send_to_self(self_, std::chrono::milliseconds{pause_ms}, credit_atom_v);
   if (under_way_->bytes > link_under_way_max / 2 || !under_way_->paused.exchange(false)) return;
   link_.set_reading(true, now);
   wait_for_socket();
@@ -271,13 +276,12 @@ void link_shell::on_socket() {
     return;
   }
   if (!ended_ && !under_way_->paused) {
-    const auto data = socket_->read();
+    const auto data = socket_->read(debt_.read_max(services_->now_ms()));
     if (data) services_->counters.bytes_received.inc(data->size());
     run([&](auto& fx) {
-      if (data)
-        link_.received(*data, services_->now_ms(), fx);
-      else
-        link_.disconnected(data.error(), fx);
+      if (!data) return link_.disconnected(data.error(), fx);
+      link_.received(*data, services_->now_ms(), fx);
+      debt_.note_read(data->size(), fx.data.size());
     });
   }
   if (!ended_ && !outbox_.empty()) send_waiting();

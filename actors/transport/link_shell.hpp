@@ -7,6 +7,7 @@
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/transport/stream_socket.hpp"
+#include "hanse/transport/link/link_debt.hpp"
 #include "hanse/transport/link/outbox.hpp"
 #include "hanse/transport/session/tls_session.hpp"
 
@@ -20,14 +21,7 @@ namespace hanse {
 
 inline constexpr std::size_t link_under_way_max = 4 << 20; ///< bytes received but not handled; then reading pauses
 inline constexpr std::size_t recent_payloads_max = 1024;   ///< payloads remembered to recognise replays quickly
-
-// A peer pays for adverts and refused payloads with time. It may owe the allowance; above that, its link is not read
-// until the debt is paid. It can send 15,000 adverts at once, and then 500 a second. Honest nodes need this allowance,
-// because they pass on adverts with which others have flooded them.
-inline constexpr std::uint32_t link_allowance_ms = 30'000;
-inline constexpr std::uint32_t advert_cost_ms = 2;    ///< larger: fewer adverts a second are accepted from one node
-inline constexpr std::uint32_t refusal_cost_ms = 100; ///< for a payload that is forged, malformed or repeated
-inline constexpr std::uint32_t last_bytes_ms = 5000;  ///< how long a link that has ended may still write
+inline constexpr std::uint32_t last_bytes_ms = 5000;       ///< how long a link that has ended may still write
 
 /// The connection to the peer.
 struct link_wire {
@@ -55,7 +49,8 @@ private:
   /// The number of received bytes that are still being handled. Shared with the messages that came in them.
   struct work_under_way {
     std::atomic<std::size_t> bytes{0};
-    std::atomic<bool> paused{false}; ///< reading pauses until half of the bytes are handled and the debt is paid
+    std::atomic<std::uint32_t> cost_ms{0}; ///< what handled messages have cost, until it is added to the debt
+    std::atomic<bool> paused{false};       ///< reading pauses until half of the bytes are handled and the debt is paid
   };
 
   void take(std::vector<outbound> messages);
@@ -97,7 +92,7 @@ private:
   bool up_ = false, ended_ = false;
   bool leaving_ = false;    ///< no more messages come: this actor ends when its last bytes are written
   bool has_warned_ = false; ///< about different clocks
-  time_ms debt_until_ = 0;  ///< when the peer's debt is paid
+  link_debt debt_;
   std::set<digest> recent_;
   std::deque<digest> recent_order_;
   tick_timer timer_;

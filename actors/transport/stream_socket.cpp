@@ -85,9 +85,9 @@ stream_socket::~stream_socket() {
   poller_->remove(id_, fd_.get());
 }
 
-expected<byte_view> stream_socket::read() {
+expected<byte_view> stream_socket::read(std::size_t size_max) {
   static thread_local bytes buffer(socket_read_max); // one per thread, so that idle links need none
-  const auto count = ::recv(fd_.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+  const auto count = ::recv(fd_.get(), buffer.data(), std::min(buffer.size(), size_max), MSG_DONTWAIT);
   if (count > 0) return byte_view{buffer}.first(static_cast<std::size_t>(count));
   if (count < 0 && (errno == EAGAIN || errno == EINTR)) return byte_view{};
   return error{errc::link_closed, count == 0 ? "" : std::strerror(errno)};

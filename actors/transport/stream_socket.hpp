@@ -56,9 +56,9 @@ public:
   stream_socket(const stream_socket&) = delete;
   stream_socket& operator=(const stream_socket&) = delete;
 
-  /// Returns what has arrived, at most socket_read_max bytes; empty: nothing yet. The view is valid until the next read
+  /// Returns what has arrived, at most `size_max` bytes; empty: nothing yet. The view is valid until the next read
   /// of any socket in this thread. Errors: `link_closed`.
-  expected<byte_view> read();
+  expected<byte_view> read(std::size_t size_max = socket_read_max);
 
   /// Writes `data` after what is left of earlier calls, and keeps what the operating system does not accept yet. Leaves
   /// `data` empty. Returns how many bytes were written.

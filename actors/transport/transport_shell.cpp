@@ -30,6 +30,10 @@ namespace {
 
 constexpr std::chrono::milliseconds accept_again{100};
 
+/// How long a refused connection stays open. A client that reconnects at once would otherwise keep this node busy.
+constexpr std::chrono::milliseconds close_refused{250};
+constexpr std::size_t refused_max = 128; ///< further ones are closed at once, because each takes a file descriptor
+
 /// Connects in a thread of its own, because name lookup and connect block. Gives up when the transport ends, so that a
 /// stopping node need not wait for unreachable peers.
 void dial_in_background(caf::blocking_actor* self, transport_actor transport, link_id id, transport_address address,
@@ -131,7 +135,7 @@ void transport_shell::close_listeners() {
   listeners_.clear();
 }
 
-/// Accepts the connections that wait at a listening socket, one after the other, so that no more are open than the
+/// Accepts the connections that wait at a listening socket, one after the other, so that few more are open than the
 /// router has admitted. If accepting fails, tries again a little later.
 void transport_shell::accept_next(std::uint64_t listener) {
   const auto i = listeners_.find(listener);
@@ -151,8 +155,12 @@ void transport_shell::accept_next(std::uint64_t listener) {
                          caf::strong_actor_ptr{});
             accept_next(listener);
           },
-          [this, listener](const caf::error& why) {
+          [this, listener, socket](const caf::error& why) {
             services_->counters.drop(to_hanse(why).code);
+            if (refused_ < refused_max) {
+              ++refused_;
+              self_->run_delayed(close_refused, [this, socket] { --refused_; });
+            }
             accept_next(listener);
           });
 }

@@ -70,6 +70,7 @@ private:
   std::map<std::uint64_t, socket_fd> listeners_; ///< by their ids in the poller
   std::vector<std::string> mem_names_;
   std::vector<std::string> unix_paths_;
+  std::size_t refused_ = 0; ///< connections that were refused and are not closed yet
   bool stopping_ = false;
 };
 

@@ -38,11 +38,11 @@ inline constexpr std::size_t undialable_max = 4096;    ///< nodes whose failed d
 inline constexpr std::size_t shared_adverts_max = 1024; // under 1 MiB
 inline constexpr std::size_t cached_routes_max = 65'536;
 /// Adverts of strangers beyond shared_adverts_max wait. After each interval, a few of them are verified, which takes
-/// about 0.07 ms for each, and written in one commit. They are not passed on. If more were verified, a flood would take
+/// about 0.2 ms for each, and written in one commit. They are not passed on. If more were verified, a flood would take
 /// more processor time from honest traffic. If fewer were, it would take longer until a new node with thousands of
 /// engines is known.
-inline constexpr std::uint32_t check_waiting_ms = 200;
-inline constexpr std::size_t checked_at_once = 20;
+inline constexpr std::uint32_t check_waiting_ms = 40;
+inline constexpr std::size_t checked_at_once = 4;
 inline constexpr std::size_t unchecked_bytes_max = 1 << 20; ///< of adverts that wait
 /// How long new adverts are collected before they are passed on. Longer: fewer frames, slower news.
 inline constexpr std::uint32_t gather_news_ms = 50;

@@ -8,6 +8,7 @@
 #include "hanse/protocols/wire/burst.hpp"
 
 #include <any>
+#include <atomic>
 #include <functional>
 
 namespace hanse {
@@ -43,13 +44,17 @@ private:
 /// last of them has been handled.
 class credit {
 public:
-  explicit credit(std::function<void()> give_back) : give_back_(std::move(give_back)) {}
+  explicit credit(std::function<void(std::uint32_t cost_ms)> give_back) : give_back_(std::move(give_back)) {}
   credit(const credit&) = delete;
   credit& operator=(const credit&) = delete;
-  ~credit() { give_back_(); }
+  ~credit() { give_back_(cost_ms_); }
+
+  /// Makes the peer pay for a useless message; see transport/link/link_debt.hpp. Thread-safe.
+  void add_cost(std::uint32_t cost_ms) const { cost_ms_ += cost_ms; }
 
 private:
-  std::function<void()> give_back_;
+  std::function<void(std::uint32_t)> give_back_;
+  mutable std::atomic<std::uint32_t> cost_ms_{0};
 };
 using credit_ptr = std::shared_ptr<const credit>;
 

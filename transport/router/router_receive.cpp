@@ -1,14 +1,19 @@
 // How the router handles messages that arrive. They pass the checks of host, time and replay, then go to an engine, to
 // a stream, to a waiting request, or to the node itself.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/transport/link/link_debt.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse {
 
 void router::received(const identity& peer, std::vector<inbound> messages) {
   if (const auto link = links_.find(peer); link != links_.end()) note_use(link->second);
+  identity previous; // a series to one destination is paid for once, because an engine may just have ended
   for (auto& in : messages) {
     in.peer = peer;
+    if (in.credit && std::exchange(previous, in.message.destination) != in.message.destination &&
+        !may_be_taken(in.message) && !directory_.account_of(peer).established)
+      in.credit->add_cost(stray_cost_ms);
     if (in.count == 1)
       receive(std::move(in));
     else if (!receive_burst(in))

@@ -1,6 +1,8 @@
 // The router as a machine: two of them, whose links, disks and timers are this test's.
 #include "hanse/transport/router/router.hpp"
 
+#include "hanse/transport/link/link_debt.hpp"
+
 #include <doctest/doctest.h>
 
 namespace router_test {
@@ -521,6 +523,29 @@ struct hostile_node {
 };
 
 } // namespace
+
+TEST_CASE("a stranger pays for each invented destination, and nothing for messages that are delivered") {
+  router_pair nodes;
+  nodes.connect();
+  hostile_node stranger{nodes};
+  const auto cost_of = [&](const std::vector<identity>& destinations) {
+    std::uint32_t cost_ms = UINT32_MAX;
+    auto shared = std::make_shared<const credit>([&](std::uint32_t ms) { cost_ms = ms; });
+    std::vector<inbound> messages;
+    for (const auto& to : destinations) messages.push_back({stranger.message(stranger.engine.identity(), to), shared});
+    nodes.b.machine.received(stranger.key.identity(), std::move(messages));
+    nodes.run();
+    nodes.b.deliveries.clear();
+    shared.reset();
+    return cost_ms;
+  };
+  const auto one = key_pair::generate(stranger.random).identity(), two = key_pair::generate(stranger.random).identity();
+  CHECK(cost_of({nodes.b.engine.identity()}) == 0);
+  CHECK(cost_of({one, two, one}) == 3 * stray_cost_ms);
+  CHECK(cost_of({one, one, one}) == stray_cost_ms);
+  REQUIRE(nodes.b.machine.set_trust(stranger.key.identity(), trust_default + 1));
+  CHECK(cost_of({one, two}) == 0);
+}
 
 TEST_CASE("messages to invented destinations leave nothing in memory") {
   router_pair nodes;
