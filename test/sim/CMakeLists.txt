@@ -5,6 +5,11 @@ list(REMOVE_ITEM sources ${multicast_sources})
 hanse_test(sim_test LABEL sim USES hanse::sim hanse::domains SOURCES ${sources})
 hanse_test(multicast_sim_test LABEL sim USES hanse::sim SOURCES ${multicast_sources})
 
+# All attacks at once. The counters show that they arrive: invented versions and nodes, silent connections, invented destinations and events.
+add_test(NAME sim_attacks COMMAND hanse_program sim run ${PROJECT_SOURCE_DIR}/apps/scenarios/attacks.json --seed 1)
+set_tests_properties(sim_attacks PROPERTIES LABELS sim TIMEOUT 180 PASS_REGULAR_EXPRESSION
+  "every invariant held.*drop.clock_skew.*drop.not_hosted.*drop.table_full.*drop.wrong_recipient.* gaps +[1-9]")
+
 # Random scenarios with seeds that no run before has seen. A failure names its seed and the command that repeats it. They are
 # off by default until several thousand new seeds in a row have passed: a random failure must not stop an unrelated change.
 set(HANSE_NEW_SEEDS 0 CACHE STRING "How many new seeds the tests of the simulator run")

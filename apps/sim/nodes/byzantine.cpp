@@ -2,6 +2,9 @@
 #include "hanse/sim/nodes/sim_body.hpp"
 #include "hanse/sim/nodes/sim_node.hpp"
 
+#include "hanse/protocols/topics/internal/topics_state.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
 namespace hanse::sim {
 
 namespace {
@@ -11,6 +14,8 @@ constexpr std::size_t remembered_max = 256;    // payloads kept for repetition
 constexpr std::uint32_t flood_messages = 20;   // per misdeed
 constexpr std::uint32_t flood_adverts = 4;     // per misdeed
 constexpr std::uint32_t starve_messages = 64;  // per misdeed, to engines that do not exist
+constexpr std::uint32_t silent_streams = 8;    // per misdeed; each stays open until the victim closes it
+constexpr std::size_t advert_copies = 100;     // per misdeed
 constexpr std::uint64_t relapse_permille = 20; // share of misdeeds: one every 2.5 seconds
 
 } // namespace
@@ -46,6 +51,9 @@ void sim_node::misbehave() {
     break;
   case byzantine_behaviour::starve:
     starve();
+    break;
+  case byzantine_behaviour::mislead:
+    mislead();
     break;
   }
   later(misdeed_every_ms, [this] { misbehave(); });
@@ -229,12 +237,46 @@ void sim_node::starve() {
   const auto version = local();
   send_adverts(
       link_to(peer),
-      {sign(node_advert{node.identity(), version, {{"mem://" + network_host(third.index()), 1}}, {}, {}}, node).wire,
-       sign(engine_advert{engine.identity(), node.identity(), version, {unicast_protocol()}, {}}, engine).wire,
-       sign(engine_advert{node.identity(), node_id(), wire_number_max, {unicast_protocol()}, {}}, node).wire});
+      advert_frames(
+          {sign(node_advert{node.identity(), version, {{"mem://" + network_host(third.index()), 1}}, {}, {}}, node)
+               .wire,
+           sign(engine_advert{engine.identity(), node.identity(), version, {unicast_protocol()}, {}}, engine).wire,
+           sign(engine_advert{node.identity(), node_id(), wire_number_max, {unicast_protocol()}, {}}, node).wire}));
   auto request = lie(engine.identity(), to);
   request.kind = message_kind::ask;
   put(engine, {request});
+
+  // Repeats a valid advert, and opens connections on which it never sends anything.
+  send_adverts(link_to(peer), advert_frames(std::vector(advert_copies, adverts().node(node_id())->wire)));
+  for (std::uint32_t i = 0; i < silent_streams; ++i)
+    world_.net.connect(network_host(index_), network_host(to), world_.now);
+}
+
+/// Tells the nodes of each topic that all publishers are at the highest possible event, which only newcomers listen to.
+/// Also sends them an event that depends on such an event of another publisher.
+void sim_node::mislead() {
+  if (!life_->shared || !life_->shared->topics) return;
+  const auto& topics = *life_->shared->topics;
+  for (const auto& topic : topics.all_topics()) {
+    auto marks = topics.marks(topic);
+    std::erase_if(marks, [this](const auto& m) { return m.chain.publisher == node_id(); });
+    if (marks.empty()) continue;
+    for (auto& m : marks) m.seq = wire_number_max;
+    // The event is always the same. Another one in its place would prove a fork.
+    if (life_->silenced.publisher.is_none()) life_->silenced = marks.front().chain;
+    const auto wire = encode(topic_event{
+        topic, {node_id(), 1}, 1, event_mode::causal, 0, {}, {{life_->silenced, wire_number_max, {}}}, {}, {}});
+    const byte_view view{wire};
+    const auto id = event_id(wire);
+    const auto parcel = seal_parcel(*world_.signing.make_event_signer(key_, random_), {&view, 1}, {&id, 1});
+    const auto nodes = topics.info(topic)->nodes;
+    for (const auto& lie : {encode(multicast_welcome{true, marks, {}}), encode(multicast_events{{parcel.wire}, {}})})
+      for (const auto& to : nodes)
+        post_to_node(to, {std::string{topics_protocol_name}, 1, 0},
+                     internal::encode_array(internal::topics_kind::inner, internal::topics_version, topic,
+                                            internal::topics_channel::multicast, byte_view{lie}),
+                     world_.domain->domain());
+  }
 }
 
 } // namespace hanse::sim

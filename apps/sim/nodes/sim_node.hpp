@@ -114,6 +114,7 @@ private:
     bool commit_under_way = false;
     time_ms router_timer = 0, services_timer = 0;
     std::uint64_t last_lie = 0;       ///< id of the latest message that a byzantine node invented
+    chain_key silenced;               ///< the chain that a misleading node tries to silence
     std::unique_ptr<services> shared; ///< null if the run has no domain
   };
 
@@ -194,6 +195,7 @@ private:
   void forge();
   void flood();
   void starve();
+  void mislead();
   std::uint32_t victim();
   envelope lie(const identity& source, std::uint32_t to);
 

@@ -14,7 +14,7 @@ void sim_node::on_event(sim_event& e) {
   if (paused_until_ > world_.now)
     return later(0, [this, e]() mutable { on_event(e); }); // `later` keeps the order of waiting events
   if (e.what == sim_event::kind::accepted) {
-    const auto id = router_now().accept();
+    const auto id = router_now().accept(e.from);
     if (!id) {
       world_.drop(index_, 0, id.error().code);
       world_.net.close(e.endpoint, world_.now);

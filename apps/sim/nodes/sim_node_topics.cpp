@@ -124,7 +124,8 @@ void sim_node::event_delivered(const topic_deliver& d) {
   const auto from = world_.owner(d.event.chain.publisher);
   const auto number = number_in(d.event.body.view());
   world_.record(trace_kind::event, index_, number, from);
-  if (number < world_.published_ms.size()) world_.event_delays.push_back(world_.now - world_.published_ms[number]);
+  if (number > 0 && number < world_.published_ms.size())
+    world_.event_delays.push_back(world_.now - world_.published_ms[number]);
   if (topic) world_.domain->events.delivered(index_, *topic, number, from, fingerprint(d.event.body.view()));
 }
 

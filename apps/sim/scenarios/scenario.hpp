@@ -136,10 +136,11 @@ enum class byzantine_behaviour : std::uint8_t {
   forge,      ///< sends messages and adverts in the name of others, with invalid signatures
   flood,      ///< sends as much as its links take
   starve,     ///< refers to messages, nodes and versions that do not exist, to block the other nodes
+  mislead,    ///< as a member, refers to events that do not exist, to silence their publishers
 };
 template <>
-inline constexpr std::array<std::string_view, 6> words<byzantine_behaviour>{"equivocate", "withhold", "replay",
-                                                                            "forge",      "flood",    "starve"};
+inline constexpr std::array<std::string_view, 7> words<byzantine_behaviour>{"equivocate", "withhold", "replay", "forge",
+                                                                            "flood",      "starve",   "mislead"};
 
 /// One kind of fault. It occurs `per_minute` times at random, and at the exact times in `at_ms`.
 struct fault_rule {
