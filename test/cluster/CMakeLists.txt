@@ -7,9 +7,9 @@ hanse_test(cluster_crash_test LABEL cluster USES hanse_runtime nlohmann_json::nl
 target_compile_definitions(cluster_crash_test PRIVATE HANSE_PROGRAM="$<TARGET_FILE:hanse_program>")
 add_dependencies(cluster_crash_test hanse_program)
 
-# Strangers who try to stop a node, and what is left of its honest traffic.
+# Strangers and members who try to stop a node, and what is left of its honest traffic.
 add_executable(hostile_peer hostile_peer.cpp)
-target_link_libraries(hostile_peer PRIVATE hanse::transport hanse_build_options)
+target_link_libraries(hostile_peer PRIVATE hanse::transport hanse::domains hanse_build_options)
 target_include_directories(hostile_peer PRIVATE ${PROJECT_SOURCE_DIR}/test)
 hanse_test(cluster_attacks_test LABEL cluster USES hanse_runtime nlohmann_json::nlohmann_json SOURCES attacks_test.cpp)
 target_compile_definitions(cluster_attacks_test PRIVATE HANSE_PROGRAM="$<TARGET_FILE:hanse_program>"

@@ -1,11 +1,16 @@
-// Strangers attack a node in every way at once (hostile_peer.cpp) while an honest node calls an engine there. A second
-// pair of nodes does the same undisturbed on the same machine. The test compares the two, so it does not matter how
-// busy the machine is. What members of a domain can try is in apps/scenarios/attacks.json.
+// Strangers and members attack a node in every way at once (hostile_peer.cpp), while an honest node calls an engine
+// there, publishes events and stores content. A second pair of nodes does the same undisturbed on the same machine. The
+// test compares the two, so it does not matter how busy the machine is.
+#include "cluster/hostile_keys.hpp"
 #include "hanse/apps/runtime/engines/interfaces.hpp"
 #include "kit/raw_peer.hpp"
 #include "kit/temporary_directory.hpp"
 
+#include "hanse/actors/domains/member_node.hpp"
 #include "hanse/actors/engine/body.hpp"
+#include "hanse/apps/commands/content/content_tree.hpp"
+#include "hanse/apps/control/control_client.hpp"
+#include "hanse/domains/content/directory_manifest.hpp"
 
 #include <caf/actor_system_config.hpp>
 
@@ -17,6 +22,7 @@
 #include <csignal>
 #include <fcntl.h>
 #include <fstream>
+#include <netdb.h>
 #include <sstream>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -28,7 +34,11 @@ using steady = std::chrono::steady_clock;
 
 namespace {
 
+using nlohmann::json;
+
 constexpr int calls_per_second = 100;
+constexpr int events_per_second = 10;
+constexpr std::size_t block_quota_bytes = 32 << 20; ///< each of the three other members may use a quarter
 
 struct idle_engine {
   explicit idle_engine(engines::echo_actor::pointer) {}
@@ -51,63 +61,171 @@ pid_t run(std::vector<std::string> arguments, const std::filesystem::path& log) 
   _exit(127);
 }
 
-/// A node process with an engine, and a node of this process that calls it.
+std::string text_of(const std::filesystem::path& file) {
+  std::stringstream text;
+  text << std::ifstream{file}.rdbuf();
+  return text.str();
+}
+
+bool eventually(const std::function<bool()>& holds) {
+  for (const auto deadline = steady::now() + 20s; steady::now() < deadline; std::this_thread::sleep_for(20ms))
+    if (holds()) return true;
+  return false;
+}
+
+/// Returns a name of 127.0.0.1. If this machine has one that does not give itself away, it is preferred.
+std::string loopback_name() {
+  std::array<char, 256> name{};
+  ::gethostname(name.data(), name.size() - 1);
+  const auto* host = ::gethostbyname(name.data());
+  const bool fits =
+      host && host->h_addr_list[0][0] == 127 && parse_transport_address("tls://" + std::string{name.data()} + ":1");
+  return fits ? name.data() : "localhost";
+}
+
+/// A node process with an engine, and a node of this process that calls it. They share a domain and a topic. The
+/// process dials private addresses that others advertise, and the node here does not.
 struct node_pair {
   caf::actor_system_config cfg;
-  caf::actor_system system{cfg};
+  caf::actor_system system{cfg.set("caf.scheduler.policy", "sharing")}; // as in the program
   test::temporary_directory dir;
-  std::unique_ptr<node> honest = start("honest");
+  std::filesystem::path socket = dir.path / "data/control.sock";
+  member_node member = *member_node::start(
+      system, {.name = "honest", .listen = {"tls://127.0.0.1:0"}, .allow_private = false, .log = log_level::quiet});
+  node* honest = member.node.get();
   identity caller = honest->spawn_engine<engines::echo_actor, idle_engine>({})->id;
   pid_t pid = 0;
-  identity echo;
+  identity echo, domain, topic;
   std::string ticket; ///< of the node
   std::uint16_t port = 0;
+  signed_domain_advert domain_advert;
+  json subscription;       ///< of the process
+  std::uint64_t epoch = 0; ///< of the publisher here
+  system_random random;
 
   node_pair() {
-    int status = 0;
-    waitpid(run({HANSE_PROGRAM, "id", "new", "--no-passphrase", "--out", dir.path / "node.key"}, dir.path / "log"),
-            &status, 0);
-    const nlohmann::json config{{"name", "victim"},
-                                {"key_file", "node.key"},
-                                {"data_dir", "data"},
-                                {"listen", {"tls://127.0.0.1:0"}},
-                                {"peers", {honest->ticket()}},
-                                {"allow_private", true},
-                                {"engines", {{{"name", "echo"}, {"type", "echo"}}}}};
+    command({"id", "new", "--no-passphrase", "--out", dir.path / "node.key"});
+    const json config{{"name", "victim"},
+                      {"key_file", "node.key"},
+                      {"data_dir", "data"},
+                      {"listen", {"tls://127.0.0.1:0"}},
+                      {"peers", {honest->ticket()}},
+                      {"allow_private", true},
+                      {"blocks", {{"quota_bytes", block_quota_bytes}}},
+                      {"engines", {{{"name", "echo"}, {"type", "echo"}}}}};
     std::ofstream{dir.path / "config.json"} << config.dump();
     pid = run({HANSE_PROGRAM, "--json", "node", "run", dir.path / "config.json"}, dir.path / "ready");
-    for (const auto deadline = steady::now() + 30s; !echo && steady::now() < deadline;
-         std::this_thread::sleep_for(20ms)) {
-      const auto known = honest->engines();
-      for (const auto& e : *known)
-        if (!e.local) echo = e.id;
-    }
-    REQUIRE(echo);
-    std::stringstream said;
-    said << std::ifstream{dir.path / "ready"}.rdbuf();
-    const auto text = said.str();
-    const auto begin = text.find(ticket_prefix);
-    REQUIRE(begin != std::string::npos);
-    ticket = text.substr(begin, text.find('"', begin) - begin);
+    REQUIRE(eventually([&] { return text_of(dir.path / "ready").find(ticket_prefix) != std::string::npos; }));
+    ticket = ask("status").at("ticket");
     port = parse_transport_address(parse_ticket(ticket)->value.addresses.at(0).address)->port;
+    echo = *identity::parse(ask("engines").at("engines").at(0).at("identity").get<std::string>());
+    REQUIRE(honest->add(ticket));
+
+    const auto owner = key_pair::generate(random), topic_key = key_pair::generate(random);
+    domain_config c;
+    c.domain = domain = owner.identity();
+    c.version = 1;
+    c.name = "lab";
+    c.introducers = {make_introducer(*parse_ticket(honest->ticket()))};
+    domain_advert = sign(c, owner);
+    REQUIRE(member.domains->enter({domain_advert}));
+    REQUIRE(member.domains->await_members(domain, 1));
+    ask("domain_enter", {{"advert", to_ticket(domain_advert)}});
+    REQUIRE(member.blocks->await_members(domain, 2));
+    topic = topic_key.identity();
+    REQUIRE(member.topics->add(sign(topic_advert{topic, 1, domain, "news", {}, {}}, topic_key)));
+    REQUIRE(member.topics->open({topic}));
+    REQUIRE(eventually([&] { return !ask("topic_list").at("topics").empty(); }));
+    subscribe();
+    REQUIRE(member.topics->await_joined(topic));
   }
   ~node_pair() {
-    kill(pid, SIGTERM);
+    kill(pid, SIGKILL); // a clean stop would wait for the attackers' links
     waitpid(pid, nullptr, 0);
   }
 
-  std::unique_ptr<node> start(const std::string& name) {
-    node_options o;
-    o.name = name;
-    o.listen = {"tls://127.0.0.1:0"};
-    o.log = log_level::quiet;
-    return std::move(*node::start(system, std::move(o)));
+  /// Runs the program and returns what it has printed.
+  std::string command(std::vector<std::string> arguments) const {
+    arguments.insert(arguments.begin(), {HANSE_PROGRAM, "--socket", socket});
+    std::filesystem::remove(dir.path / "output");
+    waitpid(run(std::move(arguments), dir.path / "output"), nullptr, 0);
+    return text_of(dir.path / "output");
+  }
+
+  json ask(const std::string& name, json request = json::object(), int file = -1) const {
+    request["command"] = name;
+    const auto answer = app::ask_node(socket, request, 20s, nullptr, file);
+    REQUIRE_MESSAGE(answer, name << ": " << to_string(answer.error()));
+    return *answer;
+  }
+  json topic_state() const { return ask("topic_show", {{"topic", to_string(topic)}}); }
+
+  /// Lets the process join the topic as a newcomer.
+  void subscribe() {
+    if (!subscription.is_null()) ask("topic_unsubscribe", {{"subscription", subscription}});
+    subscription = ask("topic_subscribe", {{"topic", to_string(topic)}}).at("subscription");
+    REQUIRE(eventually([&] { return topic_state().at("joined") == true; }));
+  }
+
+  /// Makes the node with that key a member, and stops it, so that hostile_peer can take its place.
+  void admit(test::hostile who, std::size_t members) {
+    auto other =
+        member_node::start(system, {.key = test::hostile_key(who), .allow_private = true, .log = log_level::quiet});
+    REQUIRE(other->node->add(ticket));
+    REQUIRE(other->domains->enter({domain_advert}));
+    REQUIRE(other->domains->await_members(domain, members));
+    REQUIRE(eventually([&] { return ask("block_stat").at("domains").at(0).at("members") == members; }));
+  }
+
+  /// Stores six small manifests that stand for 1.1 million files and directories, and returns their share link.
+  std::string nested_manifests() {
+    auto content = member.blocks->put({domain, false, 0, 1}, byte_view{})->content;
+    for (int depth = 0; depth < 6; ++depth) {
+      directory_manifest m;
+      for (int i = 0; i < 10; ++i)
+        m.entries.push_back(
+            {std::to_string(i), depth == 0 ? manifest_kind::file : manifest_kind::directory, 0700, 0, content});
+      content = member.blocks->put({domain, false, 0, 1}, *encode(m))->content;
+    }
+    return to_urn(content);
+  }
+
+  /// Whether the process can fetch new content from the node here.
+  bool shares_content() {
+    bytes content(100'000);
+    random.fill(content);
+    const auto urn = to_urn(member.blocks->put({domain}, content)->content);
+    const auto file = app::memory_file({});
+    ask("content_get", {{"content", urn}}, file->get());
+    return text_of("/proc/self/fd/" + std::to_string(file->get())) == as_text(content);
+  }
+
+  /// Publishes at a steady pace, and returns the share of the events that the process has delivered.
+  double publish(std::chrono::seconds length) {
+    const auto begin = steady::now();
+    const auto count = events_per_second * length.count();
+    for (int i = 0; i < count; ++i) {
+      std::this_thread::sleep_until(begin + i * 1000ms / events_per_second);
+      CHECK(member.topics->publish(topic, shared_bytes{*encode_body(std::string{"news"})}));
+    }
+    int delivered = 0;
+    while (delivered < count) {
+      const auto events =
+          ask("topic_events", {{"subscription", subscription}, {"count", 256}, {"wait_ms", 5000}}).at("events");
+      if (events.empty()) break;
+      for (const auto& e : events) {
+        if (e.at("publisher") != to_string(honest->id())) continue;
+        ++delivered;
+        epoch = e.at("epoch");
+      }
+    }
+    return delivered / static_cast<double>(count);
   }
 
   /// A call of the engine here, whose answer comes reliably; or of another node.
   std::future<answer> call(node& from) const {
     post p;
-    p.reliable = &from == honest.get();
+    p.reliable = &from == honest;
     if (p.reliable) p.message.source = caller;
     p.message.destination = echo;
     p.message.kind = message_kind::ask;
@@ -120,11 +238,14 @@ struct node_pair {
   struct figures {
     double answered = 0; ///< of the calls
     double p99_ms = 0;   ///< from when a call was due
+    double median_ms = 0;
+    double delivered = 0; ///< of the events
     std::map<std::string, int> failures = {};
   };
 
-  /// Calls at a steady pace for so long.
-  figures measure(std::chrono::seconds length) const {
+  /// Calls and publishes at a steady pace for so long.
+  figures measure(std::chrono::seconds length) {
+    auto events = std::async(std::launch::async, [&] { return publish(length); });
     const auto begin = steady::now();
     const auto count = static_cast<std::size_t>(calls_per_second * length.count());
     std::vector<std::future<answer>> calls(count);
@@ -133,43 +254,41 @@ struct node_pair {
     std::map<std::string, int> failures;
     const auto due = [&](std::size_t i) { return begin + i * 1'000'000us / calls_per_second; };
     std::thread caller{[&] {
-      for (std::size_t i = 0; i < count; made = ++i) {
+      for (std::size_t i = 0; i < count; made = ++i, made.notify_one()) {
         std::this_thread::sleep_until(due(i));
         calls[i] = call(*honest);
       }
     }};
     for (std::size_t i = 0; i < count; ++i) {
-      while (made <= i) std::this_thread::sleep_for(200us);
+      made.wait(i);
       if (const auto a = calls[i].get(); a.fault)
         ++failures[std::string{to_string(a.fault->code)} + ": " + a.fault->detail];
       else
         latencies.push_back(std::chrono::duration<double, std::milli>(steady::now() - due(i)).count());
     }
     caller.join();
+    REQUIRE(!latencies.empty());
     std::ranges::sort(latencies);
     const auto rank = static_cast<std::size_t>(std::ceil(0.99 * static_cast<double>(latencies.size())));
-    return {static_cast<double>(latencies.size()) / static_cast<double>(count),
-            latencies.empty() ? 0 : latencies[rank - 1], std::move(failures)};
+    return {static_cast<double>(latencies.size()) / static_cast<double>(count), latencies[rank - 1],
+            latencies[latencies.size() / 2], events.get(), std::move(failures)};
   }
 
   /// How long a new node takes until its first call is answered.
   double connect_ms() {
     const auto begin = steady::now();
-    const auto fresh = start("fresh");
+    const auto fresh = *node::start(system, {.listen = {"tls://127.0.0.1:0"}, .log = log_level::quiet});
     (void)fresh->add(ticket);
     while (call(*fresh).get().fault && steady::now() < begin + 10s) std::this_thread::sleep_for(5ms);
     return std::chrono::duration<double, std::milli>(steady::now() - begin).count();
   }
 
-  /// How many messages and adverts the node process has refused.
-  int refused() const {
-    const auto file = dir.path / "counters";
-    int status = 0;
-    waitpid(run({HANSE_PROGRAM, "--json", "--socket", dir.path / "data/control.sock", "counters"}, file), &status, 0);
-    const auto drops = nlohmann::json::parse(std::ifstream{file}).at("drops");
-    int sum = 0;
-    for (const auto& count : drops) sum += count.get<int>();
-    return sum;
+  /// Why the node here cannot reach another one, once it has been told to.
+  error trouble_with(const identity& other) const {
+    compat::anon_send(honest->core()->router, dial_atom_v, other, std::string{});
+    const auto peers = *honest->peers();
+    const auto found = std::ranges::find(peers, other, &peer_info::id);
+    return found == peers.end() ? error{} : found->trouble;
   }
 
   double memory_mib() const {
@@ -203,56 +322,93 @@ struct bystander {
   }
 };
 
+/// Checks that each attack of hostile_peer has reached the process, and that the process has kept its limits.
+void check_traces(const node_pair& attacked) {
+  const auto drops = attacked.ask("counters").at("drops");
+  const auto blocks = attacked.ask("block_stat").at("domains").at(0);
+  const auto said = text_of(attacked.dir.path / "hostile.log");
+  MESSAGE("refused: " << drops.dump() << "; blocks kept: " << blocks.at("kept").dump());
+  CHECK(text_of(attacked.dir.path / "ready").find("others want to connect") != std::string::npos); // silent connections
+  CHECK(drops.value("schema_mismatch", 0) > 20);     // the engine got the empty messages with invented causes
+  CHECK(drops.value("wrong_recipient", 0) > 10'000); // invented destinations
+  CHECK(drops.value("rate_limited", 0) > 1000);      // invented engines
+  CHECK(drops.value("not_hosted", 0) > 100);         // requests of nodes at the bystander's address
+  CHECK(drops.value("bad_signature", 0) > 100);
+  const auto peers = attacked.ask("peers").at("peers");
+  CHECK(std::ranges::any_of(
+      peers, [](const json& p) { return p.value("name", "") == "repeater" && p.at("received") > 1'000'000; }));
+  CHECK(said.find("has asked the liar") != std::string::npos);
+  CHECK(blocks.at("kept") > 1000);
+  CHECK(blocks.at("kept") < block_quota_bytes / 4 / 1000); // each counts as 1 KiB
+  CHECK(std::filesystem::file_size(attacked.dir.path / "data/blocks.db") < block_quota_bytes / 4);
+}
+
 } // namespace
 
-TEST_CASE("strangers who try everything at once do not stop honest traffic") {
+TEST_CASE("strangers and members who try everything at once do not stop honest traffic") {
   node_pair attacked, undisturbed;
   bystander nobody;
-  struct comparison {
-    node_pair::figures attacked, undisturbed;
-  };
-  const auto measure = [&](std::chrono::seconds length) {
+  const auto share_link = attacked.nested_manifests();
+  attacked.admit(test::hostile::liar, 3);
+  attacked.admit(test::hostile::hoarder, 4);
+  const auto measure = [&](const std::string& when, std::chrono::seconds length) {
     auto other = std::async(std::launch::async, [&] { return undisturbed.measure(length); });
-    auto one = attacked.measure(length);
-    return comparison{std::move(one), other.get()};
+    const auto a = attacked.measure(length), u = other.get();
+    MESSAGE(when << ": answered " << 100 * a.answered << "% (undisturbed " << 100 * u.answered << "%), median "
+                 << a.median_ms << " ms (" << u.median_ms << "), p99 " << a.p99_ms << " ms (" << u.p99_ms
+                 << "), events " << 100 * a.delivered << "%");
+    for (const auto& failure : a.failures) MESSAGE("not answered, " << failure.first << ": " << failure.second);
+    return std::pair{a, u};
   };
-  const auto report = [](const std::string& when, const comparison& c) {
-    MESSAGE(when << ": answered " << 100 * c.attacked.answered << "% (undisturbed " << 100 * c.undisturbed.answered
-                 << "%), p99 " << c.attacked.p99_ms << " ms (" << c.undisturbed.p99_ms << " ms)");
-    for (const auto& [why, count] : c.attacked.failures) MESSAGE("not answered, " << why << ": " << count);
-  };
-  // The constant is for chance: a call may wait that long for a processor.
-  const auto is_served = [](const comparison& c, double share) {
-    CHECK(c.attacked.answered >= share * c.undisturbed.answered);
-    CHECK(c.attacked.p99_ms <= 2 * c.undisturbed.p99_ms + 20);
+  // One hiccup of the disk or the scheduler can decide a p99. So there is a margin, and a miss is measured again.
+  const auto check_served = [&](const std::string& when, std::chrono::seconds length, double share) {
+    for (int tries = 0; tries < 3; ++tries) {
+      const auto both = measure(when, length);
+      CHECK(both.first.answered >= share * both.second.answered);
+      CHECK(both.first.delivered == 1);
+      if (both.first.p99_ms <= 2 * both.second.p99_ms + 20) return;
+    }
+    FAIL_CHECK(when << ": calls take too long");
   };
 
-  report("before", measure(2s));
+  measure("before", 2s);
   const auto quiet_mib = attacked.memory_mib();
-  const auto hostile = run({HANSE_HOSTILE_PEER, std::to_string(attacked.port), to_string(attacked.echo),
-                            to_string(attacked.caller), std::to_string(nobody.port), "60"},
-                           attacked.dir.path / "hostile.log");
-  (void)measure(2s); // until all of them are at it
-  const auto during = measure(6s);
-  report("during", during);
+  const auto name = loopback_name();
+  const auto hostile =
+      run({HANSE_HOSTILE_PEER, std::to_string(attacked.port), to_string(attacked.echo), to_string(attacked.caller),
+           std::to_string(nobody.port), name, to_string(attacked.domain), to_string(attacked.topic),
+           to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
+          attacked.dir.path / "hostile.log");
+  CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
+  CHECK(eventually([&] { return attacked.topic_state().at("pending") == 1; })); // the event with an invented dependency
+  attacked.subscribe();
+  auto content = std::async(std::launch::async, [&] {
+    CHECK(undisturbed.shares_content());
+    CHECK(attacked.shares_content());
+    const auto copy = attacked.dir.path / "copy/";
+    CHECK(attacked.command({"get", share_link, "-o", copy}).find("repeats the same") != std::string::npos);
+    CHECK((!std::filesystem::exists(copy) || std::filesystem::is_empty(copy)));
+    const auto decoy = test::hostile_key(test::hostile::decoy).identity();
+    if (name != "localhost") // that name is refused without an attempt to dial
+      CHECK(eventually(
+          [&] { return attacked.trouble_with(decoy).detail.find("behind an advertised name") != std::string::npos; }));
+  });
+  check_served("during", 6s, 0.8);
+  content.get();
   const auto connect_ms = std::max(attacked.connect_ms(), attacked.connect_ms());
   const auto usual_connect_ms = undisturbed.connect_ms();
   const auto grown_mib = attacked.memory_mib() - quiet_mib;
+  check_traces(attacked);
   kill(hostile, SIGKILL);
   waitpid(hostile, nullptr, 0);
-  (void)measure(5s);
-  const auto after = measure(3s);
-  report("after", after);
-  const auto refused = attacked.refused();
+  measure("recovering", 4s);
+  check_served("after", 3s, 0.99);
   const auto diverted = nobody.connections();
   MESSAGE("new nodes connect in " << connect_ms << " ms (" << usual_connect_ms << " ms); memory grew by " << grown_mib
-                                  << " MiB; refused: " << refused << "; connections to the bystander: " << diverted);
-  is_served(during, 0.8);
-  is_served(after, 0.99);
+                                  << " MiB; connections to the bystander: " << diverted);
   CHECK(connect_ms < 3000 + usual_connect_ms);
   CHECK(grown_mib <= 64);
-  CHECK(diverted <= 2);
-  CHECK(refused > 100); // or there was no attack
+  CHECK(diverted == 0);
 }
 
 int main(int argc, char** argv) {

@@ -9,6 +9,7 @@
 
 #include <arpa/inet.h>
 #include <chrono>
+#include <functional>
 #include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
@@ -57,7 +58,8 @@ public:
   bool is_up() const { return is_open() && link_->state() == link_state::up; }
   const key_pair& key() const { return key_; }
   const identity& far() const { return link_->peer(); }
-  std::size_t answers() const { return answers_; } ///< payloads that came
+  std::size_t answers() const { return answers_; }     ///< payloads that came
+  std::function<void(const shared_bytes&)> on_payload; ///< must not send
 
   void close() {
     if (fd_ >= 0) ::close(std::exchange(fd_, -1));
@@ -112,6 +114,7 @@ private:
     input(fx);
     link_->flush(now(), fx);
     answers_ += fx.data.size();
+    if (on_payload) std::ranges::for_each(fx.data, on_payload);
     for (std::size_t sent = 0; sent < fx.output.size();) {
       const auto count = ::send(fd_, fx.output.data() + sent, fx.output.size() - sent, MSG_NOSIGNAL);
       if (count <= 0) return close();
