@@ -45,7 +45,6 @@ hanse_embed(scenario_reference ${PROJECT_SOURCE_DIR}/docs/reference scenarios.md
 # them (start_node), and archives that need each other depend on the linker's order.
 hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
-set_target_properties(hanse_runtime PROPERTIES UNITY_BUILD_BATCH_SIZE 4) # CAF's headers are slow: not all in one file
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json PkgConfig::httplib
                                     hanse_build_options)
 hanse_compile_quickly(hanse_app hanse_runtime)

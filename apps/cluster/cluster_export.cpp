@@ -14,12 +14,12 @@ namespace {
 using nlohmann::json;
 
 /// Writes the node's files and becomes the node. Kubernetes opens all files to the group when it mounts a volume again.
-constexpr auto start_node =
+constexpr auto start_script =
     "umask 077; cd /var/lib/hanse && printf %s \"$KEY\" >node.key && mkdir -p data && "
     "chmod -R go= node.key data && printf %s \"$CONFIG\" >config.json && exec hanse node run config.json";
 
 json service_of(const std::string& name, const std::string& image, const json& variables) {
-  return {{"image", image},           {"hostname", name},        {"command", {"sh", "-c", start_node}},
+  return {{"image", image},           {"hostname", name},        {"command", {"sh", "-c", start_script}},
           {"environment", variables}, {"restart", "on-failure"}, {"volumes", {name + ":/var/lib/hanse"}}};
 }
 
@@ -29,7 +29,7 @@ json stateful_set_of(const std::string& name, const std::string& image, const js
   const json container{{"name", "hanse"},
                        {"image", image},
                        {"imagePullPolicy", "IfNotPresent"},
-                       {"command", {"sh", "-c", start_node}},
+                       {"command", {"sh", "-c", start_script}},
                        {"env", environment},
                        {"volumeMounts", json::array({{{"name", "data"}, {"mountPath", "/var/lib/hanse"}}})}};
   const json claim{{"metadata", {{"name", "data"}}},

@@ -22,7 +22,7 @@ using std::chrono::milliseconds;
 
 constexpr int tries_max = 10; // a proposal is stale as soon as another member writes
 constexpr milliseconds answer_timeout{30'000};
-constexpr milliseconds poll_interval{100};
+constexpr milliseconds join_poll_interval{100};
 constexpr milliseconds confirmation_timeout{3'000}; // then `join` returns, even if the new member may not write yet
 
 std::string clock_text(const json& ms) {
@@ -115,7 +115,7 @@ void await_role(command_context& c, json now, const std::string& domain, millise
     return asked >= writes_by;
   };
   while (!is_decided() && std::chrono::steady_clock::now() < end) {
-    std::this_thread::sleep_for(poll_interval);
+    std::this_thread::sleep_for(join_poll_interval);
     auto answer = c.ask("ask for the domain", {{"command", "domain_status"}, {"domain", domain}});
     if (!answer) return;
     now = answer->at("domains").at(0);

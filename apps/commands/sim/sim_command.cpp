@@ -36,7 +36,7 @@ std::string rounded(double value) {
 }
 
 /// The document of --report and --json; docs/guide/simulation.md describes it.
-nlohmann::json to_json(const sim_report& r) {
+nlohmann::json json_of(const sim_report& r) {
   nlohmann::json out{{"scenario", r.file.scenario.name},
                      {"nodes", r.file.scenario.node_count()},
                      {"seed", r.file.seed.value_or(0)},
@@ -176,9 +176,9 @@ void run_command(command_context& c, const run_arguments& a) {
     return abort.is_set();
   };
   const auto report = timed_run(std::move(*file), options);
-  c.print(to_json(report), [&] { print_report(c.out, report); });
+  c.print(json_of(report), [&] { print_report(c.out, report); });
   if (!a.report.empty())
-    if (auto written = replace_file(a.report, to_json(report).dump(2) + "\n"); !written)
+    if (auto written = replace_file(a.report, json_of(report).dump(2) + "\n"); !written)
       c.fail("write the report", written.error());
   if (!a.trace.empty()) write_trace(c, a.trace, log, report.file.scenario);
   if (report.result.interrupted) c.exit_code = exit_failed;
