@@ -13,6 +13,7 @@ namespace {
 constexpr std::size_t actions_at_once = 32; // a node accepts 16 clients at its control socket
 constexpr milliseconds after_schedule{60'000};
 constexpr const char* domain_name = "domain";
+const std::set<std::string> fault_steps{"kill", "restart", "pause", "resume", "partition", "heal"};
 
 struct timed_step {
   milliseconds at;
@@ -23,13 +24,14 @@ struct timed_step {
 /// faults that could be the reason.
 step_result play(const std::vector<timed_step>& steps, bool has_faults, step_work& w) {
   const auto begin = steady_now();
-  std::atomic<std::size_t> next = 0;
+  std::atomic<std::size_t> next[2] = {0, 0}; // faults have their own task, because work may wait until one ends
   std::mutex mutex;
   std::size_t failed = 0;
   std::optional<error> first, wrong;
-  run_tasks(std::min(actions_at_once, steps.size()), [&](std::size_t) {
-    for (auto i = next++; i < steps.size(); i = next++) {
+  run_tasks(1 + std::min(actions_at_once, steps.size()), [&](std::size_t task) {
+    for (auto i = next[task == 0]++; i < steps.size(); i = next[task == 0]++) {
       const auto& [at, step] = steps[i];
+      if (fault_steps.contains(step.kind) != (task == 0)) continue;
       if (w.scope.abort.wait_until(std::min(begin + at, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
       step_scope scope{std::min(w.scope.deadline, steady_now() + step.timeout), w.scope.abort};
       step_work alone{w.nodes, scope};
@@ -40,7 +42,7 @@ step_result play(const std::vector<timed_step>& steps, bool has_faults, step_wor
       const error why{done.code(), step.name + " after " + std::to_string(at.count()) + " ms: " + done.error().detail};
       if (!first) first = why;
       if (!wrong && (done.code() == errc::bad_value || !has_faults)) wrong = why;
-      if (wrong) next = steps.size();
+      if (wrong) next[0] = next[1] = steps.size();
     }
   });
   if (w.scope.abort.is_set()) return errc::cancelled;

@@ -2,7 +2,6 @@
 #include "hanse/apps/cluster/steps/steps.hpp"
 
 #include "hanse/crypto/bytes.hpp"
-#include "hanse/crypto/keys.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/sim/checks/event_invariants.hpp"
@@ -21,8 +20,8 @@ struct checked_topic {
     task_mutex publishing; ///< one event at a time
     task_mutex mutex;      ///< guards everything below
     std::uint32_t life = 0;
-    std::uint64_t subscription = 0;            ///< in this life; 0: none
-    std::set<std::uint64_t> got, got_in_other; ///< in this life, and in earlier ones, which the history repeats
+    std::uint64_t subscription = 0;        ///< in this life; 0: none
+    std::set<std::uint64_t> got, got_ever; ///< in this life, and in all lives; guarded by the topic's mutex
   };
 
   checked_topic(std::string id, const std::vector<std::string>& names)
@@ -61,16 +60,14 @@ step_action topic_create(step_reader& r) {
   };
 }
 
-/// Notices that a node has ended or was restarted, so that its latest events may be lost. `life` is the number of its
-/// starts, or 0 while it does not run.
+/// Notices that a node has ended or was restarted, so that its latest events may be lost and its order begins anew.
+/// `life` is the number of its starts, or 0 while it does not run.
 void renew(checked_topic& t, checked_topic::participant& p, std::uint32_t life) {
   if (p.life == life) return;
-  if (std::exchange(p.life, life) != 0) {
-    std::lock_guard judging{t.mutex};
-    t.events.latest_events_may_be_lost(p.index);
-  }
+  std::lock_guard judging{t.mutex};
+  if (std::exchange(p.life, life) != 0) t.events.ended(p.index);
   p.subscription = 0;
-  p.got_in_other.merge(p.got);
+  p.got.clear();
 }
 
 /// Fetches what a node has delivered since the last call, and subscribes it first if necessary. Errors also:
@@ -84,10 +81,9 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
     HANSE_TRY(const auto opened, w.nodes.ask(node, request, w.scope));
     p.subscription = opened.at("subscription").get<std::uint64_t>();
     std::lock_guard judging{t.mutex};
-    if (!p.follows.exchange(true)) {
-      t.events.subscribed(p.index, 0);
-      t.events.joined(p.index, 0);
-    }
+    p.follows = true;
+    t.events.subscribed(p.index, 0);
+    t.events.joined(p.index, 0);
   }
   while (true) {
     HANSE_TRY(const auto answer,
@@ -96,7 +92,7 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
     std::lock_guard judging{t.mutex};
     for (const auto& e : answer.at("events")) {
       const auto number = e.at("body").at(1).get<std::uint64_t>();
-      if (p.got_in_other.contains(number)) continue;
+      p.got_ever.insert(number);
       p.got.insert(number);
       t.events.delivered(p.index, 0, number, t.nodes.at(e.at("body").at(0).get<std::string>()).index, 0);
     }
@@ -190,6 +186,10 @@ step_action topic_check(step_reader& r) {
       std::lock_guard judging{t->mutex};
       for (const auto& node : nodes)
         if (auto missing = t->events.missing(t->nodes.at(node).index); !missing.empty()) return missing;
+      for (const auto& node : nodes)
+        for (const auto& [other, p] : t->nodes)
+          if (!std::ranges::includes(t->nodes.at(node).got_ever, p.got))
+            return node + " lacks events that " + other + " has";
       return std::string{};
     }));
     std::lock_guard judging{t->mutex};
