@@ -10,6 +10,7 @@ namespace hanse::sim {
 namespace {
 
 constexpr time_ms misdeed_every_ms = 50;       // interval between misdeeds
+constexpr time_ms mislead_from_ms = 8000;      // by then, most publishers are known
 constexpr std::size_t remembered_max = 256;    // payloads kept for repetition
 constexpr std::uint32_t flood_messages = 20;   // per misdeed
 constexpr std::uint32_t flood_adverts = 4;     // per misdeed
@@ -253,9 +254,9 @@ void sim_node::starve() {
 }
 
 /// Tells the nodes of each topic that all publishers are at the highest possible event, which only newcomers listen to.
-/// Also sends them an event that depends on such an event of another publisher.
+/// Also sends them an event that depends on these events.
 void sim_node::mislead() {
-  if (!life_->shared || !life_->shared->topics) return;
+  if (!life_->shared || !life_->shared->topics || world_.now < mislead_from_ms) return;
   const auto& topics = *life_->shared->topics;
   for (const auto& topic : topics.all_topics()) {
     auto marks = topics.marks(topic);
@@ -263,9 +264,10 @@ void sim_node::mislead() {
     if (marks.empty()) continue;
     for (auto& m : marks) m.seq = wire_number_max;
     // The event is always the same. Another one in its place would prove a fork.
-    if (life_->silenced.publisher.is_none()) life_->silenced = marks.front().chain;
-    const auto wire = encode(topic_event{
-        topic, {node_id(), 1}, 1, event_mode::causal, 0, {}, {{life_->silenced, wire_number_max, {}}}, {}, {}});
+    if (life_->invented.empty())
+      for (const auto& m : std::span{marks}.first(std::min(marks.size(), event_deps_max)))
+        life_->invented.push_back({m.chain, m.seq, {}});
+    const auto wire = encode(topic_event{topic, {node_id(), 1}, 1, event_mode::causal, 0, {}, life_->invented, {}, {}});
     const byte_view view{wire};
     const auto id = event_id(wire);
     const auto parcel = seal_parcel(*world_.signing.make_event_signer(key_, random_), {&view, 1}, {&id, 1});

@@ -114,7 +114,7 @@ private:
     bool commit_under_way = false;
     time_ms router_timer = 0, services_timer = 0;
     std::uint64_t last_lie = 0;       ///< id of the latest message that a byzantine node invented
-    chain_key silenced;               ///< the chain that a misleading node tries to silence
+    std::vector<event_dep> invented;  ///< what the event of a misleading node depends on
     std::unique_ptr<services> shared; ///< null if the run has no domain
   };
 
