@@ -133,29 +133,27 @@ void impl::send_wants(time_ms now, multicast_effects& out) {
 void impl::give_up(chain& c, time_ms now, multicast_effects& out) {
   c.want_at = 0;
   needy_.erase(c.key);
-  if (!c.pending.empty()) {
+  if (!c.pending.empty() && c.pending.begin()->first > c.delivered + 1) {
     const auto last = c.pending.begin()->first - 1;
-    if (last > c.delivered) {
-      ++stats_.gaps;
-      out.emplace_back(multicast_gap{{c.key, c.delivered + 1, last}});
-      skip_to(c, last);
-      if (c.known > c.delivered) need(c, now);
-    }
-  } else {
-    if (c.required > c.delivered) {
+    ++stats_.gaps;
+    out.emplace_back(multicast_gap{{c.key, c.delivered + 1, last}});
+    skip_to(c, last);
+    if (c.known > c.delivered) need(c, now);
+  } else { // held events of this chain may in turn wait for the event with the invented dependency
+    c.known = c.pending.empty() ? c.delivered : c.pending.rbegin()->first; // more is no longer believed
+    if (c.required > c.known) {
       ++stats_.gaps;
       out.emplace_back(multicast_gap{{c.key, c.required, c.required}});
       drop_dependencies_on(c);
     }
     c.required = 0;
-    c.known = c.delivered; // no longer believed
     if (!c.verified && c.delivered == 0) evict(c);
   }
   drain_all(now, out);
 }
 
 void impl::drop_dependencies_on(const chain& c) {
-  const auto is_missing = [&](const auto& mark) { return mark.chain == c.key && mark.seq > c.delivered; };
+  const auto is_missing = [&](const auto& mark) { return mark.chain == c.key && mark.seq > c.known; };
   for (const auto& key : waiting_)
     for (auto& [seq, held] : chains_.at(key).pending) {
       std::erase_if(held.event.deps, is_missing);

@@ -512,6 +512,17 @@ TEST_CASE("causal multicast: an invented dependency on a far later event does no
   CHECK(b.take<multicast_gap>().size() == 1);
   b.offer(a.publish(0));
   CHECK(b.delivered() == order{{publisher(0), 2}});
+
+  // Another node gets the lie only after the publisher has given up, and has published an event that depends on it.
+  peer source{2}, late{3};
+  source.publishes(0);
+  const auto parcel = seal_parcel(liar, {&view, 1}, {&id, 1}).wire;
+  for (auto* p : {&source, &late}) {
+    if (p == &late) late.offer(source.publish(0));
+    p->offer(parcel);
+    for (time_ms ms = 0; ms <= multicast_config{}.give_up_max_ms; ms += 1000) p->advance(1000);
+  }
+  CHECK(late.delivered() == order{{publisher(1), 1}, {publisher(0), 1}});
 }
 
 TEST_CASE("causal multicast: a member that lies to a newcomer about a publisher cannot suppress its events") {
