@@ -33,32 +33,32 @@ std::vector<chain_mark> middle_of(const std::map<identity, multicast_welcome>& a
 
 void causal_multicast::start(std::uint32_t history, time_ms now) {
   auto& i = *impl_;
-  i.history_ = std::min<std::uint32_t>(history, join_history_max);
-  i.started_ = true;
-  i.started_ms_ = now;
-  i.join_at_ = now;
+  i.joining_.history = std::min<std::uint32_t>(history, join_history_max);
+  i.joining_.started = true;
+  i.joining_.started_ms = now;
+  i.joining_.at = now;
 }
 
 void causal_multicast::resume(const std::vector<chain_mark>& marks, time_ms now, multicast_effects& out) {
-  impl_->started_ = true;
+  impl_->joining_.started = true;
   impl_->settle(marks, now, out);
 }
 
 void impl::tick_joining(time_ms now, multicast_effects& out) {
-  if (!started_ || joined_ || join_at_ > now) return;
+  if (!joining_.started || joined_ || joining_.at > now) return;
   if (members_.empty()) {
-    if (now - started_ms_ >= config_.join_alone_ms) return settle({}, now, out);
-    join_at_ = std::min(now + config_.join_timeout_ms, started_ms_ + config_.join_alone_ms);
+    if (now - joining_.started_ms >= config_.join_alone_ms) return settle({}, now, out);
+    joining_.at = std::min(now + config_.join_timeout_ms, joining_.started_ms + config_.join_alone_ms);
     return;
   }
-  if (!answers_.settled.empty()) return settle_by_answers(now, out); // the other members had enough time
-  if (join_tries_ >= config_.join_tries) return settle({}, now, out);
-  join_at_ = now + config_.join_timeout_ms;
+  if (!joining_.settled.empty()) return settle_by_answers(now, out); // the other members had enough time
+  if (joining_.tries >= config_.join_tries) return settle({}, now, out);
+  joining_.at = now + config_.join_timeout_ms;
   // Ask nearby nodes first, then any member.
-  const auto first = opinions_wanted() * join_tries_++;
+  const auto first = opinions_wanted() * joining_.tries++;
   const auto any = random_.below(members_.size());
   for (auto i = first; i < first + opinions_wanted(); ++i)
-    send(i < near_.size() ? near_[i] : members_[(any + i) % members_.size()], multicast_join{history_}, out);
+    send(i < near_.size() ? near_[i] : members_[(any + i) % members_.size()], multicast_join{joining_.history}, out);
 }
 
 void impl::on(const identity& from, const multicast_join& j, time_ms now, multicast_effects& out) {
@@ -102,20 +102,20 @@ void impl::on(const identity& from, const multicast_join& j, time_ms now, multic
 }
 
 void impl::on(const identity& from, const multicast_welcome& w, time_ms now, multicast_effects& out) {
-  if (!started_ || joined_) return;
+  if (!joining_.started || joined_) return;
   if (w.settled) {
-    answers_.settled.insert_or_assign(from, w); // only from members
-    if (answers_.settled.size() >= opinions_wanted()) settle_by_answers(now, out);
+    joining_.settled.insert_or_assign(from, w); // only from members
+    if (joining_.settled.size() >= opinions_wanted()) settle_by_answers(now, out);
     return;
   }
-  answers_.unsettled.insert(from);
-  if (answers_.settled.empty() && answers_.unsettled.size() >= opinions_wanted()) return settle({}, now, out);
-  if (answers_.settled.size() + answers_.unsettled.size() >= opinions_wanted())
-    join_at_ = now; // there are enough answers
+  joining_.unsettled.insert(from);
+  if (joining_.settled.empty() && joining_.unsettled.size() >= opinions_wanted()) return settle({}, now, out);
+  if (joining_.settled.size() + joining_.unsettled.size() >= opinions_wanted())
+    joining_.at = now; // there are enough answers
 }
 
 void impl::settle_by_answers(time_ms now, multicast_effects& out) {
-  const auto answers = std::exchange(answers_.settled, {});
+  const auto answers = std::exchange(joining_.settled, {});
   const auto marks = middle_of(answers);
   // Drop events that arrived before the join and are before the marks. They may depend, through events that are not
   // here, on others that were not received. This cannot happen with the history, since it is the end of an order of
@@ -150,7 +150,7 @@ void impl::settle(const std::vector<chain_mark>& marks, time_ms now, multicast_e
     if (!c->pending.empty()) c->delivered = std::min(mark.seq, c->pending.begin()->first - 1);
     c->known = std::max(c->known, mark.seq);
   }
-  answers_.unsettled.clear();
+  joining_.unsettled.clear();
   out.emplace_back(multicast_joined{});
   news(now);
   // Deliver the history first. A later event can depend on the history indirectly, through events that the history does

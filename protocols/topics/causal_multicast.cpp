@@ -132,10 +132,10 @@ bool causal_multicast::impl::is_member(const identity& node) const {
 
 std::optional<time_ms> causal_multicast::next_timer() const {
   const auto& m = *impl_;
-  auto next = m.digest_at_;
+  auto next = m.digests_.at;
   const auto sooner = [&](time_ms when) { next = next ? std::min(*next, when) : when; };
   for (const auto& key : m.needy_) sooner(m.chains_.at(key).want_at);
-  if (m.started_ && !m.joined_) sooner(m.join_at_);
+  if (m.joining_.started && !m.joined_) sooner(m.joining_.at);
   if (m.strangers_at_) sooner(*m.strangers_at_);
   return next;
 }
@@ -198,7 +198,7 @@ void causal_multicast::tick(time_ms now, multicast_effects& out) {
     impl_->drain_all(now, out);
   }
   impl_->send_wants(now, out);
-  if (impl_->digest_at_ && *impl_->digest_at_ <= now) impl_->send_digests(now, out);
+  if (impl_->digests_.at && *impl_->digests_.at <= now) impl_->send_digests(now, out);
 }
 
 std::vector<multicast_deliver> causal_multicast::history(std::size_t count) const {

@@ -163,16 +163,16 @@ void impl::drop_dependencies_on(const chain& c) {
 
 // Something was delivered, or a member arrived: send digests for a while.
 void impl::news(time_ms now) {
-  digest_rounds_left_ = config_.digest_rounds;
+  digests_.rounds_left = config_.digest_rounds;
   const auto at = now + config_.digest_ms;
-  if (!digest_at_ || *digest_at_ > at) digest_at_ = at;
+  if (!digests_.at || *digests_.at > at) digests_.at = at;
 }
 
 // Publishers that forked are left out. A node that lists one has not seen the proof.
 std::vector<chain_mark> impl::digest_marks(bool idle, time_ms now) {
   std::vector<chain_mark> marks;
   const auto since = std::uint64_t{config_.digest_ms} * (config_.digest_rounds + 1);
-  auto it = digest_after_ ? chains_.upper_bound(*digest_after_) : chains_.begin();
+  auto it = digests_.after ? chains_.upper_bound(*digests_.after) : chains_.begin();
   for (std::size_t i = 0; i < chains_.size() && marks.size() < digest_marks_max; ++i) {
     if (it == chains_.end()) it = chains_.begin();
     const auto& c = it++->second;
@@ -180,16 +180,16 @@ std::vector<chain_mark> impl::digest_marks(bool idle, time_ms now) {
         forked_.contains(c.key.publisher))
       continue;
     marks.push_back({c.key, c.delivered});
-    digest_after_ = c.key;
+    digests_.after = c.key;
   }
   std::ranges::sort(marks);
   return marks;
 }
 
 void impl::send_digests(time_ms now, multicast_effects& out) {
-  const bool idle = digest_rounds_left_ == 0;
-  if (!idle) --digest_rounds_left_;
-  digest_at_ = now + (digest_rounds_left_ > 0 ? config_.digest_ms : config_.idle_digest_ms);
+  const bool idle = digests_.rounds_left == 0;
+  if (!idle) --digests_.rounds_left;
+  digests_.at = now + (digests_.rounds_left > 0 ? config_.digest_ms : config_.idle_digest_ms);
   if (!joined_ || members_.empty()) return;
   auto marks = digest_marks(idle, now);
   if (marks.empty()) return;
@@ -201,7 +201,7 @@ void impl::send_digests(time_ms now, multicast_effects& out) {
   // If chains have changed, send to nearby nodes in turn. Always add one random member, to reach nodes that the overlay
   // does not connect.
   for (std::size_t i = 0; !idle && i < near_.size() && to.size() + 1 < config_.digest_fanout; ++i)
-    add(near_[digest_turn_++ % near_.size()]);
+    add(near_[digests_.turn++ % near_.size()]);
   add(members_[random_.below(members_.size())]);
   for (const auto& node : to) {
     ++stats_.digests_sent;
@@ -232,7 +232,7 @@ void impl::on(const identity& from, const multicast_digest& d, time_ms now, mult
     if (mark.seq < c->delivered) ahead.marks.push_back({c->key, c->delivered});
   }
   if (ahead.marks.empty() || !joined_) return;
-  if (digests_answered_.take(from, now) > 0 || !spend(from, digest_bytes, now)) return;
+  if (digests_.answered.take(from, now) > 0 || !spend(from, digest_bytes, now)) return;
   ++stats_.digests_sent;
   send(from, ahead, out);
 }

@@ -1,6 +1,6 @@
 // Blocks between real nodes in one process: put, get from several members, resume, convergence, protocols by the
 // domain's configuration, and a disk that fails.
-#include "actors/fault_disk.hpp"
+#include "actors/store/fault_disk.hpp"
 #include "actors/two_nodes.hpp"
 
 #include "hanse/actors/base/errors.hpp"

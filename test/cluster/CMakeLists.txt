@@ -28,29 +28,12 @@ set_tests_properties(sim_steps PROPERTIES LABELS sim TIMEOUT 120)
 add_test(NAME cluster_outage_steps COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/outages.json)
 set_tests_properties(cluster_outage_steps PROPERTIES LABELS cluster TIMEOUT 120)
 
-add_test(NAME cluster_topics COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/topics.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_topics PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_topic_archive COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/topic_archive.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_topic_archive PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_domains COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/domains.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_domains PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_lan COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lan.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_lan PROPERTIES LABELS cluster TIMEOUT 120)
-
-add_test(NAME cluster_keys COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/keys.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_keys PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_lives COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lives.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_lives PROPERTIES LABELS cluster TIMEOUT 240)
-
-add_test(NAME cluster_outages COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/outages.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_outages PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_upkeep COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upkeep.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_upkeep PROPERTIES LABELS cluster TIMEOUT 180)
+file(GLOB scripts CONFIGURE_DEPENDS carriers/*.sh domains/*.sh outages.sh upkeep.sh)
+foreach(script IN LISTS scripts)
+  cmake_path(GET script STEM name)
+  add_test(NAME cluster_${name} COMMAND ${script} $<TARGET_FILE:hanse_program>)
+  set_tests_properties(cluster_${name} PROPERTIES LABELS cluster TIMEOUT 240)
+endforeach()
 
 add_library(other_clock MODULE other_clock.cpp)
 add_test(NAME cluster_clocks
@@ -59,24 +42,6 @@ set_tests_properties(cluster_clocks PROPERTIES LABELS cluster TIMEOUT 180)
 
 add_test(NAME cluster_engine_commands COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/engines.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_engine_commands PROPERTIES LABELS cluster TIMEOUT 120)
-
-add_test(NAME cluster_permissions COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/permissions.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_permissions PROPERTIES LABELS cluster TIMEOUT 120)
-
-add_test(NAME cluster_checkpoint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/checkpoint.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_checkpoint PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_blocks COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/blocks.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_blocks PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_relay COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/relay.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_relay PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_spool COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/spool.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_spool PROPERTIES LABELS cluster TIMEOUT 180)
-
-add_test(NAME cluster_datagrams COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/datagrams.sh $<TARGET_FILE:hanse_program>)
-set_tests_properties(cluster_datagrams PROPERTIES LABELS cluster TIMEOUT 120)
 
 # With a program of the previous release; skipped without.
 set(HANSE_PREVIOUS_PROGRAM "" CACHE FILEPATH "The program hanse of the previous release, for the test of a rolling upgrade")

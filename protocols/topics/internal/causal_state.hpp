@@ -166,22 +166,25 @@ public:
   std::vector<identity> members_; ///< ascending
   std::vector<identity> near_;
   rate_limiter answered_{{config_.answer_bytes_per_second, SIZE_MAX, 1000}}; ///< bytes; only members get answers
-  rate_limiter digests_answered_{{1, SIZE_MAX, config_.digest_reply_ms}};
 
-  std::optional<time_ms> digest_at_;
-  std::uint32_t digest_rounds_left_ = 0;
-  std::size_t digest_turn_ = 0;
-  std::optional<chain_key> digest_after_; ///< where the last idle digest ended
+  struct digest_state {
+    rate_limiter answered;
+    std::optional<time_ms> at = {};
+    std::uint32_t rounds_left = 0;
+    std::size_t turn = 0;
+    std::optional<chain_key> after = {}; ///< where the last idle digest ended
+  };
+  digest_state digests_{rate_limiter{{1, SIZE_MAX, config_.digest_reply_ms}}};
 
-  bool started_ = false, joined_ = false;
-  std::uint32_t history_ = 0;
-  time_ms started_ms_ = 0;
-  time_ms join_at_ = 0;
-  std::uint32_t join_tries_ = 0;
+  bool joined_ = false;
   struct {
+    bool started = false;
+    std::uint32_t history = 0, tries = 0;
+    time_ms started_ms = 0;
+    time_ms at = 0;                                ///< of the next try
     std::set<identity> unsettled;                  ///< members that are joining as well
     std::map<identity, multicast_welcome> settled; ///< answers of members that have joined
-  } answers_;
+  } joining_;
 };
 
 } // namespace hanse

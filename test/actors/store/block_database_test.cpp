@@ -1,5 +1,5 @@
 // The block database: a table like the one in memory, and what is left of it when the disk fails at any write.
-#include "actors/fault_disk.hpp"
+#include "actors/store/fault_disk.hpp"
 
 #include "hanse/actors/blocks/block_database.hpp"
 

@@ -1,5 +1,5 @@
 // See fault_disk.hpp. The file methods are of version 1: a database in exclusive mode needs no shared memory.
-#include "actors/fault_disk.hpp"
+#include "actors/store/fault_disk.hpp"
 
 #include <sqlite3.h>
 

@@ -2,7 +2,7 @@
 # Two node processes that share no network: bundles lie in a directory of each, and this script is the courier. Requests
 # and their replies, one-way messages, what is carried twice, tampered with, expired, or for somebody else; a crash.
 # Usage: spool.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_node() { # new_node NODE TYPE: an engine of that type, a spool, and no other way
   "$hanse" node init "$1" --no-passphrase --name "$1" >/dev/null
   printf '{"name": "%s", "key_file": "node.key", "schemes": ["spool"], "listen": ["spool://%s/spool-%s"],

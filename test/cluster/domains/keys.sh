@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Keys that are lost: of a node, of an engine, and of one of three people that own a domain. The commands of
 # docs/guide/keys.md. Usage: keys.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c d
 ticket=$(value "$(cat a/ready)" ticket)
 for n in b c d; do on $n add "$ticket" >/dev/null; done

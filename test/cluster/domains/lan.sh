@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Two nodes that nobody told of each other: they find each other by multicast on the loopback interface, trust each other
 # as any stranger, and one reaches the other's domain by its identity alone. Usage: lan.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 port=$((20000 + RANDOM % 10000)) # a group of this test's own
 new_nodes ", \"lan\": \"127.0.0.1:$port\"" a b
 until_says '"name": "b"' on a --json peers

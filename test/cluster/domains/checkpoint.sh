@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checkpoints by the command line, in three real nodes: the owner signs, members drop payloads, a newcomer takes the archive
 # instead of blocks, and again what came later; other keys, a group as owner, a restart. Usage: checkpoint.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b
 ticket=$(value "$(cat a/ready)" ticket)
 on b add "$ticket" >/dev/null

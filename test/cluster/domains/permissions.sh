@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A member tries everything that the domain's configuration allows from level 5 on, first at level 10 and then at 5.
 # Usage: permissions.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c x
 ticket=$(value "$(cat a/ready)" ticket) x=$(value "$(cat x/ready)" identity)
 for n in b c x; do on $n add "$ticket" >/dev/null; done

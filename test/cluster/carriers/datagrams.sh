@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Two real processes with nothing but UDP between them: what needs neither order nor reliability goes by DTLS, both ways;
 # the rest is refused and says why; a restart of either side. Usage: datagrams.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_node() { # new_node NODE LISTEN TYPE
   "$hanse" node init "$1" --no-passphrase --name "$1" >/dev/null
   printf '{"name": "%s", "key_file": "node.key", "schemes": ["dtls"], "listen": [%s], "allow_private": true,

@@ -2,7 +2,7 @@
 # Domains by the command line, in five real nodes: joining by key past an introducer that is down, levels, values, anycast
 # from inside and outside, what a stranger may not do and how `why` says so, expelling, leaving, versions, pictures, a
 # second domain with another stack. Usage: domains.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c x away # x stays outside, away is not there
 ticket=$(value "$(cat a/ready)" ticket) away=$(value "$(cat away/ready)" ticket)
 on away node stop >/dev/null

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A copied data directory that runs beside the original, and introducers that rotate while half of the nodes are down.
 # Usage: lives.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c d
 joined_lab a b c d
 

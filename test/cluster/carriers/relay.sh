@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Relays in real processes: nodes that listen on nothing call each other through one relay and through two; a relay that
 # was not told to forward refuses and says so, and so does one whose quota is used up. Usage: relay.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_node() { # new_node NODE SETTINGS: as new_nodes, but listens on nothing that SETTINGS do not name
   "$hanse" node init "$1" --no-passphrase --name "$1" >/dev/null
   printf '{"name": "%s", "key_file": "node.key", "allow_private": true%s}' "$1" "$2" >"$1/config.json"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The archive of a topic, in three real nodes: one keeps the topic, all are stopped, and one that comes later reads what
 # was published before from the keeper's blocks. Usage: topic_archive.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c
 joined_lab a b c
 "$hanse" id new --no-passphrase --out news.key >/dev/null

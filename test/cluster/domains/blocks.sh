@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Content by the command line, in three real nodes of one domain: files, directories and pipes in and out, replicas,
 # kill -9 of the receiver in the midst of a get, which then goes on; what a node stores. Usage: blocks.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c
 ticket=$(value "$(cat a/ready)" ticket)
 for n in b c; do on "$n" add "$ticket" >/dev/null; done

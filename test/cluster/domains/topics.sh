@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Topics by the command line, in three real nodes of one domain: the lines of docs/guide/topics.md, order, history, tags, who
 # may publish, an unknown protocol. Usage: topics.sh HANSE
-. "$(dirname "${BASH_SOURCE[0]}")/nodes.bash"
+. "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b
 new_nodes ', "testing": true' c
 joined_lab a b c
