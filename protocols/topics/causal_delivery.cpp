@@ -157,7 +157,7 @@ void impl::accept(topic_event&& e, slot&& where, const identity& from, bool is_r
   if (is_repair) ++stats_.repaired;
   if (joined_ && e.seq == c->delivered + 1) {
     if (!follows(*c, e)) return refuse_event(*c, e, from, now, out);
-    if (deps_satisfied(e, from, now)) {
+    if (deps_satisfied(e, from, now, now)) {
       deliver(*c, std::move(e), std::move(where), now, out);
       if (!waiting_.empty()) drain_all(now, out);
       return;
@@ -187,7 +187,7 @@ void impl::hold(chain& c, topic_event&& e, slot&& where, const identity& from, t
   } else {
     ++stats_.pending;
     pending_bytes_ += where.size();
-    c.pending.emplace(seq, held_event{std::move(e), std::move(where), from});
+    c.pending.emplace(seq, held_event{std::move(e), std::move(where), from, now});
     waiting_.insert(c.key);
   }
   note_exists(c, seq, from, now);
@@ -201,11 +201,12 @@ bool impl::follows(const chain& c, const topic_event& e) {
 // Whether all events that `e` depends on were delivered. Asks for missing ones. Events that are never delivered here do
 // not count: their publisher has forked or may not publish, or their epoch is long over. The events that those depend
 // on must still be delivered first. Only `seen` names them.
-bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms now) {
+bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms arrived_ms, time_ms now) {
   bool all = true;
   const auto require = [&](const chain_key& key, std::uint64_t seq) {
     auto* c = find(key);
     if ((c && c->delivered >= seq) || forked_.contains(key.publisher) || is_over(key)) return;
+    if (c && is_impossible(seq - c->delivered, c->published_ms, arrived_ms)) return; // it is invented
     if (!may_publish(key.publisher)) {
       if (is_awaited(key.publisher, now)) all = false;
       return;
@@ -272,6 +273,7 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
   c.tip = where.id();
   c.known = std::max(c.known, e.seq);
   c.changed_ms = now;
+  c.published_ms = std::min(e.published_ms, now);
   if (c.want_at != 0) {
     c.since = now;
     c.attempts = 0;
@@ -314,7 +316,7 @@ bool impl::drain(chain& c, time_ms now, multicast_effects& out, bool history_onl
       forget_pending(c);
       break;
     }
-    if (!deps_satisfied(held.event, held.from, now)) break;
+    if (!deps_satisfied(held.event, held.from, held.arrived_ms, now)) break;
     auto next = std::move(held);
     pending_bytes_ -= next.where.size();
     --stats_.pending;

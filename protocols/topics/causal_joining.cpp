@@ -161,6 +161,11 @@ void impl::settle(const std::vector<chain_mark>& marks, time_ms now, multicast_e
     if (c.known > c.delivered && !forked_.contains(key.publisher)) need(c, now);
 }
 
+// Whether a publisher that signed an event at `published_ms` cannot have been so many events further at `claimed_ms`.
+bool impl::is_impossible(std::uint64_t events, time_ms published_ms, time_ms claimed_ms) {
+  return events / events_per_ms_max >= std::max(claimed_ms + clock_skew_max_ms, published_ms) - published_ms;
+}
+
 // Returns a chain whose mark is false if `event` is authentic, because the publisher cannot have got from there to the
 // mark before this node joined. A mark is confirmed once an event after it was delivered.
 impl::chain* impl::refuted_by(const chain_mark& event, time_ms published_ms) {
@@ -168,9 +173,8 @@ impl::chain* impl::refuted_by(const chain_mark& event, time_ms published_ms) {
   for (auto i = chains_.lower_bound(key); i != chains_.end() && i->first.publisher == key.publisher; ++i) {
     auto& c = i->second;
     if (c.tip || c.joined_at == 0 || c.delivered != c.joined_at) continue;
-    const auto left_ms = std::max(c.joined_ms + clock_skew_max_ms, published_ms) - published_ms;
-    const bool is_too_far = seq <= c.joined_at && (c.joined_at - seq) / events_per_ms_max >= left_ms;
-    if (c.key == key ? is_too_far : left_ms == 0) return &c;
+    if (c.key == key && seq > c.joined_at) continue;
+    if (is_impossible(c.key == key ? c.joined_at - seq : 0, published_ms, c.joined_ms)) return &c;
   }
   return nullptr;
 }

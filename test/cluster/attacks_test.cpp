@@ -380,7 +380,8 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
            to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
           attacked.dir.path / "hostile.log");
   CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
-  CHECK(eventually([&] { return attacked.topic_state().at("pending") == 1; })); // the event with an invented dependency
+  const auto published = attacked.member.topics->report(attacked.topic)->info.multicast.published;
+  CHECK(eventually([&] { return attacked.topic_state().at("delivered") > published; })); // the liar's event, too
   attacked.subscribe();
   auto content = std::async(std::launch::async, [&] {
     CHECK(undisturbed.shares_content());

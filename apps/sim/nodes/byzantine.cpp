@@ -254,7 +254,7 @@ void sim_node::starve() {
 }
 
 /// Tells the nodes of each topic that all publishers are at the highest possible event, which only newcomers listen to.
-/// Also sends them an event that depends on these events.
+/// Also sends them an event that depends on such events, and on plausible ones that do not exist either.
 void sim_node::mislead() {
   if (!life_->shared || !life_->shared->topics || world_.now < mislead_from_ms) return;
   const auto& topics = *life_->shared->topics;
@@ -266,7 +266,7 @@ void sim_node::mislead() {
     // The event is always the same. Another one in its place would prove a fork.
     if (life_->invented.empty())
       for (const auto& m : std::span{marks}.first(std::min(marks.size(), event_deps_max)))
-        life_->invented.push_back({m.chain, m.seq, {}});
+        life_->invented.push_back({m.chain, life_->invented.size() % 2 == 0 ? m.seq : 1'000'000, {}});
     const auto wire = encode(topic_event{topic, {node_id(), 1}, 1, event_mode::causal, 0, {}, life_->invented, {}, {}});
     const byte_view view{wire};
     const auto id = event_id(wire);

@@ -30,6 +30,7 @@ public:
     topic_event event;
     slot where;
     identity from;
+    time_ms arrived_ms = 0;
   };
 
   struct chain {
@@ -47,7 +48,8 @@ public:
     std::deque<slot> stored;     ///< the last delivered events, without gaps
     std::map<std::uint64_t, held_event> pending;
     time_ms changed_ms = 0;
-    time_ms blamed_ms = 0; ///< when a peer was last asked for an event that contradicts our tip
+    time_ms published_ms = 0; ///< of the last delivered event
+    time_ms blamed_ms = 0;    ///< when a peer was last asked for an event that contradicts our tip
     // repair
     std::vector<identity> hints; ///< nodes that said that there is more, latest first
     time_ms want_at = 0;         ///< 0: nothing is missing
@@ -91,7 +93,7 @@ public:
   void accept_loose(chain& c, topic_event&& e, const digest& id, multicast_effects& out);
   void hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now);
   void deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multicast_effects& out);
-  bool deps_satisfied(const topic_event& e, const identity& from, time_ms now);
+  bool deps_satisfied(const topic_event& e, const identity& from, time_ms arrived_ms, time_ms now);
   bool is_awaited(const identity& stranger, time_ms now);
   void pass_over(const event_dep& dep);
   void skip_to(chain& c, std::uint64_t seq);
@@ -137,6 +139,7 @@ public:
   void tick_joining(time_ms now, multicast_effects& out);
   void settle(const std::vector<chain_mark>& marks, time_ms now, multicast_effects& out);
   void settle_by_answers(time_ms now, multicast_effects& out);
+  static bool is_impossible(std::uint64_t events, time_ms published_ms, time_ms claimed_ms);
   chain* refuted_by(const chain_mark& event, time_ms published_ms);
   void drop_false_marks(const chain_mark& event, time_ms published_ms);
   std::size_t opinions_wanted() const { return std::min<std::size_t>(3, members_.size()); }

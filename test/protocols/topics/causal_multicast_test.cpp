@@ -502,7 +502,7 @@ TEST_CASE("causal multicast: an invented dependency on a far later event does no
   lie.topic = topic;
   lie.chain = {publisher(1), 1};
   lie.seq = 1;
-  lie.deps = {{{publisher(0), 1}, wire_number_max, event_id({})}};
+  lie.deps = {{{publisher(0), 1}, 1'000'000, event_id({})}};
   const auto wire = encode(lie);
   const byte_view view{wire};
   const auto id = event_id(wire);
@@ -523,6 +523,24 @@ TEST_CASE("causal multicast: an invented dependency on a far later event does no
     for (time_ms ms = 0; ms <= multicast_config{}.give_up_max_ms; ms += 1000) p->advance(1000);
   }
   CHECK(late.delivered() == order{{publisher(1), 1}, {publisher(0), 1}});
+}
+
+TEST_CASE("causal multicast: the events of a busy publisher refute an invented dependency on it") {
+  for (const auto seq : {wire_number_max, std::uint64_t{1'000'000}}) {
+    peer a{0}, b{1};
+    a.publishes(0);
+    b.offer(a.publish(0));
+    cheap_signer liar{publisher(1), 1};
+    const auto wire = encode(
+        topic_event{topic, {publisher(1), 1}, 1, event_mode::causal, 0, {}, {{{publisher(0), 1}, seq, {}}}, {}, {}});
+    const byte_view view{wire};
+    const auto id = event_id(wire);
+    b.offer(seal_parcel(liar, {&view, 1}, {&id, 1}).wire);
+    CHECK(b.multicast.stats().pending == (seq == wire_number_max ? 0 : 1));
+    a.now = b.now += clock_skew_max_ms;
+    b.offer(a.publish(0));
+    CHECK(b.multicast.stats().pending == 0);
+  }
 }
 
 TEST_CASE("causal multicast: a member that lies to a newcomer about a publisher cannot suppress its events") {
