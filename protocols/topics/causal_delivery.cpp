@@ -207,6 +207,12 @@ bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms ar
     auto* c = find(key);
     if ((c && c->delivered >= seq) || forked_.contains(key.publisher) || is_over(key)) return;
     if (c && is_impossible(seq - c->delivered, c->published_ms, arrived_ms)) return; // it is invented
+    if (c && key != e.chain && !c->pending.empty() && c->pending.begin()->first <= seq) {
+      // Two events wait for each other only if one of them lies. Then either may come first.
+      const auto& other = c->pending.begin()->second.event;
+      const auto is_this = [&](const auto& mark) { return mark.chain == e.chain && mark.seq >= e.seq; };
+      if (std::ranges::any_of(other.deps, is_this) || std::ranges::any_of(other.seen, is_this)) return;
+    }
     if (!may_publish(key.publisher)) {
       if (is_awaited(key.publisher, now)) all = false;
       return;

@@ -516,7 +516,12 @@ TEST_CASE("causal multicast: an invented dependency on a far later event does no
   // Another node gets the lie only after the publisher has given up, and has published an event that depends on it.
   peer source{2}, late{3};
   source.publishes(0);
-  const auto parcel = seal_parcel(liar, {&view, 1}, {&id, 1}).wire;
+  SUBCASE("the lie names a far later event") {}
+  SUBCASE("the lie names this very event") {
+    lie.deps[0].seq = 1;
+  }
+  const auto other_wire = encode(lie);
+  const auto parcel = seal_parcel(liar, std::array{byte_view{other_wire}}, std::array{event_id(other_wire)}).wire;
   for (auto* p : {&source, &late}) {
     if (p == &late) late.offer(source.publish(0));
     p->offer(parcel);
