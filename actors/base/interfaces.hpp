@@ -221,6 +221,7 @@ using transport_actor =
 using link_actor = caf::typed_actor<caf::result<void>(std::vector<outbound>), // to be signed and sent
                                     caf::result<void>(resume_atom),           // its socket is ready
                                     caf::result<void>(caf::byte_buffer),      // mem://: from the peer's link
+                                    caf::result<void>(trust_atom),            // the peer is established
                                     caf::result<void>(credit_atom),           // enough input was handled to read on
                                     caf::result<void>(connected_atom, caf::strong_actor_ptr), // mem://: the peer's link
                                     caf::result<void>(adverts_atom, std::vector<bytes>),

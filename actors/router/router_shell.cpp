@@ -69,6 +69,8 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](link_up_atom, link_id id, const link_peer& far, const caf::strong_actor_ptr& link) {
         run([&] { router_.link_up(id, link, far); });
+        if (router_.known().account_of(far.node).established)
+          compat::send(self_, caf::actor_cast<link_actor>(link), trust_atom_v);
       },
       [this](link_up_atom, message_id floor) { run([&] { router_.raise_ids(floor); }); },
       [this](link_down_atom, link_id id, const error& why) { run([&] { router_.link_closed(id, why); }); },

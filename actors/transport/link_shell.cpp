@@ -50,6 +50,7 @@ link_actor::behavior_type link_shell::make_behavior() {
         services_->counters.bytes_received.inc(data.size());
         run([&](auto& fx) { link_.received(view_of(data), services_->now_ms(), fx); });
       },
+      [this](trust_atom) { debt_ = {}; },
       [this](credit_atom) { resume_if_due(); },
       [this](connected_atom, const caf::strong_actor_ptr& far) {
         far_ = far;

@@ -93,7 +93,7 @@ private:
   bool up_ = false, ended_ = false;
   bool leaving_ = false;    ///< no more messages come: this actor ends when its last bytes are written
   bool has_warned_ = false; ///< about different clocks
-  link_debt debt_;
+  link_debt debt_{services_->now_ms()};
   std::set<digest> recent_;
   std::deque<digest> recent_order_;
   tick_timer timer_;

@@ -159,7 +159,7 @@ void impl::accept(topic_event&& e, slot&& where, const identity& from, bool is_r
   if (is_repair) ++stats_.repaired;
   if (joined_ && e.seq == c->delivered + 1) {
     if (!follows(*c, e)) return refuse_event(*c, where, out);
-    if (deps_satisfied(e, from, now)) {
+    if (deps_satisfied(e, from, now, now)) {
       deliver(*c, std::move(e), std::move(where), now, out);
       if (!waiting_.empty()) drain_all(now, out);
       return;
@@ -182,14 +182,18 @@ void impl::accept_loose(chain& c, topic_event&& e, const digest& id, multicast_e
   out.emplace_back(multicast_deliver{std::move(e), id});
 }
 
+// Small events count for more than their size, so that one quota bounds both their bytes and their number.
+std::size_t impl::weight_of(const slot& s) const {
+  return std::max(s.size(), config_.pending_bytes_max / config_.pending_max);
+}
+
 void impl::hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now) {
   const auto seq = e.seq;
-  if (stats_.pending >= config_.pending_max || pending_bytes_ + where.size() > config_.pending_bytes_max) {
+  if (!held_.take(c.key.publisher, weight_of(where))) {
     ++stats_.dropped; // it is known to exist, so it will be asked for again
   } else {
     ++stats_.pending;
-    pending_bytes_ += where.size();
-    c.pending.emplace(seq, held_event{std::move(e), std::move(where), from});
+    c.pending.emplace(seq, held_event{std::move(e), std::move(where), from, now});
     waiting_.insert(c.key);
   }
   note_exists(c, seq, from, now);
@@ -203,11 +207,18 @@ bool impl::follows(const chain& c, const topic_event& e) {
 // Whether all events that `e` depends on were delivered. Asks for missing ones. Events that are never delivered here do
 // not count: their publisher has forked or may not publish, or their epoch is long over. The events that those depend
 // on must still be delivered first. Only `seen` names them.
-bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms now) {
+bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms arrived_ms, time_ms now) {
   bool all = true;
   const auto require = [&](const chain_key& key, std::uint64_t seq) {
     auto* c = find(key);
     if ((c && c->delivered >= seq) || forked_.contains(key.publisher) || is_over(key)) return;
+    if (c && is_impossible(seq - c->delivered, c->published_ms, arrived_ms)) return; // it is invented
+    if (c && key != e.chain && !c->pending.empty() && c->pending.begin()->first <= seq) {
+      // Two events wait for each other only if one of them lies. Then either may come first.
+      const auto& other = c->pending.begin()->second.event;
+      const auto is_this = [&](const auto& mark) { return mark.chain == e.chain && mark.seq >= e.seq; };
+      if (std::ranges::any_of(other.deps, is_this) || std::ranges::any_of(other.seen, is_this)) return;
+    }
     if (!may_publish(key.publisher)) {
       if (is_awaited(key.publisher, now)) all = false;
       return;
@@ -274,6 +285,7 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
   c.tip = where.id();
   c.known = std::max(c.known, e.seq);
   c.changed_ms = now;
+  c.published_ms = std::min(e.published_ms, now);
   if (c.want_at != 0) {
     c.since = now;
     c.attempts = 0;
@@ -316,9 +328,9 @@ bool impl::drain(chain& c, time_ms now, multicast_effects& out, bool history_onl
       forget_pending(c);
       return true; // events that waited for this chain may go on
     }
-    if (!deps_satisfied(held.event, held.from, now)) break;
+    if (!deps_satisfied(held.event, held.from, held.arrived_ms, now)) break;
     auto next = std::move(held);
-    pending_bytes_ -= next.where.size();
+    held_.give_back(c.key.publisher, weight_of(next.where));
     --stats_.pending;
     c.pending.erase(c.pending.begin());
     deliver(c, std::move(next.event), std::move(next.where), now, out);
@@ -342,7 +354,7 @@ void impl::drain_all(time_ms now, multicast_effects& out, bool history_only) {
 
 void impl::forget_pending(chain& c, std::uint64_t up_to) {
   while (!c.pending.empty() && c.pending.begin()->first <= up_to) {
-    pending_bytes_ -= c.pending.begin()->second.where.size();
+    held_.give_back(c.key.publisher, weight_of(c.pending.begin()->second.where));
     --stats_.pending;
     c.pending.erase(c.pending.begin());
   }

@@ -25,7 +25,8 @@ time_ms link_debt::pause_ms(time_ms now) const {
 }
 
 std::size_t link_debt::read_max(time_ms now) const {
-  return paid_at_ > now + link_allowance_ms / 2 ? turn_bytes_min : std::max(read_size_, turn_bytes_min);
+  return paid_at_ > now + link_allowance_ms - first_allowance_ms / 2 ? turn_bytes_min
+                                                                     : std::max(read_size_, turn_bytes_min);
 }
 
 void link_debt::note_read(std::size_t size, std::size_t payloads) {

@@ -8,6 +8,8 @@ namespace hanse {
 
 /// Lets a peer send 15,000 adverts at once. Honest nodes need this to pass on adverts with which others flooded them.
 inline constexpr std::uint32_t link_allowance_ms = 30'000;
+/// A stranger begins with this much of it, and earns the rest with time. Larger: a flood gains more by reconnecting.
+inline constexpr std::uint32_t first_allowance_ms = 200;
 inline constexpr std::uint32_t advert_cost_ms = 2;    ///< larger: fewer adverts a second are accepted from one node
 inline constexpr std::uint32_t refusal_cost_ms = 100; ///< for a payload that is forged, malformed or repeated
 inline constexpr std::uint32_t stray_cost_ms = 1;     ///< for a stranger's message to a destination that is not here
@@ -17,6 +19,11 @@ std::uint32_t tiny_blocks_cost_ms(std::uint64_t blocks, std::size_t size);
 
 class link_debt {
 public:
+  /// The account of an established peer.
+  link_debt() = default;
+  /// The account of a stranger that connects `now`.
+  explicit link_debt(time_ms now) : paid_at_(now + link_allowance_ms - first_allowance_ms) {}
+
   void add(std::uint64_t cost_ms, time_ms now);
 
   /// How long the link must not be read.

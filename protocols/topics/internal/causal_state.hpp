@@ -31,6 +31,7 @@ public:
     topic_event event;
     slot where;
     identity from;
+    time_ms arrived_ms = 0;
   };
 
   struct chain {
@@ -48,6 +49,7 @@ public:
     std::deque<slot> stored;     ///< the last delivered events, without gaps
     std::map<std::uint64_t, held_event> pending;
     time_ms changed_ms = 0;
+    time_ms published_ms = 0; ///< of the last delivered event
     // repair
     std::vector<identity> hints; ///< nodes that said that there is more, latest first
     time_ms want_at = 0;         ///< 0: nothing is missing
@@ -83,9 +85,10 @@ public:
   bool is_known(const topic_event& e, const digest& id, time_ms now);
   void accept(topic_event&& e, slot&& where, const identity& from, bool is_repair, time_ms now, multicast_effects& out);
   void accept_loose(chain& c, topic_event&& e, const digest& id, multicast_effects& out);
+  std::size_t weight_of(const slot& s) const;
   void hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now);
   void deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multicast_effects& out);
-  bool deps_satisfied(const topic_event& e, const identity& from, time_ms now);
+  bool deps_satisfied(const topic_event& e, const identity& from, time_ms arrived_ms, time_ms now);
   bool is_awaited(const identity& stranger, time_ms now);
   void pass_over(const event_dep& dep);
   void skip_to(chain& c, std::uint64_t seq);
@@ -131,6 +134,7 @@ public:
   void tick_joining(time_ms now, multicast_effects& out);
   void settle(const std::vector<chain_mark>& marks, time_ms now, multicast_effects& out);
   void settle_by_answers(time_ms now, multicast_effects& out);
+  static bool is_impossible(std::uint64_t events, time_ms published_ms, time_ms claimed_ms);
   chain* refuted_by(const chain_mark& event, time_ms published_ms);
   void drop_false_marks(const chain_mark& event, time_ms published_ms);
   std::size_t opinions_wanted() const { return std::min<std::size_t>(3, members_.size()); }
@@ -154,9 +158,9 @@ public:
   std::vector<chain*> touched_; ///< delivered since the last own event
   std::deque<chain*> order_;    ///< the chains of the stored events, oldest event first
   std::size_t stored_bytes_ = 0;
-  std::set<chain_key> waiting_; ///< chains with pending events
-  std::size_t pending_bytes_ = 0;
-  std::set<chain_key> needy_; ///< chains with want_at set
+  std::set<chain_key> waiting_;             ///< chains with pending events
+  quota<> held_{config_.pending_bytes_max}; ///< their weight, by publisher
+  std::set<chain_key> needy_;               ///< chains with want_at set
   std::map<identity, fork_proof> forked_;
   std::map<identity, time_ms> strangers_; ///< unauthorised publishers that events depend on, and since when
   std::optional<time_ms> strangers_at_;   ///< when events that wait for them are checked again

@@ -396,15 +396,20 @@ TEST_CASE("causal multicast: unreliable events are delivered once, in any order,
   CHECK(b.take<peer_message>().empty());
 }
 
-TEST_CASE("causal multicast: the number of events that wait for others is bounded") {
+TEST_CASE("causal multicast: a publisher gets only its share of the places for events that wait") {
   multicast_config config;
-  config.pending_max = 10;
-  peer a{0}, b{1, config};
+  config.pending_max = 20;
+  peer a{0}, b{1, config}, c{2};
   a.publishes(0);
   const auto parcel = a.publish(0, 100);
   for (std::size_t i = 1; i < 100; ++i) b.offer(alone(parcel, i));
   CHECK(b.multicast.stats().pending == 10);
   CHECK(b.multicast.stats().dropped == 89);
+  c.publishes(2);
+  const auto others = c.publish(2, 2);
+  b.offer(alone(others, 1));
+  b.offer(alone(others, 0));
+  CHECK(b.delivered().size() == 2);
   b.offer(alone(parcel, 0));
   CHECK(b.delivered().size() == 11); // the remaining events are known to exist, so they are requested
   b.advance(50);
@@ -500,7 +505,7 @@ TEST_CASE("causal multicast: an invented dependency on a far later event does no
   lie.topic = topic;
   lie.chain = {publisher(1), 1};
   lie.seq = 1;
-  lie.deps = {{{publisher(0), 1}, wire_number_max, event_id({})}};
+  lie.deps = {{{publisher(0), 1}, 1'000'000, event_id({})}};
   const auto wire = encode(lie);
   const byte_view view{wire};
   const auto id = event_id(wire);
@@ -514,13 +519,36 @@ TEST_CASE("causal multicast: an invented dependency on a far later event does no
   // Another node gets the lie only after the publisher has given up, and has published an event that depends on it.
   peer source{2}, late{3};
   source.publishes(0);
-  const auto parcel = seal_parcel(liar, {&view, 1}, {&id, 1}).wire;
+  SUBCASE("the lie names a far later event") {}
+  SUBCASE("the lie names this very event") {
+    lie.deps[0].seq = 1;
+  }
+  const auto other_wire = encode(lie);
+  const auto parcel = seal_parcel(liar, std::array{byte_view{other_wire}}, std::array{event_id(other_wire)}).wire;
   for (auto* p : {&source, &late}) {
     if (p == &late) late.offer(source.publish(0));
     p->offer(parcel);
     for (time_ms ms = 0; ms <= multicast_config{}.give_up_max_ms; ms += 1000) p->advance(1000);
   }
   CHECK(late.delivered() == order{{publisher(1), 1}, {publisher(0), 1}});
+}
+
+TEST_CASE("causal multicast: the events of a busy publisher refute an invented dependency on it") {
+  for (const auto seq : {wire_number_max, std::uint64_t{1'000'000}}) {
+    peer a{0}, b{1};
+    a.publishes(0);
+    b.offer(a.publish(0));
+    cheap_signer liar{publisher(1), 1};
+    const auto wire = encode(
+        topic_event{topic, {publisher(1), 1}, 1, event_mode::causal, 0, {}, {{{publisher(0), 1}, seq, {}}}, {}, {}});
+    const byte_view view{wire};
+    const auto id = event_id(wire);
+    b.offer(seal_parcel(liar, {&view, 1}, {&id, 1}).wire);
+    CHECK(b.multicast.stats().pending == (seq == wire_number_max ? 0 : 1));
+    a.now = b.now += clock_skew_max_ms;
+    b.offer(a.publish(0));
+    CHECK(b.multicast.stats().pending == 0);
+  }
 }
 
 TEST_CASE("causal multicast: a member that lies to a newcomer about a publisher cannot suppress its events") {

@@ -18,6 +18,15 @@ TEST_CASE("a peer in debt is read in small pieces, then not at all, and as befor
   CHECK(debt.read_max(now + link_allowance_ms) >= 100'000);
 }
 
+TEST_CASE("a stranger earns its allowance with time, so a flood gains little by reconnecting") {
+  using namespace hanse;
+  link_debt hasty{1000}, patient{1000};
+  hasty.add(2000, 1000);
+  CHECK(hasty.pause_ms(1000) == 2000 - first_allowance_ms);
+  patient.add(2000, 3000);
+  CHECK(patient.pause_ms(3000) == 0);
+}
+
 TEST_CASE("reads grow while payloads are large, and shrink when they contain many signatures") {
   hanse::link_debt debt;
   const auto first = debt.read_max(0);
