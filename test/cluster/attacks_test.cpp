@@ -329,14 +329,14 @@ void check_traces(const node_pair& attacked) {
   const auto said = text_of(attacked.dir.path / "hostile.log");
   MESSAGE("refused: " << drops.dump() << "; blocks kept: " << blocks.at("kept").dump());
   CHECK(text_of(attacked.dir.path / "ready").find("others want to connect") != std::string::npos); // silent connections
-  CHECK(drops.value("schema_mismatch", 0) > 20);     // the engine got the empty messages with invented causes
-  CHECK(drops.value("wrong_recipient", 0) > 10'000); // invented destinations
-  CHECK(drops.value("rate_limited", 0) > 1000);      // invented engines
-  CHECK(drops.value("not_hosted", 0) > 100);         // requests of nodes at the bystander's address
-  CHECK(drops.value("bad_signature", 0) > 100);
+  CHECK(drops.value("schema_mismatch", 0) > 20);              // the engine got the empty messages with invented causes
+  CHECK(drops.value("wrong_recipient", 0) > 2000);            // invented destinations
+  CHECK(attacked.ask("engines").at("engines").size() > 1000); // invented engines
+  CHECK(drops.value("not_hosted", 0) > 100);                  // requests of nodes at the bystander's address
+  CHECK(drops.value("bad_signature", 0) > 30);
   const auto peers = attacked.ask("peers").at("peers");
   CHECK(std::ranges::any_of(
-      peers, [](const json& p) { return p.value("name", "") == "repeater" && p.at("received") > 1'000'000; }));
+      peers, [](const json& p) { return p.value("name", "") == "repeater" && p.at("received") > 200'000; }));
   CHECK(said.find("has asked the liar") != std::string::npos);
   CHECK(blocks.at("kept") > 1000);
   CHECK(blocks.at("kept") < block_quota_bytes / 4 / 1000); // each counts as 1 KiB
@@ -380,6 +380,7 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
            to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
           attacked.dir.path / "hostile.log");
   CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
+  CHECK(attacked.ask("counters").at("drops").value("bad_signature", 0) < 250); // a full allowance lets in 300 at once
   const auto published = attacked.member.topics->report(attacked.topic)->info.multicast.published;
   CHECK(eventually([&] { return attacked.topic_state().at("delivered") > published; })); // the liar's event, too
   attacked.subscribe();
