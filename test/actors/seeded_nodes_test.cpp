@@ -2,6 +2,7 @@
 // that delays, splits and partitions. What must hold: every call has one outcome, nothing is handled twice, reliable
 // calls are handled in order, and all is well once the network is.
 #include "actors/calculator.hpp"
+#include "kit/rounds.hpp"
 
 #include "hanse/test/world.hpp"
 
@@ -183,7 +184,7 @@ struct run {
 } // namespace
 
 TEST_CASE("simulated nodes: every call has one outcome, no call is handled twice, and reliable ones arrive in order") {
-  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+  for (std::uint64_t seed = 1; seed <= hanse::test::rounds(8); ++seed) {
     CAPTURE(seed);
     run r{seed};
     r.load();

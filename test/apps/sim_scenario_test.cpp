@@ -1,5 +1,6 @@
 // Scenarios of the simulator as JSON, and the commands that run them, as a user would.
 #include "apps/captured_run.hpp"
+#include "kit/rounds.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include "hanse/apps/scenarios/scenario_file.hpp"
@@ -89,7 +90,7 @@ TEST_CASE("the included scenarios of domains and topics succeed in the simulator
 }
 
 TEST_CASE("a scenario that is written and read again leads to the same run") {
-  for (std::uint64_t seed = 0; seed < 50; ++seed) {
+  for (std::uint64_t seed = 0; seed < hanse::test::rounds(50); ++seed) {
     INFO("seed ", seed);
     scenario_file f{sim::random_scenario(seed), seed};
     f.schedule = sim::plan(f.scenario, seed);

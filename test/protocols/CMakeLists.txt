@@ -6,3 +6,4 @@ list(FILTER sources EXCLUDE REGEX "reliable_unicast_(sim_test|world)")
 hanse_test(protocols_test LABEL unit USES hanse::protocols msgpackc-cxx SOURCES ${sources})
 hanse_test(unicast_sim_test LABEL sim USES hanse::protocols
   SOURCES unicast/reliable_unicast_sim_test.cpp unicast/reliable_unicast_world.cpp)
+set_tests_properties(unicast_sim_test PROPERTIES COST 60)

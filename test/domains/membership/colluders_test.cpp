@@ -1,6 +1,7 @@
 // Up to a third of the members collude against the others. They write anything on top of any blocks, know everything
 // that was written, and admit friends. None of them ranks above an honest member.
 #include "domains/membership/unsigned_lace.hpp"
+#include "kit/rounds.hpp"
 
 #include <deque>
 
@@ -151,7 +152,20 @@ private:
     }
   }
 
+  /// Whether only colluders have expelled `who`. They can cancel that by leaving on a fork, as rule 3 says.
+  bool may_return(std::uint64_t who) const {
+    bool by_colluder = false;
+    for (const auto& a : said_) {
+      if (a.author == who || !a.is_about(who) || a.op.kind == map_op_kind::add) continue;
+      if (a.author < first_colluder_) return false;
+      by_colluder = true;
+    }
+    return by_colluder;
+  }
+
   void check() {
+    for (auto who = first_colluder_; are_out_ && who < first_friend + friends; ++who)
+      if (map_.is_member(who_is(who)) && may_return(who)) are_out_ = false;
     for (std::uint64_t who = 1; who < first_colluder_; ++who)
       if (map_.level_of(who_is(who)) > levels_[who]) fail("an honest member lost power", who);
     for (auto who = first_colluder_; who <= last_; ++who)
@@ -183,7 +197,7 @@ private:
 TEST_CASE("colluders: a third of the members can neither disempower honest ones nor break the rules of admission") {
   const auto base = fresh_seed();
   std::size_t attempts = 0, accepted = 0;
-  for (std::uint64_t domain = 0; domain < 100; ++domain) {
+  for (std::uint64_t domain = 0; domain < rounds(100); ++domain) {
     const auto seed = base + domain;
     CAPTURE(seed);
     seeded_random random{seed};
@@ -196,7 +210,7 @@ TEST_CASE("colluders: a third of the members can neither disempower honest ones 
     accepted += p.accepted;
   }
   CHECK(accepted > attempts / 10); // otherwise the test would show little
-  MESSAGE("10000 runs: " << accepted << " of " << attempts << " attempts were within the rules");
+  MESSAGE(accepted << " of " << attempts << " attempts were within the rules");
 }
 
 } // namespace colluders_test

@@ -1,5 +1,6 @@
 // Tests of two pools that dial each other at about the same time, over thousands of random schedules, and of restarts.
 // Not single decisions (pool_test.cpp).
+#include "kit/rounds.hpp"
 #include "transport/pool/pool_shell.hpp"
 
 #include <doctest/doctest.h>
@@ -59,7 +60,7 @@ std::string converges(std::uint64_t seed) {
 } // namespace
 
 TEST_CASE("after simultaneous dials, both pools keep the same link and lose no message, in 2,000 schedules") {
-  for (std::uint64_t seed = 1; seed <= 2000; ++seed) {
+  for (std::uint64_t seed = 1; seed <= hanse::test::rounds(2000); ++seed) {
     CAPTURE(seed);
     const auto wrong = converges(seed);
     REQUIRE(wrong == "");
