@@ -92,9 +92,13 @@ void event_checker::in_order(view& v, const std::string& name, const event& e) {
     wrong("is not the first of its publisher since the subscription");
   if (begins) at(v.since, e.process) = e.index;
   at(v.got, e.process) = std::max(have, e.index);
+  if (excused > 0 && e.index > have + 1) {
+    const auto& skipped = events_[processes_[e.process].events[e.index - 2]].past;
+    for (std::uint32_t p = 0; p < skipped.size(); ++p) at(v.unnamed, p) = std::max(value(v.unnamed, p), skipped[p]);
+  }
   const auto past = owed_before(v, e);
   for (std::uint32_t p = 0; p < past.size(); ++p) {
-    if (p == e.process || past[p] == 0) continue;
+    if (p == e.process || past[p] <= value(v.unnamed, p)) continue;
     auto& implied = at(v.implied, p);
     implied = std::max(implied, past[p]);
     const bool is_owed = v.has_joined && past[p] > value(v.due, p);

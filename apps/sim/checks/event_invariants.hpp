@@ -64,6 +64,7 @@ private:
     vector_clock due;     ///< number of events of each process when it joined; it must get later ones
     vector_clock implied; ///< highest index of each process on which delivered events depend
     vector_clock excused; ///< number of events of each process that it reported as lost
+    vector_clock unnamed; ///< the past of events that were skipped; their successors do not name it again
     std::unordered_set<std::uint64_t> seen;
   };
   struct node_state {
