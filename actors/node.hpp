@@ -205,8 +205,9 @@ public:
   node(const node&) = delete;
   node& operator=(const node&) = delete;
 
-  /// Stops cleanly: makes streams and adverts durable, and closes links. Engines that the node has spawned end when
-  /// they have handled their messages; actors that it hosts go on. Idempotent.
+  /// Stops cleanly: gives engines up to 2 s to finish their reliable messages, makes streams and adverts durable, and
+  /// closes links. Engines that the node has spawned end when they have handled their messages; actors that it hosts go
+  /// on. Idempotent.
   void stop();
 
   const identity& id() const noexcept;

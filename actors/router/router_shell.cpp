@@ -62,7 +62,7 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](unsent_atom, std::vector<outbound>& messages, const error& why) {
         run([&] { router_.unsent(std::move(messages), why); });
       },
-      [this](stop_atom) { stop(); },
+      [this](stop_atom) { run([this] { router_.wind_down(); }); },
 
       [this](accepted_atom, const std::string& source) {
         return answer_of(run([&] { return router_.accept(source); }));
@@ -221,6 +221,7 @@ void router_shell::finish() {
     });
   }
   timer_.set(self_, router_.next_timer(), services_->now_ms(), [this] { run([this] { router_.tick(); }); });
+  if (router_.may_stop()) stop();
 }
 
 void router_shell::save(record_batch batch) {
@@ -259,6 +260,7 @@ void router_shell::tell_services(const peer_change& change) {
 }
 
 void router_shell::stop() {
+  if (std::exchange(has_stopped_, true)) return;
   run([this] {
     router_.posted(posts_->close());
     router_.stop();

@@ -48,6 +48,7 @@ private:
   std::map<identity, std::vector<caf::weak_actor_ptr>> proxies_; ///< proxies that watch an engine
   std::vector<caf::weak_actor_ptr> followers_;                   ///< get changed_atom when the directory changes
   std::uint64_t told_changes_ = 0;
+  bool has_stopped_ = false;
   tick_timer timer_;
 };
 

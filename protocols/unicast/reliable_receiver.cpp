@@ -191,6 +191,7 @@ bool reliable_receiver::released_here(const causal_dep& dep, time_ms now) {
 /// Decides what to do with the head of a stream. Registers what it waits for.
 reliable_receiver::verdict reliable_receiver::judge(in_stream& s, const envelope& m, time_ms now) {
   if (m.expires_ms() <= now) return verdict::expired;
+  if (winds_down_ && (m.kind == message_kind::tell || m.kind == message_kind::ask)) return verdict::wait;
   for (const auto& d : m.stream->deps) {
     if (d.destination != m.destination || released_here(d, now)) continue;
     wait_on(s, {d.source, d.destination});

@@ -151,7 +151,7 @@ void reliable_receiver::send_ack(in_stream& s, unicast_effects& out) {
 }
 
 void reliable_receiver::flush(time_ms now, unicast_effects& out) {
-  if (!releasing_.empty() || (write_at_ != 0 && write_at_ <= now)) close_commit(out);
+  if (!releasing_.empty() || (write_at_ != 0 && (write_at_ <= now || winds_down_))) close_commit(out);
   for (const auto& key : std::exchange(to_ack_, {})) {
     auto* s = find(key);
     if (!s) continue;

@@ -92,6 +92,10 @@ void reliable_unicast::engine_removed(const identity& engine, time_ms now, unica
   impl_->sender.engine_removed(engine, out);
 }
 
+void reliable_unicast::wind_down() {
+  impl_->receiver.wind_down();
+}
+
 void reliable_unicast::flush(time_ms now, unicast_effects& out) {
   impl_->receiver.flush(now, out);
 }

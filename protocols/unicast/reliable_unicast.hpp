@@ -209,6 +209,10 @@ public:
   /// they expire, in case it comes back.
   void engine_removed(const identity& engine, time_ms now, unicast_effects& out);
 
+  /// The node is about to stop. From now on, only answers are released, and results are written at once. The senders of
+  /// other messages repeat them when the node is back.
+  void wind_down();
+
   /// Ends a burst: sends the acks that are due, and closes the open commit.
   void flush(time_ms now, unicast_effects& out);
 

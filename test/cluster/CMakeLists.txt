@@ -28,6 +28,9 @@ set_tests_properties(sim_steps PROPERTIES LABELS sim TIMEOUT 120)
 add_test(NAME cluster_outage_steps COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/outages.json)
 set_tests_properties(cluster_outage_steps PROPERTIES LABELS cluster TIMEOUT 120)
 
+add_test(NAME cluster_clean_restarts COMMAND hanse_program cluster run ${CMAKE_CURRENT_SOURCE_DIR}/clean_restarts.json)
+set_tests_properties(cluster_clean_restarts PROPERTIES LABELS cluster TIMEOUT 120)
+
 file(GLOB scripts CONFIGURE_DEPENDS carriers/*.sh domains/*.sh outages.sh upkeep.sh)
 foreach(script IN LISTS scripts)
   cmake_path(GET script STEM name)

@@ -102,6 +102,7 @@ std::optional<time_ms> router::next_timer() const {
   if (!unrouted_.empty()) by(unrouted_.front().since_ms + route_patience_ms);
   if (!without_engine_.empty()) by(started_ms_ + hosting_patience_ms);
   if (requests_.size() > 0 || watches_.waits()) by(last_.tended_ms + router_tend_ms);
+  if (last_.wound_down_ms != 0) by(last_.wound_down_ms + stop_patience_ms);
   if (watches_.is_watching()) by(last_.renewed_ms + watch_renewal_ms);
   if (replay_.size() > 0 || !idempotent_.empty()) by(last_.swept_ms + replay_sweep_ms);
   return due;
@@ -156,6 +157,16 @@ void router::tend() {
     if (node) tell_monitor(node, {.engine = engine, .unwatch = true});
   for (const auto& engine : watches_.take_unwatched(now))
     (void)remove_engine(engine, {errc::engine_down, "no other node holds a handle to it"});
+}
+
+void router::wind_down() {
+  last_.wound_down_ms = scope_.now();
+  unicast_.wind_down();
+}
+
+bool router::may_stop() const {
+  if (last_.wound_down_ms == 0) return false;
+  return (streams().open == 0 && without_id_.empty()) || scope_.now() >= last_.wound_down_ms + stop_patience_ms;
 }
 
 void router::stop() {

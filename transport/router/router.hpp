@@ -34,7 +34,9 @@ inline constexpr std::size_t slow_streams_max = 65'536;     ///< streams without
 inline constexpr std::uint32_t router_tend_ms = 1000; ///< how often the router looks for late answers and lost nodes
 inline constexpr std::uint32_t replay_sweep_ms = 10'000;
 inline constexpr std::uint32_t hosting_patience_ms = 2000; ///< wait for engines that ran here before a restart
-inline constexpr std::string_view clock_table = "clock";   ///< holds the lease of message ids and the replay mark
+inline constexpr std::uint32_t stop_patience_ms =
+    2000; ///< wait for engines at a stop; what they still handle is in doubt
+inline constexpr std::string_view clock_table = "clock"; ///< holds the lease of message ids and the replay mark
 inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records};
 
 /// Pings between nodes.
@@ -106,8 +108,11 @@ public:
   expected<unit> set_trust(const identity& id,
                            std::uint8_t trust); ///< as directory::set_trust; also closes the link to a banned node
 
-  void stop();        ///< answers every post that waits for an answer
-  void close_links(); ///< closes all links and opens no new ones
+  /// Begins a clean stop: engines get no more reliable messages, but may finish those that they have.
+  void wind_down();
+  bool may_stop() const; ///< they have finished, or stop_patience_ms have passed
+  void stop();           ///< answers every post that waits for an answer
+  void close_links();    ///< closes all links and opens no new ones
 
   directory& known() noexcept { return directory_; }
   const directory& known() const noexcept { return directory_; }
@@ -238,6 +243,7 @@ private:
   const time_ms started_ms_;
   struct {
     time_ms tended_ms = 0, swept_ms = 0, renewed_ms = 0;
+    time_ms wound_down_ms = 0;        ///< 0: the node is not stopping
     std::uint64_t advert_version = 0; ///< of the last advert of any engine here; the next one is newer
   } last_;
 };

@@ -34,6 +34,7 @@ public:
   void handled(const stream_ref& message, errc result, time_ms now, unicast_effects& out);
   void engine_removed(const identity& engine, time_ms now, unicast_effects& out);
 
+  void wind_down() { winds_down_ = true; }
   void flush(time_ms now, unicast_effects& out);
   void tick(time_ms now, unicast_effects& out);
   std::optional<time_ms> next_timer() const;
@@ -105,6 +106,7 @@ private:
   time_ms write_at_ = 0; ///< when records must be written even if nothing is released; 0: nothing to write
   timer_queue<in_stream> timers_;
   std::uint64_t serials_ = 0;
+  bool winds_down_ = false;
 };
 
 } // namespace hanse::internal

@@ -864,6 +864,28 @@ TEST_CASE("every waiting sender gets an answer when the node stops") {
   CHECK(nodes.a.machine.requests().size() == 0);
 }
 
+TEST_CASE("a stopping node delivers no more reliable messages, and waits for those that its engine has") {
+  router_pair nodes;
+  nodes.connect();
+  nodes.a.send(nodes.b.engine.identity(), true);
+  nodes.run();
+  nodes.b.machine.wind_down();
+  nodes.a.send(nodes.b.engine.identity(), true);
+  nodes.run();
+  REQUIRE(nodes.b.deliveries.size() == 1);
+  CHECK(!nodes.b.machine.may_stop());
+  SUBCASE("until they are handled, which it writes at once") {
+    nodes.b.stored.clear();
+    nodes.b.machine.handled({{*nodes.b.deliveries[0].delivery}});
+    nodes.run();
+    CHECK(std::ranges::count(nodes.b.stored, unicast_table, &record::table) == 1);
+  }
+  SUBCASE("but not for ever") {
+    nodes.pass(stop_patience_ms);
+  }
+  CHECK(nodes.b.machine.may_stop());
+}
+
 TEST_CASE("a reliable request that never left its node fails with the reason, and is not sent later") {
   router_pair nodes;
   const auto engine = nodes.b.engine.identity();
