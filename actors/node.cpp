@@ -253,6 +253,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (auto fine = check(advert); !fine) return error{errc::bad_config, "the node's advert: " + to_string(fine.error())};
   core->advert = sign(advert, *core->key);
   HANSE_CHECK(ask<unit>(*core, core->router, register_atom_v, std::vector<bytes>{core->advert.wire}));
+  // Waits until the advert is durable. Otherwise, a ticket could have a higher version than the advert after a crash.
+  HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, std::vector<record>{}));
   // Keeps the links to nodes that the operator has added before this start, too.
   HANSE_TRY(auto known, result->peers());
   for (auto& p : known)

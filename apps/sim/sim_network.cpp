@@ -58,8 +58,8 @@ time_ms sim_network::transmit(const path_key& path, std::size_t size, time_ms no
   const auto duration = 1'000'000 * size / rate;
   auto &sent = sent_until_us_[path.first], &received = received_until_us_[path.second];
   sent = std::max(sent, now * 1000) + duration;
-  received = std::max(received + duration, sent);
-  return received / 1000;
+  received = std::max(received, now * 1000) + duration;
+  return std::max(sent, received) / 1000;
 }
 
 // Sends an item after all earlier ones in this direction.

@@ -103,6 +103,9 @@ public:
   /// refused.
   void accept(const identity& from, std::span<const shared_bytes> blocks, lace_effects& out, bool vouched = false);
 
+  /// Gives up the waiting blocks from a node that is no peer any more. It may be the only one that has their past.
+  void forget(const identity& from);
+
   /// A peer's answer to the question which is this node's newest block that it has: the block, or nothing. Only a block
   /// with this node's signature counts as newer, so no peer can keep this node from writing. `others`: how many members
   /// can answer.

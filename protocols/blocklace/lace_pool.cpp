@@ -143,6 +143,11 @@ void blocklace::drop_with_waiters(const block_id& first) {
   }
 }
 
+void blocklace::forget(const identity& from) {
+  for (auto next = waiting_.begin(); next != waiting_.end();)
+    if (const auto w = next++; w->second.from == from) drop(w);
+}
+
 blocklace::waiting_block blocklace::take_out(waiting_blocks::iterator w) {
   auto out = std::move(w->second);
   waiting_.erase(w);

@@ -44,6 +44,8 @@ void lace_sync::set_peers(std::vector<identity> peers) {
   std::erase(peers, lace_.self());
   std::ranges::sort(peers);
   peers.erase(std::unique(peers.begin(), peers.end()), peers.end());
+  for (const auto& former : peers_)
+    if (!std::ranges::binary_search(peers, former)) lace_.forget(former);
   peers_ = std::move(peers);
   if (budgets_.size() > 2 * peers_.size() + 16) budgets_.clear();
 }

@@ -147,6 +147,7 @@ void impl::give_up(chain& c, time_ms now, multicast_effects& out) {
       drop_dependencies_on(c);
     }
     c.required = 0;
+    if (!missing_of(c, 1).empty()) need(c, now); // a gap between held events is skipped when it is their turn
     if (!c.verified && c.delivered == 0) evict(c);
   }
   drain_all(now, out);

@@ -12,6 +12,14 @@ bool bit(const std::vector<bool>& set, std::uint64_t index) {
   return index < set.size() && set[static_cast<std::size_t>(index)];
 }
 
+/// Each copy of a message waits twice as long as the one before. Otherwise, copies would fill a slow link: they queue
+/// up in front of each other, and nobody measures the growing round trip, because it is unknown which copy was
+/// answered.
+bool may_repeat(const out_stream& s, const out_message& m, const reliable_config& config, time_ms now) {
+  const auto wait = time_ms{std::max(1u, s.rtt.srtt_ms())} << std::min<unsigned>(m.transmissions - 1, 16);
+  return now >= m.sent_ms + std::min<time_ms>(wait, std::max(config.rto_max_ms, s.rtt.srtt_ms()));
+}
+
 } // namespace
 
 /// Ends a live message for good. errc::none confirms it.
@@ -44,7 +52,8 @@ void reliable_sender::settle(out_stream& s, std::uint64_t seq, errc code, unicas
       for (const auto& d : m.message->stream->deps)
         if (d.destination == s.key.destination) e->past.prune(d.source, d.destination, d.epoch, d.seq);
   }
-  finish(s, m, out_state::settled, code, out);
+  const auto* detail = code == errc::in_doubt ? "its engine or node ended while the message was being handled" : "";
+  finish(s, m, out_state::settled, {code, detail}, out);
 }
 
 void reliable_sender::pop_front(out_stream& s) {
@@ -98,7 +107,7 @@ void reliable_sender::retransmit_gaps(out_stream& s, const unicast_ack& ack, tim
   std::size_t burst = 0; // a forged ack must not trigger a whole window
   for (auto seq = s.base; seq < s.next_tx && seq + reorder_tolerance <= highest && burst < retry_burst_max; ++seq) {
     auto& m = s.at(seq);
-    if (m.state != out_state::in_flight || m.sent_ms + std::max(1u, s.rtt.srtt_ms()) > now) continue;
+    if (m.state != out_state::in_flight || !may_repeat(s, m, config_, now)) continue;
     transmit(s, m, now, out);
     ++burst;
   }
@@ -176,7 +185,7 @@ void reliable_sender::retry(out_stream& s, time_ms now, unicast_effects& out) {
   for (auto seq = s.base; seq < s.next_tx && burst < retry_burst_max; ++seq) {
     auto& m = s.at(seq);
     if (m.state == out_state::held && !oldest_held) oldest_held = &m;
-    if (m.state != out_state::in_flight) continue;
+    if (m.state != out_state::in_flight || (burst != 0 && !may_repeat(s, m, config_, now))) continue;
     transmit(s, m, now, out);
     ++burst;
   }

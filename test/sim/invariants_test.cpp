@@ -161,6 +161,15 @@ TEST_CASE("adverts that return to an older version, are signed twice, or were ne
   nowhere.knows(0, 1, true, 3);
   CHECK(verdict(nowhere) == "adverts_monotonic");
 
+  for (const std::uint32_t witness : {0, 1}) { // after a crash, a version counts if another node has seen it
+    checker lower{2};
+    lower.signed_version(1, false, 6);
+    lower.knows(witness, 1, false, 6);
+    lower.crashed(1);
+    lower.signed_version(1, false, 5);
+    CHECK(verdict(lower) == (witness == 0 ? "adverts_monotonic" : ""));
+  }
+
   checker reborn{2}; // a crash may lose what was not durable yet
   reborn.signed_version(1, false, 6);
   reborn.knows(0, 1, false, 6);

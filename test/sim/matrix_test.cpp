@@ -155,7 +155,12 @@ TEST_CASE("no seed of the fault matrix violates an invariant of domains and topi
 }
 
 TEST_CASE("random mixtures of faults violate no invariant") {
-  std::vector<std::uint64_t> seeds{1797518316484, 1797518316921, 1797518317152}; // each showed a fault once
+  std::vector<std::uint64_t> seeds{
+      1797518316484, 1797518316921, 1797518317152, // each of these seeds showed a fault once
+      1798204000910,                               // a block of an expelled member waited for ever
+      1798301010544,                               // an event waited for ever behind a second gap
+      1798305002138,                               // a ticket was newer than what its node had stored
+  };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {
     INFO("seed ", seed);
@@ -163,6 +168,13 @@ TEST_CASE("random mixtures of faults violate no invariant") {
     REQUIRE(problems_of(s).empty());
     CHECK(test::say(run(s, seed)) == "");
   }
+}
+
+TEST_CASE("copies of reliable messages do not choke a slow link") {
+  constexpr std::uint64_t seed = 1798300006833; // large messages, loss, and a node that floods the others
+  const auto result = run(random_scenario(seed), seed);
+  CHECK(test::say(result) == "");
+  CHECK(result.counters.at("bytes") < 80'000'000); // 218 million if every acknowledgement may cause a copy
 }
 
 } // namespace matrix_test

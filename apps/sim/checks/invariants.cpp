@@ -108,14 +108,16 @@ void checker::crashed(std::uint32_t engine) {
   ++e.life;
   e.process = processes_++;
   e.past.clear();
+  for (auto& s : std::span{signed_}.subspan(2 * std::size_t{engine}, 2)) s.last = s.spread;
 }
 
 void checker::signed_version(std::uint32_t subject, bool engine, std::uint64_t version) {
-  auto& last = signed_[2 * std::size_t{subject} + (engine ? 1 : 0)];
+  auto& [highest, spread, last] = signed_[2 * std::size_t{subject} + (engine ? 1 : 0)];
   if (version <= last && !engines_[subject].exempt)
     violate(invariant::adverts_monotonic,
             "version " + std::to_string(version) + " was signed after " + std::to_string(last));
-  last = std::max(last, version);
+  last = version;
+  highest = std::max(highest, version);
 }
 
 void checker::knows(std::uint32_t node, std::uint32_t subject, bool engine, std::uint64_t version) {
@@ -126,7 +128,9 @@ void checker::knows(std::uint32_t node, std::uint32_t subject, bool engine, std:
   if (version < known)
     violate(invariant::adverts_monotonic,
             name(node) + " went back from version " + std::to_string(known) + " to " + std::to_string(version));
-  if (version > signed_[2 * std::size_t{subject} + (engine ? 1 : 0)])
+  auto& made = signed_[2 * std::size_t{subject} + (engine ? 1 : 0)];
+  if (node != subject) made.spread = std::max(made.spread, version);
+  if (version > made.highest)
     violate(invariant::adverts_monotonic,
             name(node) + " knows version " + std::to_string(version) + ", which was never signed");
   known = std::max(known, version);

@@ -104,8 +104,13 @@ private:
   std::vector<message_state> messages_; ///< by number
   std::uint32_t processes_ = 0;
   std::unordered_map<std::uint64_t, std::uint64_t> versions_; ///< highest known version, by node and subject
-  std::vector<std::uint64_t> signed_;                         ///< latest signed version, by subject
-  std::uint32_t checked_ = UINT32_MAX;                        ///< one bit per invariant
+  struct signed_versions {
+    std::uint64_t highest = 0;
+    std::uint64_t spread = 0; ///< the highest that another node has learned
+    std::uint64_t last = 0;   ///< the next one must be higher; a crash may lose those that have not spread
+  };
+  std::vector<signed_versions> signed_; ///< by subject
+  std::uint32_t checked_ = UINT32_MAX;  ///< one bit per invariant
   std::optional<broken> verdict_;
 };
 

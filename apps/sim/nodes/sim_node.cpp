@@ -99,6 +99,8 @@ void sim_node::start() {
 }
 
 void sim_node::meet() {
+  for (auto first : {life_->committing, life_->waiting})
+    apply(first); // as in node::start, before tickets are given out
   std::vector<bytes> tickets;
   for (const auto c : contacts_) {
     const auto& other = *world_.nodes[c];

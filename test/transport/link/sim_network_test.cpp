@@ -188,4 +188,16 @@ TEST_CASE("all streams of a host share its bandwidth") {
   CHECK(arrivals == std::vector<time_ms>{201, 301});
 }
 
+TEST_CASE("data that waits at a busy sender does not hold up other senders") {
+  sim_path slow{1, 1};
+  slow.bytes_per_second = 10'000;
+  sim_network net{1, slow};
+  net.send_datagram("busy", "elsewhere", bytes(100'000), 0);
+  net.send_datagram("busy", "receiver", bytes(10), 0);
+  net.send_datagram("quiet", "receiver", bytes(10), 0);
+  const auto arrived = run(net, 100);
+  REQUIRE(arrived.size() == 1);
+  CHECK(arrived[0].from == "quiet");
+}
+
 } // namespace sim_network_test
