@@ -76,7 +76,9 @@ key_pair key_pair::generate(random_source& random) {
 }
 
 key_pair key_pair::from_seed(std::span<const std::byte, 32> seed) {
-  return key_pair{std::make_shared<const secret>(seed)};
+  key_pair made{std::make_shared<const secret>(seed)};
+  is_good({made.identity().bytes()}, [] { return true; }); // spares check_public_key its work
+  return made;
 }
 
 const identity& key_pair::identity() const noexcept {

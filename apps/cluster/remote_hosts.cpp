@@ -116,8 +116,8 @@ expected<unit> remote_hosts::copy_cluster(const fs::path& program) const {
     for (const auto& [node, place] : places_)
       if (place == i) names += " " + node;
     copies.push_back(std::async(std::launch::async, [&, i, names]() -> expected<unit> {
-      HANSE_CHECK(
-          run_shell("tar -C " + dir + " -cz " + names + " | " + shell_line(hosts_[i].ssh, "tar -C " + dir + " -xz")));
+      HANSE_CHECK(run_shell("tar -C " + dir + " -c " + names + " | gzip -1 | " +
+                            shell_line(hosts_[i].ssh, "tar -C " + dir + " -xz")));
       return ok();
     }));
   }

@@ -1,5 +1,6 @@
 #include "hanse/sim/signing.hpp"
 
+#include "hanse/crypto/sha256.hpp"
 #include "hanse/crypto/signatures/internal/merkle.hpp"
 
 namespace hanse::sim {
@@ -12,7 +13,7 @@ using sim_secret = std::array<std::byte, 32>;
 signature_bytes stand_in(const sim_secret& secret, const identity& signer, const digest& message,
                          std::size_t count = 1) {
   const std::array size{static_cast<std::byte>(count >> 8), static_cast<std::byte>(count)};
-  const auto mac = blake2b_256({secret, signer.wire(), size, message.view()});
+  const auto mac = sha256({secret, signer.wire(), size, message.view()});
   signature_bytes out{};
   std::ranges::copy(mac.bytes, out.begin());
   return out;

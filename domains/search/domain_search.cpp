@@ -15,24 +15,11 @@ constexpr std::uint64_t seek_kind = 3;
 constexpr std::uint64_t near_kind = 4;
 constexpr std::size_t candidates_max = 32; ///< of a path
 
-digest place_of(const identity& id) {
-  return blake2b_256({as_byte_view("hanse-place-v1"), id.wire()});
-}
-
-digest distance_of(const digest& a, const digest& b) {
-  digest d;
-  std::ranges::transform(a.bytes, b.bytes, d.bytes.begin(), std::bit_xor<>{});
-  return d;
-}
-
-/// The number of leading zero bits. A node keeps up to `contacts` others for each value.
-int range_of(const digest& distance) {
-  int zeros = 0;
-  for (const auto b : distance.bytes) {
-    zeros += std::countl_zero(std::to_integer<std::uint8_t>(b));
-    if (b != std::byte{0}) break;
-  }
-  return zeros;
+search_place place_of(const identity& id) {
+  const auto hash = blake2b_256({as_byte_view("hanse-place-v1"), id.wire()});
+  search_place place = 0;
+  for (const auto b : hash.view().first(sizeof place)) place = place << 8 | std::to_integer<search_place>(b);
+  return place;
 }
 
 } // namespace
@@ -51,11 +38,11 @@ void domain_search::add(const identity& node, bytes advert, time_ms now) {
     return;
   }
   const auto place = place_of(node);
-  const auto range = range_of(distance_of(place, place_));
+  const auto range = std::countl_zero(place ^ place_); // a node keeps up to `contacts` others for each value
   std::size_t there = 0;
   auto silent = contacts_.end();
   for (auto c = contacts_.begin(); c != contacts_.end(); ++c) {
-    if (range_of(distance_of(c->place, place_)) != range) continue;
+    if (std::countl_zero(c->place ^ place_) != range) continue;
     ++there;
     if (c->is_silent) silent = c;
   }
@@ -66,14 +53,15 @@ void domain_search::add(const identity& node, bytes advert, time_ms now) {
   contacts_.push_back({node, place, std::move(advert)});
 }
 
-std::vector<domain_search::candidate> domain_search::nearest(const digest& place, std::size_t count) const {
-  std::vector<std::pair<digest, const contact*>> all;
+std::vector<domain_search::candidate> domain_search::nearest(search_place place, std::size_t count) const {
+  std::vector<std::pair<search_place, const contact*>> all;
   all.reserve(contacts_.size());
   for (const auto& c : contacts_)
-    if (!c.is_silent) all.emplace_back(distance_of(c.place, place), &c);
+    if (!c.is_silent) all.emplace_back(c.place ^ place, &c);
   count = std::min(count, all.size());
   std::partial_sort(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(count), all.end());
   std::vector<candidate> found;
+  found.reserve(count);
   for (std::size_t i = 0; i < count; ++i)
     found.push_back({all[i].first, all[i].second->node, {}, all[i].second->advert});
   return found;
@@ -81,9 +69,9 @@ std::vector<domain_search::candidate> domain_search::nearest(const digest& place
 
 bool domain_search::is_near(const identity& domain) const {
   const auto place = place_of(domain);
-  const auto own = distance_of(place_, place);
-  const auto nearer = std::ranges::count_if(
-      contacts_, [&](const contact& c) { return !c.is_silent && distance_of(c.place, place) < own; });
+  const auto own = place_ ^ place;
+  const auto nearer =
+      std::ranges::count_if(contacts_, [&](const contact& c) { return !c.is_silent && (c.place ^ place) < own; });
   return static_cast<std::size_t>(nearer) < config_.copies;
 }
 
@@ -179,7 +167,7 @@ expected<unit> domain_search::receive(const identity& from, byte_view body, time
   for (auto left = in.array(2 * search_nodes_max); left > 1 && in.good(); left -= 2) {
     const auto node = internal::read_identity(in);
     const auto advert = in.blob(advert_size_max);
-    if (in.good()) named.push_back({distance_of(place_of(node), l->second.place), node, from, to_bytes(advert)});
+    if (in.good()) named.push_back({place_of(node) ^ l->second.place, node, from, to_bytes(advert)});
   }
   HANSE_CHECK(in.finish());
   l->second.answered.emplace(p->waits_for->distance, from);

@@ -24,6 +24,9 @@
 
 namespace hanse {
 
+/// The first 64 bits of the hash of an identity. The distance between two places is their exclusive or.
+using search_place = std::uint64_t;
+
 /// Bounds and times. test/domains/search/domain_search_test.cpp measures what they achieve.
 struct domain_search_config {
   std::size_t contacts = 16;            ///< known at each distance; larger: fewer hops, more memory
@@ -89,12 +92,12 @@ public:
 private:
   struct contact {
     identity node;
-    digest place;
+    search_place place = 0;
     bytes advert;
     bool is_silent = false; ///< it did not answer
   };
   struct candidate {
-    digest distance;
+    search_place distance = 0;
     identity node, named_by;
     bytes advert;
     friend bool operator<(const candidate& a, const candidate& b) noexcept { return a.distance < b.distance; }
@@ -106,21 +109,21 @@ private:
     std::size_t asks = 0;
   };
   struct lookup {
-    digest place;
+    search_place place = 0;
     std::optional<std::uint64_t> version;
     std::vector<path> paths;
     std::set<identity> asked;
-    std::map<identity, std::size_t> named; ///< how many nodes were asked because this one named them
-    std::map<digest, identity> answered;   ///< by distance
+    std::map<identity, std::size_t> named;     ///< how many nodes were asked because this one named them
+    std::map<search_place, identity> answered; ///< by distance
   };
   using lookups = std::map<identity, lookup>;
 
-  std::vector<candidate> nearest(const digest& place, std::size_t count) const;
+  std::vector<candidate> nearest(search_place place, std::size_t count) const;
   void ask_next(const identity& domain, lookup& l, path& p, time_ms now, search_effects& out);
   lookups::iterator end_if_done(lookups::iterator l, search_effects& out);
 
   identity self_;
-  digest place_;
+  search_place place_;
   random_source& random_;
   domain_search_config config_;
   std::vector<contact> contacts_;

@@ -78,6 +78,7 @@ void topics::impl::wrap(const identity& to, const identity& topic, topics_channe
 void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
   auto effects = std::move(i.effects);
   i.effects.clear();
+  if (effects.size() > out.capacity()) out.reserve(out.size() + effects.size() + i.spread_effects.size() + 1);
   for (auto& effect : effects) {
     if (auto* delivery = std::get_if<multicast_deliver>(&effect)) {
       if (!i.subscribers->empty())

@@ -9,8 +9,8 @@ namespace {
 
 // How much plaintext is read into one allocation before frames are cut.
 constexpr std::size_t read_chunk = 64 * 1024;
-// Room per read of the session: one record at most, and less if little has arrived.
-constexpr std::size_t read_min = 1024, read_max = 16 * 1024;
+// Room per read of the session: one record at most.
+constexpr std::size_t read_max = 16 * 1024;
 // How long a node that stops waits for a silent peer, beyond some round trips, once the system has all its bytes.
 constexpr time_ms stop_silence_ms = 500;
 
@@ -44,9 +44,11 @@ void link::received(byte_view data, time_ms now, link_effects& fx) {
 // Reads plaintext until the input is used up or read_chunk is reached, then cuts frames. Returns whether to go on.
 bool link::pump(byte_view& data, link_effects& fx) {
   std::size_t gathered = 0;
-  bool more = true;
+  bool more = true, was_full = false;
   while (more && gathered < read_chunk) {
-    const auto room = reader_.prepare(std::clamp(data.size(), read_min, read_max));
+    // A small message needs only one small buffer. If the spare byte is used, the session holds more from earlier
+    // input.
+    const auto room = reader_.prepare(was_full ? read_max : std::min(data.size() + 1, read_max));
     const bool was_open = session_->state() == session_state::established;
     const auto count = session_->receive(data, room, fx.output);
     if (!count) {
@@ -60,6 +62,7 @@ bool link::pump(byte_view& data, link_effects& fx) {
     if (state_ == link_state::closed) return false;
     reader_.commit(*count);
     gathered += *count;
+    was_full = *count == room.size();
     more = *count > 0 || !data.empty();
     if (*count > 0) last_input_ = now_;
     if (state_ == link_state::handshake && *count > 0) break; // apply the first frame's limit before reading more
