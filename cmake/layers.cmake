@@ -49,11 +49,18 @@ if(HANSE_SANITIZE)
 endif()
 
 # hanse_compile_quickly(TARGETS...) is for code whose speed does not matter: the command line, examples and tests.
-option(HANSE_QUICK_BUILD "Compile the actors, the command line, examples and tests without optimisation" OFF)
+option(HANSE_QUICK_BUILD "Compile the actors, the command line, examples and tests with the least effort" OFF)
+set(HANSE_QUICKEST $<IF:$<CXX_COMPILER_ID:GNU>,-Og,-O0>) # with -O0, GCC takes longer, because it emits every small function
+if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+  add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=0") # a sixth quicker, with the same checks
+  if(CMAKE_CXX_COMPILER_VERSION MATCHES "^14" AND HANSE_SANITIZE MATCHES address)
+    add_compile_options(-fsanitize-address-use-after-return=never) # its runtime leaves this check off anyway
+  endif()
+endif()
 function(hanse_compile_quickly)
   if(HANSE_QUICK_BUILD)
     foreach(target IN LISTS ARGN)
-      target_compile_options(${target} PRIVATE -O0)
+      target_compile_options(${target} PRIVATE ${HANSE_QUICKEST})
     endforeach()
   endif()
 endfunction()
@@ -102,7 +109,7 @@ function(hanse_test name)
   target_compile_definitions(${name} PRIVATE HANSE_VECTORS_DIR="${HANSE_VECTORS_DIR}"
                                              HANSE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
   if(NOT arg_LABEL STREQUAL sim)
-    target_compile_options(${name} PRIVATE -O0) # optimising these tests takes longer than running them
+    target_compile_options(${name} PRIVATE ${HANSE_QUICKEST}) # optimising these tests takes longer than running them
   endif()
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -2,7 +2,11 @@
 # Usage: mistakes.sh FILE COMPILER FLAGS...: see FILE.
 set -euo pipefail
 file=$1; shift
-compile() { "$@" -fsyntax-only -DMISTAKE="$n" "$file" 2>&1 || true; }
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+grep '^#include' "$file" >"$work/headers.hpp"
+"$@" -x c++-header "$work/headers.hpp" -o "$work/headers.hpp.gch" # they are compiled only once
+compile() { "$@" -include "$work/headers.hpp" -fsyntax-only -DMISTAKE="$n" "$file" 2>&1 || true; }
 n=0 said=$(n=0 compile "$@")
 [ -z "$said" ] || { echo "without a mistake: $said"; exit 1; }
 while IFS='|' read -r n wanted; do

@@ -10,11 +10,10 @@ add_test(NAME sim_attacks COMMAND hanse_program sim run ${PROJECT_SOURCE_DIR}/ap
 set_tests_properties(sim_attacks PROPERTIES LABELS sim TIMEOUT 180 PASS_REGULAR_EXPRESSION
   "every invariant held.*drop.clock_skew.*drop.not_hosted.*drop.table_full.*drop.wrong_recipient.* gaps +[1-9]")
 
-# Random scenarios with seeds that no run before has seen. A failure names its seed and the command that repeats it. They are
-# off by default until several thousand new seeds in a row have passed: a random failure must not stop an unrelated change.
+# Random scenarios with seeds that no run before has seen. A failure names its seed and the command that repeats it. CI runs 1,000.
 set(HANSE_NEW_SEEDS 0 CACHE STRING "How many new seeds the tests of the simulator run")
 if(HANSE_NEW_SEEDS)
   add_test(NAME sim_new_seeds
     COMMAND hanse_program sim soak --seeds ${HANSE_NEW_SEEDS} --failures ${CMAKE_CURRENT_BINARY_DIR})
-  set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 900)
+  set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 900 COST 110)
 endif()

@@ -8,7 +8,10 @@
 #include <set>
 
 #define MSGPACK_NO_BOOST
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wmismatched-new-delete" // GCC misreads msgpack's own operator new with -Og
 #include <msgpack/unpack.hpp>
+#pragma GCC diagnostic pop
 
 namespace codec_cross_test {
 
