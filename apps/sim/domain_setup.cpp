@@ -71,11 +71,17 @@ std::optional<broken> unsettled(const world& w) {
     if (const auto what = node.domain_unsettled(); !what.empty())
       return broken{invariant::members_agree, node_name(w.what, i) + ": " + what};
   }
-  if (const auto what = w.domain->members.apart(domain_views(w)); !what.empty())
-    return broken{invariant::members_agree, what};
-  // With a byzantine node that never answers, events may wait for longer than the run takes.
-  const bool must_end = w.now < w.what.duration_ms + held_events_grace_ms ||
-                        std::ranges::all_of(w.nodes, [](const auto& node) { return node->honest(); });
+  const auto views = domain_views(w);
+  if (const auto what = w.domain->members.apart(views); !what.empty()) return broken{invariant::members_agree, what};
+  // Events may wait for longer than the run takes if a member never answers. It is byzantine, or it was added again
+  // after its expulsion and has not joined since.
+  const auto is_silent = [&](const auto& node) {
+    const auto lists_it = [&](const auto& view) {
+      return w.domain->members.should_be_in(view.node) && view.members.contains(node->index());
+    };
+    return !node->honest() || (w.domain->members.is_expelled(node->index()) && std::ranges::any_of(views, lists_it));
+  };
+  const bool must_end = w.now < w.what.duration_ms + held_events_grace_ms || std::ranges::none_of(w.nodes, is_silent);
   for (const auto i : w.domain->nodes) {
     if (!w.nodes[i]->honest() || w.domain->members.is_expelled(i)) continue;
     if (const auto what = w.domain->events.missing(i); !what.empty()) return broken{invariant::no_event_lost, what};

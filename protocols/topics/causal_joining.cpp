@@ -116,7 +116,13 @@ void impl::on(const identity& from, const multicast_welcome& w, time_ms now, mul
 
 void impl::settle_by_answers(time_ms now, multicast_effects& out) {
   const auto answers = std::exchange(joining_.settled, {});
-  const auto marks = middle_of(answers);
+  const auto& [from, history] =
+      *std::ranges::max_element(answers, {}, [](const auto& a) { return a.second.parcels.size(); });
+  auto marks = middle_of(answers);
+  // Nothing after the history may be skipped, even if its sender is behind the others. A later event could depend on
+  // one that follows the history through a skipped one, and overtake it.
+  if (joining_.history > 0 && !history.parcels.empty())
+    marks = middle_of({{self_, {true, marks, {}}}, {from, history}}); // the lower of both
   // Drop events that arrived before the join and are before the marks. They may depend, through events that are not
   // here, on others that were not received. This cannot happen with the history, since it is the end of an order of
   // delivery.
@@ -124,8 +130,6 @@ void impl::settle_by_answers(time_ms now, multicast_effects& out) {
     if (auto* c = find(mark.chain)) forget_pending(*c, mark.seq);
   // The newest come first. Stop at the first one that is refused here: an earlier event could otherwise be delivered
   // after one that depends on it through the refused one.
-  const auto& [from, history] =
-      *std::ranges::max_element(answers, {}, [](const auto& a) { return a.second.parcels.size(); });
   for (const auto& parcel : history.parcels) {
     const auto read = read_parcel(parcel);
     if (read && (!may_publish(read->publisher) || forked_.contains(read->publisher))) break;
