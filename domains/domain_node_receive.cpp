@@ -45,7 +45,8 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
   auto* e = find_active(decoded.domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};
   auto result = e->membership->receive(from, decoded.body, now, taking<membership_effects>{*this, now, out, e});
-  if (result && e->role == domain_role::member) heard(*e, now);
+  // Former members get answers, too. This node is one if it came back before its introducer knew that it had left.
+  if (result && e->role == domain_role::member && e->membership->is_member(self_)) heard(*e, now);
   return result;
 }
 

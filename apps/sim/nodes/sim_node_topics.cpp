@@ -105,6 +105,7 @@ void sim_node::publish(std::size_t topic, std::size_t bytes, bool ordered) {
     ++world_.counters.at("events_refused");
     return world_.drop(index_, 0, done.error().code);
   }
+  if (!enters_ || world_.domain->members.is_expelled(index_)) judge.removed(index_); // also after a restart
   judge.published(index_, topic, ordered, fingerprint(body.view()));
   world_.published_ms.resize(number + 1, world_.now);
   ++world_.counters.at("events");
