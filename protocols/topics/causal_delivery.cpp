@@ -52,8 +52,8 @@ void impl::evict(chain& c) {
   needy_.erase(c.key);
   set_head(c, false);
   std::erase(touched_, &c);
-  if (!c.stored.empty()) std::erase(order_, &c);
-  for (const auto& s : c.stored) stored_bytes_ -= s.size();
+  if (!c.stored.empty()) std::erase(store_.order, &c);
+  for (const auto& s : c.stored) store_.bytes -= s.size();
   if (!c.verified) --rumours_;
   last_found_ = nullptr;
   chains_.erase(chain_key{c.key});
@@ -223,7 +223,7 @@ bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms ar
       if (is_awaited(key.publisher, now)) all = false;
       return;
     }
-    if (!strangers_.empty()) strangers_.erase(key.publisher);
+    if (!strangers_.since.empty()) strangers_.since.erase(key.publisher);
     all = false;
     if (!c) c = find_or_make(key, false);
     if (!c) return;
@@ -238,33 +238,36 @@ bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms ar
 // Whether a publisher that is not authorised here may still turn out to be a new member.
 bool impl::is_awaited(const identity& stranger, time_ms now) {
   const auto is_past = [&](const auto& s) { return now >= s.second + config_.stranger_ms; };
-  if (strangers_.size() >= config_.rumours_max && !strangers_.contains(stranger)) {
-    std::erase_if(strangers_, is_past);
-    if (strangers_.size() >= config_.rumours_max) return false;
+  if (strangers_.since.size() >= config_.rumours_max && !strangers_.since.contains(stranger)) {
+    std::erase_if(strangers_.since, is_past);
+    if (strangers_.since.size() >= config_.rumours_max) return false;
   }
-  const auto& entry = *strangers_.try_emplace(stranger, now).first;
+  const auto& entry = *strangers_.since.try_emplace(stranger, now).first;
   if (is_past(entry)) return false;
   const auto at = std::min<time_ms>(now + config_.want_timeout_ms, entry.second + config_.stranger_ms);
-  if (!strangers_at_ || *strangers_at_ > at) strangers_at_ = at;
+  if (!strangers_.check_at || *strangers_.check_at > at) strangers_.check_at = at;
   return true;
 }
 
 // Skips an event of an unauthorised publisher that others depended on. Even if the publisher turns out to be
 // authorised, the event would come too late.
-void impl::pass_over(const event_dep& dep) {
+void impl::pass_over(const event_dep& dep, multicast_effects& out) {
   if (may_publish(dep.chain.publisher) || forked_.contains(dep.chain.publisher)) return;
   auto* c = find_or_make(dep.chain, false);
   if (!c || c->delivered >= dep.seq) return;
-  c->unheard += dep.seq - c->delivered;
+  ++stats_.gaps;
+  out.emplace_back(multicast_gap{{c->key, c->delivered + 1, dep.seq}});
+  c->is_passed_over = true;
   skip_to(*c, dep.seq);
 }
 
 void impl::skip_to(chain& c, std::uint64_t seq) {
   if (!c.stored.empty()) { // the store has no gaps
-    std::erase(order_, &c);
-    for (const auto& s : c.stored) stored_bytes_ -= s.size();
+    std::erase(store_.order, &c);
+    for (const auto& s : c.stored) store_.bytes -= s.size();
     c.stored.clear();
   }
+  store_.unbroken = 0;
   c.delivered = seq;
   c.known = std::max(c.known, seq);
   c.tip.reset();
@@ -274,13 +277,10 @@ void impl::skip_to(chain& c, std::uint64_t seq) {
 
 void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multicast_effects& out) {
   for (const auto& dep : e.deps) {
-    pass_over(dep);
+    pass_over(dep, out);
     if (auto* other = find(dep.chain); other && other->delivered <= dep.seq) set_head(*other, false);
   }
-  if (const auto unheard = std::exchange(c.unheard, 0)) {
-    ++stats_.gaps;
-    out.emplace_back(multicast_gap{{c.key, c.delivered + 1 - std::min(unheard, c.delivered), c.delivered}});
-  }
+  c.is_passed_over = false;
   c.delivered = e.seq;
   c.tip = where.id();
   c.known = std::max(c.known, e.seq);
@@ -293,8 +293,9 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
   }
   set_head(c, true);
   if (!std::exchange(c.is_touched, true)) touched_.push_back(&c);
-  stored_bytes_ += where.size();
-  order_.push_back(&c);
+  store_.bytes += where.size();
+  store_.order.push_back(&c);
+  ++store_.unbroken;
   const auto id = where.id();
   parcel_place place{where.parcel, where.index};
   c.stored.push_back(std::move(where));
@@ -309,10 +310,10 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
 }
 
 void impl::trim_store() {
-  while (order_.size() > config_.store_events_max || stored_bytes_ > config_.store_bytes_max) {
-    auto& c = *order_.front();
-    order_.pop_front();
-    stored_bytes_ -= c.stored.front().size();
+  while (store_.order.size() > config_.store_events_max || store_.bytes > config_.store_bytes_max) {
+    auto& c = *store_.order.front();
+    store_.order.pop_front();
+    store_.bytes -= c.stored.front().size();
     c.stored.pop_front();
   }
 }

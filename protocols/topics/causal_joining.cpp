@@ -73,8 +73,9 @@ void impl::on(const identity& from, const multicast_join& j, time_ms now, multic
     bytes += 64 * welcome.marks.size();
     std::map<const chain*, std::size_t> taken;
     std::vector<std::pair<const event_parcel*, std::vector<std::uint32_t>>> latest; // newest first
-    std::size_t left = std::min<std::size_t>(j.history, join_history_max);
-    for (auto it = order_.rbegin(); it != order_.rend() && left > 0; ++it, --left) {
+    // The history ends where events were skipped here. Later ones may depend on earlier ones through those.
+    auto left = std::min<std::size_t>({j.history, join_history_max, store_.unbroken});
+    for (auto it = store_.order.rbegin(); it != store_.order.rend() && left > 0; ++it, --left) {
       const auto& stored = (*it)->stored;
       const auto& where = stored[stored.size() - ++taken[*it]];
       if (latest.empty() || latest.back().first != where.parcel.get()) latest.push_back({where.parcel.get(), {}});
@@ -152,6 +153,7 @@ void impl::settle(const std::vector<chain_mark>& marks, time_ms now, multicast_e
     c->delivered = c->joined_at = mark.seq;
     c->joined_ms = now;
     if (!c->pending.empty()) c->delivered = std::min(mark.seq, c->pending.begin()->first - 1);
+    if (c->delivered > 0) store_.unbroken = 0;
     c->known = std::max(c->known, mark.seq);
   }
   joining_.unsettled.clear();

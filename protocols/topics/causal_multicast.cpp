@@ -136,7 +136,7 @@ std::optional<time_ms> causal_multicast::next_timer() const {
   const auto sooner = [&](time_ms when) { next = next ? std::min(*next, when) : when; };
   for (const auto& key : m.needy_) sooner(m.chains_.at(key).want_at);
   if (m.joining_.started && !m.joined_) sooner(m.joining_.at);
-  if (m.strangers_at_) sooner(*m.strangers_at_);
+  if (m.strangers_.check_at) sooner(*m.strangers_.check_at);
   return next;
 }
 
@@ -193,8 +193,8 @@ expected<unit> causal_multicast::receive(const identity& from, byte_view body, t
 
 void causal_multicast::tick(time_ms now, multicast_effects& out) {
   impl_->tick_joining(now, out);
-  if (impl_->strangers_at_ && *impl_->strangers_at_ <= now) {
-    impl_->strangers_at_.reset();
+  if (impl_->strangers_.check_at && *impl_->strangers_.check_at <= now) {
+    impl_->strangers_.check_at.reset();
     impl_->drain_all(now, out);
   }
   impl_->send_wants(now, out);
@@ -204,7 +204,7 @@ void causal_multicast::tick(time_ms now, multicast_effects& out) {
 std::vector<multicast_deliver> causal_multicast::history(std::size_t count) const {
   std::vector<multicast_deliver> events;
   std::map<const impl::chain*, std::size_t> taken; // from the end of each chain's store
-  auto& order = impl_->order_;
+  auto& order = impl_->store_.order;
   for (auto it = order.rbegin(); it != order.rend() && events.size() < count; ++it) {
     const auto& stored = (*it)->stored;
     const auto& where = stored[stored.size() - ++taken[*it]];
@@ -222,7 +222,7 @@ bool causal_multicast::joined() const noexcept {
 
 multicast_stats causal_multicast::stats() const {
   auto stats = impl_->stats_;
-  stats.stored = impl_->order_.size();
+  stats.stored = impl_->store_.order.size();
   stats.chains = impl_->chains_.size();
   return stats;
 }

@@ -11,7 +11,7 @@
 //
 // Events of unauthorised publishers are not delivered. A publisher may be authorised before this node learns of it. So
 // events that depend on an unauthorised publisher wait for `stranger_ms`. After that, the dependency is skipped, and
-// reported as a gap if the publisher turns out to be authorised.
+// reported as a gap.
 //
 // A publisher that signs two events for the same place in its chain has forked. Nodes that have the proof deliver none
 // of its events any more.
@@ -76,7 +76,7 @@ struct multicast_broadcast {
   shared_bytes parcel;
 };
 
-/// The events `lost` were skipped, because no node that could be asked has them any more.
+/// The events `lost` were skipped, because no node that could be asked has them, or their publisher is unauthorised.
 struct multicast_gap {
   chain_range lost;
 };

@@ -177,7 +177,7 @@ std::vector<chain_mark> impl::digest_marks(bool idle, time_ms now) {
   for (std::size_t i = 0; i < chains_.size() && marks.size() < digest_marks_max; ++i) {
     if (it == chains_.end()) it = chains_.begin();
     const auto& c = it++->second;
-    if (c.delivered == 0 || c.unheard != 0 || (!idle && c.changed_ms + since < now) ||
+    if (c.delivered == 0 || c.is_passed_over || (!idle && c.changed_ms + since < now) ||
         forked_.contains(c.key.publisher))
       continue;
     marks.push_back({c.key, c.delivered});

@@ -45,7 +45,7 @@ public:
     std::uint64_t required = 0;  ///< the highest event that a held event depends on
     std::uint64_t joined_at = 0; ///< events up to here were published before this node joined
     time_ms joined_ms = 0;       ///< when members said so
-    std::uint64_t unheard = 0;   ///< events before `delivered` that were skipped while their publisher was unauthorised
+    bool is_passed_over = false; ///< event `delivered` was skipped, because its publisher was unauthorised
     std::deque<slot> stored;     ///< the last delivered events, without gaps
     std::map<std::uint64_t, held_event> pending;
     time_ms changed_ms = 0;
@@ -90,7 +90,7 @@ public:
   void deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multicast_effects& out);
   bool deps_satisfied(const topic_event& e, const identity& from, time_ms arrived_ms, time_ms now);
   bool is_awaited(const identity& stranger, time_ms now);
-  void pass_over(const event_dep& dep);
+  void pass_over(const event_dep& dep, multicast_effects& out);
   void skip_to(chain& c, std::uint64_t seq);
   static bool follows(const chain& c, const topic_event& e);
   bool drain(chain& c, time_ms now, multicast_effects& out, bool history_only);
@@ -156,14 +156,19 @@ public:
   std::size_t rumours_ = 0;
   std::map<chain_key, chain*> heads_;
   std::vector<chain*> touched_; ///< delivered since the last own event
-  std::deque<chain*> order_;    ///< the chains of the stored events, oldest event first
-  std::size_t stored_bytes_ = 0;
+  struct {
+    std::deque<chain*> order; ///< the chains of the stored events, oldest event first; at most `store_events_max`
+    std::size_t bytes = 0;
+    std::size_t unbroken = 0; ///< events that were delivered since the last one was skipped
+  } store_;
   std::set<chain_key> waiting_;             ///< chains with pending events
   quota<> held_{config_.pending_bytes_max}; ///< their weight, by publisher
   std::set<chain_key> needy_;               ///< chains with want_at set
   std::map<identity, fork_proof> forked_;
-  std::map<identity, time_ms> strangers_; ///< unauthorised publishers that events depend on, and since when
-  std::optional<time_ms> strangers_at_;   ///< when events that wait for them are checked again
+  struct {
+    std::map<identity, time_ms> since; ///< at most `rumours_max`
+    std::optional<time_ms> check_at;   ///< when events that wait for them are checked again
+  } strangers_;                        ///< unauthorised publishers that events depend on
   std::map<identity, local_publisher> publishers_;
   std::vector<topic_event> scratch_; ///< events of the parcel that is being read
 

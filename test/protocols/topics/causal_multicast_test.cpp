@@ -226,9 +226,11 @@ TEST_CASE("causal multicast: events wait only once for an unknown publisher, who
   c.offer(third);
   CHECK(c.delivered() == order{{publisher(0), 3}});
   const auto gaps = c.take<multicast_gap>();
-  REQUIRE(gaps.size() == 1);
-  CHECK(gaps[0].lost.first == 1);
-  CHECK(gaps[0].lost.last == 2);
+  REQUIRE(gaps.size() == 2); // each was reported when it was skipped
+  for (const auto seq : {1u, 2u}) {
+    CHECK(gaps[seq - 1].lost.first == seq);
+    CHECK(gaps[seq - 1].lost.last == seq);
+  }
 }
 
 TEST_CASE("causal multicast: a newcomer skips old events, also of publishers that it does not know yet") {
@@ -279,7 +281,7 @@ TEST_CASE("causal multicast: the history comes before events that depend on it t
     b.publishes(second);
     const auto cause = a.publish(first);
     b.offer(cause);
-    b.publish(second);
+    const auto between = b.publish(second);
     const auto effect = b.publish(second); // depends on `cause` through the event before it
     causal_multicast joiner{topic, node(4), late.verifier, late.random};
     joiner.peers_changed({node(1), node(2), node(3)}, {}, late.now);
@@ -292,7 +294,9 @@ TEST_CASE("causal multicast: the history comes before events that depend on it t
     std::ranges::sort(welcome.marks);
     for (const int other : {2, 3})
       CHECK(joiner.receive(node(other), encode(multicast_control{welcome}), late.now, late.out));
-    CHECK(late.delivered() == order{{publisher(first), 1}, {publisher(second), 2}});
+    CHECK(late.delivered() == order{{publisher(first), 1}});
+    joiner.offer(node(2), between, late.now, late.out); // nothing after the history is skipped
+    CHECK(late.delivered() == order{{publisher(second), 1}, {publisher(second), 2}});
   }
 }
 
@@ -480,6 +484,7 @@ TEST_CASE("causal multicast: an event stops waiting for a publisher that was exp
   CHECK(c.delivered().empty());
   is_expelled = true;
   for (int i = 0; i < 20; ++i) c.advance(1000);
+  CHECK(c.take<multicast_gap>().size() == 1);
   CHECK(c.delivered() == order{{publisher(1), 1}});
 }
 
