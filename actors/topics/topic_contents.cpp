@@ -9,33 +9,10 @@
 
 namespace hanse {
 
-/// Stores a body. Later events of this publisher in this topic wait until that is done.
-void topic_shell::put_body(const publisher_key& key, const identity& domain, publication p) {
-  held_[key];
-  std::vector<bytes> content;
-  content.push_back(to_bytes(p.body.view()));
-  p.body = {};
-  compat::request(self_, blocks_, caf::infinite, put_atom_v,
-                  put_request{.domain = domain, .lease_ms = topic_content_lease_ms}, std::move(content))
-      .then(
-          [this, key, p](const content_kept& kept) mutable {
-            p.body = shared_bytes{encode_event_content(kept.content)};
-            p.is_content = true;
-            auto& waiting = held_[key];
-            waiting.insert(waiting.begin(), std::move(p));
-            ++held_count_;
-            publish_held(key, ok());
-          },
-          [this, key, p](const caf::error& why) mutable {
-            p.done(to_hanse(why));
-            publish_held(key, ok());
-          });
-}
-
 /// Queues an event if it, or an earlier one of the topic, waits for its body. Returns false if it can be delivered now.
-bool topic_shell::wait_for_content(topic_deliver& d) {
+bool topic_shell::contents::wait_for_content(topic_deliver& d) {
   const auto topic = d.event.topic;
-  const auto is_content = blocks_ && is_event_content(d.event.body.view());
+  const auto is_content = shell_.blocks_ && is_event_content(d.event.body.view());
   const auto waiting = arriving_.find(topic);
   if (!is_content && waiting == arriving_.end()) return false;
   auto& queue = arriving_[topic];
@@ -52,10 +29,10 @@ bool topic_shell::wait_for_content(topic_deliver& d) {
 }
 
 /// Requests the bodies of the first few events that lack one.
-void topic_shell::fetch_contents(const identity& topic) {
+void topic_shell::contents::fetch_contents(const identity& topic) {
   const auto at = arriving_.find(topic);
   if (at == arriving_.end()) return;
-  const auto* advert = machine().find(topic);
+  const auto* advert = shell_.machine().find(topic);
   std::size_t ahead = 0;
   for (auto& a : at->second.arrivals) {
     if (!a.is_content) continue;
@@ -67,7 +44,7 @@ void topic_shell::fetch_contents(const identity& topic) {
       continue;
     }
     get_request wish{.domain = advert->value.domain, .content = *content, .size_max = event_content_max};
-    compat::request(self_, blocks_, caf::infinite, load_atom_v, std::move(wish))
+    compat::request(shell_.self_, shell_.blocks_, caf::infinite, load_atom_v, std::move(wish))
         .then([this, topic, number = a.number](std::vector<bytes>& body) { content_came(topic, number, body, {}); },
               [this, topic, number = a.number](const caf::error& why) {
                 std::vector<bytes> none;
@@ -77,8 +54,8 @@ void topic_shell::fetch_contents(const identity& topic) {
   deliver_arrived(topic);
 }
 
-void topic_shell::content_came(const identity& topic, std::uint64_t number, std::vector<bytes>& body,
-                               const error& why) {
+void topic_shell::contents::content_came(const identity& topic, std::uint64_t number, std::vector<bytes>& body,
+                                         const error& why) {
   const auto at = arriving_.find(topic);
   if (at == arriving_.end()) return;
   auto& arrivals = at->second.arrivals;
@@ -89,24 +66,25 @@ void topic_shell::content_came(const identity& topic, std::uint64_t number, std:
     a->is_content = false;
   } else {
     a->lost = true;
-    refuse("topic_content_lost", topic, why.code == errc::none ? error{errc::bad_value, "content of content"} : why);
+    shell_.refuse("topic_content_lost", topic,
+                  why.code == errc::none ? error{errc::bad_value, "content of content"} : why);
   }
   deliver_arrived(topic);
   fetch_contents(topic);
-  send_events();
+  shell_.send_events();
 }
 
-void topic_shell::lose_content(const identity& topic, const error& why) {
+void topic_shell::contents::lose_content(const identity& topic, const error& why) {
   for (auto& a : arriving_.at(topic).arrivals) {
     if (!a.is_content) continue;
     a.lost = true;
-    refuse("topic_content_lost", topic, why);
+    shell_.refuse("topic_content_lost", topic, why);
     break;
   }
   deliver_arrived(topic);
 }
 
-void topic_shell::deliver_arrived(const identity& topic) {
+void topic_shell::contents::deliver_arrived(const identity& topic) {
   const auto at = arriving_.find(topic);
   if (at == arriving_.end()) return;
   auto& queue = at->second;
@@ -115,9 +93,9 @@ void topic_shell::deliver_arrived(const identity& topic) {
     queue.arrivals.pop_front();
     queue.bytes -= std::min(queue.bytes, a.event.event.body.size());
     if (a.lost)
-      ++lost_[topic];
+      ++shell_.notes_[topic].lost;
     else
-      deliver_now(a.event);
+      shell_.deliver_now(a.event);
   }
   if (queue.arrivals.empty()) arriving_.erase(at);
 }

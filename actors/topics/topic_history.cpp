@@ -43,8 +43,7 @@ void topic_shell::begin_replay(std::uint64_t token, replay& r) {
   for (auto& m : marks)
     if (const auto first = r.first.find(m.chain); first != r.first.end()) m.seq = first->second - 1;
   const auto may_publish = [this, topic = r.topic](const identity& publisher) {
-    const auto forked = forked_.find(topic);
-    return machine().may_publish(topic, publisher) && (forked == forked_.end() || !forked->second.contains(publisher));
+    return machine().may_publish(topic, publisher) && !notes_[topic].forked.contains(publisher);
   };
   r.reader = std::make_unique<archive_reader>(r.topic, machine_->verifier, may_publish, r.wanted, r.held.size(), marks);
   const auto info = machine().info(r.topic);
@@ -125,8 +124,8 @@ void topic_shell::get_bytes(std::uint64_t token, replay& r, const eris_capabilit
   get_request wish{.domain = r.domain, .content = content, .size_max = size_max};
   if (const auto& from = r.reader->source(); from != core_->services->self) wish.providers.push_back(from);
   r.waits = true;
-  const auto go_on = [this, token, round = r.round, then = std::move(then)](std::vector<bytes>& data) {
-    resume(token, round, [&](replay& at) { then(at, data); });
+  const auto go_on = [this, token, then = std::move(then)](std::vector<bytes>& data) {
+    resume(token, [&](replay& at) { then(at, data); });
   };
   compat::request(self_, blocks_, std::chrono::milliseconds{topic_archive_get_ms}, load_atom_v, std::move(wish))
       .then([go_on](std::vector<bytes>& data) { go_on(data); },
@@ -138,9 +137,9 @@ void topic_shell::get_bytes(std::uint64_t token, replay& r, const eris_capabilit
 }
 
 /// Continues a replay that has waited for something, unless it has ended meanwhile.
-void topic_shell::resume(std::uint64_t token, std::uint64_t round, const std::function<void(replay& r)>& then) {
+void topic_shell::resume(std::uint64_t token, const std::function<void(replay& r)>& then) {
   const auto i = replays_.find(token);
-  if (i == replays_.end() || i->second.round != round) return;
+  if (i == replays_.end()) return;
   i->second.waits = false;
   then(i->second);
   continue_history(token);
@@ -179,7 +178,7 @@ bool topic_shell::send_history(std::uint64_t token, replay& r) {
   }
   if (to_listener.empty()) return true;
   r.waits = true; // does not flood a slow actor: waits until it has taken these
-  const auto go_on = [this, token, round = r.round] { resume(token, round, [](replay&) {}); };
+  const auto go_on = [this, token] { resume(token, [](replay&) {}); };
   compat::request(self_, s.listener, caf::infinite, std::move(to_listener))
       .then([go_on] { go_on(); }, [go_on](const caf::error&) { go_on(); });
   return false;
@@ -194,7 +193,7 @@ void topic_shell::get_body(std::uint64_t token, replay& r) {
                 at.events.front().body = shared_bytes{std::move(data.front())};
               } else {
                 at.events.pop_front();
-                ++lost_[at.topic];
+                ++notes_[at.topic].lost;
               }
             });
 }
@@ -206,7 +205,7 @@ void topic_shell::end_replay(std::uint64_t token) {
   auto& s = subscriptions_.at(token);
   if (r.reader) {
     const auto& read = r.reader->stats();
-    lost_[r.topic] += read.lost;
+    notes_[r.topic].lost += read.lost;
     core_->services->counters.drop(errc::permission_denied, read.refused);
     s.given = r.reader->given();
   }

@@ -10,30 +10,30 @@
 namespace hanse {
 
 /// Publishes a plain message to a topic. An ask gets an empty reply when the event is on its way, or else the error.
-void topic_shell::take_message(inbound& in) {
+void topic_shell::publishing::take_message(inbound& in) {
   auto& m = in.message;
   auto body = std::move(m.body);
   m.body = {};
   const auto topic = m.destination, source = m.source;
   auto done = [this, request = std::move(m)](const expected<unit>& published) {
-    if (!published) refuse("event_refused", request.source, published.error());
+    if (!published) shell_.refuse("event_refused", request.source, published.error());
     if (request.kind != message_kind::ask) return;
-    const auto& self = core_->services->self;
+    const auto& self = shell_.core_->services->self;
     std::vector<post> answer;
     answer.push_back(published ? reply_to(self, request, shared_bytes{*encode_body()})
                                : refusal_of(self, request, published.error()));
-    compat::send(self_, core_->router, std::move(answer));
+    compat::send(shell_.self_, shell_.core_->router, std::move(answer));
   };
-  if (in.peer != core_->services->self)
+  if (in.peer != shell_.core_->services->self)
     return done(error{errc::permission_denied, "a topic is published to at the publisher's own node"});
   publish(topic, source, {std::move(body), event_mode::causal, std::move(done)});
 }
 
-void topic_shell::publish(const identity& topic, const identity& source, publication p) {
-  const auto* advert = machine().find(topic);
+void topic_shell::publishing::publish(const identity& topic, const identity& source, publication p) {
+  const auto* advert = shell_.machine().find(topic);
   if (!advert) return p.done(error{errc::not_found, "no topic of that identity is known here"});
-  if (auto can = available(topic); !can) return p.done(can);
-  const auto& self = core_->services->self;
+  if (auto can = shell_.available(topic); !can) return p.done(can);
+  const auto& self = shell_.core_->services->self;
   const publisher_key key{topic, std::ranges::binary_search(advert->value.publishers, source) ? source : self};
   if (!p.is_content && is_event_content(p.body.view()))
     return p.done(error{errc::bad_value, "a body that begins like the capability of one"});
@@ -45,29 +45,29 @@ void topic_shell::publish(const identity& topic, const identity& source, publica
     waiting->second.push_back(std::move(p));
     return;
   }
-  if (blocks_ && p.body.size() > event_body_max && p.body.size() <= event_content_max)
+  if (shell_.blocks_ && p.body.size() > event_body_max && p.body.size() <= event_content_max)
     return put_body(key, advert->value.domain, std::move(p));
   const auto known = publishers_.find(key);
   if (known == publishers_.end() && key.second != self) return find_key(key, std::move(p));
   if (known == publishers_.end())
-    if (auto ready = add_publisher(key, *core_->key); !ready) return p.done(ready);
-  auto done = machine().publish(topic, key.second, p.body, p.mode, now());
+    if (auto ready = add_publisher(key, *shell_.core_->key); !ready) return p.done(ready);
+  auto done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   if (!done && done.code() == errc::queue_full) {
-    flush();
-    done = machine().publish(topic, key.second, p.body, p.mode, now());
+    shell_.flush();
+    done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   } else if (!done && done.code() == errc::not_found && known != publishers_.end()) {
     // This node has left the topic meanwhile, and may have joined it again.
     done = add_publisher(key, key_pair{known->second});
-    if (done) done = machine().publish(topic, key.second, p.body, p.mode, now());
+    if (done) done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   }
   p.done(done);
 }
 
-void topic_shell::find_key(const publisher_key& key, publication first) {
+void topic_shell::publishing::find_key(const publisher_key& key, publication first) {
   if (held_count_ >= topic_held_max) return first.done(error{errc::queue_full, "events that wait for their engine"});
   ++held_count_;
   held_[key].push_back(std::move(first));
-  compat::request(self_, core_->router, caf::infinite, load_atom_v, key.second)
+  compat::request(shell_.self_, shell_.core_->router, caf::infinite, load_atom_v, key.second)
       .then(
           [this, key](const engine_entry& e) {
             publish_held(key, e.key ? add_publisher(key, *e.key) : expected<unit>{errc::not_found});
@@ -75,7 +75,30 @@ void topic_shell::find_key(const publisher_key& key, publication first) {
           [this, key](const caf::error& why) { publish_held(key, to_hanse(why)); });
 }
 
-void topic_shell::publish_held(const publisher_key& key, const expected<unit>& ready) {
+/// Stores a body. Later events of this publisher in this topic wait until that is done.
+void topic_shell::publishing::put_body(const publisher_key& key, const identity& domain, publication p) {
+  held_[key];
+  std::vector<bytes> content;
+  content.push_back(to_bytes(p.body.view()));
+  p.body = {};
+  compat::request(shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
+                  put_request{.domain = domain, .lease_ms = topic_content_lease_ms}, std::move(content))
+      .then(
+          [this, key, p](const content_kept& kept) mutable {
+            p.body = shared_bytes{encode_event_content(kept.content)};
+            p.is_content = true;
+            auto& waiting = held_[key];
+            waiting.insert(waiting.begin(), std::move(p));
+            ++held_count_;
+            publish_held(key, ok());
+          },
+          [this, key, p](const caf::error& why) mutable {
+            p.done(to_hanse(why));
+            publish_held(key, ok());
+          });
+}
+
+void topic_shell::publishing::publish_held(const publisher_key& key, const expected<unit>& ready) {
   auto node = held_.extract(key);
   if (!node) return;
   held_count_ -= node.mapped().size();
@@ -85,16 +108,17 @@ void topic_shell::publish_held(const publisher_key& key, const expected<unit>& r
     else
       p.done(ready);
   }
-  finish_burst();
+  shell_.finish_burst();
 }
 
-expected<unit> topic_shell::add_publisher(const publisher_key& key, const key_pair& pair) {
+expected<unit> topic_shell::publishing::add_publisher(const publisher_key& key, const key_pair& pair) {
   if (publishers_.size() >= topic_publishers_here_max || epochs_ >= topic_epochs_max)
     return error{errc::table_full, "publishers at this node"};
   topics_effects out;
-  auto signer = std::make_shared<key_event_signer>(pair, machine_->random);
-  auto done = machine().add_publisher(key.first, std::move(signer), memory_.life + epochs_, now(), out);
-  perform(std::move(out));
+  auto signer = std::make_shared<key_event_signer>(pair, shell_.machine_->random);
+  auto done =
+      shell_.machine().add_publisher(key.first, std::move(signer), shell_.memory_.life + epochs_, shell_.now(), out);
+  shell_.perform(std::move(out));
   if (!done && done.code() != errc::already_exists) {
     publishers_.erase(key);
     return done;

@@ -33,7 +33,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
             receive(in, out);
           } else {
             perform(std::exchange(out, {})); // first, because the event may be published at once
-            take_message(in);
+            publishing_.take_message(in);
           }
         }
         perform(std::move(out));
@@ -54,12 +54,12 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
         auto promise = self_->make_response_promise<void>();
         const auto source = p.source ? p.source : core_->services->self;
-        publish(p.topic, source,
-                {std::move(p.body), p.mode, [this, source, promise](const expected<unit>& done) mutable {
-                   if (done) return promise.deliver();
-                   refuse("event_refused", source, done.error());
-                   promise.deliver(to_caf(done.error()));
-                 }});
+        auto answer = [this, source, promise](const expected<unit>& done) mutable {
+          if (done) return promise.deliver();
+          refuse("event_refused", source, done.error());
+          promise.deliver(to_caf(done.error()));
+        };
+        publishing_.publish(p.topic, source, {std::move(p.body), p.mode, std::move(answer)});
         finish_burst();
         return promise;
       },
@@ -142,13 +142,13 @@ void topic_shell::perform(topics_effects effects) {
       joined.push_back(j->topic);
       core_->changes->raise();
     } else if (auto* g = std::get_if<topic_gap>(&effect)) {
-      lost_[g->topic] += g->lost.last - g->lost.first + 1;
+      notes_[g->topic].lost += g->lost.last - g->lost.first + 1;
       core_->services->log(log_level::warning, "topic_gap",
                            {{"topic", to_short_string(g->topic)},
                             {"publisher", to_short_string(g->lost.chain.publisher)},
                             {"events", std::to_string(g->lost.last - g->lost.first + 1)}});
     } else if (auto* f = std::get_if<topic_forked>(&effect)) {
-      forked_[f->topic].insert(f->publisher);
+      notes_[f->topic].forked.insert(f->publisher);
       core_->changes->raise();
       core_->services->log(log_level::warning, "topic_forked",
                            {{"topic", to_short_string(f->topic)}, {"publisher", to_short_string(f->publisher)}});
@@ -202,11 +202,11 @@ void topic_shell::count_drops() {
     for (const auto& topic : machine().topics_of(domain)) {
       const auto info = machine().info(topic);
       if (!info || !info->here) {
-        counted_.erase(topic);
+        if (const auto n = notes_.find(topic); n != notes_.end()) n->second.counted = {};
         continue;
       }
       const auto& is = info->multicast;
-      auto& was = counted_[topic];
+      auto& was = notes_[topic].counted;
       const auto since = [](std::uint64_t before, std::uint64_t after) {
         return after < before ? after : after - before;
       };
@@ -276,11 +276,15 @@ std::vector<topic_report> topic_shell::reports() const {
     if (!info) continue;
     topic_report r;
     r.in_domain = in_.contains(info->advert.value.domain);
-    if (auto s = spread_.find(info->advert.value.domain); s != spread_.end()) r.dissemination = s->second;
-    if (auto u = unavailable_.find(info->advert.value.domain); u != unavailable_.end()) r.why = u->second;
+    if (const auto s = settings_.find(info->advert.value.domain); s != settings_.end()) {
+      r.dissemination = s->second.dissemination;
+      r.why = s->second.refusal;
+    }
     r.info = *std::move(info);
-    if (auto f = forked_.find(topic); f != forked_.end()) r.forked.assign(f->second.begin(), f->second.end());
-    if (auto l = lost_.find(topic); l != lost_.end()) r.lost = l->second;
+    if (const auto n = notes_.find(topic); n != notes_.end()) {
+      r.forked.assign(n->second.forked.begin(), n->second.forked.end());
+      r.lost = n->second.lost;
+    }
     r.kept = kept_.contains(topic);
     if (auto a = archives_.find(topic); a != archives_.end()) r.archive = a->second.stats();
     all.push_back(std::move(r));
@@ -292,8 +296,8 @@ std::vector<topic_report> topic_shell::reports() const {
 expected<unit> topic_shell::available(const identity& topic) const {
   const auto* advert = machine_->node.find(topic);
   if (!advert) return ok(); // it may become known
-  const auto u = unavailable_.find(advert->value.domain);
-  if (u != unavailable_.end()) return u->second;
+  const auto s = settings_.find(advert->value.domain);
+  if (s != settings_.end() && s->second.refusal.code != errc::none) return s->second.refusal;
   return ok();
 }
 
@@ -312,7 +316,7 @@ void topic_shell::look_at_domains() {
         for (const auto& domain : left) {
           machine().domain_left(domain, now(), out);
           in_.erase(domain);
-          spread_.erase(domain);
+          settings_.erase(domain);
         }
         perform(std::move(out));
       });
@@ -320,14 +324,15 @@ void topic_shell::look_at_domains() {
 
 void topic_shell::take_domain(const domain_report& report, const std::vector<domain_member>& members) {
   auto d = topic_view(report, members);
-  spread_[report.domain] = d.dissemination;
+  auto& settings = settings_[report.domain];
+  settings.dissemination = d.dissemination;
   topics_effects out;
   auto done = machine().domain_changed(report.domain, std::move(d), now(), out);
   core_->changes->raise();
   if (done) {
     in_.insert(report.domain);
-    unavailable_.erase(report.domain);
-  } else if (auto& why = unavailable_[report.domain]; why.code != done.code() || why.detail != done.error().detail) {
+    settings.refusal = {};
+  } else if (auto& why = settings.refusal; why.code != done.code() || why.detail != done.error().detail) {
     why = done.error();
     core_->services->log(log_level::error, "topics_unavailable",
                          {{"domain", to_short_string(report.domain)}, {"reason", to_string(why)}});

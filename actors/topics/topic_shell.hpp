@@ -73,7 +73,6 @@ public:
   topic_actor::behavior_type make_behavior();
 
 private:
-  using publisher_key = std::pair<identity, identity>; ///< topic, publisher
   using done_function = std::function<void(const expected<unit>&)>;
   struct publication {
     shared_bytes body;
@@ -110,18 +109,66 @@ private:
     std::size_t losses = 0;         ///< segments that no node had
     bool is_last = false;           ///< there are no more segments
     bool waits = false;             ///< for bytes, or for the listener
-    std::uint64_t round = 0;        ///< identifies this replay, to ignore late answers to others
   };
 
-  /// An event that waits for its body, or for that of an earlier event.
-  struct arrival {
-    std::uint64_t number = 0;
-    topic_deliver event;
-    bool is_content = false, is_asked = false, lost = false;
+  /// Publishes for this node and its engines, in order, although an event may have to wait for a key or for storage.
+  class publishing {
+  public:
+    explicit publishing(topic_shell& shell) : shell_(shell) {}
+    void take_message(inbound& in);
+    void publish(const identity& topic, const identity& source, publication p);
+
+  private:
+    using publisher_key = std::pair<identity, identity>; ///< topic, publisher
+    void find_key(const publisher_key& key, publication first);
+    void put_body(const publisher_key& key, const identity& domain, publication p);
+    void publish_held(const publisher_key& key, const expected<unit>& ready);
+    expected<unit> add_publisher(const publisher_key& key, const key_pair& pair);
+
+    topic_shell& shell_;
+    std::uint64_t epochs_ = 0; ///< used since this start
+    std::map<publisher_key, key_pair> publishers_;
+    std::map<publisher_key, std::vector<publication>> held_;
+    std::size_t held_count_ = 0;
   };
-  struct arrival_queue {
-    std::deque<arrival> arrivals;
-    std::size_t bytes = 0;
+
+  /// Fetches the bodies of large events, and holds later events back meanwhile.
+  class contents {
+  public:
+    explicit contents(topic_shell& shell) : shell_(shell) {}
+    bool wait_for_content(topic_deliver& d);
+
+  private:
+    /// An event that waits for its body, or for that of an earlier event.
+    struct arrival {
+      std::uint64_t number = 0;
+      topic_deliver event;
+      bool is_content = false, is_asked = false, lost = false;
+    };
+    struct arrival_queue {
+      std::deque<arrival> arrivals;
+      std::size_t bytes = 0;
+    };
+
+    void fetch_contents(const identity& topic);
+    void content_came(const identity& topic, std::uint64_t number, std::vector<bytes>& body, const error& why);
+    void lose_content(const identity& topic, const error& why);
+    void deliver_arrived(const identity& topic);
+
+    topic_shell& shell_;
+    std::map<identity, arrival_queue> arriving_; ///< by topic
+    std::uint64_t last_arrival_ = 0;
+  };
+
+  /// What reports and counters need to know about a topic, and the machine does not keep.
+  struct topic_notes {
+    multicast_stats counted;
+    std::set<identity> forked;
+    std::uint64_t lost = 0;
+  };
+  struct domain_settings {
+    std::string dissemination;
+    error refusal; ///< set if the machine has refused them
   };
 
   topics& machine() { return machine_->node; }
@@ -155,21 +202,6 @@ private:
   caf::result<void> learn(const std::vector<bytes>& adverts);
   std::vector<topic_report> reports() const;
   expected<unit> available(const identity& topic) const;
-
-  // topic_publishing.cpp
-  void take_message(inbound& in);
-  void publish(const identity& topic, const identity& source, publication p);
-  void find_key(const publisher_key& key, publication first);
-  void publish_held(const publisher_key& key, const expected<unit>& ready);
-  expected<unit> add_publisher(const publisher_key& key, const key_pair& pair);
-
-  // topic_contents.cpp
-  void put_body(const publisher_key& key, const identity& domain, publication p);
-  bool wait_for_content(topic_deliver& d);
-  void fetch_contents(const identity& topic);
-  void content_came(const identity& topic, std::uint64_t number, std::vector<bytes>& body, const error& why);
-  void lose_content(const identity& topic, const error& why);
-  void deliver_arrived(const identity& topic);
 
   // topic_subscribers.cpp
   expected<std::uint64_t> subscribe(subscribe_request wish);
@@ -206,7 +238,7 @@ private:
   using bytes_function = std::function<void(replay& r, std::vector<bytes>& data)>;
   void get_bytes(std::uint64_t token, replay& r, const eris_capability& content, std::size_t size_max,
                  bytes_function then);
-  void resume(std::uint64_t token, std::uint64_t round, const std::function<void(replay& r)>& then);
+  void resume(std::uint64_t token, const std::function<void(replay& r)>& then);
   void continue_history(std::uint64_t token);
   bool send_history(std::uint64_t token, replay& r);
   void get_body(std::uint64_t token, replay& r);
@@ -219,35 +251,26 @@ private:
   std::shared_ptr<topic_machine> machine_;
   topic_memory memory_;
 
-  std::set<identity> in_;                  ///< domains that the machine knows
-  std::map<identity, error> unavailable_;  ///< domains of this node whose settings the machine refused
-  std::map<identity, std::string> spread_; ///< domain -> the protocol by which events travel
+  std::set<identity> in_; ///< domains that the machine knows
+  std::map<identity, domain_settings> settings_;
   bool look_scheduled_ = false;
 
-  std::uint64_t epochs_ = 0; ///< used since this start
-  std::map<publisher_key, key_pair> publishers_;
-  std::map<publisher_key, std::vector<publication>> held_; ///< until the router has sent the engine's key
-  std::size_t held_count_ = 0;
-
-  std::map<identity, arrival_queue> arriving_; ///< by topic
-  std::uint64_t last_arrival_ = 0;
+  publishing publishing_{*this};
+  contents contents_{*this};
 
   std::map<std::uint64_t, subscription> subscriptions_;
-  std::uint64_t last_token_ = 1; ///< 1 is for kept topics
+  std::uint64_t last_token_ = 1; ///< never reused; 1 is for kept topics
   std::map<std::uint64_t, std::vector<topic_delivery>> to_listeners_;
   std::set<std::uint64_t> fetchable_; ///< subscriptions with new events and a waiting caller
   std::set<identity> kept_;
   std::map<identity, topic_archive> archives_; ///< of kept topics whose domain has blocks
   std::map<std::uint64_t, replay> replays_;    ///< by subscription
-  std::uint64_t last_round_ = 0;
   bool stopping_ = false;
 
   bool trees_scheduled_ = false;
   std::map<identity, topic_tree> told_trees_; ///< topic -> the tree that the blocks know
-  std::map<identity, multicast_stats> counted_;
+  std::map<identity, topic_notes> notes_;
   time_ms counted_ms_ = 0;
-  std::map<identity, std::set<identity>> forked_;
-  std::map<identity, std::uint64_t> lost_;
   bool flush_sent_ = false;
   tick_timer timer_;
 };

@@ -18,7 +18,6 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     auto& r = replays_[token];
     r.topic = wish.topic;
     r.wanted = std::min(wish.history, topic_history_max);
-    r.round = ++last_round_;
   }
   topics_effects out;
   auto done = wish.topic ? machine().subscribe(wish.topic, token, history, now(), out)
@@ -52,7 +51,7 @@ void topic_shell::unsubscribe(std::uint64_t token) {
 
 void topic_shell::deliver(topic_deliver& d) {
   if (!replays_.empty()) note_first(d);
-  if (!wait_for_content(d)) deliver_now(d);
+  if (!contents_.wait_for_content(d)) deliver_now(d);
 }
 
 /// Queues an event for its subscribers. `send_events` sends it.

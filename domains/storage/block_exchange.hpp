@@ -24,8 +24,6 @@ struct block_exchange_config {
   identity domain{};
   std::uint8_t serve_trust_min = 64; ///< trust that a member needs to be served and to store blocks here (default: 128)
   std::uint64_t fetch_lease_ms = 24 * 3600 * 1000; ///< lease on fetched blocks, kept for others and for resuming
-  std::size_t members_max = 4096;                  ///< further ones are ignored
-  std::size_t trees_max = 256;                     ///< topics whose trees are used for searches
   std::size_t wants_max = 8192;                    ///< blocks wanted at once
   std::uint32_t window_initial = 2;    ///< blocks requested from a member and not answered: 64 KiB, 0.3 s at 2 Mbit/s
   std::uint32_t window_max = 256;      ///< 8 MiB
@@ -35,11 +33,8 @@ struct block_exchange_config {
   std::size_t tree_width = 8;          ///< neighbours in one tree that a search goes to
   std::uint32_t search_wait_ms = 1000; ///< wait for answers in the first round; doubles with each round
   std::uint32_t search_rounds_max = 6; ///< then the block is given up, after about a minute
-  std::uint32_t slow_link_bytes_per_s = 32 * 1024; ///< assumed throughput of a link until the first answer
-  std::uint32_t rest_ms = 5000;                    ///< first pause for a member that does not answer; doubles
-  std::uint64_t penalty_ms = 600'000;              ///< how long a member that sent wrong data is not used
-  std::size_t serve_names_max = 1024;          ///< names that one member may wait for (four windows); more are refused
-  std::size_t serve_names_all_max = 16 * 1024; ///< the same for all members together, in equal shares
+  std::size_t serve_names_max = 1024;  ///< names that one member may wait for (four windows); more are refused
+  std::size_t serve_names_all_max = 16 * 1024;    ///< the same for all members together, in equal shares
   std::size_t serve_bytes_step = 4 * 1024 * 1024; ///< bytes sent to all members between two ticks
   std::size_t serve_bytes_turn = 256 * 1024;      ///< bytes sent to one member before it is the next one's turn
   std::uint32_t asked_names_per_s = 16 * 1024; ///< names looked up for the asks of one member: 80 ms of work per second
@@ -47,14 +42,20 @@ struct block_exchange_config {
   std::size_t early_of_one_max = 4;
   std::uint32_t early_ms = 2000;      ///< how long they are kept; a new member is usually known here within 50 ms
   std::size_t flood_max = 4096;       ///< dropped names, or searches, per second before a member is reported
-  std::size_t nonces_max = 4096;      ///< searches that are remembered, to drop copies
   std::uint32_t searches_per_s = 200; ///< searches forwarded per second for one member
-  std::size_t pushes_max = 8;         ///< puts under way to one member
-  std::size_t push_bytes_initial = 64 * 1024; ///< their bytes, at first: two blocks
-  std::size_t push_bytes_max = 4 * message_bytes_max;
-  std::uint32_t push_tries_max = 5;
-  std::size_t recent_max = 256; ///< fetched blocks kept in memory for readers: 8 MiB
-  std::size_t acks_max = 256;   ///< puts of others that wait for the commit; more are refused
+
+  static constexpr std::size_t members_max = 4096;                  ///< further ones are ignored
+  static constexpr std::size_t trees_max = 256;                     ///< topics whose trees are used for searches
+  static constexpr std::uint32_t slow_link_bytes_per_s = 32 * 1024; ///< assumed for a link until its first answer
+  static constexpr std::uint32_t rest_ms = 5000;       ///< first pause for a member that does not answer; doubles
+  static constexpr std::uint64_t penalty_ms = 600'000; ///< how long a member that sent wrong data is not used
+  static constexpr std::size_t nonces_max = 4096;      ///< searches that are remembered, to drop copies
+  static constexpr std::size_t pushes_max = 8;         ///< puts under way to one member
+  static constexpr std::size_t push_bytes_initial = 64 * 1024; ///< their bytes, at first: two blocks
+  static constexpr std::size_t push_bytes_max = 4 * message_bytes_max;
+  static constexpr std::uint32_t push_tries_max = 5;
+  static constexpr std::size_t recent_max = 256; ///< fetched blocks kept in memory for readers: 8 MiB
+  static constexpr std::size_t acks_max = 256;   ///< puts of others that wait for the commit; more are refused
 };
 
 /// storage_protocol documents the functions of the interface.
