@@ -55,6 +55,7 @@ if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang
   add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=0") # a sixth quicker, with the same checks
   if(CMAKE_CXX_COMPILER_VERSION MATCHES "^14" AND HANSE_SANITIZE MATCHES address)
     add_compile_options(-fsanitize-address-use-after-return=never) # its runtime leaves this check off anyway
+    add_compile_options(-fsanitize-address-outline-instrumentation) # checks are calls: a fifth less to compile
   endif()
 endif()
 function(hanse_compile_quickly)
@@ -87,6 +88,14 @@ function(hanse_layer name)
   target_link_libraries(hanse_${name} PUBLIC ${arg_USES} PRIVATE ${arg_USES_PRIVATE}
                                       $<BUILD_INTERFACE:hanse_build_options>)
   target_compile_features(hanse_${name} PUBLIC cxx_std_20)
+  # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose
+  # unoptimised copies would make them up to three times as slow.
+  if(HANSE_QUICK_BUILD AND name MATCHES "crypto|protocols|transport|domains|sim")
+    set(has_layers $<BOOL:$<TARGET_PROPERTY:ENABLE_EXPORTS>>) # as `hanse` has, for its plug-ins
+    set(is_program $<AND:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>,$<NOT:${has_layers}>>)
+    set(whole "LINKER:SHELL:--whole-archive \"$<TARGET_FILE:hanse_${name}>\" --no-whole-archive")
+    target_link_options(hanse_${name} INTERFACE "$<BUILD_INTERFACE:$<${is_program}:${whole}>>")
+  endif()
 endfunction()
 
 set(HANSE_TEST_TIMEOUT_S 600) # five times as long as the slowest test on two idle cores

@@ -34,9 +34,8 @@ inline constexpr std::size_t slow_streams_max = 65'536;     ///< streams without
 inline constexpr std::uint32_t router_tend_ms = 1000; ///< how often the router looks for late answers and lost nodes
 inline constexpr std::uint32_t replay_sweep_ms = 10'000;
 inline constexpr std::uint32_t hosting_patience_ms = 2000; ///< wait for engines that ran here before a restart
-inline constexpr std::uint32_t stop_patience_ms =
-    2000; ///< wait for engines at a stop; what they still handle is in doubt
-inline constexpr std::string_view clock_table = "clock"; ///< holds the lease of message ids and the replay mark
+inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for engines that are still busy
+inline constexpr std::string_view clock_table = "clock";   ///< holds the lease of message ids and the replay mark
 inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records};
 
 /// Pings between nodes.

@@ -2,6 +2,7 @@
 #include "hanse/domains/search/domain_search.hpp"
 
 #include "domains/samples.hpp"
+#include "kit/rounds.hpp"
 
 #include <unordered_map>
 #include <unordered_set>
@@ -180,7 +181,7 @@ TEST_CASE("domain search: among 10,000 domains and 1,000 nodes, 100 of which lie
   network net{random, 1000, 100};
   std::vector<identity> domains;
   std::size_t copies = 0;
-  for (int i = 0; i < 10'000; ++i) {
+  for (auto left = rounds(10'000); left > 0; --left) {
     domains.push_back(random_identity(random, identity_kind::composite));
     copies += net.announce(domains.back());
   }
