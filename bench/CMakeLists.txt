@@ -38,4 +38,6 @@ hanse_compile_quickly(end_to_end lattice dissemination primitives simulation blo
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
   add_test(NAME bench_content COMMAND content 2)
   set_tests_properties(bench_content PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "get again")
+  add_test(NAME bench_blocks COMMAND blocks 8 ${CMAKE_CURRENT_BINARY_DIR})
+  set_tests_properties(bench_blocks PROPERTIES LABELS cluster TIMEOUT 120)
 endif()

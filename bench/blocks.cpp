@@ -62,7 +62,11 @@ void exchange(std::uint64_t size_bytes) {
         effects.clear();
       };
       perform(1, out);
-      if (under_way.empty()) continue;
+      if (under_way.empty()) { // the server sends only so much between two ticks
+        ends[0].tick(wall, out);
+        perform(0, out);
+        continue;
+      }
       const auto [to, body] = std::move(under_way.front());
       under_way.pop_front();
       require(ends[to].receive(ids[1 - to], body, wall, out).has_value(), "receive");

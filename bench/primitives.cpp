@@ -17,6 +17,12 @@ const key_pair& key() {
   return pair;
 }
 
+/// Signatures are checked against this key. A check that fails takes as long, but its result is never cached.
+const identity& other_key() {
+  static const identity id = key_pair::generate(source()).identity();
+  return id;
+}
+
 envelope sample(std::size_t body_size) {
   envelope e;
   e.source = key().identity();
@@ -50,7 +56,7 @@ BENCHMARK(sign_one);
 void verify_one(benchmark::State& state) {
   auto h = hashes(1)[0];
   auto sig = sign_single(key(), h);
-  for (auto _ : state) benchmark::DoNotOptimize(verify_single(key().identity(), h, sig));
+  for (auto _ : state) benchmark::DoNotOptimize(verify_single(other_key(), h, sig));
 }
 BENCHMARK(verify_one);
 
@@ -64,7 +70,7 @@ BENCHMARK(sign_many)->Arg(16)->Arg(64)->Arg(256);
 void verify_many(benchmark::State& state) {
   auto h = hashes(static_cast<std::size_t>(state.range(0)));
   auto batch = sign_batch(key(), h, source());
-  for (auto _ : state) benchmark::DoNotOptimize(verify_batch(key().identity(), h, batch.salts, batch.signature));
+  for (auto _ : state) benchmark::DoNotOptimize(verify_batch(other_key(), h, batch.salts, batch.signature));
   state.SetItemsProcessed(state.iterations() * state.range(0));
 }
 BENCHMARK(verify_many)->Arg(16)->Arg(64)->Arg(256);
@@ -72,7 +78,7 @@ BENCHMARK(verify_many)->Arg(16)->Arg(64)->Arg(256);
 void verify_alone_by_path(benchmark::State& state) {
   auto h = hashes(256);
   auto proof = prove(sign_batch(key(), h, source()), h, 100);
-  for (auto _ : state) benchmark::DoNotOptimize(verify_proof(key().identity(), h[100], proof));
+  for (auto _ : state) benchmark::DoNotOptimize(verify_proof(other_key(), h[100], proof));
 }
 BENCHMARK(verify_alone_by_path);
 
@@ -92,7 +98,7 @@ void decode_one_envelope(benchmark::State& state) {
 }
 BENCHMARK(decode_one_envelope);
 
-/// Signs and opens a batch of messages with 128 bytes each.
+/// Signs and opens a batch of messages with 128 bytes each. The own signature is cached, so add `verify_one`.
 void seal_and_open(benchmark::State& state) {
   auto count = static_cast<std::size_t>(state.range(0));
   const auto message = sample(128);

@@ -2,6 +2,7 @@
 #include "bench/stacks.hpp"
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/apps/runtime/memory_reuse.hpp"
 
 #include <caf/actor_system_config.hpp>
 #include <caf/init_global_meta_objects.hpp>
@@ -171,6 +172,7 @@ int run_role(const std::string& role, const std::string& stack, const std::strin
   sigemptyset(&set);
   sigaddset(&set, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &set, nullptr); // blocked before any thread starts, for sigwait
+  hanse::app::keep_freed_memory();           // as the program `hanse` does; for all stacks alike
   auto space = argument.find(' ');
   auto workload = argument.substr(0, space);
   auto address = space == argument.npos ? std::string{} : argument.substr(space + 1);
