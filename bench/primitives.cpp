@@ -17,7 +17,7 @@ const key_pair& key() {
   return pair;
 }
 
-/// Signatures are checked against this key. A check that fails takes as long, but its result is never cached.
+/// Returns a key that has signed nothing. Successful verifications are cached, so the benchmarks time failing ones.
 const identity& other_key() {
   static const identity id = key_pair::generate(source()).identity();
   return id;
@@ -98,7 +98,8 @@ void decode_one_envelope(benchmark::State& state) {
 }
 BENCHMARK(decode_one_envelope);
 
-/// Signs and opens a batch of messages with 128 bytes each. The own signature is cached, so add `verify_one`.
+/// Signs and opens a batch of messages with 128 bytes each. Opening finds the signature in the cache.
+/// A real receiver also needs the time of `verify_one`.
 void seal_and_open(benchmark::State& state) {
   auto count = static_cast<std::size_t>(state.range(0));
   const auto message = sample(128);

@@ -75,7 +75,7 @@ void topic_shell::publishing::find_key(const publisher_key& key, publication fir
           [this, key](const caf::error& why) { publish_held(key, to_hanse(why)); });
 }
 
-/// Stores a body. Later events of this publisher in this topic wait until that is done.
+/// Stores a large body as content. The publisher's later events in this topic wait until it is stored.
 void topic_shell::publishing::put_body(const publisher_key& key, const identity& domain, publication p) {
   held_[key];
   std::vector<bytes> content;

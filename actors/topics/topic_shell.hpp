@@ -111,7 +111,7 @@ private:
     bool waits = false;             ///< for bytes, or for the listener
   };
 
-  /// Publishes for this node and its engines, in order, although an event may have to wait for a key or for storage.
+  /// Publishes events for this node and its engines. Events keep their order while they wait for a key or for storage.
   class publishing {
   public:
     explicit publishing(topic_shell& shell) : shell_(shell) {}
@@ -160,7 +160,7 @@ private:
     std::uint64_t last_arrival_ = 0;
   };
 
-  /// What reports and counters need to know about a topic, and the machine does not keep.
+  /// What the shell remembers about a topic for its reports and counters.
   struct topic_notes {
     multicast_stats counted;
     std::set<identity> forked;
@@ -168,7 +168,7 @@ private:
   };
   struct domain_settings {
     std::string dissemination;
-    error refusal; ///< set if the machine has refused them
+    error refusal; ///< set if the machine has refused these settings
   };
 
   topics& machine() { return machine_->node; }

@@ -62,6 +62,16 @@ bool is_open(const world& w) {
                      [&](auto i) { return w.nodes[i]->honest() && w.domain->members.should_be_in(i); });
 }
 
+bool has_silent_member(const world& w, const std::vector<domain_view_at>& views) {
+  const auto is_silent = [&](const auto& node) {
+    const auto lists_it = [&](const auto& view) {
+      return w.domain->members.should_be_in(view.node) && view.members.contains(node->index());
+    };
+    return !node->honest() || (w.domain->members.is_expelled(node->index()) && std::ranges::any_of(views, lists_it));
+  };
+  return std::ranges::any_of(w.nodes, is_silent);
+}
+
 std::optional<broken> unsettled(const world& w) {
   if (w.domain->returning > 0) return broken{invariant::converges, "members that left are still to come back"};
   if (!is_open(w)) return std::nullopt;
@@ -73,15 +83,8 @@ std::optional<broken> unsettled(const world& w) {
   }
   const auto views = domain_views(w);
   if (const auto what = w.domain->members.apart(views); !what.empty()) return broken{invariant::members_agree, what};
-  // Events may wait for longer than the run takes if a member never answers. It is byzantine, or it was added again
-  // after its expulsion and has not joined since.
-  const auto is_silent = [&](const auto& node) {
-    const auto lists_it = [&](const auto& view) {
-      return w.domain->members.should_be_in(view.node) && view.members.contains(node->index());
-    };
-    return !node->honest() || (w.domain->members.is_expelled(node->index()) && std::ranges::any_of(views, lists_it));
-  };
-  const bool must_end = w.now < w.what.duration_ms + held_events_grace_ms || std::ranges::none_of(w.nodes, is_silent);
+  // Events may wait for longer than the run takes if a member never answers.
+  const bool must_end = w.now < w.what.duration_ms + held_events_grace_ms || !has_silent_member(w, views);
   for (const auto i : w.domain->nodes) {
     if (!w.nodes[i]->honest() || w.domain->members.is_expelled(i)) continue;
     if (const auto what = w.domain->events.missing(i); !what.empty()) return broken{invariant::no_event_lost, what};

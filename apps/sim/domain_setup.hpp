@@ -46,4 +46,7 @@ bool is_open(const world& w);
 /// Returns what has not settled in the domain and its topics, and the invariant that it violates if it never does.
 std::optional<broken> unsettled(const world& w);
 
+/// Returns whether some node may never answer: a byzantine node, or an expelled node that `views` list as a member.
+bool has_silent_member(const world& w, const std::vector<domain_view_at>& views);
+
 } // namespace hanse::sim

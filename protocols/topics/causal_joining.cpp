@@ -73,7 +73,7 @@ void impl::on(const identity& from, const multicast_join& j, time_ms now, multic
     bytes += 64 * welcome.marks.size();
     std::map<const chain*, std::size_t> taken;
     std::vector<std::pair<const event_parcel*, std::vector<std::uint32_t>>> latest; // newest first
-    // The history ends where events were skipped here. Later ones may depend on earlier ones through those.
+    // Send only the events since the last gap. The newcomer could not restore the causal order across a gap.
     auto left = std::min<std::size_t>({j.history, join_history_max, store_.unbroken});
     for (auto it = store_.order.rbegin(); it != store_.order.rend() && left > 0; ++it, --left) {
       const auto& stored = (*it)->stored;

@@ -76,7 +76,7 @@ struct multicast_broadcast {
   shared_bytes parcel;
 };
 
-/// The events `lost` were skipped, because no node that could be asked has them, or their publisher is unauthorised.
+/// Reports skipped events. Either no reachable node has them, or their publisher is unauthorised.
 struct multicast_gap {
   chain_range lost;
 };

@@ -7,10 +7,12 @@ cd "$1"
 failed=0
 known=$(sed 's/#.*//' "$here/bounds.txt" | awk 'NF { n = split($2, m, ","); for (i = 1; i <= n; ++i) print $1, m[i] }' | sort)
 found=$(find protocols transport domains actors -name '*.hpp' -print0 | sort -z | xargs -0 awk '
-  /^ +(mutable )?std::(unordered_|multi)*(map|set|deque|vector|list|queue)<.*> [a-z_]+_( *=.*|\{.*)?;/ {
+  /^ +struct \{/ { in_group = 1 } # the fields of an unnamed struct count, too
+  /^ +\}/ { in_group = 0 }
+  /^ +(mutable )?std::(unordered_|multi)*(map|set|deque|vector|list|queue)<.*> [a-z_]+( *=.*|\{.*)?;/ {
     sub(/;.*/, ""); sub(/( =|\{).*/, "")
     n = split($0, word, " ")
-    print FILENAME, word[n]
+    if (in_group || word[n] ~ /_$/) print FILENAME, word[n]
   }' | sort)
 [ "$(wc -l <<<"$found")" -gt 200 ] || { echo "only $(wc -l <<<"$found") containers found: this check no longer sees them"; failed=1; }
 while read -r file member; do

@@ -46,7 +46,7 @@ bool link::pump(byte_view& data, link_effects& fx) {
   std::size_t gathered = 0;
   bool more = true, was_full = false;
   while (more && gathered < read_chunk) {
-    // A small message needs only a small buffer. If the spare byte is used, the session holds earlier input, too.
+    // The buffer is one byte larger than the input. If it fills up, the session may hold more, so the next is large.
     const auto room = reader_.prepare(was_full ? read_max : std::min(data.size() + 1, read_max));
     const bool was_open = session_->state() == session_state::established;
     const auto count = session_->receive(data, room, fx.output);

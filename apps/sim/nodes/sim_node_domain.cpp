@@ -177,13 +177,8 @@ std::string sim_node::domain_unsettled() const {
     return "is " + std::string{to_string(report->role)} +
            (report->why.code == errc::none ? "" : ", " + hanse::to_string(report->why));
   if (!report->may_write) return "may not write in the domain";
-  // Blocks of a silent member may wait for ever for others that only it has. It is byzantine, or it was added again
-  // after its expulsion and has not joined since.
-  const auto is_silent = [&](const auto& node) {
-    return !node->honest() ||
-           (world_.domain->members.is_expelled(node->index()) && sight().members.contains(node->index()));
-  };
-  if (report->pending > 0 && std::ranges::none_of(world_.nodes, is_silent))
+  // A block waits for ever if only a silent member has its predecessors.
+  if (report->pending > 0 && !has_silent_member(world_, {sight()}))
     return std::to_string(report->pending) + " blocks wait for others";
   if (!life_->shared->takes_part) return "its topics do not know that it is a member";
   return {};
