@@ -76,5 +76,8 @@ add_test(NAME cluster_overlay
   COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/topics.json)
 set_tests_properties(cluster_overlay PROPERTIES LABELS cluster TIMEOUT 240)
 
+# Every runner with namespaces removes those of killed runners, which cluster_namespaces counts.
+set_tests_properties(cluster_namespaces cluster_fault_report cluster_outage_steps PROPERTIES RESOURCE_LOCK namespaces)
+
 # These take longest, so they begin early.
 set_tests_properties(cluster_fault_report cluster_namespaces cluster_domains cluster_hosts PROPERTIES COST 70)

@@ -65,6 +65,7 @@ mkdir bin
 printf '#!/bin/sh\n[ "$*" = "show hostnames" ] && cat %s/hosts.txt\n' "$work" >bin/scontrol
 chmod +x bin/scontrol
 for signal in INT KILL; do
+  : >said # the runner may open it only after the first look
   PATH=$work/bin:$PATH run waits.json --hosts slurm --report report.json >said 2>&1 & runner=$!
   for _ in $(seq 600); do [[ $(cat said) == *"all links up"* ]] && break; sleep 0.1; done
   [[ $(cat said) == *"all links up"* ]] || fail "12 nodes on the hosts of a Slurm job: $(cat said)"

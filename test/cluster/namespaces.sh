@@ -83,6 +83,7 @@ scenario namespaces "$add" >works.json
 if wait $runner; then fail "it did not fail"; fi
 gone $runner
 started() { # runs waits.json until its nodes are linked
+  : >said # the runner may open it only after the first look
   "$hanse" cluster run waits.json >said 2>&1 & runner=$!
   for _ in $(seq 300); do [[ $(cat said) == *"all links up"* ]] && break; sleep 0.1; done
   [ "$(networks $runner)" = 3 ] || fail "not three namespaces: $(ip netns list; cat said)"

@@ -7,6 +7,7 @@ deploy=$(cd "$(dirname "$0")/../../apps/deploy" && pwd)
 work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
 mkdir "$work/bin" && ln -s "$hanse" "$work/bin/hanse" && export PATH=$work/bin:$PATH
 for _ in 1 2; do
+  : >"$work/out" # the node may open it only after the first look
   "$deploy/start.sh" "$work/node" 0 7480 >"$work/out" 2>&1 &
   for _ in $(seq 300); do
     grep -q ready "$work/out" && break

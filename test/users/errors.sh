@@ -35,6 +35,7 @@ mistake() {
 new_node() { "$hanse" node init "$1" --no-passphrase --name "$1" "${@:2}" >/dev/null; }
 config() { cat >"$1/config.json"; }  # config NODE <<JSON
 started() { # started NODE: runs it and waits until it is ready
+  : >"$1/ready" # the node may open it only after the first look
   "$hanse" --json node run "$1/config.json" >"$1/ready" 2>"$1/log" &
   nodes+=($!)
   for _ in $(seq 300); do grep -q ready "$1/ready" && return; kill -0 $! || { cat "$1/log"; exit 1; }; sleep 0.1; done
