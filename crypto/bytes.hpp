@@ -4,6 +4,7 @@
 #include "hanse/crypto/error.hpp"
 
 #include <array>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -58,6 +59,16 @@ inline void append(bytes& out, byte_view more) {
 
 inline bool equal(byte_view a, byte_view b) noexcept {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
+}
+
+/// Orders keys and hashes by their bytes. The first bytes almost always decide, which saves a call of memcmp.
+template <std::size_t Size>
+std::strong_ordering compare(const std::array<std::byte, Size>& a, const std::array<std::byte, Size>& b) noexcept {
+  const auto prefix = [](const std::uint8_t* p) {
+    return std::uint32_t{p[0]} << 24 | std::uint32_t{p[1]} << 16 | std::uint32_t{p[2]} << 8 | p[3];
+  };
+  if (const auto order = prefix(as_uint8(byte_view{a})) <=> prefix(as_uint8(byte_view{b})); order != 0) return order;
+  return equal(a, b) ? std::strong_ordering::equal : a <=> b;
 }
 
 /// Lower-case hexadecimal, two digits for each byte.

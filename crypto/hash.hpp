@@ -4,7 +4,6 @@
 
 #include "hanse/crypto/bytes.hpp"
 
-#include <compare>
 #include <initializer_list>
 
 namespace hanse {
@@ -15,7 +14,10 @@ struct digest {
   std::array<std::byte, size_bytes> bytes{};
 
   byte_view view() const noexcept { return bytes; }
-  friend auto operator<=>(const digest&, const digest&) = default;
+  friend bool operator==(const digest& a, const digest& b) noexcept { return equal(a.bytes, b.bytes); }
+  friend std::strong_ordering operator<=>(const digest& a, const digest& b) noexcept {
+    return compare(a.bytes, b.bytes);
+  }
 };
 
 /// The digest of the concatenation of `parts`. Begin with a fixed context string to keep different uses apart.

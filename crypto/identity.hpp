@@ -4,7 +4,6 @@
 
 #include "hanse/crypto/bytes.hpp"
 
-#include <compare>
 #include <functional>
 
 namespace hanse {
@@ -54,19 +53,11 @@ public:
   std::span<const std::byte, 32> bytes() const noexcept { return std::span<const std::byte, 33>{wire_}.subspan<1>(); }
 
   friend bool operator==(const identity& a, const identity& b) noexcept { return equal(a.wire_, b.wire_); }
-
-  /// Orders by the wire form. Its first bytes almost always decide, which saves a call of memcmp.
   friend std::strong_ordering operator<=>(const identity& a, const identity& b) noexcept {
-    if (a.prefix() != b.prefix()) return a.prefix() <=> b.prefix();
-    return a.wire_ <=> b.wire_;
+    return compare(a.wire_, b.wire_);
   }
 
 private:
-  std::uint32_t prefix() const noexcept {
-    const auto* p = reinterpret_cast<const std::uint8_t*>(wire_.data());
-    return std::uint32_t{p[0]} << 24 | std::uint32_t{p[1]} << 16 | std::uint32_t{p[2]} << 8 | p[3];
-  }
-
   std::array<std::byte, size_bytes> wire_{};
 };
 

@@ -282,13 +282,11 @@ private:
 namespace internal {
 
 msgpack_writer* writer_of(caf::serializer& f) noexcept {
-  auto* saver = dynamic_cast<body_saver*>(&f);
-  return saver ? &saver->out : nullptr;
+  return typeid(f) == typeid(body_saver) ? &static_cast<body_saver&>(f).out : nullptr; // quicker than dynamic_cast
 }
 
 msgpack_reader* reader_of(caf::deserializer& f) noexcept {
-  auto* loader = dynamic_cast<body_loader*>(&f);
-  return loader ? &loader->in : nullptr;
+  return typeid(f) == typeid(body_loader) ? &static_cast<body_loader&>(f).in : nullptr;
 }
 
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write, bytes buffer) {

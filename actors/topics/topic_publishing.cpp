@@ -12,35 +12,38 @@ namespace hanse {
 /// Publishes a plain message to a topic. An ask gets an empty reply when the event is on its way, or else the error.
 void topic_shell::publishing::take_message(inbound& in) {
   auto& m = in.message;
-  auto body = std::move(m.body);
-  m.body = {};
-  const auto topic = m.destination, source = m.source;
-  auto done = [this, request = std::move(m)](const expected<unit>& published) {
-    if (!published) shell_.refuse("event_refused", request.source, published.error());
-    if (request.kind != message_kind::ask) return;
-    const auto& self = shell_.core_->services->self;
-    std::vector<post> answer;
-    answer.push_back(published ? reply_to(self, request, shared_bytes{*encode_body()})
-                               : refusal_of(self, request, published.error()));
-    compat::send(shell_.self_, shell_.core_->router, std::move(answer));
-  };
+  const auto topic = m.destination;
+  publication p{m.source, std::exchange(m.body, {}), event_mode::causal, {}};
+  if (m.kind == message_kind::ask)
+    p.done = [this, request = std::move(m)](const expected<unit>& published) {
+      const auto& self = shell_.core_->services->self;
+      std::vector<post> answer;
+      answer.push_back(published ? reply_to(self, request, shared_bytes{*encode_body()})
+                                 : refusal_of(self, request, published.error()));
+      compat::send(shell_.self_, shell_.core_->router, std::move(answer));
+    };
   if (in.peer != shell_.core_->services->self)
-    return done(error{errc::permission_denied, "a topic is published to at the publisher's own node"});
-  publish(topic, source, {std::move(body), event_mode::causal, std::move(done)});
+    return finish(p, error{errc::permission_denied, "a topic is published to at the publisher's own node"});
+  publish(topic, std::move(p));
 }
 
-void topic_shell::publishing::publish(const identity& topic, const identity& source, publication p) {
+void topic_shell::publishing::finish(const publication& p, const expected<unit>& outcome) {
+  if (!outcome) shell_.refuse("event_refused", p.source, outcome.error());
+  if (p.done) p.done(outcome);
+}
+
+void topic_shell::publishing::publish(const identity& topic, publication p) {
   const auto* advert = shell_.machine().find(topic);
-  if (!advert) return p.done(error{errc::not_found, "no topic of that identity is known here"});
-  if (auto can = shell_.available(topic); !can) return p.done(can);
+  if (!advert) return finish(p, error{errc::not_found, "no topic of that identity is known here"});
+  if (auto can = shell_.available(topic); !can) return finish(p, can);
   const auto& self = shell_.core_->services->self;
-  const publisher_key key{topic, std::ranges::binary_search(advert->value.publishers, source) ? source : self};
+  const publisher_key key{topic, std::ranges::binary_search(advert->value.publishers, p.source) ? p.source : self};
   if (!p.is_content && is_event_content(p.body.view()))
-    return p.done(error{errc::bad_value, "a body that begins like the capability of one"});
+    return finish(p, error{errc::bad_value, "a body that begins like the capability of one"});
   if (auto waiting = held_.find(key); waiting != held_.end()) {
     const auto is_large = p.body.size() > event_body_max && waiting->second.size() >= topic_held_large_max;
     if (held_count_ >= topic_held_max || is_large)
-      return p.done(error{errc::queue_full, "events that wait for their engine"});
+      return finish(p, error{errc::queue_full, "events that wait for their engine"});
     ++held_count_;
     waiting->second.push_back(std::move(p));
     return;
@@ -50,7 +53,7 @@ void topic_shell::publishing::publish(const identity& topic, const identity& sou
   const auto known = publishers_.find(key);
   if (known == publishers_.end() && key.second != self) return find_key(key, std::move(p));
   if (known == publishers_.end())
-    if (auto ready = add_publisher(key, *shell_.core_->key); !ready) return p.done(ready);
+    if (auto ready = add_publisher(key, *shell_.core_->key); !ready) return finish(p, ready);
   auto done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   if (!done && done.code() == errc::queue_full) {
     shell_.flush();
@@ -60,11 +63,11 @@ void topic_shell::publishing::publish(const identity& topic, const identity& sou
     done = add_publisher(key, key_pair{known->second});
     if (done) done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   }
-  p.done(done);
+  finish(p, done);
 }
 
 void topic_shell::publishing::find_key(const publisher_key& key, publication first) {
-  if (held_count_ >= topic_held_max) return first.done(error{errc::queue_full, "events that wait for their engine"});
+  if (held_count_ >= topic_held_max) return finish(first, error{errc::queue_full, "events that wait for their engine"});
   ++held_count_;
   held_[key].push_back(std::move(first));
   compat::request(shell_.self_, shell_.core_->router, caf::infinite, load_atom_v, key.second)
@@ -93,7 +96,7 @@ void topic_shell::publishing::put_body(const publisher_key& key, const identity&
             publish_held(key, ok());
           },
           [this, key, p](const caf::error& why) mutable {
-            p.done(to_hanse(why));
+            finish(p, to_hanse(why));
             publish_held(key, ok());
           });
 }
@@ -104,9 +107,9 @@ void topic_shell::publishing::publish_held(const publisher_key& key, const expec
   held_count_ -= node.mapped().size();
   for (auto& p : node.mapped()) {
     if (ready)
-      publish(key.first, key.second, std::move(p));
+      publish(key.first, std::move(p));
     else
-      p.done(ready);
+      finish(p, ready);
   }
   shell_.finish_burst();
 }

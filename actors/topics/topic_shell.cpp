@@ -52,14 +52,16 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](const domain_role_changed&) { domains_changed(); },
       [this](learn_atom, const std::vector<bytes>& adverts) { return learn(adverts); },
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
-        auto promise = self_->make_response_promise<void>();
         const auto source = p.source ? p.source : core_->services->self;
-        auto answer = [this, source, promise](const expected<unit>& done) mutable {
-          if (done) return promise.deliver();
-          refuse("event_refused", source, done.error());
-          promise.deliver(to_caf(done.error()));
-        };
-        publishing_.publish(p.topic, source, {std::move(p.body), p.mode, std::move(answer)});
+        caf::typed_response_promise<void> promise;
+        done_function answer;
+        if (self_->current_sender()) {
+          promise = self_->make_response_promise<void>();
+          answer = [promise](const expected<unit>& done) mutable {
+            done ? promise.deliver() : promise.deliver(to_caf(done.error()));
+          };
+        }
+        publishing_.publish(p.topic, {source, std::move(p.body), p.mode, std::move(answer)});
         finish_burst();
         return promise;
       },

@@ -75,9 +75,10 @@ public:
 private:
   using done_function = std::function<void(const expected<unit>&)>;
   struct publication {
+    identity source;
     shared_bytes body;
     event_mode mode = event_mode::causal;
-    done_function done;
+    done_function done;      ///< empty if nobody waits
     bool is_content = false; ///< the body is a capability; see event_content.hpp
   };
   /// A subscription. Without a listener its events wait here.
@@ -116,10 +117,11 @@ private:
   public:
     explicit publishing(topic_shell& shell) : shell_(shell) {}
     void take_message(inbound& in);
-    void publish(const identity& topic, const identity& source, publication p);
+    void publish(const identity& topic, publication p);
 
   private:
     using publisher_key = std::pair<identity, identity>; ///< topic, publisher
+    void finish(const publication& p, const expected<unit>& outcome);
     void find_key(const publisher_key& key, publication first);
     void put_body(const publisher_key& key, const identity& domain, publication p);
     void publish_held(const publisher_key& key, const expected<unit>& ready);

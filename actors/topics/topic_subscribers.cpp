@@ -56,9 +56,10 @@ void topic_shell::deliver(topic_deliver& d) {
 
 /// Queues an event for its subscribers. `send_events` sends it.
 void topic_shell::deliver_now(topic_deliver& d) {
-  const auto& e = d.event;
-  const topic_delivery event{
-      e.topic, e.chain.publisher, e.chain.epoch, e.seq, e.published_ms, e.mode != event_mode::unreliable, e.body};
+  auto& e = d.event;
+  topic_delivery event{
+      e.topic,          e.chain.publisher, e.chain.epoch, e.seq, e.published_ms, e.mode != event_mode::unreliable,
+      std::move(e.body)};
   for (const auto token : *d.to) {
     const auto i = subscriptions_.find(token);
     if (i == subscriptions_.end()) continue; // keep_token
@@ -69,7 +70,7 @@ void topic_shell::deliver_now(topic_deliver& d) {
         end_replay(token); // continues without the rest of the history
       continue;
     }
-    hand(token, i->second, event);
+    hand(token, i->second, token == d.to->back() ? std::move(event) : event);
   }
 }
 

@@ -1,15 +1,26 @@
+// ChaCha20 by OpenSSL, which is twice as fast as libsodium on processors with AVX-512.
 #include "hanse/crypto/encryption/chacha20.hpp"
 
-#include "hanse/crypto/internal/sodium.hpp"
+#include "hanse/crypto/internal/evp.hpp"
+
+#include <climits>
+#include <cstdio>
 
 namespace hanse {
 
 void chacha20_xor(std::span<std::byte> out, byte_view in, std::span<const std::byte, 32> key,
                   std::uint8_t first_nonce_byte) noexcept {
-  assert(out.size() == in.size());
-  internal::ensure_sodium();
-  const std::array<std::uint8_t, crypto_stream_chacha20_ietf_NONCEBYTES> nonce{first_nonce_byte};
-  crypto_stream_chacha20_ietf_xor_ic(as_uint8(out), as_uint8(in), in.size(), nonce.data(), 0, as_uint8(byte_view{key}));
+  assert(out.size() == in.size() && in.size() <= INT_MAX);
+  const std::array<std::uint8_t, 16> counter_and_nonce{0, 0, 0, 0, first_nonce_byte};
+  const internal::cipher_context context{EVP_CIPHER_CTX_new()};
+  int size = 0;
+  if (!context ||
+      EVP_EncryptInit_ex(context.get(), EVP_chacha20(), nullptr, as_uint8(byte_view{key}), counter_and_nonce.data()) !=
+          1 ||
+      EVP_EncryptUpdate(context.get(), as_uint8(out), &size, as_uint8(in), static_cast<int>(in.size())) != 1) {
+    std::fputs("hanse: OpenSSL cannot run ChaCha20; it lacks memory or its default provider\n", stderr);
+    std::abort();
+  }
 }
 
 } // namespace hanse

@@ -37,7 +37,9 @@ void full_mesh::flush(time_ms, dissemination_effects& out) {
     message.unsigned_integer(mesh_version);
     message.array(count);
     for (const auto& payload : rest.first(count)) message.blob(payload.view());
-    for (const auto& [id, invalid] : peers_) out.emplace_back(peer_message{id, to_bytes(message.view())});
+    auto left = peers_.size();
+    for (const auto& [id, invalid] : peers_)
+      out.emplace_back(peer_message{id, --left > 0 ? to_bytes(message.view()) : std::move(message).take()});
     stats_.payloads_sent += count * peers_.size();
     rest = rest.subspan(count);
   }

@@ -37,6 +37,7 @@ void pack(bytes& out, F&& write) {
   msgpack::packer<head_buffer> packer{buffer};
   write(packer);
   if (out.capacity() == 0) out.reserve(first_capacity);
+  if (buffer.size > 3) return void(out.insert(out.end(), buffer.data.begin(), buffer.data.begin() + buffer.size));
   for (std::size_t i = 0; i < buffer.size; ++i) out.push_back(buffer.data[i]); // quicker than insert, for so few
 }
 
@@ -99,13 +100,22 @@ constexpr std::array<head, 32> heads{{
     {map, 4, 0, 0x1'0000},                   // df
 }};
 
-head read_head(unsigned first) noexcept {
+constexpr head head_of(unsigned first) noexcept {
   if (first < 0x80) return {unsigned_integer, 0, first};
   if (first < 0x90) return {map, 0, first & 0x0f};
   if (first < 0xa0) return {array, 0, first & 0x0f};
   if (first < 0xc0) return {text, 0, first & 0x1f};
   if (first < 0xe0) return heads[first - 0xc0];
   return {negative_integer, 0, sign_extend(first, 1)};
+}
+
+const head& read_head(unsigned first) noexcept {
+  static constexpr auto all = [] {
+    std::array<head, 256> table;
+    for (unsigned i = 0; i < table.size(); ++i) table[i] = head_of(i);
+    return table;
+  }();
+  return all[first];
 }
 
 /// Whether `value` is a negative number that needs `width` bytes. A non-negative one has an unsigned form.
@@ -188,7 +198,7 @@ void msgpack_reader::fail(error e) {
 
 std::optional<token_kind> msgpack_reader::peek() const noexcept {
   if (at_ == end_) return std::nullopt;
-  const auto h = read_head(std::to_integer<unsigned>(*at_));
+  const auto& h = read_head(std::to_integer<unsigned>(*at_));
   return h.is_known ? std::optional{h.kind} : std::nullopt;
 }
 
@@ -217,7 +227,7 @@ bool msgpack_reader::refuse_next() {
 
 /// `next` for everything except small numbers.
 bool msgpack_reader::next_form(token& t) {
-  const auto h = read_head(std::to_integer<unsigned>(*at_));
+  const auto& h = read_head(std::to_integer<unsigned>(*at_));
   t = {h.kind, h.value};
   if (!h.is_known) return fail(errc::bad_type), false;
   if (left() - 1 < h.width) return fail(errc::truncated), false;
@@ -235,7 +245,7 @@ inline bool msgpack_reader::next(token& t, token_kind wanted) {
   return true;
 }
 
-bool msgpack_reader::next_sized(token& t, token_kind wanted, std::size_t size_max) {
+inline bool msgpack_reader::next_sized(token& t, token_kind wanted, std::size_t size_max) {
   if (!next(t, wanted)) return false;
   if (t.value > size_max) return fail(errc::too_long), false;
   if (t.value > left()) return fail(errc::truncated), false;

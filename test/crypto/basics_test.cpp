@@ -105,6 +105,10 @@ TEST_CASE("a seeded source gives the same bytes on every platform and for reques
 TEST_CASE("the system's random source does not repeat itself") {
   system_random random;
   CHECK(random.next_u64() != random.next_u64());
+  bytes first(4096), second(4096); // long outputs are made in another way
+  random.fill(first);
+  random.fill(second);
+  CHECK_FALSE(equal(byte_view{first}.last(16), byte_view{second}.last(16)));
 }
 
 namespace {
