@@ -103,7 +103,7 @@ std::map<std::string, std::uint64_t> node_counters::drops() const {
 
 node_services::node_services(caf::actor_system& system, const identity& id, log_level level, log_sink sink,
                              node_environment environment)
-    : counters(system, id), self(id), environment_(std::move(environment)), direct_(system),
+    : counters(system, id), self(id), environment_(std::move(environment)),
       wall_start_us_(static_cast<std::uint64_t>(
           std::chrono::duration_cast<std::chrono::microseconds>(std::chrono::system_clock::now().time_since_epoch())
               .count())),

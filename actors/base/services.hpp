@@ -2,7 +2,7 @@
 // which exports them to Prometheus.
 #pragma once
 
-#include "hanse/actors/base/hosts.hpp"
+#include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/log.hpp"
 #include "hanse/actors/base/messages.hpp"
 
@@ -75,15 +75,6 @@ public:
     return static_cast<bool>(environment_.run_actors);
   }
 
-  /// Calls `send` with a host that runs the router and links in the calling thread.
-  template <class F>
-  void run_direct(F send) {
-    if (environment_.run_actors)
-      send(static_cast<compat::host_type*>(nullptr)); // the test decides when actors run
-    else
-      direct_.run(std::move(send));
-  }
-
   /// Writes a log line. If an event comes too often, only its first lines in each window are written, and the next
   /// window begins with the number of missing lines. Debugging levels have no limit.
   void log(log_level level, std::string_view event, const log_fields& fields = {}) const;
@@ -113,7 +104,6 @@ private:
   };
 
   node_environment environment_;
-  direct_host direct_;
   std::uint64_t wall_start_us_;
   std::chrono::steady_clock::time_point steady_start_;
   log_level level_;

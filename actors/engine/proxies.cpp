@@ -1,9 +1,9 @@
 #include "hanse/actors/engine/proxies.hpp"
 
+#include "hanse/actors/engine/held_host.hpp"
 #include "hanse/actors/router/post_queue.hpp"
 
 #include <caf/actor_config.hpp>
-#include <caf/blocking_actor.hpp>
 #include <caf/make_actor.hpp>
 #include <caf/system_messages.hpp>
 
@@ -50,11 +50,6 @@ caller_info engine_info_of(const caf::strong_actor_ptr& actor) {
   return i == engines_here.all.end() ? caller_info{} : i->second;
 }
 
-/// Whether an actor waits for the answer to its request and does nothing else.
-bool is_blocking(const caf::strong_actor_ptr& actor) {
-  return actor && dynamic_cast<const caf::blocking_actor*>(actor->get());
-}
-
 /// The node and the engine for which this thread encodes or decodes. Handles in messages need them.
 class handle_scope {
 public:
@@ -75,8 +70,8 @@ private:
 class engine_proxy final : public compat::proxy {
 public:
   engine_proxy(caf::actor_config& config, const node_core& core, const engine_interface& interface, post pattern)
-      : compat::proxy(config), core_(core.weak_from_this()), services_(core.services), posts_(core.posts),
-        interface_(interface), pattern_(std::move(pattern)) {}
+      : compat::proxy(config), core_(core.weak_from_this()), posts_(core.posts), interface_(interface),
+        pattern_(std::move(pattern)) {}
   ~engine_proxy() override {
     if (const auto core = core_.lock()) compat::anon_send(core->router, remove_atom_v, engine());
   }
@@ -147,7 +142,6 @@ private:
     if (!is_request) p.message.in_reply_to = 0; // an idempotency key is for requests
     p.is_patient = is_request;
     p.message.body = shared_bytes{std::move(*body)};
-    bool is_waited_for = false;
     if (is_request) {
       std::unique_lock guard{mutex_};
       const bool is_full = pending_.size() >= proxy_pending_max;
@@ -158,14 +152,10 @@ private:
       }
       p.token = ++last_token_;
       p.reply_to = caf::strong_actor_ptr{ctrl()};
-      is_waited_for = pending_.empty() && is_blocking(what->sender);
       pending_.emplace(p.token, pending{std::move(what), &*handler});
     }
     const auto token = p.token;
-    bool is_added = false;
-    const auto add = [&](host_type* on) { is_added = posts_->add(std::move(p), on); };
-    is_waited_for ? services_->run_direct(add) : add(host);
-    if (is_added) return true;
+    if (posts_->add(std::move(p), host)) return true;
     if (is_request) settle(failed(token, fault_of({errc::cancelled, "the node has stopped"})), host);
     return false;
   }
@@ -189,7 +179,6 @@ private:
   }
 
   const std::weak_ptr<const node_core> core_;
-  const services_ptr services_;
   const std::shared_ptr<post_queue> posts_;
   const engine_interface interface_;
   const post pattern_;

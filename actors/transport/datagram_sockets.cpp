@@ -72,7 +72,7 @@ expected<unit> datagram_sockets::add(const std::string& host, std::uint16_t port
 void datagram_sockets::read(taker take) {
   for (const auto& s : sockets_) {
     const auto fd = s.fd.get();
-    const auto id = poller_.add(fd, [this, fd, take](std::uint64_t me, bool) {
+    const auto id = poller_.add(fd, [this, fd, take](std::uint64_t me) {
       read_from(fd, take);
       poller_.wait(me, fd, true, false);
     });

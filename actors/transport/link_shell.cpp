@@ -34,12 +34,7 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, std:
   compat::ignore_stray_errors(self_);
   if (wire.fd < 0) return;
   socket_.emplace(std::move(wire.poller), socket_fd{wire.fd},
-                  [me = link_actor{self_}, services = services_](std::uint64_t, bool is_only) {
-                    const auto resume = [&me](compat::host_type* host) {
-                      compat::deliver(me, nullptr, caf::make_message_id(), caf::make_message(resume_atom_v), host);
-                    };
-                    is_only ? services->run_direct(resume) : resume(nullptr);
-                  });
+                  [me = link_actor{self_}](std::uint64_t) { compat::anon_send(me, resume_atom_v); });
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
@@ -121,8 +116,11 @@ void link_shell::give_back_unsent() {
 /// answers need not wait for a long transfer. With `at_any_rate`, continues until the link accepts no more.
 void link_shell::send_waiting(bool at_any_rate) {
   link_effects effects;
+  const auto send = [&](const key_pair& key, std::span<const message_burst> messages) {
+    return link_.send_data(seal(key, messages, services_->random(), link_.batches()), effects);
+  };
   while (!outbox_.empty() && (at_any_rate || !socket_ || socket_->pending() == 0)) {
-    auto sent = outbox_.send_next(link_, services_->random(), effects);
+    auto sent = outbox_.send_next(link_.writable_budget(), send);
     if (!sent) services_->counters.drop(sent.code());
     if (!sent || *sent == 0) break;
     services_->counters.batches_sent.inc();

@@ -73,7 +73,7 @@ void socket_poller::state::run() {
         std::lock_guard guard{mutex};
         if (auto found = listeners.find(id); found != listeners.end()) ready = found->second;
       }
-      if (ready) (*ready)(id, count == 1);
+      if (ready) (*ready)(id);
     }
   }
 }

@@ -17,9 +17,8 @@ inline constexpr std::size_t socket_read_max = 256 * 1024; ///< bytes of one rea
 /// Waits for sockets. Thread-safe.
 class socket_poller {
 public:
-  /// Called in the poller's thread with the socket's id, once for each `wait`. If `is_only`, no other socket is ready,
-  /// and the listener may handle the input itself. Otherwise, it must only send a message.
-  using listener = std::function<void(std::uint64_t id, bool is_only)>;
+  /// Called in the poller's thread with the socket's id, once for each `wait`. It must only send a message.
+  using listener = std::function<void(std::uint64_t id)>;
 
   socket_poller(); ///< starts the thread
   ~socket_poller();

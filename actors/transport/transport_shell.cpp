@@ -123,7 +123,7 @@ const std::shared_ptr<socket_poller>& transport_shell::poller() {
 }
 
 void transport_shell::listen_on(socket_fd fd) {
-  const auto id = poller()->add(fd.get(), [me = transport_actor{self_}](std::uint64_t listener, bool) {
+  const auto id = poller()->add(fd.get(), [me = transport_actor{self_}](std::uint64_t listener) {
     compat::anon_send(me, accepted_atom_v, listener);
   });
   poller_->wait(id, fd.get(), true, false);

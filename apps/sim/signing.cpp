@@ -85,15 +85,18 @@ std::unique_ptr<event_signer> signing_policy::make_event_signer(const key_pair& 
   return std::make_unique<stand_in_signer>(secret_, key.identity(), random);
 }
 
-bytes signing_policy::seal(const key_pair& key, std::span<const byte_view> messages, random_source& random) const {
-  if (real_) {
-    std::vector<envelope> envelopes;
-    for (const auto message : messages) envelopes.push_back(*decode_envelope(shared_bytes::copy_of(message)));
-    std::vector<message_burst> all;
-    for (const auto& e : envelopes) all.push_back({&e});
-    return hanse::seal(key, all, random);
-  }
-  return wrap(messages[0], message_signature{stand_in(secret_, key.identity(), message_hash(messages[0]))});
+std::vector<bytes> signing_policy::seal(const key_pair& key, std::span<const message_burst> messages,
+                                        random_source& random) const {
+  if (real_) return {hanse::seal(key, messages, random, batch_form::list)};
+  std::vector<bytes> payloads;
+  for (const auto& burst : messages) payloads.push_back(seal(key, *burst.first)); // simulated engines send no bursts
+  return payloads;
+}
+
+bytes signing_policy::seal(const key_pair& key, const envelope& message) const {
+  const auto wire = encode(message);
+  const auto hash = message_hash(wire);
+  return wrap(wire, message_signature{real_ ? sign_single(key, hash) : stand_in(secret_, key.identity(), hash)});
 }
 
 expected<opened_payload> signing_policy::open(const shared_bytes& payload) const {
@@ -103,8 +106,8 @@ expected<opened_payload> signing_policy::open(const shared_bytes& payload) const
   }
   HANSE_TRY(auto read, read_payload(payload));
   if (!read.batch.salts.empty()) return errc::bad_signature;
-  const auto* signature = std::get_if<signature_bytes>(&read.alone.value);
-  if (!signature || *signature != stand_in(secret_, read.source, read.hashes[0])) return errc::bad_signature;
+  const auto* signature = std::get_if<signature_bytes>(&read.signature.value);
+  if (!signature || *signature != stand_in(secret_, read.source, *read.signed_hash)) return errc::bad_signature;
   HANSE_TRY(auto opened, decode_bursts(read));
   opened_payload out{read.source, {}};
   out.messages.push_back(std::move(opened[0].message));

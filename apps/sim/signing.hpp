@@ -22,11 +22,11 @@ public:
 
   bool real() const noexcept { return real_; }
 
-  /// Returns the maximum number of messages in a payload. Payloads with stand-ins have one.
-  std::size_t batch_max() const noexcept { return real_ ? batch_size_max : 1; }
+  /// Returns the payloads of a batch: one, or with stand-ins one for each message. Precondition: as for hanse::seal.
+  std::vector<bytes> seal(const key_pair& key, std::span<const message_burst> messages, random_source& random) const;
 
-  /// Precondition: as for hanse::seal, and at most batch_max() messages.
-  bytes seal(const key_pair& key, std::span<const byte_view> messages, random_source& random) const;
+  /// Returns the payload of a single message.
+  bytes seal(const key_pair& key, const envelope& message) const;
 
   /// Errors: those of hanse::open, or similar ones.
   expected<opened_payload> open(const shared_bytes& payload) const;

@@ -14,7 +14,7 @@ endpoint_id other(endpoint_id endpoint) noexcept {
 } // namespace
 
 sim_network::sim_network(std::uint64_t seed, sim_path everywhere, time_ms reset_after_ms)
-    : random_(seed), everywhere_(everywhere), reset_after_ms_(reset_after_ms) {}
+    : random_(seed), everywhere_(everywhere), reset_after_ms_(reset_after_ms), streams_(1) {}
 
 void sim_network::set_path(const std::string& from, const std::string& to, const sim_path& path) {
   paths_[{from, to}] = path;
@@ -37,14 +37,16 @@ void sim_network::listen(const std::string& host) {
 }
 
 sim_network::stream* sim_network::find(endpoint_id endpoint) {
-  const auto it = streams_.find(endpoint & ~endpoint_id{1});
-  return it == streams_.end() ? nullptr : &it->second;
+  return endpoint / 2 < streams_.size() ? streams_[endpoint / 2].get() : nullptr;
+}
+
+std::size_t sim_network::open_streams() const noexcept {
+  return static_cast<std::size_t>(std::ranges::count_if(streams_, [](const auto& s) { return s != nullptr; }));
 }
 
 endpoint_id sim_network::connect(const std::string& from, const std::string& to, time_ms now) {
-  const endpoint_id end = next_endpoint_;
-  next_endpoint_ += 2;
-  auto& s = streams_[end];
+  const endpoint_id end = 2 * streams_.size();
+  auto& s = *streams_.emplace_back(std::make_unique<stream>());
   s.ways[0].path = {from, to};
   s.ways[1].path = {to, from};
   put(end, item_kind::syn, {}, now);
@@ -97,7 +99,7 @@ void sim_network::reset(endpoint_id endpoint, time_ms now) {
   const error why{errc::link_closed, "reset"};
   end_at(endpoint, why, now);
   end_at(other(endpoint), why, now);
-  streams_.erase(endpoint & ~endpoint_id{1});
+  if (find(endpoint)) streams_[endpoint / 2].reset();
 }
 
 void sim_network::crash(const std::string& host, time_ms now) {
@@ -109,14 +111,12 @@ void sim_network::crash(const std::string& host, time_ms now) {
   }
 }
 
-/// Returns the ends for which `holds` is true, sorted, because the order of the hash table is not deterministic.
+/// Returns the ends for which `holds` is true.
 template <class Condition>
 std::vector<endpoint_id> sim_network::ends_where(Condition holds) const {
   std::vector<endpoint_id> ends;
-  for (const auto& [dialler, s] : streams_)
-    for (const std::size_t side : {0, 1})
-      if (holds(s, side)) ends.push_back(dialler + side);
-  std::ranges::sort(ends);
+  for (endpoint_id end = 0; end < 2 * streams_.size(); ++end)
+    if (const auto& s = streams_[end / 2]; s && holds(*s, side_of(end))) ends.push_back(end);
   return ends;
 }
 
@@ -237,7 +237,7 @@ void sim_network::deliver(endpoint_id sender, item what) {
     end_at(receiver, {errc::link_closed, "reset"}, now_);
     break;
   }
-  if (!s.open[0] && !s.open[1]) streams_.erase(sender & ~endpoint_id{1});
+  if (!s.open[0] && !s.open[1]) streams_[sender / 2].reset();
 }
 
 void sim_network::end_at(endpoint_id endpoint, const error& why, time_ms now) {

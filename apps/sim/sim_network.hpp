@@ -7,9 +7,9 @@
 
 #include <list>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
-#include <unordered_map>
 
 namespace hanse {
 
@@ -93,7 +93,7 @@ public:
   /// Returns everything that happened up to `now`, in order. Precondition: `now` never decreases.
   std::vector<sim_event> advance(time_ms now);
 
-  std::size_t open_streams() const noexcept { return streams_.size(); }
+  std::size_t open_streams() const noexcept;
 
 private:
   enum class item_kind : std::uint8_t { syn, accepted, refused, data, fin, rst };
@@ -135,11 +135,10 @@ private:
   std::map<std::string, std::uint64_t> sent_until_us_, received_until_us_; // by host, if the bandwidth is limited
   std::map<path_key, time_ms> blocks_; // time at which each block ends; UINT64_MAX: with heal()
   std::set<std::string> listeners_;
-  std::unordered_map<endpoint_id, stream> streams_; // by the dialling end, an even number; the other is the next one
+  std::vector<std::unique_ptr<stream>> streams_; // stream i has the ends 2i (dialling) and 2i + 1; null if it is over
   sim::agenda agenda_;
   time_ms now_ = 0;                // time of the agenda entry that is running
   std::vector<sim_event> pending_; // returned by the next `advance`
-  endpoint_id next_endpoint_ = 2;
 };
 
 } // namespace hanse

@@ -95,6 +95,7 @@ struct world {
   std::map<errc, std::uint64_t> dropped;
   std::vector<std::unique_ptr<sim_node>> nodes;
   std::unordered_map<identity, std::uint32_t> owners;
+  std::vector<link_id> links;            ///< by endpoint: the id that its node gave to it
   std::vector<message_info> messages{1}; ///< by number; the first is 1
   std::uint64_t probes_open = 0;
   std::vector<time_ms> published_ms;                 ///< by event number

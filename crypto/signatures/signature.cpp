@@ -47,10 +47,15 @@ bool verify_single(const identity& signer, const digest& message_hash, const sig
 }
 
 signed_batch sign_batch(const key_pair& key, std::span<const digest> message_hashes, random_source& random) {
+  std::vector<batch_salt> salts(message_hashes.size());
+  random.fill(std::as_writable_bytes(std::span{salts}));
+  return sign_batch(key, message_hashes, std::move(salts));
+}
+
+signed_batch sign_batch(const key_pair& key, std::span<const digest> message_hashes, std::vector<batch_salt> salts) {
   assert(is_batch_size(message_hashes.size()));
   signed_batch batch;
-  batch.salts.resize(message_hashes.size());
-  random.fill(std::as_writable_bytes(std::span{batch.salts}));
+  batch.salts = std::move(salts);
   batch.root = internal::merkle_tree{message_hashes, batch.salts}.root();
   batch.signature = key.sign_bytes(batch_statement(key.identity(), message_hashes.size(), batch.root));
   return batch;

@@ -39,6 +39,9 @@ struct signed_batch {
 /// Signs 2..batch_size_max messages, given by their hashes, at once. Precondition: the size is in range.
 signed_batch sign_batch(const key_pair& key, std::span<const digest> message_hashes, random_source& random);
 
+/// The same with given salts: one for each message, which others cannot guess.
+signed_batch sign_batch(const key_pair& key, std::span<const digest> message_hashes, std::vector<batch_salt> salts);
+
 /// Verifies a whole batch: computes the root from all messages, then verifies one Ed25519 signature.
 /// Errors: `bad_value` (count out of range, salts and hashes differ in number), `bad_signature`.
 expected<unit> verify_batch(const identity& signer, std::span<const digest> message_hashes,

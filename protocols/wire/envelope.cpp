@@ -125,10 +125,14 @@ bool internal::same_head(const envelope& a, const envelope& b) noexcept {
          a.transport == b.transport && a.routing == b.routing;
 }
 
+std::size_t encoded_size_max(const envelope& e) noexcept {
+  const auto deps = e.stream ? e.stream->deps.size() * dep_size_max : 0;
+  return fixed_size_max + e.protocol.name.size() + deps + e.body.size();
+}
+
 std::size_t encode_to(bytes& out, const envelope& e) {
   const auto before = out.size();
-  const auto deps = e.stream ? e.stream->deps.size() * dep_size_max : 0;
-  const auto needed = before + fixed_size_max + e.protocol.name.size() + deps + e.body.size();
+  const auto needed = before + encoded_size_max(e);
   if (out.capacity() < needed)
     out.reserve(std::max(needed, before * 2)); // a plain reserve would not grow geometrically
   internal::encode_head_to(out, e);

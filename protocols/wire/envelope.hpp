@@ -113,6 +113,9 @@ expected<unit> check(const envelope& e);
 /// protocol name are set.
 bytes encode(const envelope& e);
 
+/// Returns an upper bound for the size of the canonical bytes.
+std::size_t encoded_size_max(const envelope& e) noexcept;
+
 /// Appends the canonical bytes to `out` without a temporary buffer. Returns their number.
 std::size_t encode_to(bytes& out, const envelope& e);
 

@@ -16,10 +16,13 @@ namespace {
 
 constexpr std::uint8_t payload_version = 3;
 
-enum class payload_kind : std::uint8_t { alone = 0, batch = 1 };
+enum class payload_kind : std::uint8_t { alone = 0, tree = 1, list = 2, alone_from_list = 3 };
 
 /// Precedes the signature of a batch in the hash `root`. No message begins like this.
 constexpr std::string_view root_context = "hanse-payload-v3";
+
+/// Precedes a list of hashes in the hash that is signed.
+constexpr std::string_view list_context = "hanse-list-v1";
 
 using salt_seed = std::array<std::byte, 32>;
 
@@ -28,42 +31,48 @@ constexpr std::size_t burst_field_count = 4;
 
 /// Fields of the whole array.
 constexpr std::size_t field_count_of(payload_kind kind) noexcept {
-  return kind == payload_kind::alone ? 4 : 6;
+  return kind == payload_kind::alone ? 4 : kind == payload_kind::alone_from_list ? 7 : 6;
+}
+
+byte_view bytes_of(std::span<const digest> hashes) noexcept {
+  return std::as_bytes(hashes);
+}
+
+/// Makes the salts of a batch from a seed. Only the seed is sent.
+std::vector<batch_salt> salts_of(const salt_seed& seed, std::size_t count) {
+  std::vector<batch_salt> salts(count);
+  const auto all = std::as_writable_bytes(std::span{salts});
+  chacha20_xor(all, all, seed, 0);
+  return salts;
 }
 
 /// Hashes messages part by part. What the messages of a burst, or consecutive bursts, share is hashed only once.
 class message_hasher {
 public:
+  /// `salts`: one for each message of a list. A tree adds them later, so it has none here.
+  explicit message_hasher(std::span<const batch_salt> salts) : salts_(salts) {}
+
   void set_head(byte_view head) noexcept { after_head_ = sha256_stream{}.add(head); }
   void set_fields(byte_view fields) noexcept {
     after_fields_ = after_head_;
     after_fields_.add(fields);
   }
-  digest hash(message_id id, byte_view body_as_binary) {
+  void add(message_id id, byte_view body_as_binary) {
     msgpack_writer number{std::move(buffer_)};
     number.unsigned_integer(id);
     auto stream = after_fields_;
-    const auto result = stream.add(number.view()).add(body_as_binary).finish();
+    stream.add(number.view()).add(body_as_binary);
+    if (!salts_.empty()) stream.add(salts_[hashes.size()]);
+    hashes.push_back(stream.finish());
     buffer_ = std::move(number).take();
-    return result;
   }
 
+  std::vector<digest> hashes;
+
 private:
+  std::span<const batch_salt> salts_;
   sha256_stream after_head_, after_fields_;
   bytes buffer_;
-};
-
-/// Makes the salts of a batch from a seed. Only the seed is sent.
-class salt_source final : public random_source {
-public:
-  explicit salt_source(const salt_seed& seed) : seed_(seed) {}
-  void fill(std::span<std::byte> out) override {
-    std::ranges::fill(out, std::byte{});
-    chacha20_xor(out, out, seed_, 0);
-  }
-
-private:
-  salt_seed seed_;
 };
 
 void write_payload_head(msgpack_writer& out, payload_kind kind) {
@@ -76,26 +85,36 @@ void write_payload_head(msgpack_writer& out, payload_kind kind) {
 std::size_t read_payload_head(msgpack_reader& in, payload_kind& kind) {
   const auto count = in.array(codec_tokens_max);
   if (in.unsigned_integer() != payload_version) in.fail(errc::bad_version);
-  kind = internal::read_number<payload_kind>(in, payload_kind::batch);
+  kind = internal::read_number<payload_kind>(in, payload_kind::alone_from_list);
   if (count != field_count_of(kind)) in.fail(errc::bad_value);
   return count;
 }
 
-expected<unit> read_alone(msgpack_reader& in, unopened_batch& payload) {
+expected<unit> read_alone(msgpack_reader& in, payload_kind kind, unopened_batch& payload) {
   const auto message = in.blob(envelope_size_max);
   const auto signature = in.blob(message_signature_size_max);
+  batch_salt salt;
+  byte_view before, after; // the other hashes of its list
+  if (kind == payload_kind::alone_from_list) {
+    constexpr auto size_max = batch_size_max * digest::size_bytes;
+    internal::read_values(in, salt, internal::field(before, size_max), internal::field(after, size_max));
+    if (before.size() % digest::size_bytes != 0 || after.size() % digest::size_bytes != 0) in.fail(errc::bad_value);
+  }
   HANSE_CHECK(in.finish());
   HANSE_TRY(payload.source, source_of(message));
-  HANSE_TRY(payload.alone, decode_message_signature(signature));
+  HANSE_TRY(payload.signature, decode_message_signature(signature));
   payload.bursts = {{message, {}, 0, {}, 1}};
-  payload.hashes = {message_hash(message)};
-  payload.root = payload.hashes[0];
+  payload.root = message_hash(message);
+  payload.hashes = {payload.root};
+  payload.signed_hash = kind == payload_kind::alone
+                            ? payload.root
+                            : sha256({as_byte_view(list_context), before, sha256({message, salt}).view(), after});
   return ok();
 }
 
 /// Reads the bodies of a message or burst, and hashes each message.
-void read_bodies(msgpack_reader& in, unopened_burst& burst, message_hasher& hasher, std::vector<digest>& hashes) {
-  burst.count = in.array(batch_size_max - hashes.size());
+void read_bodies(msgpack_reader& in, unopened_burst& burst, message_hasher& hasher) {
+  burst.count = in.array(batch_size_max - hasher.hashes.size());
   if (in.good() && burst.count == 0) in.fail(error{errc::bad_value, "a burst without messages"});
   if (in.good() && burst.id > wire_number_max - burst.count) in.fail(error{errc::bad_value, "message id"});
   for (std::size_t i = 0; i < burst.count && in.good(); ++i) {
@@ -103,17 +122,15 @@ void read_bodies(msgpack_reader& in, unopened_burst& burst, message_hasher& hash
     const auto body = in.raw();
     const auto* begin = i == 0 ? body.data() : burst.bodies.data();
     burst.bodies = {begin, burst.bodies.size() + body.size()};
-    hashes.push_back(hasher.hash(burst.id + i, body));
+    if (in.good()) hasher.add(burst.id + i, body);
   }
 }
 
-void read_bursts(msgpack_reader& in, unopened_batch& payload) {
+void read_bursts(msgpack_reader& in, message_hasher& hasher, unopened_batch& payload) {
   const auto items = in.array(burst_field_count * batch_size_max);
   if (in.good() && (items == 0 || items % burst_field_count != 0)) in.fail(errc::bad_value);
   if (!in.good()) return;
   payload.bursts.reserve(items / burst_field_count);
-  payload.hashes.reserve(items / burst_field_count);
-  message_hasher hasher;
   byte_view head;
   for (std::size_t i = 0; i < items && in.good(); i += burst_field_count) {
     if (!in.nil()) {
@@ -125,29 +142,36 @@ void read_bursts(msgpack_reader& in, unopened_batch& payload) {
     auto& burst = payload.bursts.emplace_back(unopened_burst{head, in.blob(envelope_size_max), 0, {}, 0});
     hasher.set_fields(burst.fields);
     burst.id = in.unsigned_integer(wire_number_max);
-    read_bodies(in, burst, hasher, payload.hashes);
+    read_bodies(in, burst, hasher);
   }
-  if (in.good() && payload.hashes.size() < 2) in.fail(errc::bad_value); // a single message uses the other kind
+  if (in.good() && hasher.hashes.size() < 2) in.fail(errc::bad_value); // a single message uses another kind
 }
 
-expected<unit> read_batch(msgpack_reader& in, unopened_batch& payload) {
-  salt_seed seed;
-  internal::read_values(in, payload.source, payload.batch.signature, seed);
-  salt_source salts{seed};
-  read_bursts(in, payload);
+expected<unit> read_batch(msgpack_reader& in, payload_kind kind, unopened_batch& payload) {
+  salt_seed seed{};
+  auto& batch = payload.batch;
+  internal::read_values(in, payload.source, batch.signature, seed);
+  batch.salts = salts_of(seed, std::min(batch_size_max, payload.payload.size() / 2)); // a body has two bytes or more
+  const bool is_list = kind == payload_kind::list;
+  message_hasher hasher{is_list ? batch.salts : std::span<const batch_salt>{}};
+  hasher.hashes.reserve(batch.salts.size());
+  read_bursts(in, hasher, payload);
   HANSE_CHECK(in.finish());
-  payload.batch.salts.resize(payload.hashes.size());
-  salts.fill(std::as_writable_bytes(std::span{payload.batch.salts}));
-  payload.root = sha256({as_byte_view(root_context), payload.batch.signature});
+  payload.hashes = std::move(hasher.hashes);
+  batch.salts.resize(payload.hashes.size());
+  payload.root = sha256({as_byte_view(root_context), batch.signature});
+  payload.signature = {batch.signature};
+  if (is_list) payload.signed_hash = sha256({as_byte_view(list_context), bytes_of(payload.hashes)});
   return ok();
 }
 
 /// Encodes and signs several messages. Each is hashed right after it was written; the signature is filled in last.
-bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, random_source& random) {
+bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, random_source& random, batch_form form) {
   std::size_t size = payload_overhead_max;
   for (const auto& burst : bursts) size += burst.first->body.size() + 128;
   auto out = msgpack_writer::with_capacity(size);
-  write_payload_head(out, payload_kind::batch);
+  const bool is_list = form == batch_form::list;
+  write_payload_head(out, is_list ? payload_kind::list : payload_kind::tree);
   out.blob(key.identity().wire());
   out.blob(signature_bytes{});
   const auto signature_end = out.size();
@@ -155,9 +179,9 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
   random.fill(seed);
   out.blob(seed);
   out.array(burst_field_count * bursts.size());
-  std::vector<digest> hashes;
-  hashes.reserve(count_messages(bursts));
-  message_hasher hasher;
+  const auto salts = salts_of(seed, count_messages(bursts));
+  message_hasher hasher{is_list ? salts : std::span<const batch_salt>{}};
+  hasher.hashes.reserve(salts.size());
   bytes part;
   const envelope* before = nullptr;
   for (const auto& [first, count] : bursts) {
@@ -179,12 +203,12 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
     for_each_in_burst(*first, count, [&](message_id id, byte_view body) {
       const auto begin = out.size();
       out.blob(body);
-      hashes.push_back(hasher.hash(id, out.view().subspan(begin)));
+      hasher.add(id, out.view().subspan(begin));
     });
   }
   auto payload = std::move(out).take();
-  salt_source salts{seed};
-  const auto signature = sign_batch(key, hashes, salts).signature;
+  const auto signature = is_list ? sign_single(key, sha256({as_byte_view(list_context), bytes_of(hasher.hashes)}))
+                                 : sign_batch(key, hasher.hashes, salts).signature;
   std::ranges::copy(signature, payload.begin() + static_cast<std::ptrdiff_t>(signature_end - signature.size()));
   return payload;
 }
@@ -227,10 +251,10 @@ bytes wrap(byte_view message, const message_signature& proof) {
   return wrap_parts(message, {}, proof);
 }
 
-bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random) {
+bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random, batch_form form) {
   assert(!messages.empty() && count_messages(messages) <= batch_size_max);
   const bool is_alone = messages.size() == 1 && messages[0].count == 1;
-  return is_alone ? seal_alone(key, *messages[0].first) : seal_batch(key, messages, random);
+  return is_alone ? seal_alone(key, *messages[0].first) : seal_batch(key, messages, random, form);
 }
 
 bytes seal(const key_pair& key, std::span<const envelope* const> messages, random_source& random) {
@@ -247,7 +271,8 @@ expected<unopened_batch> read_payload(const shared_bytes& payload) {
   if (!in.good()) return in.finish().error();
   expected<unopened_batch> result{unopened_batch{}};
   result->payload = payload;
-  HANSE_CHECK(kind == payload_kind::alone ? read_alone(in, *result) : read_batch(in, *result));
+  const bool is_batch = kind == payload_kind::tree || kind == payload_kind::list;
+  HANSE_CHECK(is_batch ? read_batch(in, kind, *result) : read_alone(in, kind, *result));
   return result;
 }
 
@@ -277,35 +302,42 @@ expected<std::vector<opened_burst>> decode_bursts(const unopened_batch& payload)
 }
 
 expected<std::vector<opened_burst>> open_bursts(const unopened_batch& payload) {
-  const bool alone = payload.batch.salts.empty();
-  if (!alone && payload.source.kind() != identity_kind::individual)
+  if (!payload.batch.salts.empty() && payload.source.kind() != identity_kind::individual)
     return error{errc::bad_type, "a batch is signed by one key"};
-  HANSE_CHECK(alone ? verify(payload.source, payload.hashes[0], payload.alone)
-                    : verify_batch(payload.source, payload.hashes, payload.batch.salts, payload.batch.signature));
+  HANSE_CHECK(payload.signed_hash
+                  ? verify(payload.source, *payload.signed_hash, payload.signature)
+                  : verify_batch(payload.source, payload.hashes, payload.batch.salts, payload.batch.signature));
   return decode_bursts(payload);
 }
 
 expected<opened_batch> open(unopened_batch&& payload) {
   HANSE_TRY(auto bursts, open_bursts(payload));
-  expected<opened_batch> result{opened_batch{}};
-  result->messages.reserve(payload.hashes.size());
+  expected<opened_batch> result{opened_batch{std::move(payload), {}}};
+  result->messages.reserve(result->hashes.size());
   for (const auto& burst : bursts)
     for_each_in_burst(burst.message, burst.count, [&](message_id id, byte_view body) {
       auto& message = result->messages.emplace_back(burst.message);
       message.id = id;
       message.body = burst.message.body.slice(body);
     });
-  result->source = payload.source;
-  result->root = payload.root;
-  result->hashes = std::move(payload.hashes);
-  result->batch = std::move(payload.batch);
-  result->alone = std::move(payload.alone);
   return result;
 }
 
 expected<opened_batch> open(const shared_bytes& payload) {
   HANSE_TRY(auto unopened, read_payload(payload));
   return open(std::move(unopened));
+}
+
+bytes payload_alone(const opened_batch& opened, std::size_t index) {
+  if (opened.batch.salts.empty()) return to_bytes(opened.payload.view());
+  const auto message = encode(opened.messages[index]);
+  const std::span hashes{opened.hashes};
+  if (!opened.signed_hash) return wrap(message, {prove(opened.batch, hashes, index)});
+  msgpack_writer out;
+  write_payload_head(out, payload_kind::alone_from_list);
+  internal::write_values(out, message, encode(opened.signature), opened.batch.salts[index],
+                         bytes_of(hashes.first(index)), bytes_of(hashes.subspan(index + 1)));
+  return std::move(out).take();
 }
 
 } // namespace hanse

@@ -18,13 +18,20 @@ struct message_burst {
   std::size_t count = 1;
 };
 
+/// What the signature of a batch covers. With both forms, each message can be forwarded alone (`payload_alone`).
+enum class batch_form : std::uint8_t {
+  tree = 1, ///< the root of a hash tree (signature.hpp); all nodes read it
+  list = 2, ///< the list of all hashes; half the work for small messages, but longer proofs; since link/1.3
+};
+
 /// The hash of a message that signatures and proofs cover: over all bytes of its envelope.
 digest message_hash(byte_view message) noexcept;
 
 /// Encodes and signs 1 to batch_size_max messages as one payload. The source of each must be `key.identity()`. One
 /// message gets a single signature, several get a batch signature. Precondition: with the overheads above, the messages
 /// fit payload_size_max.
-bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random);
+bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random,
+           batch_form form = batch_form::tree);
 bytes seal(const key_pair& key, std::span<const envelope* const> messages, random_source& random);
 
 /// A payload with one message and a proof that can be verified on its own (for forwarding and composite sources).
@@ -46,21 +53,16 @@ struct unopened_batch {
   identity source;                    ///< the claimed signer
   std::vector<unopened_burst> bursts; ///< views into `payload`
   std::vector<digest> hashes;         ///< one for each message
-  digest root;                        ///< see opened_batch
-  signed_batch batch;                 ///< salts and signature of a batch, without its root; no salts: one message
-  message_signature alone;            ///< the signature of the only message
+  digest root; ///< identifies the payload, to detect replays: the hash of the only message, or of a batch's signature
+  signed_batch batch; ///< salts and signature of a batch, without its root; no salts: one message
+  /// What `signature` covers: the only message, or a list of hashes. None for a tree.
+  std::optional<digest> signed_hash;
+  message_signature signature;
 };
 
-/// The content of a verified payload. Bodies are slices of it. To forward a message, use its signed bytes, which
-/// `encode` returns, and a proof, which is made on demand.
-struct opened_batch {
-  identity source;
+/// The content of a verified payload. Bodies are slices of it.
+struct opened_batch : unopened_batch {
   std::vector<envelope> messages;
-  digest
-      root; ///< identifies the payload, to detect replays: the hash of the only message, or of the signature of a batch
-  std::vector<digest> hashes; ///< of the messages
-  signed_batch batch;         ///< as in unopened_batch
-  message_signature alone;    ///< as in unopened_batch
 };
 
 /// A received message or burst.
@@ -87,5 +89,9 @@ expected<std::vector<opened_burst>> decode_bursts(const unopened_batch& payload)
 
 /// Reads and opens a payload.
 expected<opened_batch> open(const shared_bytes& payload);
+
+/// Returns a payload with only message `index` and its proof, which anybody can verify. It reveals nothing of the other
+/// messages except their number. Precondition: a valid index.
+bytes payload_alone(const opened_batch& opened, std::size_t index);
 
 } // namespace hanse

@@ -56,6 +56,11 @@ void add_messages(collection& out) {
   const std::array<const envelope*, 2> both{&one, &two};
   out.add("payload/single", seal(key(1), std::span<const envelope* const>{both.data(), 1}, random));
   out.add("payload/batch", seal(key(1), std::span<const envelope* const>{both}, random));
+  const std::array<message_burst, 2> bursts{{{&one}, {&two}}};
+  seeded_random list_random{3};
+  const shared_bytes list{seal(key(1), bursts, list_random, batch_form::list)};
+  out.add("payload/list", to_bytes(list.view()));
+  out.add("payload/alone_from_list", payload_alone(open(list).value(), 1));
   out.add("fault/engine", encode(fault_body{errc::engine_error, "no room", 3, "my_error"}));
   out.add("unicast_control/ack",
           encode(unicast_control{unicast_ack{5, 2, {false, true}, {true, true}, {{4, errc::expired}}, false}}));

@@ -156,10 +156,11 @@ TEST_CASE("no seed of the fault matrix violates an invariant of domains and topi
 
 TEST_CASE("random mixtures of faults violate no invariant") {
   std::vector<std::uint64_t> seeds{
-      1797518316484, 1797518316921, 1797518317152, // each of these seeds showed a fault once
-      1798204000910,                               // a block of an expelled member waited for ever
-      1798301010544,                               // an event waited for ever behind a second gap
-      1798305002138,                               // a ticket was newer than what its node had stored
+      1797518316484, 1797518316921, 1797518317152,                       // each of these seeds showed a fault once
+      555003618,     777000653,     555000986,     555001376, 555002326, // these broke causal order, or lost events
+      1798204000910, // a block of an expelled member waited for ever
+      1798301010544, // an event waited for ever behind a second gap
+      1798305002138, // a ticket was newer than what its node had stored
       1798306003168, // an event overtook another one that followed the history of a newcomer
       1798308000118, // a node that left and came back believed for ever that it was a member
       1798309024234, // the event of an unknown publisher was skipped without a report

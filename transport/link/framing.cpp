@@ -50,7 +50,7 @@ std::span<std::byte> frame_reader::prepare(std::size_t size) {
     // The buffer at least doubles, so that a frame that arrives in many small chunks takes linear time. It grows faster
     // for a frame that says that it is long, but only in proportion to what has really arrived.
     const auto announced = filled_ < frame_header_size ? 0 : std::min(read_u32(filling_), limit_);
-    const auto wanted = std::clamp(announced + announced / 2, 2 * filled_, growth_max * filled_);
+    const auto wanted = std::clamp(announced + announced / 2, 2 * filled_, growth_max * (filled_ + last_length_));
     if (filling_.capacity() < filled_ + size) filling_.reserve(std::max(filled_ + size, wanted));
     filling_.resize(filled_ + size);
   }
@@ -83,6 +83,7 @@ expected<std::optional<frame_view>> frame_reader::next() {
     return std::optional<frame_view>{};
   }
   read_ += frame_header_size + length;
+  last_length_ = length;
   return std::optional{frame_view{static_cast<frame_kind>(kind), rest.subspan(frame_header_size, length)}};
 }
 

@@ -69,9 +69,10 @@ private:
   void compact();
 
   std::size_t limit_;
-  std::size_t read_ = 0;   // bytes of the buffer that were returned as frames
-  std::size_t filled_ = 0; // bytes of filling_ that hold data
-  bytes filling_;          // where bytes arrive; becomes frozen_ when a payload is shared
+  std::size_t read_ = 0;        // bytes of the buffer that were returned as frames
+  std::size_t filled_ = 0;      // bytes of filling_ that hold data
+  std::size_t last_length_ = 0; // of the last complete frame
+  bytes filling_;               // where bytes arrive; becomes frozen_ when a payload is shared
   shared_bytes frozen_;
   std::optional<error> failed_;
 };

@@ -11,8 +11,8 @@ inline constexpr std::uint16_t hello_version = 1;
 inline constexpr std::size_t bye_text_max = 256; ///< bytes; longer texts are cut
 inline constexpr std::string_view link_protocol_name = "link";
 
-/// The link protocol of this build. Since 1.2, pongs contain the sender's clock, too.
-inline const protocol_id link_protocol{std::string{link_protocol_name}, 1, 2};
+/// The link protocol of this build. Since 1.2, pongs contain the sender's clock. Since 1.3, batches may be lists.
+inline const protocol_id link_protocol{std::string{link_protocol_name}, 1, 3};
 
 /// The first message of each side.
 struct hello {

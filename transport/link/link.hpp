@@ -6,7 +6,7 @@
 // Use: pass all bytes that arrive to `received`, perform the effects, and call `tick` at `next_timer`.
 #pragma once
 
-#include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/link/framing.hpp"
 #include "hanse/transport/link/hello.hpp"
 #include "hanse/transport/link/link_metrics.hpp"
@@ -107,6 +107,7 @@ public:
   time_ms next_timer() const noexcept;
 
   link_state state() const noexcept { return state_; }
+  batch_form batches() const noexcept { return batches_; } ///< the cheapest form that the peer reads
   link_role role() const noexcept { return role_; }
   const identity& peer() const noexcept { return session_->peer(); }
   const link_metrics& metrics() const noexcept { return metrics_; }
@@ -154,6 +155,7 @@ private:
   std::uint64_t ping_seed_;
   std::optional<ping_bytes> ping_out_; // unanswered
   bool tells_time_ = false;            // pongs contain their sender's clock
+  batch_form batches_ = batch_form::tree;
   bool reading_ = true;
   link_metrics metrics_;
 };

@@ -17,9 +17,9 @@ struct outbound {
   bool dials = true;              ///< false: dropped if there is no link to the node
 };
 
-/// The bytes that a queue counts for a message: its body, and about the size of its envelope.
+/// The bytes that a queue counts for a message: at least as many as it has on the wire.
 inline std::size_t queue_cost(const outbound& m) noexcept {
-  return m.message.body.size() + 256;
+  return encoded_size_max(m.message);
 }
 
 } // namespace hanse

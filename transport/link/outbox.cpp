@@ -1,7 +1,5 @@
 #include "hanse/transport/link/outbox.hpp"
 
-#include "hanse/protocols/wire/message_batch.hpp"
-
 #include <algorithm>
 
 namespace hanse {
@@ -22,6 +20,7 @@ std::vector<outbound> outbox::push(std::vector<outbound> messages) {
     size_ += m.count;
     const bool is_large = is_bulk(m);
     if (is_large) ++bulk_pairs_[{m.message.source, m.message.destination}];
+    if (!is_large && !bulk_pairs_.empty()) payload_target_ = payload_target_min;
     (is_large ? bulk : quick).push_back(std::move(m));
   }
   if (!quick.empty()) quick_.batches.push_back({std::move(quick)});
@@ -29,22 +28,23 @@ std::vector<outbound> outbox::push(std::vector<outbound> messages) {
   return refused;
 }
 
-expected<std::size_t> outbox::send_next(link& link, random_source& random, link_effects& fx) {
+expected<std::size_t> outbox::send_next(std::size_t room, const sender& send) {
   if (empty()) return std::size_t{0};
   const auto may_go = [this](const batch& b) { return b.after <= quick_.done; };
   const bool is_bulk_due = bulk_next_ && !bulk_.batches.empty() && may_go(bulk_.batches.front());
   auto& from = quick_.batches.empty() || is_bulk_due ? bulk_ : quick_;
   const auto& first = from.batches.front().messages[from.gone];
-  const auto room = std::min(link.writable_budget(), payload_size_max);
+  room = std::min(room, payload_size_max);
   if (room < queue_cost(first) + payload_overhead_max) return std::size_t{0};
   std::vector<message_burst> messages;
   std::size_t count = 0;
   auto used = payload_overhead_max;
   auto skip = from.gone;
   const auto add = [&](const outbound& m) {
-    used += queue_cost(m) + payload_overhead_per_message_max;
-    const bool fits = count + m.count <= batch_size_max && used <= std::min(room, payload_target);
+    const auto with_it = used + queue_cost(m) + payload_overhead_per_message_max;
+    const bool fits = count + m.count <= batch_size_max && with_it <= std::min(room, payload_target_);
     if (!messages.empty() && (!fits || m.message.source != first.message.source)) return false;
+    used = with_it;
     messages.push_back({&m.message, m.count});
     count += m.count;
     return true;
@@ -53,9 +53,9 @@ expected<std::size_t> outbox::send_next(link& link, random_source& random, link_
     const auto rest = std::span{b.messages}.subspan(std::exchange(skip, 0));
     if (!may_go(b) || !std::ranges::all_of(rest, add)) break;
   }
-  const auto payload = seal(*first.signer, messages, random);
-  HANSE_CHECK(link.send_data(payload, fx));
+  HANSE_CHECK(send(*first.signer, messages));
   remove(from, messages.size());
+  payload_target_ = std::min(payload_target_ + used / payload_growth_divisor, payload_target_max);
   bulk_next_ = &from == &quick_;
   return count;
 }

@@ -93,9 +93,7 @@ void sim_node::equivocate() {
   auto e = lie(engine_id(), to);
   e.stream = stream_position{e.id, 1, {}};
   for (int i = 0; i < 2; ++i) {
-    const auto wire = encode(e);
-    const byte_view one{wire};
-    put_on_link(peer, world_.signing.seal(engine_key_, {&one, 1}, random_));
+    put_on_link(peer, world_.signing.seal(engine_key_, e));
     bytes other(24);
     random_.fill(other);
     e.body = shared_bytes{std::move(other)};
@@ -131,12 +129,14 @@ void sim_node::relapse() {
   put(random_.below(registers_max));
 }
 
-/// Sends a payload again that it received or sent before.
+/// Sends a payload again that it received or sent before, or one of its messages with a proof.
 void sim_node::replay_old() {
   const auto to = victim();
   if (to == index_ || remembered_.empty()) return;
   const auto& payload = remembered_[random_.below(remembered_.size())];
-  put_on_link(world_.nodes[to]->node_id(), to_bytes(payload.view()));
+  const auto opened = world_.signing.real() && world_.now % 2 == 0 ? open(payload) : errc::not_found;
+  put_on_link(world_.nodes[to]->node_id(),
+              opened ? payload_alone(*opened, opened->messages.size() - 1) : to_bytes(payload.view()));
 }
 
 /// Sends messages and adverts in the name of others, signed with its own key, and messages with broken signatures.
@@ -149,9 +149,7 @@ void sim_node::forge() {
   const byte_view one{wire};
   // The first message names another sender than the key that signs it. The second has a changed bit in its signature.
   put_on_link(peer, wrap(one, message_signature{sign_single(key_, message_hash(one))}));
-  const auto own = encode(lie(engine_id(), to));
-  const byte_view mine{own};
-  auto broken = world_.signing.seal(engine_key_, {&mine, 1}, random_);
+  auto broken = world_.signing.seal(engine_key_, lie(engine_id(), to));
   broken.back() ^= std::byte{1};
   put_on_link(peer, broken);
   if (random_.below(10) != 0) return;
@@ -177,9 +175,7 @@ void sim_node::flood() {
   for (std::uint32_t i = 0; i < flood_messages; ++i) {
     auto e = lie(engine_id(), to);
     if (i % 2 == 0) e.stream = stream_position{e.id, 1 + random_.below(300), {}};
-    const auto wire = encode(e);
-    const byte_view one{wire};
-    put_on_link(peer, world_.signing.seal(engine_key_, {&one, 1}, random_));
+    put_on_link(peer, world_.signing.seal(engine_key_, e));
   }
   std::vector<bytes> adverts;
   for (std::uint32_t i = 0; i < flood_adverts; ++i) {
@@ -200,14 +196,9 @@ void sim_node::starve() {
   if (to == index_) return;
   const auto& peer = world_.nodes[to]->node_id();
   const auto put = [&](const key_pair& signer, const std::vector<envelope>& messages) {
-    std::vector<bytes> wires;
-    for (const auto& m : messages) wires.push_back(encode(m));
-    const std::vector<byte_view> views{wires.begin(), wires.end()};
-    for (std::span rest{views}; !rest.empty();) {
-      const auto batch = rest.first(std::min(world_.signing.batch_max(), rest.size()));
-      put_on_link(peer, world_.signing.seal(signer, batch, random_));
-      rest = rest.subspan(batch.size());
-    }
+    std::vector<message_burst> batch;
+    for (const auto& m : messages) batch.push_back({&m});
+    for (const auto& payload : world_.signing.seal(signer, batch, random_)) put_on_link(peer, payload);
   };
   const auto& third = *world_.nodes[random_.below(world_.nodes.size())];
 

@@ -60,15 +60,6 @@ time_ms sim_node::local() const {
   return static_cast<time_ms>(static_cast<std::int64_t>(wall_base_ms + world_.now) + skew_ms_ + jump_ms_);
 }
 
-void sim_node::later(time_ms delay, std::function<void()> action, bool finishes) {
-  world_.events.at(world_.now + delay, [this, finishes, life = lives_, action = std::move(action)]() mutable {
-    if (!life_ || life != lives_) return;
-    if (paused_until_ > world_.now) return later(paused_until_ - world_.now, std::move(action), finishes);
-    action();
-    if (finishes && life_ && life == lives_) finish();
-  });
-}
-
 /// Calls `tick` when this node's clock reaches `due`. An earlier time replaces one that is already set.
 void sim_node::arm(time_ms& armed, std::optional<time_ms> due, void (sim_node::*tick)()) {
   if (!due) return;

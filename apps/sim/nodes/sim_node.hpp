@@ -7,10 +7,10 @@
 #include "hanse/domains/domain_node.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/transport/link/link.hpp"
+#include "hanse/transport/link/outbox.hpp"
 #include "hanse/transport/router/router.hpp"
 
 #include <deque>
-#include <list>
 #include <optional>
 #include <set>
 
@@ -86,12 +86,12 @@ private:
     std::function<void()> then;
   };
   struct connection {
-    std::unique_ptr<link> machine;
     endpoint_id endpoint = 0;
+    time_ms timer_at = 0; ///< virtual; 0: not armed
+    link machine;
     identity peer;
     bool up = false;
-    std::list<outbound> queue;
-    time_ms timer_at = 0; ///< virtual; 0: not armed
+    outbox queue = {};
   };
   /// The domain and the topics in one life of the node.
   struct services {
@@ -108,9 +108,8 @@ private:
     explicit life_state(sim_node& n);
     class router router;
     std::uint64_t nonce;
-    std::unordered_map<link_id, connection> connections; ///< never iterated, because its order is not deterministic
-    std::unordered_map<endpoint_id, link_id> by_endpoint;
-    std::set<link_id> dirty; ///< connections with messages to send
+    std::vector<std::unique_ptr<connection>> connections; ///< by link id; null if it has ended
+    std::set<link_id> dirty;                              ///< connections with messages to send
     std::vector<write_request> waiting, committing;
     bool commit_under_way = false;
     time_ms router_timer = 0, services_timer = 0;
@@ -123,7 +122,15 @@ private:
   time_ms local() const;
   /// Runs `action` after `delay`, and then `finish` if `finishes`. A paused node does so when it resumes, and a node
   /// that has stopped in the meantime does not.
-  void later(time_ms delay, std::function<void()> action, bool finishes = true);
+  template <class F>
+  void later(time_ms delay, F action, bool finishes = true) {
+    world_.events.at(world_.now + delay, [this, finishes, life = lives_, action = std::move(action)]() mutable {
+      if (!life_ || life != lives_) return;
+      if (paused_until_ > world_.now) return later(paused_until_ - world_.now, std::move(action), finishes);
+      action();
+      if (finishes && life_ && life == lives_) finish();
+    });
+  }
   void arm(time_ms& armed, std::optional<time_ms> due, void (sim_node::*tick)());
   void restart(time_ms down_ms);
   void advertise();
@@ -148,6 +155,7 @@ private:
   void ended(const answer& a);
 
   // sim_node_links.cpp: links, as in link_shell
+  connection* connection_of(link_id id) const; ///< null if it has ended
   void open_link(link_id id, link_role role, endpoint_id endpoint, const std::optional<identity>& expected);
   void settle(link_id id, link_effects fx);
   void end_link(link_id id, const error& why);
@@ -157,7 +165,7 @@ private:
   void arm(link_id id, connection& c);
   void to_link(link_id id, std::vector<outbound> messages);
   void flush_links();
-  bool send_group(connection& c, link_effects& fx);
+  void send_payload(connection& c, const bytes& payload, link_effects& fx);
   void put_on_link(const identity& peer, const bytes& payload);
   void send_adverts(link_id id, const std::vector<bytes>& frames);
 

@@ -9,6 +9,10 @@ namespace hanse::sim {
 
 // --- links ---
 
+sim_node::connection* sim_node::connection_of(link_id id) const {
+  return id < life_->connections.size() ? life_->connections[id].get() : nullptr;
+}
+
 void sim_node::on_event(sim_event& e) {
   if (!life_) return;
   if (paused_until_ > world_.now)
@@ -23,10 +27,10 @@ void sim_node::on_event(sim_event& e) {
     }
     return finish();
   }
-  const auto it = life_->by_endpoint.find(e.endpoint);
-  if (it == life_->by_endpoint.end()) return;
-  const auto id = it->second;
-  auto& machine = *life_->connections.at(id).machine;
+  const auto id = e.endpoint < world_.links.size() ? world_.links[e.endpoint] : 0;
+  auto* c = connection_of(id);
+  if (!c || c->endpoint != e.endpoint) return; // it has ended, perhaps in an earlier life
+  auto& machine = c->machine;
   link_effects fx;
   if (e.what == sim_event::kind::connected) machine.start(local(), fx);
   if (e.what == sim_event::kind::data) machine.received(e.bytes, local(), fx);
@@ -43,27 +47,30 @@ void sim_node::open_link(link_id id, link_role role, endpoint_id endpoint, const
   config.expected_peer = expected;
   config.ours.id_floor = life_->router.replays().floor();
   config.ours.life = life_->nonce;
-  connection c;
-  c.machine = std::make_unique<link>(role, make_plain_session(role, node_id(), expected), config, random_);
-  c.endpoint = endpoint;
-  if (expected) c.peer = *expected;
-  life_->by_endpoint[endpoint] = id;
-  auto& stored = life_->connections.emplace(id, std::move(c)).first->second;
+  const auto place = [](auto& table, std::size_t index) -> auto& {
+    if (table.size() <= index) table.resize(index + 1);
+    return table[index];
+  };
+  place(world_.links, endpoint) = id;
+  auto& c = place(life_->connections, id);
+  c = std::make_unique<connection>(connection{endpoint,
+                                              0,
+                                              {role, make_plain_session(role, node_id(), expected), config, random_},
+                                              expected.value_or(identity{})});
   if (role == link_role::dialer) return; // it starts when the stream is open
   link_effects fx;
-  stored.machine->start(local(), fx);
+  c->machine.start(local(), fx);
   settle(id, std::move(fx));
 }
 
 /// Performs the effects of a link, which may be gone afterwards.
 void sim_node::settle(link_id id, link_effects fx) {
-  const auto it = life_->connections.find(id);
-  if (it == life_->connections.end()) return;
-  auto& c = it->second;
+  if (!connection_of(id)) return;
+  auto& c = *connection_of(id);
   if (!fx.output.empty()) {
     world_.counters.at("bytes") += fx.output.size();
     (void)world_.net.send(c.endpoint, fx.output, world_.now);
-    c.machine->written(fx.output.size(), local());
+    c.machine.written(fx.output.size(), local());
   }
   if (fx.up) {
     c.peer = fx.up->peer;
@@ -87,7 +94,7 @@ void sim_node::settle(link_id id, link_effects fx) {
       continue;
     }
     std::vector<inbound> messages;
-    const auto& measured = c.machine->metrics();
+    const auto& measured = c.machine.metrics();
     for (const auto& m : opened->messages) {
       world_.record(trace_kind::receive, index_, message_number(m), world_.owner(m.source),
                     world_.log && m.destination == node_id() ? m.protocol.name : std::string{});
@@ -101,23 +108,20 @@ void sim_node::settle(link_id id, link_effects fx) {
 }
 
 void sim_node::end_link(link_id id, const error& why) {
-  auto node = life_->connections.extract(id);
-  if (node.empty()) return;
-  auto& c = node.mapped();
+  const auto ended = std::move(life_->connections[id]);
+  auto& c = *ended;
   world_.net.close(c.endpoint, world_.now);
-  life_->by_endpoint.erase(c.endpoint);
   life_->dirty.erase(id);
   if (c.up) ++world_.counters.at("links_lost");
   world_.record(trace_kind::link_down, index_, world_.owner(c.peer), static_cast<std::uint64_t>(why.code), why.detail);
   router_now().link_closed(id, why);
-  router_now().unsent({std::make_move_iterator(c.queue.begin()), std::make_move_iterator(c.queue.end())},
-                      {errc::link_closed, "the link has closed"});
+  router_now().unsent(c.queue.take_all(), {errc::link_closed, "the link has closed"});
 }
 
 void sim_node::close(const pool_effects::closing& what) {
-  const auto it = life_->connections.find(what.link);
-  if (it == life_->connections.end()) return;
-  auto& machine = *it->second.machine;
+  auto* c = connection_of(what.link);
+  if (!c) return;
+  auto& machine = c->machine;
   link_effects fx;
   if (what.graceful && machine.state() == link_state::up)
     machine.finish(what.why, local(), fx);
@@ -135,19 +139,19 @@ void sim_node::dial(const pool_effects::dial_request& request) {
 }
 
 void sim_node::arm(link_id id, connection& c) {
-  const auto due = c.machine->next_timer();
+  const auto due = c.machine.next_timer();
   if (due == UINT64_MAX) return;
   const auto now = local();
   const auto at = world_.now + (due > now ? due - now : 1);
   if (c.timer_at != 0 && c.timer_at <= at) return;
   c.timer_at = at;
   const auto tick = [this, id, at] {
-    const auto it = life_->connections.find(id);
-    if (it == life_->connections.end() || it->second.timer_at != at) return;
-    it->second.timer_at = 0;
+    auto* due = connection_of(id);
+    if (!due || due->timer_at != at) return;
+    due->timer_at = 0;
     link_effects fx;
-    it->second.machine->tick(local(), fx);
-    it->second.machine->flush(local(), fx);
+    due->machine.tick(local(), fx);
+    due->machine.flush(local(), fx);
     const bool ends = fx.closed.has_value();
     settle(id, std::move(fx));
     if (ends) finish();
@@ -158,46 +162,34 @@ void sim_node::arm(link_id id, connection& c) {
 // --- from queues to links ---
 
 void sim_node::to_link(link_id id, std::vector<outbound> messages) {
-  const auto it = life_->connections.find(id);
-  if (it == life_->connections.end())
-    return router_now().unsent(std::move(messages), {errc::link_closed, "the link has closed"});
-  std::ranges::move(messages, std::back_inserter(it->second.queue));
+  auto* c = connection_of(id);
+  if (!c) return router_now().unsent(std::move(messages), {errc::link_closed, "the link has closed"});
+  router_now().unsent(c->queue.push(std::move(messages)), {errc::queue_full, "the link cannot keep up"});
   life_->dirty.insert(id);
 }
 
 void sim_node::flush_links() {
   while (!life_->dirty.empty()) {
-    const auto id = *life_->dirty.begin();
-    life_->dirty.erase(life_->dirty.begin());
-    const auto it = life_->connections.find(id);
-    if (it == life_->connections.end()) continue;
-    if (it->second.machine->state() != link_state::up) continue; // it ends soon, and then returns its queue
+    const auto id = life_->dirty.extract(life_->dirty.begin()).value();
+    auto& c = *connection_of(id);
+    if (c.machine.state() != link_state::up) continue; // it ends soon, and then returns its queue
     link_effects fx;
-    while (!it->second.queue.empty() && send_group(it->second, fx)) {
+    const outbox::sender send = [&](const key_pair& key, std::span<const message_burst> messages) {
+      for (const auto& payload : world_.signing.seal(key, messages, random_)) send_payload(c, payload, fx);
+      return ok();
+    };
+    while (*c.queue.send_next(c.machine.writable_budget(), send) > 0) {
     }
-    it->second.machine->flush(local(), fx);
+    if (!c.queue.empty()) life_->dirty.insert(id); // the link has room again after `settle`
+    c.machine.flush(local(), fx);
     settle(id, std::move(fx));
   }
 }
 
-/// Sends messages of one signer from the head of the queue. Returns false if the link accepts nothing now.
-bool sim_node::send_group(connection& c, link_effects& fx) {
-  const auto room = std::min(c.machine->writable_budget(), payload_size_max);
-  if (room < queue_cost(c.queue.front()) + payload_overhead_max) return false;
-  std::vector<bytes> encoded;
-  const auto signer = *c.queue.front().signer;
-  std::size_t used = payload_overhead_max;
-  while (!c.queue.empty() && c.queue.front().message.source == signer.identity() &&
-         encoded.size() < world_.signing.batch_max()) {
-    used += queue_cost(c.queue.front()) + payload_overhead_per_message_max;
-    if (used > room && !encoded.empty()) break;
-    encoded.push_back(encode(c.queue.front().message));
-    c.queue.pop_front();
-  }
-  const std::vector<byte_view> views{encoded.begin(), encoded.end()};
-  auto payload = world_.signing.seal(signer, views, random_);
+/// Sends a payload, unless a fault loses, repeats or delays it.
+void sim_node::send_payload(connection& c, const bytes& payload, link_effects& fx) {
   ++world_.counters.at("payloads");
-  if (behaviour_ == byzantine_behaviour::withhold) return true;
+  if (behaviour_ == byzantine_behaviour::withhold) return;
   if (behaviour_) remember(shared_bytes{payload});
   std::vector<time_ms> delays;
   world_.chaos.delays(index_, world_.owner(c.peer), world_.now, delays);
@@ -205,21 +197,19 @@ bool sim_node::send_group(connection& c, link_effects& fx) {
   if (delays.size() > 1) ++world_.counters.at("payloads_repeated");
   for (const auto delay : delays) {
     if (delay == 0) {
-      (void)c.machine->send_data(payload, fx);
+      (void)c.machine.send_data(payload, fx);
       continue;
     }
     ++world_.counters.at("payloads_late");
     later(delay, [this, peer = c.peer, payload] { put_on_link(peer, payload); });
   }
-  return true;
 }
 
 /// Sends a finished payload on the current link to `peer`, if there is one.
 void sim_node::put_on_link(const identity& peer, const bytes& payload) {
   const auto id = link_to(peer);
-  const auto it = life_->connections.find(id);
-  if (it == life_->connections.end()) return;
-  auto& machine = *it->second.machine;
+  if (!connection_of(id)) return;
+  auto& machine = connection_of(id)->machine;
   link_effects fx;
   (void)machine.send_data(payload, fx);
   machine.flush(local(), fx);
@@ -227,12 +217,12 @@ void sim_node::put_on_link(const identity& peer, const bytes& payload) {
 }
 
 void sim_node::send_adverts(link_id id, const std::vector<bytes>& frames) {
-  const auto it = life_->connections.find(id);
-  if (it == life_->connections.end()) return;
+  auto* c = connection_of(id);
+  if (!c) return;
   link_effects fx;
   for (const auto& frame : frames)
-    if (const auto sent = it->second.machine->send_adverts(frame, fx); !sent) world_.drop(index_, 0, sent.error().code);
-  it->second.machine->flush(local(), fx);
+    if (const auto sent = c->machine.send_adverts(frame, fx); !sent) world_.drop(index_, 0, sent.error().code);
+  c->machine.flush(local(), fx);
   settle(id, std::move(fx));
 }
 

@@ -12,11 +12,12 @@ using namespace hanse::test;
 
 namespace {
 
-bytes sealed(const key_pair& signer, const std::vector<envelope>& messages, std::uint64_t salt_seed = 1) {
-  std::vector<const envelope*> all;
-  for (const auto& e : messages) all.push_back(&e);
+bytes sealed(const key_pair& signer, const std::vector<envelope>& messages, std::uint64_t salt_seed = 1,
+             batch_form form = batch_form::tree) {
+  std::vector<message_burst> all;
+  for (const auto& e : messages) all.push_back({&e});
   seeded_random random{salt_seed};
-  return seal(signer, all, random);
+  return seal(signer, all, random, form);
 }
 
 std::vector<envelope> plain_envelopes(std::size_t count) {
@@ -27,7 +28,7 @@ std::vector<envelope> plain_envelopes(std::size_t count) {
 
 /// A signature for message `index` that can be verified on its own.
 message_signature proof_of(const opened_batch& opened, std::size_t index) {
-  if (opened.batch.salts.empty()) return opened.alone;
+  if (opened.batch.salts.empty()) return opened.signature;
   return {prove(opened.batch, opened.hashes, index)};
 }
 
@@ -193,6 +194,42 @@ TEST_CASE("the messages of a burst are signed one by one, and open one by one or
   CHECK(singles == all);
   CHECK(payload.size() < sealed(key(1), expected_messages).size());
   for_each_bit_flip(payload.view(), [](byte_view bad) { CHECK(open_error(bad) != errc::none); });
+}
+
+TEST_CASE("each message of a batch can be forwarded alone, as a tree's and as a list's, and no bit of it can change") {
+  const auto all = plain_envelopes(5);
+  const auto first = burst_of(all);
+  for (const auto form : {batch_form::tree, batch_form::list}) {
+    const std::array<message_burst, 1> burst{{{&first, all.size()}}};
+    seeded_random random{1};
+    const shared_bytes payload{seal(key(1), burst, random, form)};
+    const auto opened = open(payload).value();
+    REQUIRE(opened.messages == all);
+    const auto refused = [](byte_view bad) { CHECK(open_error(bad) != errc::none); };
+    for_each_bit_flip(payload.view(), refused);
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      const auto alone = payload_alone(opened, i);
+      const auto forwarded = open(shared_bytes{alone}).value();
+      CHECK(forwarded.messages == std::vector{all[i]});
+      CHECK(forwarded.root == message_hash(encode(all[i])));
+      CHECK(payload_alone(forwarded, 0) == alone);
+    }
+    for_each_bit_flip(payload_alone(opened, 2), refused);
+  }
+}
+
+TEST_CASE("the hashes of a list are salted, so that a forwarded message does not confirm guesses about the others") {
+  const auto all = plain_envelopes(2);
+  const auto hashes_with = [&](std::uint64_t seed) {
+    return open(shared_bytes{sealed(key(1), all, seed, batch_form::list)}).value().hashes;
+  };
+  CHECK(hashes_with(1)[0] != hashes_with(2)[0]);
+  CHECK(hashes_with(1)[0] != message_hash(encode(all[0])));
+}
+
+TEST_CASE("the longest list can be read, and its last message forwarded") {
+  const auto opened = open(shared_bytes{sealed(key(1), plain_envelopes(batch_size_max), 1, batch_form::list)}).value();
+  CHECK(open(shared_bytes{payload_alone(opened, batch_size_max - 1)}));
 }
 
 TEST_CASE("a burst is refused if it is empty, has values that are not binary, or ids out of range") {
@@ -386,7 +423,8 @@ TEST_CASE("a payload of another version or kind is refused, and so is a batch of
   CHECK(payload(3, 1, 8) == errc::bad_signature);
   CHECK(payload(4, 1, 8) == errc::bad_version);
   CHECK(payload(2, 1, 8) == errc::bad_version);
-  CHECK(payload(3, 2, 8) == errc::bad_value);
+  CHECK(payload(3, 2, 8) == errc::bad_signature);
+  CHECK(payload(3, 4, 8) == errc::bad_value);
   CHECK(payload(3, 1, 4) == errc::bad_value);
   CHECK(payload(3, 1, 0) == errc::bad_value);
   CHECK(payload(3, 1, 9) == errc::bad_value);

@@ -33,6 +33,16 @@ TEST_CASE("after the handshake, both links know the peer's identity and hello") 
   }
 }
 
+TEST_CASE("batches are lists only if the peer is new enough to read them") {
+  for (const auto& [minor, form] : {std::pair{2, batch_form::tree}, std::pair{3, batch_form::list}}) {
+    pair_options options;
+    options.config.ours.protocols[0].minor = static_cast<std::uint16_t>(minor);
+    link_pair p{options};
+    p.up();
+    CHECK(p.a.machine->batches() == form);
+  }
+}
+
 TEST_CASE("the handshake and the frames after it work with chunks of any size") {
   const std::uint64_t seed = 20260101;
   CAPTURE(seed);

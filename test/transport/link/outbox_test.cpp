@@ -33,10 +33,17 @@ std::vector<outbound> messages_of(std::uint8_t signer, std::uint64_t first_id, s
 struct sender : link_pair {
   outbox box;
 
+  std::size_t send_next() {
+    const auto sign = [this](const key_pair& key, std::span<const message_burst> messages) {
+      return a.machine->send_data(seal(key, messages, random, a.machine->batches()), a.fx);
+    };
+    return box.send_next(a.machine->writable_budget(), sign).value();
+  }
+
   /// Sends until nothing waits or the link takes no more; the number of messages in each payload.
   std::vector<std::size_t> send() {
     std::vector<std::size_t> sizes;
-    while (const auto sent = box.send_next(*a.machine, random, a.fx).value()) sizes.push_back(sent);
+    while (const auto sent = send_next()) sizes.push_back(sent);
     a.machine->flush(now, a.fx);
     a.settle();
     return sizes;
@@ -94,21 +101,53 @@ TEST_CASE("a burst counts as all its messages, and is signed separately if it do
 TEST_CASE("large messages share a signature up to a size, and a larger message gets its own") {
   sender s;
   s.up();
-  CHECK(s.box.push(messages_of(1, 1, 5, payload_target / 2 - 1000)).empty());
+  CHECK(s.box.push(messages_of(1, 1, 5, payload_target_min / 2 - 1000)).empty());
   CHECK(s.box.push(messages_of(1, 6, 1, body_size_max)).empty());
   CHECK(s.send().front() == 2);
+}
+
+TEST_CASE("more large messages share a signature during a long transfer, until a small message has to overtake") {
+  sender s;
+  s.up();
+  const auto next = [&s] {
+    const auto count = s.send_next();
+    s.a.machine->flush(s.now, s.a.fx);
+    s.a.settle();
+    s.run();
+    return count;
+  };
+  CHECK(s.box.push(messages_of(1, 1, 600, 64 * 1024)).empty());
+  CHECK(next() == 2);
+  while (s.box.size() > 50) (void)next();
+  CHECK(next() == 8);
+  CHECK(s.box.push(messages_of(2, 1, 1)).empty());
+  CHECK(next() == 1);
+  CHECK(next() == 2);
+}
+
+TEST_CASE("messages with many dependencies do not make a payload too long for a frame") {
+  sender s;
+  s.up();
+  auto messages = messages_of(1, 1, 450);
+  stream_position place{1, 1, {}};
+  for (std::uint64_t i = 1; i <= causal_deps_max; ++i)
+    place.deps.push_back({key_of(2).identity(), key_of(3).identity(), i << 40, i << 40, i << 40});
+  for (auto& m : messages) m.message.stream = place;
+  CHECK(s.box.push(std::move(messages)).empty());
+  (void)s.send();
+  CHECK(s.received().size() == 450);
 }
 
 TEST_CASE("small messages overtake large ones of other pairs, but not of the same pair") {
   sender s;
   s.up();
-  CHECK(s.box.push(messages_of(1, 1, 4, payload_target - 1000)).empty());
+  CHECK(s.box.push(messages_of(1, 1, 4, payload_target_min - 1000)).empty());
   CHECK(s.box.push(messages_of(1, 5, 1)).empty()); // between the same two
   CHECK(s.box.push(messages_of(2, 6, 2)).empty());
   CHECK(s.send() == std::vector<std::size_t>{2, 1, 1, 1, 2});
   CHECK(s.received() == std::vector<message_id>{6, 7, 1, 2, 3, 4, 5});
   CHECK(s.box.push(messages_of(1, 8, 1)).empty()); // nothing large waits any more
-  CHECK(s.box.push(messages_of(2, 9, 1, payload_target)).empty());
+  CHECK(s.box.push(messages_of(2, 9, 1, payload_target_min)).empty());
   (void)s.send();
   CHECK(s.received().back() == 9);
 }
@@ -118,7 +157,7 @@ TEST_CASE("a large message does not overtake earlier small ones of the same pair
   s.up();
   CHECK(s.box.push(messages_of(2, 1, 1)).empty());
   CHECK(s.box.push(messages_of(1, 2, 1)).empty());
-  CHECK(s.box.push(messages_of(1, 3, 1, payload_target)).empty());
+  CHECK(s.box.push(messages_of(1, 3, 1, payload_target_min)).empty());
   (void)s.send();
   CHECK(s.received() == std::vector<message_id>{1, 2, 3});
 }

@@ -1,0 +1,53 @@
+// Delays waking an actor until a whole burst of messages is in its mailbox. Otherwise, another thread would take the
+// messages one by one, and sleep and wake up in between.
+#pragma once
+
+#include "hanse/actors/base/caf_compat.hpp"
+
+#ifdef HANSE_HAS_ANON_MAIL
+#include <caf/scheduler.hpp> // the host type of CAF 1.x
+#else
+#include <caf/scheduler/abstract_coordinator.hpp>
+#endif
+
+#include <vector>
+
+namespace hanse {
+
+/// Holds the actors that messages wake. When this is destroyed, they start on `next`, or on the scheduler if it is
+/// null.
+class held_host final : public compat::host_type {
+public:
+#ifdef HANSE_HAS_ANON_MAIL
+  held_host(caf::actor_system& system, compat::host_type* next) : actors_(system), next_(next) {}
+  ~held_host() override {
+    for (auto* job : woken_) next_ ? next_->delay(job) : actors_.scheduler().schedule(job);
+  }
+  void schedule(caf::resumable* job) override {
+    woken_.push_back(job);
+  }
+  void delay(caf::resumable* job) override {
+    woken_.push_back(job);
+  }
+  void start() override {}
+  void stop() override {}
+#else
+  held_host(caf::actor_system& system, compat::host_type* next)
+      : compat::host_type(&system), actors_(system), next_(next) {}
+  ~held_host() override {
+    for (auto* job : woken_) next_ ? next_->exec_later(job) : actors_.scheduler().enqueue(job);
+  }
+  void exec_later(caf::resumable* job) override {
+    woken_.push_back(job);
+  }
+#endif
+  held_host(const held_host&) = delete;
+  held_host& operator=(const held_host&) = delete;
+
+private:
+  caf::actor_system& actors_;
+  compat::host_type* next_;
+  std::vector<caf::resumable*> woken_;
+};
+
+} // namespace hanse
