@@ -1,5 +1,6 @@
 // Compares Hanse with NATS over TLS and with CAF's own remoting, in pairs of processes on loopback. Hanse signs all
-// messages and uses TLS 1.3. NATS does not sign. CAF neither signs nor encrypts. Prints medians.
+// messages and uses TLS 1.3. NATS does not sign. CAF neither signs nor encrypts. `bare` only signs (bare.cpp).
+// Prints medians.
 // Usage: end_to_end [--rounds N] [--json FILE] [--beside PROGRAM], an end_to_end of another build to compare with.
 #include "bench/stacks.hpp"
 
@@ -13,6 +14,7 @@
 #include <iostream>
 #include <map>
 
+#include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,12 +30,10 @@ struct child {
 
   child(const std::string& program, const std::string& role, const std::string& stack, const std::string& argument) {
     int ends[2];
-    if (pipe(ends) != 0) std::abort();
+    if (pipe2(ends, O_CLOEXEC) != 0) std::abort();
     pid = fork();
     if (pid == 0) {
       dup2(ends[1], STDOUT_FILENO);
-      close(ends[0]);
-      close(ends[1]);
       execl(program.c_str(), "end_to_end", role.c_str(), stack.c_str(), argument.c_str(), nullptr);
       _exit(127);
     }
@@ -86,6 +86,16 @@ figures run_pair(const std::string& program, const std::string& stack, const std
   return result;
 }
 
+/// Runs a workload. `beside_others` are round trips while another pair of processes sends large messages. These share
+/// only the processors with them, so it shows how much of `beside_bulk` is due to the system's scheduler.
+figures run(const std::string& program, const std::string& stack, const std::string& workload) {
+  if (workload != "beside_others") return run_pair(program, stack, workload);
+  std::jthread others{[&](std::stop_token over) {
+    while (!over.stop_requested()) (void)run_pair(program, "hanse", "large");
+  }};
+  return run_pair(program, stack, "round_trip");
+}
+
 double median(std::vector<double> values) {
   if (values.empty()) return 0;
   std::sort(values.begin(), values.end());
@@ -115,18 +125,20 @@ int main(int argc, char** argv) {
   else
     std::fprintf(stderr, "without CAF's remoting: its middleman is not installed; see scripts/bench --help\n");
   if (!other.empty()) columns.push_back({"other", other, "hanse"});
+  columns.push_back({"bare", self, "bare"});
   if (bench::has_nats())
     columns.push_back({"nats", self, "nats"});
   else
     std::fprintf(stderr, "without NATS: install nats-server and libnats-dev, and configure again\n");
-  const std::vector<std::string> workloads{"small", "large", "round_trip", "beside_bulk", "local"};
+  const std::vector<std::string> workloads{"small", "large", "round_trip", "beside_bulk", "beside_others", "local"};
   std::map<std::string, std::map<std::string, std::vector<double>>> all; // "workload figure" -> column -> values
   for (int round = 0; round < rounds; ++round)
     for (auto& workload : workloads)
       for (auto& c : columns) {
         if (workload == "local" && c.stack == "nats") continue; // NATS has no local calls
+        if (c.stack == "bare" && workload != "round_trip" && workload != "beside_others") continue;
         std::fprintf(stderr, "round %d of %d: %s on %s\n", round + 1, rounds, workload.c_str(), c.name.c_str());
-        for (auto& [figure, value] : run_pair(c.program, c.stack, workload))
+        for (auto& [figure, value] : run(c.program, c.stack, workload))
           all[workload + ' ' + figure][c.name].push_back(value);
       }
   nlohmann::json report;

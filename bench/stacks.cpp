@@ -177,6 +177,7 @@ int run_role(const std::string& role, const std::string& stack, const std::strin
   auto workload = argument.substr(0, space);
   auto address = space == argument.npos ? std::string{} : argument.substr(space + 1);
   if (stack == "nats") return run_nats(role, workload, address);
+  if (stack == "bare") return run_bare(role, address);
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::bench>();
   int status = 1;

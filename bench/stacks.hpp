@@ -55,13 +55,16 @@ inline void run_workload(const std::string& name, const std::function<double(con
     print_times(std::move(times));
   } else if (name == "beside_bulk") { // round trips while large messages fill the connection
     std::atomic<bool> over = false;
+    double seconds = 0, megabytes = 0;
     std::thread bulk{[&] {
-      while (!over) (void)run_flood({800, 8, 8, 64 * 1024});
+      for (const flood f{800, 8, 8, 64 * 1024}; !over; megabytes += static_cast<double>(f.total * f.size) / 1e6)
+        seconds += run_flood(f);
     }};
     std::vector<double> times(1000);
     std::ranges::generate(times, round_trip_us);
     over = true;
     bulk.join();
+    print("mb_per_s", megabytes / seconds);
     print_times(std::move(times));
   } else {
     const flood f{1'000'000, 500, 8, 128};
@@ -84,5 +87,8 @@ int run_role(const std::string& role, const std::string& stack, const std::strin
 
 /// Does the same for NATS over TLS: a server, a subscriber that counts, and a publisher.
 int run_nats(const std::string& role, const std::string& workload, const std::string& address);
+
+/// Does the same for round trips over a bare socket, with nothing but their signatures.
+int run_bare(const std::string& role, const std::string& address);
 
 } // namespace bench

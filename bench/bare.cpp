@@ -1,0 +1,65 @@
+// The shortest signed round trip: one thread on each side signs, writes, reads and verifies. It has no actors, no
+// encryption and no envelope, so it shows how much of a round trip no framework can save.
+#include "bench/rates.hpp"
+#include "bench/stacks.hpp"
+
+#include "hanse/crypto/signatures/signature.hpp"
+
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+namespace bench {
+
+namespace {
+
+struct signed_note {
+  digest content;
+  signature_bytes signature;
+};
+
+void send_note(int fd, const key_pair& key, random_source& random) {
+  signed_note note;
+  random.fill(note.content.bytes);
+  note.signature = sign_single(key, note.content);
+  if (send(fd, &note, sizeof note, 0) != sizeof note) std::abort();
+}
+
+/// Returns false when the peer has closed the connection.
+bool receive_note(int fd, const identity& signer) {
+  signed_note note;
+  if (recv(fd, &note, sizeof note, MSG_WAITALL) != sizeof note) return false;
+  if (!verify_single(signer, note.content, note.signature)) std::abort();
+  return true;
+}
+
+} // namespace
+
+int run_bare(const std::string& role, const std::string& port) {
+  const auto server = key_of(1), client = key_of(2);
+  seeded_random random{1};
+  sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
+  auto* name = reinterpret_cast<sockaddr*>(&address);
+  socklen_t size = sizeof address;
+  const int fd = socket(AF_INET, SOCK_STREAM, 0);
+  if (role == "server") {
+    if (bind(fd, name, size) != 0 || listen(fd, 1) != 0 || getsockname(fd, name, &size) != 0) return 1;
+    std::printf("%d\n", ntohs(address.sin_port));
+    std::fflush(stdout);
+    for (const int peer = accept(fd, nullptr, nullptr); receive_note(peer, client.identity());)
+      send_note(peer, server, random);
+    return 0;
+  }
+  address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(port)));
+  if (connect(fd, name, size) != 0) return 1;
+  run_workload(
+      "round_trip", [](const flood&) { return 0.0; },
+      [&] {
+        const auto began = clock_type::now();
+        send_note(fd, client, random);
+        if (!receive_note(fd, server.identity())) std::abort();
+        return seconds_since(began) * 1e6;
+      });
+  return 0;
+}
+
+} // namespace bench
