@@ -14,8 +14,7 @@
 
 namespace hanse {
 
-/// Holds the actors that messages wake. When this is destroyed, they start on `next`, or on the scheduler if it is
-/// null.
+/// Holds the actors that messages wake, until it is destroyed. Then they start on `next`, or else on the scheduler.
 class held_host final : public compat::host_type {
 public:
 #ifdef HANSE_HAS_ANON_MAIL

@@ -37,8 +37,8 @@ void set_no_delay(int fd) {
 #endif
 }
 
-/// Limits the received bytes that wait in the system, if the peer is on this machine. The system lets them grow to
-/// megabytes, which only distant peers need, and behind which small messages wait.
+/// Limits the received bytes that wait in the system, if the peer is on this machine. Only distant peers need the
+/// megabytes that the system would allow, and small messages would wait behind them.
 socket_fd limit_unread(socket_fd fd) {
   const auto from = source_network(fd);
   const bool is_loopback = (from.size() == 4 && from[0] == 127) || from == std::string(8, '\0');

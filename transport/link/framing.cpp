@@ -48,7 +48,7 @@ std::span<std::byte> frame_reader::prepare(std::size_t size) {
   compact();
   if (filling_.size() < filled_ + size) {
     // The buffer at least doubles, so that a frame that arrives in many small chunks takes linear time. It grows faster
-    // for a frame that says that it is long, but only in proportion to what has really arrived.
+    // for a frame that says that it is long, but only in proportion to what has arrived of it and of the last frame.
     const auto announced = filled_ < frame_header_size ? 0 : std::min(read_u32(filling_), limit_);
     const auto wanted = std::clamp(announced + announced / 2, 2 * filled_, growth_max * (filled_ + last_length_));
     if (filling_.capacity() < filled_ + size) filling_.reserve(std::max(filled_ + size, wanted));

@@ -37,7 +37,7 @@ struct frame_view {
 /// Cuts a stream into frames. The caller writes bytes into the reader's buffer with `prepare` and `commit`. Payloads
 /// are views into this buffer. To keep a payload, call `share`; all payloads of a chunk share one allocation.
 /// Each byte is moved at most once, whatever the chunk sizes. Frames that are too long are refused as soon as their
-/// header has arrived, and memory grows with the bytes that arrive, not with the announced length.
+/// header has arrived, and memory grows with the bytes that have arrived, not with the announced length.
 class frame_reader {
 public:
   /// `limit`: bytes of the largest frame, header included.

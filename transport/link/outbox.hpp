@@ -13,8 +13,7 @@ namespace hanse {
 
 inline constexpr std::size_t outbox_bytes_max = 64 << 20; ///< bytes that wait for a link; more are refused
 /// Bytes of messages under one signature. With more, a small message waits longer behind large ones; with less, signing
-/// costs more. So the target falls to its minimum when a small message has to overtake, and grows again while none
-/// does.
+/// costs more. So the target falls to its minimum when a small message has to overtake, and then grows again.
 inline constexpr std::size_t payload_target_min = 144 * 1024, payload_target_max = 576 * 1024;
 inline constexpr std::size_t payload_growth_divisor = 64;  ///< bytes that are sent until the target grows by one
 inline constexpr std::size_t bulk_message_min = 16 * 1024; ///< bytes of a message that others may overtake
