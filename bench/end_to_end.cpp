@@ -87,7 +87,7 @@ figures run_pair(const std::string& program, const std::string& stack, const std
 }
 
 /// Runs a workload. `beside_others` are round trips while another pair of processes sends large messages. These share
-/// only the processors with them, so it shows how much of `beside_bulk` is due to the system's scheduler.
+/// only the processors with them, so the difference from `beside_bulk` is the cost of sharing a node and its link.
 figures run(const std::string& program, const std::string& stack, const std::string& workload) {
   if (workload != "beside_others") return run_pair(program, stack, workload);
   std::jthread others{[&](std::stop_token over) {

@@ -54,8 +54,6 @@ public:
 
 #else
 
-namespace {
-
 class seeded_clock final : public caf::actor_clock {
 public:
   time_point now() const noexcept override { return current_time; }
@@ -99,8 +97,6 @@ public:
 
   std::deque<caf::resumable*> jobs;
 };
-
-} // namespace
 
 class seeded_system::impl {
 public:
