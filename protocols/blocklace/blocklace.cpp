@@ -54,15 +54,16 @@ void blocklace::start(bool alone, lace_effects& out) {
 void blocklace::persist_all(lace_effects& out) {
   if (writes_.empty()) return;
   ++token_;
-  if (!own_unsent_.empty()) own_by_token_[token_] = std::exchange(own_unsent_, {});
   out.emplace_back(lace_persist{token_, std::exchange(writes_, {})});
 }
 
 void blocklace::persisted(std::uint64_t token, lace_effects& out) {
-  while (!own_by_token_.empty() && own_by_token_.begin()->first <= token) {
-    for (auto& wire : own_by_token_.begin()->second) out.emplace_back(lace_publish{std::move(wire)});
-    own_by_token_.erase(own_by_token_.begin());
-  }
+  for (; !own_unsent_.empty() && own_unsent_.front().token <= token; own_unsent_.pop_front())
+    out.emplace_back(lace_publish{std::move(own_unsent_.front().wire)});
+}
+
+bool blocklace::may_send(block_index b) const {
+  return own_unsent_.empty() || graph_[b].stored_at < own_unsent_.front().stored_at || graph_.creator(b) != self();
 }
 
 void blocklace::strip(std::span<const block_index> blocks, lace_effects& out) {
@@ -135,7 +136,7 @@ expected<block_id> blocklace::append_own(byte_view payload, lace_effects& out) {
   const auto index = graph_.place(b);
   if (index == no_block) return error{errc::permission_denied, "the domain does not allow this node to do that"};
   accept_one(index, out);
-  own_unsent_.push_back(b.wire);
+  own_unsent_.push_back({token_ + 1, stored_, b.wire}); // the next lace_persist has this token
   return b.id;
 }
 

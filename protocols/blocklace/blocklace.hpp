@@ -144,6 +144,9 @@ public:
   /// Members whose key was used on two nodes. Two of their blocks in the graph prove it.
   const std::set<identity>& forked() const noexcept { return forked_; }
 
+  /// Whether a block may be sent. An own one must be durable: after a crash, this node would sign another in its place.
+  bool may_send(block_index b) const;
+
   /// The block of `creator` with the highest seq, accepted or waiting.
   std::optional<shared_bytes> newest_of(const identity& creator) const;
 
@@ -205,9 +208,12 @@ private:
   std::set<identity> forked_;
   block_index own_tip_ = no_block;
   std::vector<key_value_write> writes_;
-  std::vector<shared_bytes> own_unsent_;
   std::uint64_t token_ = 0;
-  std::map<std::uint64_t, std::vector<shared_bytes>> own_by_token_;
+  struct unsent_block {
+    std::uint64_t token, stored_at;
+    shared_bytes wire;
+  };
+  std::deque<unsent_block> own_unsent_; ///< own blocks that are not durable yet, oldest first
   lace_stats stats_;
 };
 

@@ -280,6 +280,8 @@ void lace_sync::send_blocks(const identity& to, std::vector<block_index> blocks,
     return g[b].bare // accepted only from an archive
            || (until_ != no_block && !g.in_past(b, until_));
   });
+  const bool holds_back = std::erase_if(blocks, [&](block_index b) { return !lace_.may_send(b); }) > 0;
+  if (holds_back && until_ != no_block) uninformed_.insert(to); // peers get them from `publish`
   std::ranges::sort(blocks, {}, [&](block_index b) { return g[b].stored_at; });
   const auto budget = std::min(config_.answer_bytes_max, allowance(to, now));
   std::size_t sent = 0;
@@ -315,6 +317,7 @@ void lace_sync::on_blocks(const identity& from, msgpack_reader& in, time_ms now,
 void lace_sync::publish(const lace_publish& own, time_ms now, std::vector<peer_message>& send) {
   const auto body = message(kind::blocks, false, std::array{own.wire});
   for (const auto& p : peers_) send.push_back({p, body});
+  for (const auto& former : std::exchange(uninformed_, {})) send_root(former, send);
   stats_.blocks_sent += peers_.size();
   stats_.bytes_sent += peers_.size() * body.size();
   changed(now);

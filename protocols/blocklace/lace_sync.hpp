@@ -152,7 +152,8 @@ private:
   bool takes_archives_ = false;
   time_ms archive_after_ms_ = 0; ///< offers are accepted from this time on
   std::optional<archive_offer> offer_;
-  block_index until_ = no_block; ///< while a former member is answered: the last block that it may see
+  block_index until_ = no_block;  ///< while a former member is answered: the last block that it may see
+  std::set<identity> uninformed_; ///< former members that asked before their removal was durable
   lace_sync_stats stats_;
 };
 

@@ -165,6 +165,7 @@ TEST_CASE("random mixtures of faults violate no invariant") {
       1798308000118, // a node that left and came back believed for ever that it was a member
       1798309024234, // the event of an unknown publisher was skipped without a report
       1798310045686, // a history had a hole, because its sender had published before it joined
+      1798400004111, // a node sent its block before it was durable, crashed, and signed another one in its place
   };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {

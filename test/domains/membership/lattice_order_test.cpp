@@ -175,4 +175,26 @@ TEST_CASE("lattice: a restart restores the same state and the same order of bloc
           live.lattice.lace().graph()[live.lattice.lace().accepted()[i]].id);
 }
 
+TEST_CASE("an expelled member that asks gets the expulsion only when it is durable, and then without asking again") {
+  hand_node a{1}, b{2};
+  REQUIRE(a.write(configure_op(fake_advert(1, {a.id()}), 1)));
+  REQUIRE(a.add(b.id(), 10));
+  a.give_to(b);
+  const auto talk = [&] { // carries messages until none is left, but performs no writes
+    for (int round = 0; round < 8; ++round)
+      for (auto [from, to] : {std::pair{&a, &b}, std::pair{&b, &a}})
+        for (auto& effect : from->out)
+          if (auto* m = std::get_if<peer_message>(&effect); m && !m->body.empty())
+            (void)to->lattice.receive(from->id(), std::exchange(m->body, {}), 10, to->out);
+  };
+  REQUIRE(a.lattice.expel(b.id(), 10, a.out));
+  const auto token = std::get<lace_persist>(a.out.front()).token;
+  a.lattice.peer_up(b.id(), 10, a.out);
+  talk();
+  CHECK_FALSE(b.lattice.is_expelled(b.id()));
+  a.lattice.persisted(token, 10, a.out);
+  talk();
+  CHECK(b.lattice.is_expelled(b.id()));
+}
+
 } // namespace lattice_order_test
