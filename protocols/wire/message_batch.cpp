@@ -21,7 +21,7 @@ enum class payload_kind : std::uint8_t { alone = 0, tree = 1, list = 2, alone_fr
 /// Precedes the signature of a batch in the hash `root`. No message begins like this.
 constexpr std::string_view root_context = "hanse-payload-v3";
 
-/// Precedes a list of hashes in the hash that is signed.
+/// Begins the bytes that a list's signature covers, so that the signature is never valid for a message.
 constexpr std::string_view list_context = "hanse-list-v1";
 
 using salt_seed = std::array<std::byte, 32>;
@@ -49,7 +49,7 @@ std::vector<batch_salt> salts_of(const salt_seed& seed, std::size_t count) {
 /// Hashes messages part by part. What the messages of a burst, or consecutive bursts, share is hashed only once.
 class message_hasher {
 public:
-  /// `salts`: one for each message of a list. A tree adds them later, so it has none here.
+  /// For a list, pass one salt for each message. For a tree, pass none, because the tree salts its own leaves.
   explicit message_hasher(std::span<const batch_salt> salts) : salts_(salts) {}
 
   void set_head(byte_view head) noexcept { after_head_ = sha256_stream{}.add(head); }

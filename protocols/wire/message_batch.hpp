@@ -55,7 +55,7 @@ struct unopened_batch {
   std::vector<digest> hashes;         ///< one for each message
   digest root; ///< identifies the payload, to detect replays: the hash of the only message, or of a batch's signature
   signed_batch batch; ///< salts and signature of a batch, without its root; no salts: one message
-  /// What `signature` covers: the only message, or a list of hashes. None for a tree.
+  /// The hash of the only message or of its list, which `signature` covers. Empty for a tree.
   std::optional<digest> signed_hash;
   message_signature signature;
 };

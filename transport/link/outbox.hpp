@@ -27,7 +27,7 @@ public:
   using sender = std::function<expected<unit>(const key_pair&, std::span<const message_burst>)>;
 
   /// Passes the next messages to `send`, as many as fit into one payload of at most `room` bytes. Returns how many; 0
-  /// if none waits or fits. While large messages wait, every other payload is theirs. Messages from one source to one
+  /// if none waits or fits. While large messages wait, they get every second payload. Messages from one source to one
   /// destination stay in order. Errors: those of `send`; the messages stay in the queue.
   expected<std::size_t> send_next(std::size_t room, const sender& send);
 
