@@ -65,6 +65,7 @@ link_actor::behavior_type link_shell::make_behavior() {
       },
       [this](stop_atom, const error& why, bool graceful) {
         if (graceful && link_.state() == link_state::up) {
+          outbox_.stop_pacing();
           send_waiting(true); // the last messages
           run([&](auto& fx) { link_.finish(why, services_->now_ms(), fx); });
         } else {
@@ -90,7 +91,7 @@ void link_shell::run(F input) {
 }
 
 void link_shell::take(std::vector<outbound> messages) {
-  if (auto refused = outbox_.push(std::move(messages)); !refused.empty())
+  if (auto refused = outbox_.push(std::move(messages), services_->now_us()); !refused.empty())
     compat::send(self_, peers_.router, unsent_atom_v, std::move(refused),
                  error{errc::queue_full, "the link cannot keep up"});
   if (ended_) return; // returned to the router by `leave`
@@ -116,11 +117,13 @@ void link_shell::give_back_unsent() {
 /// answers need not wait for a long transfer. With `at_any_rate`, continues until the link accepts no more.
 void link_shell::send_waiting(bool at_any_rate) {
   link_effects effects;
-  const auto send = [&](const key_pair& key, std::span<const message_burst> messages) {
-    return link_.send_data(seal(key, messages, services_->random(), link_.batches()), effects);
+  const auto send = [&](const key_pair& key, std::span<const message_burst> messages, std::uint64_t receipt) {
+    auto sent = link_.send_data(seal(key, messages, services_->random(), link_.batches()), effects);
+    if (sent && receipt != 0) link_.ask_receipt(receipt, effects);
+    return sent;
   };
   while (!outbox_.empty() && (at_any_rate || !socket_ || socket_->pending() == 0)) {
-    auto sent = outbox_.send_next(link_.writable_budget(), send);
+    auto sent = outbox_.send_next(link_.writable_budget(), services_->now_us(), send);
     if (!sent) services_->counters.drop(sent.code());
     if (!sent || *sent == 0) break;
     services_->counters.batches_sent.inc();
@@ -144,6 +147,11 @@ void link_shell::perform(link_effects& effects) {
     if (auto channel = channel_binding(link_.session())) far.channel = std::make_shared<const join_channel>(*channel);
     compat::send(self_, peers_.router, link_up_atom_v, id_, std::move(far), caf::strong_actor_ptr{self_->ctrl()});
   }
+  write(effects.output); // first, so that a peer that waits for a receipt works while its payload is verified
+  if (effects.receipt != 0) {
+    outbox_.confirmed(effects.receipt, services_->now_us());
+    if (!outbox_.empty()) send_later();
+  }
   for (const auto& payload : effects.adverts) learn(payload);
   if (!effects.data.empty()) {
     std::vector<inbound> messages;
@@ -155,7 +163,6 @@ void link_shell::perform(link_effects& effects) {
     if (!messages.empty()) deliver(std::move(messages), size);
   }
   pause_if_due();
-  write(effects.output);
   if (effects.closed) end(*effects.closed);
   schedule_tick();
 }
@@ -310,6 +317,7 @@ void link_shell::schedule_tick() {
   timer_.set(self_, due, now, [this] {
     run([this](auto& fx) { link_.tick(services_->now_ms(), fx); });
     measure();
+    if (!outbox_.empty()) send_later(); // a receipt may be overdue
   });
 }
 

@@ -37,15 +37,6 @@ void set_no_delay(int fd) {
 #endif
 }
 
-/// Limits the received bytes that wait in the system, if the peer is on this machine. Only distant peers need the
-/// megabytes that the system would allow, and small messages would wait behind them.
-socket_fd limit_unread(socket_fd fd) {
-  const auto from = source_network(fd);
-  const bool is_loopback = (from.size() == 4 && from[0] == 127) || from == std::string(8, '\0');
-  if (is_loopback) setsockopt(fd.get(), SOL_SOCKET, SO_RCVBUF, &loopback_unread_max, sizeof loopback_unread_max);
-  return fd;
-}
-
 expected<sockaddr_un> unix_address(const std::string& path) {
   sockaddr_un a{};
   a.sun_family = AF_UNIX;
@@ -127,7 +118,7 @@ expected<socket_fd> listen_unix(const std::string& path) {
 expected<std::optional<socket_fd>> accept_from(const socket_fd& listener) {
   for (;;) {
     const int fd = ::accept4(listener.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (fd >= 0) return std::optional{limit_unread(socket_fd{fd})};
+    if (fd >= 0) return std::optional{socket_fd{fd}};
     if (errno == EAGAIN) return std::optional<socket_fd>{};
     if (errno != EINTR && errno != ECONNABORTED && errno != EPROTO) return system_error(errc::io_error, "accept");
   }
@@ -174,7 +165,7 @@ expected<socket_fd> connect_tcp(const std::string& host, std::uint16_t port, int
     if (fd.get() < 0) return system_error(errc::io_error, "socket");
     set_no_delay(fd.get());
     auto done = connect_within(fd.get(), a->ai_addr, a->ai_addrlen, timeout_ms, cancelled);
-    if (done) return limit_unread(std::move(fd));
+    if (done) return fd;
     last = done.error();
     if (last == errc::cancelled) break;
   }

@@ -15,10 +15,6 @@ struct sockaddr;
 
 namespace hanse {
 
-/// The receive buffer of a connection within one machine; Linux doubles it. Larger: small messages wait longer behind
-/// large ones. Smaller: it does not hold a whole payload, and transfers slow down.
-inline constexpr int loopback_unread_max = 400 * 1024;
-
 /// An open descriptor that closes itself unless it is released.
 class socket_fd {
 public:

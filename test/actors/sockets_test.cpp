@@ -68,25 +68,6 @@ TEST_CASE("a name that stands for this machine is refused unless private address
   CHECK(connect_tcp("localhost", local_port(*listener), 10'000, never, true));
 }
 
-TEST_CASE("both ends of a connection within this machine limit what waits unread") {
-  const auto buffer_of = [](int fd) {
-    int size = 0;
-    socklen_t length = sizeof size;
-    getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, &length);
-    return size;
-  };
-  const socket_fd sample{socket(AF_INET, SOCK_STREAM, 0)}; // shows what this system makes of the limit
-  setsockopt(sample.get(), SOL_SOCKET, SO_RCVBUF, &loopback_unread_max, sizeof loopback_unread_max);
-  const auto listener = listen_tcp("127.0.0.1", 0).value();
-  const auto never = [] { return false; };
-  const auto dialled = connect_tcp("127.0.0.1", local_port(listener), 10'000, never, true).value();
-  pollfd waiting{listener.get(), POLLIN, 0};
-  REQUIRE(poll(&waiting, 1, 10'000) == 1);
-  const auto accepted = accept_from(listener).value();
-  CHECK(buffer_of(dialled.get()) == buffer_of(sample.get()));
-  CHECK(buffer_of(accepted->get()) == buffer_of(sample.get()));
-}
-
 namespace {
 
 /// A socket whose far side is a plain descriptor, and how often it was said to be ready.

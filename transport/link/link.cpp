@@ -100,7 +100,7 @@ void link::on_frame(const frame_view& f, link_effects& fx) {
   case frame_kind::ping:
     return on_ping(f.payload, fx);
   case frame_kind::pong:
-    return on_pong(f.payload);
+    return on_pong(f.payload, fx);
   case frame_kind::bye:
     return on_bye(f.payload, fx);
   }
@@ -144,9 +144,13 @@ void link::on_ping(byte_view payload, link_effects& fx) {
   put(frame_kind::pong, pong, fx);
 }
 
-void link::on_pong(byte_view payload) {
+void link::on_pong(byte_view payload, link_effects& fx) {
   const auto size = (tells_time_ ? 2 : 1) * sizeof(ping_bytes);
-  if (!ping_out_ || payload.size() != size || !equal(payload.first(sizeof(ping_bytes)), *ping_out_)) return;
+  if (payload.size() != size) return;
+  if (const auto ping = payload.first(sizeof(ping_bytes)); !ping_out_ || !equal(ping, *ping_out_)) {
+    fx.receipt = decode_ping(ping);
+    return;
+  }
   ping_out_.reset();
   metrics_.sample_rtt(now_ - last_ping_);
   if (tells_time_) metrics_.sample_clock(decode_ping(payload.last(sizeof(ping_bytes))), last_ping_, now_);

@@ -41,6 +41,7 @@ struct link_effects {
   bytes output;                      ///< to be sent to the peer; report it with `written`
   std::vector<shared_bytes> data;    ///< payloads of data frames, slices of one buffer per chunk
   std::vector<shared_bytes> adverts; ///< payloads of adverts frames
+  std::uint64_t receipt = 0;         ///< the latest that has arrived, see `ask_receipt`; 0: none
   std::optional<link_up> up;         ///< once
   std::optional<error> closed;       ///< once; nothing happens after it
 };
@@ -74,6 +75,10 @@ public:
   /// (over `writable_budget`).
   expected<unit> send_data(byte_view payload, link_effects& fx);
   expected<unit> send_adverts(byte_view payload, link_effects& fx);
+
+  /// Asks the peer to return `number` when it has read everything before. It does so as the answer to a ping.
+  /// Precondition: the link is up.
+  void ask_receipt(std::uint64_t number, link_effects& fx);
 
   /// Encrypts the rest of the frames. Call it after each burst.
   void flush(time_ms now, link_effects& fx);
@@ -122,7 +127,7 @@ private:
   void on_hello(byte_view payload, link_effects& fx);
   void on_payload(byte_view payload, std::vector<shared_bytes>& into, link_effects& fx);
   void on_ping(byte_view payload, link_effects& fx);
-  void on_pong(byte_view payload);
+  void on_pong(byte_view payload, link_effects& fx);
   void on_bye(byte_view payload, link_effects& fx);
   void send_ping(link_effects& fx);
   expected<unit> send_frame(frame_kind kind, byte_view payload, link_effects& fx);

@@ -46,6 +46,12 @@ expected<unit> link::send_frame(frame_kind kind, byte_view payload, link_effects
   return ok();
 }
 
+void link::ask_receipt(std::uint64_t number, link_effects& fx) {
+  const auto before = fx.output.size();
+  put(frame_kind::ping, encode_ping(number), fx);
+  account(before, fx);
+}
+
 std::size_t link::writable_budget() const noexcept {
   if (state_ != link_state::up || pending() >= config_.pending_max) return 0;
   const auto room = config_.pending_max - pending();

@@ -9,7 +9,14 @@ bool outbox::is_bulk(const outbound& m) const {
          (!bulk_pairs_.empty() && bulk_pairs_.contains({m.message.source, m.message.destination}));
 }
 
-std::vector<outbound> outbox::push(std::vector<outbound> messages) {
+/// A small message shares the link if it is not part of the transfer itself.
+void outbox::note_small(const envelope& message, time_us now) {
+  if (!last_bulk_.first || last_bulk_ == pair{message.source, message.destination}) return;
+  const auto span_us = message.kind == message_kind::tell ? shared_by_other_us : shared_by_request_us;
+  shared_until_ = std::max(shared_until_, now + span_us);
+}
+
+std::vector<outbound> outbox::push(std::vector<outbound> messages, time_us now) {
   std::vector<outbound> quick, bulk, refused;
   for (auto& m : messages) {
     if (bytes_ > outbox_bytes_max) {
@@ -18,21 +25,28 @@ std::vector<outbound> outbox::push(std::vector<outbound> messages) {
     }
     bytes_ += queue_cost(m);
     size_ += m.count;
-    const bool is_large = is_bulk(m);
-    if (is_large) ++bulk_pairs_[{m.message.source, m.message.destination}];
-    if (!is_large && !bulk_pairs_.empty()) payload_target_ = payload_target_min;
-    (is_large ? bulk : quick).push_back(std::move(m));
+    if (is_bulk(m)) {
+      last_bulk_ = {m.message.source, m.message.destination};
+      ++bulk_pairs_[last_bulk_];
+      bulk.push_back(std::move(m));
+    } else {
+      note_small(m.message, now);
+      quick.push_back(std::move(m));
+    }
   }
   if (!quick.empty()) quick_.batches.push_back({std::move(quick)});
   if (!bulk.empty()) bulk_.batches.push_back({std::move(bulk), quick_.done + quick_.batches.size()});
   return refused;
 }
 
-expected<std::size_t> outbox::send_next(std::size_t room, const sender& send) {
-  if (empty()) return std::size_t{0};
+expected<std::size_t> outbox::send_next(std::size_t room, time_us now, const sender& send) {
+  const bool is_shared = now < shared_until_;
+  if (is_shared) payload_target_ = payload_target_min;
   const auto may_go = [this](const batch& b) { return b.after <= quick_.done; };
-  const bool is_bulk_due = bulk_next_ && !bulk_.batches.empty() && may_go(bulk_.batches.front());
-  auto& from = quick_.batches.empty() || is_bulk_due ? bulk_ : quick_;
+  const bool has_bulk = !bulk_.batches.empty() && may_go(bulk_.batches.front()) && (!is_shared || window_.is_open(now));
+  if (!has_bulk && quick_.batches.empty()) return std::size_t{0};
+  const bool sends_bulk = has_bulk && (bulk_next_ || quick_.batches.empty());
+  auto& from = sends_bulk ? bulk_ : quick_;
   const auto& first = from.batches.front().messages[from.gone];
   room = std::min(room, payload_size_max);
   if (room < queue_cost(first) + payload_overhead_max) return std::size_t{0};
@@ -53,10 +67,10 @@ expected<std::size_t> outbox::send_next(std::size_t room, const sender& send) {
     const auto rest = std::span{b.messages}.subspan(std::exchange(skip, 0));
     if (!may_go(b) || !std::ranges::all_of(rest, add)) break;
   }
-  HANSE_CHECK(send(*first.signer, messages));
+  HANSE_CHECK(send(*first.signer, messages, sends_bulk && is_shared ? window_.sent(now) : 0));
   remove(from, messages.size());
   payload_target_ = std::min(payload_target_ + used / payload_growth_divisor, payload_target_max);
-  bulk_next_ = &from == &quick_;
+  bulk_next_ = !sends_bulk;
   return count;
 }
 

@@ -1,9 +1,11 @@
 // The queue of messages for one link. It batches messages from the same source for one signature, and lets small
-// messages overtake large ones from others. Messages for a node without a link wait in the pool (pool.hpp).
+// messages overtake large ones from others. While both kinds share the link, large ones are paced (send_window.hpp).
+// Messages for a node without a link wait in the pool (pool.hpp).
 #pragma once
 
 #include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/link/outbound.hpp"
+#include "hanse/transport/link/send_window.hpp"
 
 #include <functional>
 #include <list>
@@ -13,23 +15,32 @@ namespace hanse {
 
 inline constexpr std::size_t outbox_bytes_max = 64 << 20; ///< bytes that wait for a link; more are refused
 /// Bytes of messages under one signature. With more, a small message waits longer behind large ones; with less, signing
-/// costs more. So the target falls to its minimum when a small message has to overtake, and then grows again.
+/// costs more. So the target stays at its minimum while the link is shared, and then grows again.
 inline constexpr std::size_t payload_target_min = 144 * 1024, payload_target_max = 576 * 1024;
 inline constexpr std::size_t payload_growth_divisor = 64;  ///< bytes that are sent until the target grows by one
 inline constexpr std::size_t bulk_message_min = 16 * 1024; ///< bytes of a message that others may overtake
+/// How long a link counts as shared after a small request or answer, and after another small message. The second is
+/// short, so that heartbeats do not slow down every transfer.
+inline constexpr time_us shared_by_request_us = 2'000'000, shared_by_other_us = 100'000;
 
 class outbox {
 public:
   /// Adds messages at the end. Returns those for which there is no room.
-  std::vector<outbound> push(std::vector<outbound> messages);
+  std::vector<outbound> push(std::vector<outbound> messages, time_us now);
 
-  /// Signs a batch of messages with the key, and sends it.
-  using sender = std::function<expected<unit>(const key_pair&, std::span<const message_burst>)>;
+  /// Signs a batch of messages with the key, and sends it. Then it asks for the receipt, unless that is 0.
+  using sender = std::function<expected<unit>(const key_pair&, std::span<const message_burst>, std::uint64_t receipt)>;
 
   /// Passes the next messages to `send`, as many as fit into one payload of at most `room` bytes. Returns how many; 0
-  /// if none waits or fits. While large messages wait, they get every second payload. Messages from one source to one
-  /// destination stay in order. Errors: those of `send`; the messages stay in the queue.
-  expected<std::size_t> send_next(std::size_t room, const sender& send);
+  /// if none may go now. Call it again after a receipt, and every few seconds. While large messages wait, they get at
+  /// most every second payload. Messages from one source to one destination stay in order. Errors: those of `send`; the
+  /// messages stay in the queue.
+  expected<std::size_t> send_next(std::size_t room, time_us now, const sender& send);
+
+  void confirmed(std::uint64_t receipt, time_us now) { window_.confirmed(receipt, now); }
+
+  /// Lets large messages go without waiting for receipts, because the link is about to close.
+  void stop_pacing() noexcept { shared_until_ = 0; }
 
   /// Takes back everything that was not sent.
   std::vector<outbound> take_all();
@@ -50,12 +61,16 @@ private:
   };
   using pair = std::pair<identity, identity>; ///< source, destination
 
+  void note_small(const envelope& message, time_us now);
   bool is_bulk(const outbound& m) const;
   void remove(lane& from, std::size_t count); ///< messages or bursts
 
   lane quick_, bulk_;
   std::map<pair, std::size_t> bulk_pairs_; ///< the pairs with messages in `bulk_`, and how many
+  pair last_bulk_;                         ///< of the last large message
   bool bulk_next_ = false;
+  time_us shared_until_ = 0;
+  send_window window_;
   std::size_t payload_target_ = payload_target_min;
   std::size_t size_ = 0;
   std::size_t bytes_ = 0;

@@ -36,9 +36,10 @@ void sim_node::on_event(sim_event& e) {
   if (e.what == sim_event::kind::data) machine.received(e.bytes, local(), fx);
   if (e.what == sim_event::kind::closed) machine.disconnected(e.why, fx);
   machine.flush(local(), fx);
-  const bool is_quiet = !fx.up && !fx.closed && fx.data.empty() && fx.adverts.empty(); // a ping, for example
+  if (!c->queue.empty()) life_->dirty.insert(id); // it waits for a receipt, which is here or overdue
+  const bool is_quiet = c->queue.empty() && !fx.up && !fx.closed && fx.data.empty() && fx.adverts.empty();
   settle(id, std::move(fx));
-  if (!is_quiet) finish();
+  if (!is_quiet) finish(); // most events are pings
 }
 
 void sim_node::open_link(link_id id, link_role role, endpoint_id endpoint, const std::optional<identity>& expected) {
@@ -79,6 +80,7 @@ void sim_node::settle(link_id id, link_effects fx) {
     world_.record(trace_kind::link_up, index_, world_.owner(c.peer), id);
     router_now().link_up(id, link_port{id}, {c.peer, fx.up->theirs.id_floor, fx.up->theirs.life});
   }
+  if (fx.receipt != 0) c.queue.confirmed(fx.receipt, local() * 1000);
   const auto peer = c.peer;
   for (const auto& payload : fx.adverts) {
     if (const auto wires = decode_adverts(payload.view()))
@@ -119,6 +121,11 @@ void sim_node::end_link(link_id id, const error& why) {
 }
 
 void sim_node::close(const pool_effects::closing& what) {
+  if (auto* c = connection_of(what.link); c && !c->queue.empty()) { // what is queued leaves first
+    c->queue.stop_pacing();
+    life_->dirty.insert(what.link);
+  }
+  flush_links();
   auto* c = connection_of(what.link);
   if (!c) return;
   auto& machine = c->machine;
@@ -164,7 +171,8 @@ void sim_node::arm(link_id id, connection& c) {
 void sim_node::to_link(link_id id, std::vector<outbound> messages) {
   auto* c = connection_of(id);
   if (!c) return router_now().unsent(std::move(messages), {errc::link_closed, "the link has closed"});
-  router_now().unsent(c->queue.push(std::move(messages)), {errc::queue_full, "the link cannot keep up"});
+  router_now().unsent(c->queue.push(std::move(messages), local() * 1000),
+                      {errc::queue_full, "the link cannot keep up"});
   life_->dirty.insert(id);
 }
 
@@ -174,13 +182,13 @@ void sim_node::flush_links() {
     auto& c = *connection_of(id);
     if (c.machine.state() != link_state::up) continue; // it ends soon, and then returns its queue
     link_effects fx;
-    const outbox::sender send = [&](const key_pair& key, std::span<const message_burst> messages) {
+    const outbox::sender send = [&](const key_pair& key, auto messages, std::uint64_t receipt) {
       for (const auto& payload : world_.signing.seal(key, messages, random_)) send_payload(c, payload, fx);
+      if (receipt != 0) c.machine.ask_receipt(receipt, fx);
       return ok();
     };
-    while (*c.queue.send_next(c.machine.writable_budget(), send) > 0) {
-    }
-    if (!c.queue.empty()) life_->dirty.insert(id); // the link has room again after `settle`
+    while (*c.queue.send_next(c.machine.writable_budget(), local() * 1000, send) > 0)
+      if (!c.queue.empty()) life_->dirty.insert(id); // the link has room again after `settle`
     c.machine.flush(local(), fx);
     settle(id, std::move(fx));
   }

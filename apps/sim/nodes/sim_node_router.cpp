@@ -35,7 +35,6 @@ void sim_node::perform(router_effects out) {
     for (const auto& link : news.links) send_adverts(link.as<link_port>().id, frames);
   }
   for (auto& batch : out.to_links) to_link(batch.link.as<link_port>().id, std::move(batch.messages));
-  if (!out.close.empty()) flush_links(); // what is queued leaves before links close
   for (const auto& c : out.close) close(c);
   for (const auto& request : out.dial) dial(request);
   for (const auto& change : out.peers) domain_link(change.peer, change.is_up);

@@ -33,11 +33,15 @@ std::vector<outbound> messages_of(std::uint8_t signer, std::uint64_t first_id, s
 struct sender : link_pair {
   outbox box;
 
+  void push(std::vector<outbound> messages) { CHECK(box.push(std::move(messages), now * 1000).empty()); }
+
   std::size_t send_next() {
-    const auto sign = [this](const key_pair& key, std::span<const message_burst> messages) {
-      return a.machine->send_data(seal(key, messages, random, a.machine->batches()), a.fx);
+    const auto sign = [this](const key_pair& key, std::span<const message_burst> messages, std::uint64_t receipt) {
+      auto sent = a.machine->send_data(seal(key, messages, random, a.machine->batches()), a.fx);
+      if (receipt != 0) a.machine->ask_receipt(receipt, a.fx);
+      return sent;
     };
-    return box.send_next(a.machine->writable_budget(), sign).value();
+    return box.send_next(a.machine->writable_budget(), now * 1000, sign).value();
   }
 
   /// Sends until nothing waits or the link takes no more; the number of messages in each payload.
@@ -52,6 +56,7 @@ struct sender : link_pair {
   /// The ids that have arrived.
   std::vector<message_id> received() {
     run();
+    box.confirmed(a.receipt, now * 1000);
     std::vector<message_id> ids;
     for (const auto& payload : b.data) {
       const auto opened = open(payload).value();
@@ -66,10 +71,10 @@ struct sender : link_pair {
 TEST_CASE("messages of one sender leave in order under one signature, even if they were added in several calls") {
   sender s;
   s.up();
-  CHECK(s.box.push(messages_of(1, 1, 3)).empty());
-  CHECK(s.box.push(messages_of(1, 4, 2)).empty());
-  CHECK(s.box.push(messages_of(2, 6, 1)).empty());
-  CHECK(s.box.push(messages_of(1, 7, 1)).empty());
+  s.push(messages_of(1, 1, 3));
+  s.push(messages_of(1, 4, 2));
+  s.push(messages_of(2, 6, 1));
+  s.push(messages_of(1, 7, 1));
   CHECK(s.box.size() == 7);
   CHECK(s.send() == std::vector<std::size_t>{5, 1, 1});
   CHECK(s.box.empty());
@@ -87,9 +92,9 @@ TEST_CASE("a burst counts as all its messages, and is signed separately if it do
   burst[0].count = 600;
   auto next = burst;
   next[0].message.id = 601;
-  CHECK(s.box.push(burst).empty());
-  CHECK(s.box.push(next).empty());
-  CHECK(s.box.push(messages_of(1, 1201, 2)).empty());
+  s.push(burst);
+  s.push(next);
+  s.push(messages_of(1, 1201, 2));
   CHECK(s.box.size() == 1202);
   CHECK(s.send() == std::vector<std::size_t>{600, 602});
   CHECK(s.box.size() == 0);
@@ -101,8 +106,8 @@ TEST_CASE("a burst counts as all its messages, and is signed separately if it do
 TEST_CASE("large messages share a signature up to a size, and a larger message gets its own") {
   sender s;
   s.up();
-  CHECK(s.box.push(messages_of(1, 1, 5, payload_target_min / 2 - 1000)).empty());
-  CHECK(s.box.push(messages_of(1, 6, 1, body_size_max)).empty());
+  s.push(messages_of(1, 1, 5, payload_target_min / 2 - 1000));
+  s.push(messages_of(1, 6, 1, body_size_max));
   CHECK(s.send().front() == 2);
 }
 
@@ -116,11 +121,11 @@ TEST_CASE("more large messages share a signature during a long transfer, until a
     s.run();
     return count;
   };
-  CHECK(s.box.push(messages_of(1, 1, 600, 64 * 1024)).empty());
+  s.push(messages_of(1, 1, 600, 64 * 1024));
   CHECK(next() == 2);
   while (s.box.size() > 50) (void)next();
   CHECK(next() == 8);
-  CHECK(s.box.push(messages_of(2, 1, 1)).empty());
+  s.push(messages_of(2, 1, 1));
   CHECK(next() == 1);
   CHECK(next() == 2);
 }
@@ -133,7 +138,7 @@ TEST_CASE("messages with many dependencies do not make a payload too long for a 
   for (std::uint64_t i = 1; i <= causal_deps_max; ++i)
     place.deps.push_back({key_of(2).identity(), key_of(3).identity(), i << 40, i << 40, i << 40});
   for (auto& m : messages) m.message.stream = place;
-  CHECK(s.box.push(std::move(messages)).empty());
+  s.push(std::move(messages));
   (void)s.send();
   CHECK(s.received().size() == 450);
 }
@@ -141,33 +146,68 @@ TEST_CASE("messages with many dependencies do not make a payload too long for a 
 TEST_CASE("small messages overtake large ones of other pairs, but not of the same pair") {
   sender s;
   s.up();
-  CHECK(s.box.push(messages_of(1, 1, 4, payload_target_min - 1000)).empty());
-  CHECK(s.box.push(messages_of(1, 5, 1)).empty()); // between the same two
-  CHECK(s.box.push(messages_of(2, 6, 2)).empty());
+  s.push(messages_of(1, 1, 4, payload_target_min - 1000));
+  s.push(messages_of(1, 5, 1)); // between the same two
+  s.push(messages_of(2, 6, 2));
+  s.box.stop_pacing();
   CHECK(s.send() == std::vector<std::size_t>{2, 1, 1, 1, 2});
   CHECK(s.received() == std::vector<message_id>{6, 7, 1, 2, 3, 4, 5});
-  CHECK(s.box.push(messages_of(1, 8, 1)).empty()); // nothing large waits any more
-  CHECK(s.box.push(messages_of(2, 9, 1, payload_target_min)).empty());
+  s.push(messages_of(1, 8, 1)); // nothing large waits any more
+  s.push(messages_of(2, 9, 1, payload_target_min));
   (void)s.send();
   CHECK(s.received().back() == 9);
+}
+
+TEST_CASE("while small messages share the link, each large payload waits for the receipt of the last one") {
+  sender s;
+  s.up();
+  s.push(messages_of(1, 1, 3, payload_target_min));
+  s.push(messages_of(2, 4, 1));
+  CHECK(s.send().size() == 2);
+  s.push(messages_of(2, 5, 1));
+  CHECK(s.send().size() == 1);
+  CHECK(s.received() == std::vector<message_id>{4, 1, 5});
+  CHECK(s.send().size() == 1);
+  CHECK(s.received().back() == 2);
+}
+
+TEST_CASE("a small request slows a transfer down for longer than a heartbeat, and its own messages do not") {
+  const auto is_paced = [](std::uint8_t signer, message_kind kind, time_us after_us) {
+    sender s;
+    s.up();
+    s.push(messages_of(1, 1, 1, payload_target_min));
+    (void)s.send();
+    auto small = messages_of(signer, 2, 1);
+    small[0].message.kind = kind;
+    s.push(std::move(small));
+    s.now += after_us / 1000;
+    s.push(messages_of(1, 3, 3, payload_target_min));
+    (void)s.send();
+    return !s.box.empty();
+  };
+  CHECK(is_paced(2, message_kind::tell, 0));
+  CHECK_FALSE(is_paced(2, message_kind::tell, shared_by_other_us));
+  CHECK(is_paced(2, message_kind::ask, shared_by_other_us));
+  CHECK_FALSE(is_paced(2, message_kind::ask, shared_by_request_us));
+  CHECK_FALSE(is_paced(1, message_kind::ask, 0));
 }
 
 TEST_CASE("a large message does not overtake earlier small ones of the same pair") {
   sender s;
   s.up();
-  CHECK(s.box.push(messages_of(2, 1, 1)).empty());
-  CHECK(s.box.push(messages_of(1, 2, 1)).empty());
-  CHECK(s.box.push(messages_of(1, 3, 1, payload_target_min)).empty());
+  s.push(messages_of(2, 1, 1));
+  s.push(messages_of(1, 2, 1));
+  s.push(messages_of(1, 3, 1, payload_target_min));
   (void)s.send();
   CHECK(s.received() == std::vector<message_id>{1, 2, 3});
 }
 
 TEST_CASE("messages that the link does not accept stay, and can be taken back") {
   sender s;
-  CHECK(s.box.push(messages_of(1, 1, 3)).empty());
+  s.push(messages_of(1, 1, 3));
   CHECK(s.send().empty()); // not up yet
   s.up();
-  CHECK(s.box.push(messages_of(1, 4, 10, body_size_max)).empty());
+  s.push(messages_of(1, 4, 10, body_size_max));
   const auto sent = s.send();
   const auto rest = s.box.take_all();
   CHECK(s.box.empty());
@@ -183,7 +223,7 @@ TEST_CASE("a full outbox returns the newest messages") {
   for (std::uint64_t i = 1; i <= 100; ++i) {
     auto one = messages_of(1, i, 1, 0);
     one[0].message.body = body;
-    refused += box.push(std::move(one)).size();
+    refused += box.push(std::move(one), 0).size();
   }
   CHECK(refused > 20);
   CHECK(box.size() + refused == 100);
