@@ -4,6 +4,7 @@
 
 #include "hanse/crypto/bytes.hpp"
 
+#include <functional>
 #include <initializer_list>
 
 namespace hanse {
@@ -31,3 +32,12 @@ inline digest blake2b_256(byte_view data) noexcept {
 digest blake2b_256_keyed(std::span<const std::byte, 32> key, byte_view data) noexcept;
 
 } // namespace hanse
+
+template <>
+struct std::hash<hanse::digest> {
+  std::size_t operator()(const hanse::digest& d) const noexcept {
+    std::size_t h;
+    std::memcpy(&h, d.bytes.data(), sizeof h);
+    return h;
+  }
+};

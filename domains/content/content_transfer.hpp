@@ -4,6 +4,8 @@
 
 #include "hanse/domains/storage/storage_protocol.hpp"
 
+#include <unordered_set>
+
 namespace hanse {
 
 /// Stores content in this node's block store. Blocks that are there already cost nothing.
@@ -79,7 +81,7 @@ private:
   std::vector<identity> providers_;
   eris_decoder decoder_;
   content_progress progress_;
-  std::set<digest> asked_, ready_;
+  std::unordered_set<digest> asked_, ready_;
   std::optional<error> failed_;
 };
 

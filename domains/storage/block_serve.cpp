@@ -90,14 +90,14 @@ std::size_t block_exchange::serve_one(const identity& to, std::size_t bytes_max,
   return bytes + looked;
 }
 
-/// Answers members in turns, so that one with many requests delays nobody: each gets one message, or a part of one
-/// while others wait. The bytes sent between two ticks are bounded, and the rest follows at the next tick.
+/// Answers members in turns, so that one with many requests delays nobody. The bytes sent between two ticks are
+/// bounded, and the rest follows at the next tick.
 void block_exchange::serve(block_effects& out) {
   while (!waiting_.empty() && !failed_ && served_bytes_ < config_.serve_bytes_step) {
     auto at = served_last_ ? waiting_.upper_bound(*served_last_) : waiting_.begin();
     if (at == waiting_.end()) at = waiting_.begin();
     served_last_ = *at;
-    served_bytes_ += serve_one(*served_last_, waiting_.size() > 1 ? config_.serve_bytes_turn : message_bytes_max, out);
+    served_bytes_ += serve_one(*served_last_, config_.serve_bytes_turn, out);
   }
 }
 

@@ -67,12 +67,3 @@ expected<block> decode_block(shared_bytes wire);
 bool verify_signature(const block& b) noexcept;
 
 } // namespace hanse
-
-template <>
-struct std::hash<hanse::digest> {
-  std::size_t operator()(const hanse::digest& d) const noexcept {
-    std::size_t h;
-    std::memcpy(&h, d.bytes.data(), sizeof h);
-    return h;
-  }
-};

@@ -197,10 +197,9 @@ void directory::change() {
 std::size_t directory::learn(const std::vector<bytes>& wires, const identity& from) {
   std::size_t count = 0;
   for (const auto& wire : wires) {
+    if (from && is_known(wire)) continue;
     if (const auto theirs = advert_summary::decode(wire)) {
       complete(*theirs, from);
-    } else if (from && is_known(wire)) {
-      continue;
     } else if (!is_stranger(from) || shared_.take(from, scope_.now()) == 0) {
       if (!admit(wire, from)) continue;
       ++count;

@@ -113,11 +113,11 @@ void sim_node::equivocate() {
 /// chains of its topics anew.
 void sim_node::relapse() {
   const auto is_shared = [](const auto& entry) { return !is_of_router(entry.first.first); };
-  auto old = std::exchange(backup_, disk_);
+  auto old = std::exchange(backup_, disk_.read());
   std::erase_if(backup_, [&](const auto& entry) { return !is_shared(entry); });
   if (old.empty()) return; // the first call only makes the copy
-  std::erase_if(disk_, is_shared);
-  disk_.insert(old.begin(), old.end());
+  std::erase_if(disk_.read(), is_shared);
+  disk_.read().insert(old.begin(), old.end());
   const auto forgotten = [](const write_request& r) { return !is_of_router(r.records.front().table); };
   std::erase_if(life_->waiting, forgotten);
   std::erase_if(life_->committing, forgotten);

@@ -39,7 +39,7 @@ sim_node::life_state::life_state(sim_node& n)
     : router(n.key_, directory_options_of(n.world_), pool_config_of(n.node_id()), n.random_, n, n.local() * 1000),
       nonce(n.random_.next_u64()) {
   std::vector<record> records;
-  for (const auto& [where, value] : n.disk_)
+  for (const auto& [where, value] : n.disk_.read())
     if (is_of_router(where.first)) records.push_back({where.first, where.second, value});
   for (const auto& why : router.restore(records)) n.dropped(nullptr, why);
 }
@@ -261,12 +261,7 @@ void sim_node::begin_commit() {
 
 void sim_node::apply(std::vector<write_request>& group) {
   for (auto& request : group)
-    for (auto& r : request.records) {
-      if (r.value.empty())
-        disk_.erase({r.table, r.key});
-      else
-        disk_[{std::move(r.table), std::move(r.key)}] = std::move(r.value);
-    }
+    for (auto& r : request.records) disk_.write(std::move(r));
 }
 
 void sim_node::end_commit() {

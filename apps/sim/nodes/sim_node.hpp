@@ -2,6 +2,7 @@
 // code around the router does what link_shell, domain_shell and topic_shell do in actors/. Internal to the simulator.
 #pragma once
 
+#include "hanse/sim/nodes/sim_disk.hpp"
 #include "hanse/sim/world.hpp"
 
 #include "hanse/domains/domain_node.hpp"
@@ -216,8 +217,8 @@ private:
   bool keep_contacts_ = false;
   std::int64_t skew_ms_ = 0, jump_ms_ = 0;
   time_ms paused_until_ = 0;
-  std::map<std::pair<std::string, bytes>, bytes> disk_; ///< by table and key
-  std::unique_ptr<life_state> life_;                    ///< null while the node is down
+  sim_disk disk_;
+  std::unique_ptr<life_state> life_; ///< null while the node is down
   std::uint64_t lives_ = 0;
   std::uint64_t down_ = 0;                ///< number of stops; a restart after an earlier one is void
   std::optional<std::uint64_t> crash_in_; ///< number of commits before a crash
@@ -226,8 +227,8 @@ private:
   time_ms crash_down_ms_ = 0;
   std::optional<byzantine_behaviour> behaviour_;
   std::deque<shared_bytes> remembered_;
-  bool enters_ = false;                                   ///< the operator wants the node to be a member
-  std::map<std::pair<std::string, bytes>, bytes> backup_; ///< old copy of a byzantine node's disk
+  bool enters_ = false;       ///< the operator wants the node to be a member
+  sim_disk::contents backup_; ///< old copy of a byzantine node's disk
 };
 
 } // namespace hanse::sim

@@ -29,7 +29,7 @@ sim_node::services::services(sim_node& n) : domain(n.key_, n.random_, domain_pro
 void sim_node::start_domain() {
   life_->shared = std::make_unique<services>(*this);
   auto& s = *life_->shared;
-  for (const auto& [where, value] : disk_) {
+  for (const auto& [where, value] : disk_.read()) {
     if (is_of_router(where.first) || where.first == topics_table) continue;
     if (const auto done = s.domain.restore(where.first, where.second, value); !done)
       world_.drop(index_, 0, done.error().code);

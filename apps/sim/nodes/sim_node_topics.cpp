@@ -18,9 +18,9 @@ const protocol_id topics_protocol{std::string{topics_protocol_name}, 1, 0};
 
 /// Chooses epochs above those of earlier lives, whatever the clock says. Byzantine nodes may reuse old ones.
 void sim_node::start_topics() {
-  const auto old = disk_.find({std::string{topics_table}, to_bytes(life_key)});
+  const auto old = disk_.read().find({std::string{topics_table}, to_bytes(life_key)});
   auto epoch = std::min(local() * 1000, wire_number_max);
-  if (old != disk_.end()) {
+  if (old != disk_.read().end()) {
     const auto before = number_in(old->second);
     epoch = behaviour_ == byzantine_behaviour::equivocate ? before : std::max(epoch, before + topic_epochs_max);
   }
@@ -29,7 +29,7 @@ void sim_node::start_topics() {
     auto& s = *life_->shared;
     s.topics.emplace(node_id(), world_.signing.events(), random_);
     topics_effects out;
-    for (const auto& [where, value] : disk_)
+    for (const auto& [where, value] : disk_.read())
       if (where.first == topics_table && where.second != to_bytes(life_key))
         (void)s.topics->add_advert(value, local(), out);
     std::erase_if(out, [](const auto& e) { return std::holds_alternative<topic_known>(e); }); // they are already stored

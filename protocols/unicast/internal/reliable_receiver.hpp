@@ -93,7 +93,7 @@ private:
   quota<> held_;   ///< bytes of messages that wait for others
   quota<> open_;   ///< messages that engines are handling, in units of open_unit
   std::unordered_map<stream_key, in_stream, stream_key_hash> streams_; // never iterated
-  std::map<identity, std::set<identity>> by_destination_;              ///< destination -> sources
+  std::unordered_map<identity, std::set<identity>> by_destination_;    ///< destination -> sources
   std::map<stream_key, std::set<stream_key>> waiters_; ///< stream -> streams whose head depends on it; each occurs once
   std::set<std::pair<identity, stream_key>> stalled_;  ///< by the node whose share has no room
   std::deque<stream_key> ready_;                       ///< streams to check again; empty between calls

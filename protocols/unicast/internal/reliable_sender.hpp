@@ -63,7 +63,7 @@ private:
   engine_pasts& pasts_;
   reliable_stats& stats_;
   std::unordered_map<stream_key, out_stream, stream_key_hash> streams_; // never iterated
-  std::map<identity, std::set<identity>> by_destination_;               ///< destination -> sources
+  std::unordered_map<identity, std::set<identity>> by_destination_;     ///< destination -> sources
   timer_queue<out_stream> timers_;
   std::uint64_t serials_ = 0;
 };
