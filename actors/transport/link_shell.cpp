@@ -148,10 +148,8 @@ void link_shell::perform(link_effects& effects) {
     compat::send(self_, peers_.router, link_up_atom_v, id_, std::move(far), caf::strong_actor_ptr{self_->ctrl()});
   }
   write(effects.output); // first, so that a peer that waits for a receipt works while its payload is verified
-  if (effects.receipt != 0) {
-    outbox_.confirmed(effects.receipt, services_->now_us());
-    if (!outbox_.empty()) send_later();
-  }
+  for (const auto receipt : effects.receipts) outbox_.confirmed(receipt, services_->now_us());
+  if (!effects.receipts.empty() && !outbox_.empty()) send_later();
   for (const auto& payload : effects.adverts) learn(payload);
   if (!effects.data.empty()) {
     std::vector<inbound> messages;

@@ -183,12 +183,20 @@ TEST_CASE("a node with a busy engine keeps its link, and finally answers every c
 }
 
 TEST_CASE("large messages that share a link with small requests go on with each receipt") {
+  std::string address;
+  SUBCASE("over TLS") {
+    address = "tls://127.0.0.1:0";
+  }
+  SUBCASE("in memory") {
+    address = "mem://b";
+  }
+  constexpr int count = 100; // too many for the link's timer to move them on
   node_fixture f;
   auto tuning = std::make_shared<node_tuning>();
   tuning->environment.now_us = [stopped = wall_clock_us()] { return stopped; }; // so no receipt becomes overdue
   node_options o;
   o.tuning = tuning;
-  auto a = f.start("", std::move(o)), b = f.start("tls://127.0.0.1:0");
+  auto a = f.start("", std::move(o)), b = f.start(address);
   auto bulk = b->spawn_engine<calculator_actor, calculator_engine>({}),
        quick = b->spawn_engine<calculator_actor, calculator_engine>({});
   REQUIRE(a->add(b->ticket()));
@@ -197,11 +205,11 @@ TEST_CASE("large messages that share a link with small requests go on with each 
   REQUIRE(f.ask(a->remote<calculator_actor>(quick->id), calc::note_atom_v, std::string{}));
   std::atomic<int> answered{0};
   f.system.spawn([&, remote = a->remote<calculator_actor>(bulk->id)](caf::event_based_actor* self) {
-    for (int i = 0; i < 20; ++i)
+    for (int i = 0; i < count; ++i)
       compat::request(self, remote, caf::infinite, calc::note_atom_v, large)
           .then([&] { ++answered; }, [](const caf::error&) {});
   });
-  CHECK(f.eventually([&] { return answered == 20; }));
+  CHECK(f.eventually([&] { return answered == count; }));
 }
 
 TEST_CASE("the log shows a limited number of lines of one event, and later how many are missing") {

@@ -147,10 +147,8 @@ void link::on_ping(byte_view payload, link_effects& fx) {
 void link::on_pong(byte_view payload, link_effects& fx) {
   const auto size = (tells_time_ ? 2 : 1) * sizeof(ping_bytes);
   if (payload.size() != size) return;
-  if (const auto ping = payload.first(sizeof(ping_bytes)); !ping_out_ || !equal(ping, *ping_out_)) {
-    fx.receipt = decode_ping(ping);
-    return;
-  }
+  const auto ping = payload.first(sizeof(ping_bytes));
+  if (!ping_out_ || !equal(ping, *ping_out_)) return fx.receipts.push_back(decode_ping(ping));
   ping_out_.reset();
   metrics_.sample_rtt(now_ - last_ping_);
   if (tells_time_) metrics_.sample_clock(decode_ping(payload.last(sizeof(ping_bytes))), last_ping_, now_);

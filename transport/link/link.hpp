@@ -38,12 +38,12 @@ struct link_up {
 /// What to do after a call, in this order: deliver `up`, `adverts`, `data`; write `output`; if `closed`, close the
 /// stream once `output` is written. Calls append; the caller clears.
 struct link_effects {
-  bytes output;                      ///< to be sent to the peer; report it with `written`
-  std::vector<shared_bytes> data;    ///< payloads of data frames, slices of one buffer per chunk
-  std::vector<shared_bytes> adverts; ///< payloads of adverts frames
-  std::uint64_t receipt = 0;         ///< the latest that has arrived, see `ask_receipt`; 0: none
-  std::optional<link_up> up;         ///< once
-  std::optional<error> closed;       ///< once; nothing happens after it
+  bytes output;                        ///< to be sent to the peer; report it with `written`
+  std::vector<shared_bytes> data;      ///< payloads of data frames, slices of one buffer per chunk
+  std::vector<shared_bytes> adverts;   ///< payloads of adverts frames
+  std::vector<std::uint64_t> receipts; ///< see `ask_receipt`; may also contain late answers to pings
+  std::optional<link_up> up;           ///< once
+  std::optional<error> closed;         ///< once; nothing happens after it
 };
 
 enum class link_state : std::uint8_t {

@@ -80,7 +80,7 @@ void sim_node::settle(link_id id, link_effects fx) {
     world_.record(trace_kind::link_up, index_, world_.owner(c.peer), id);
     router_now().link_up(id, link_port{id}, {c.peer, fx.up->theirs.id_floor, fx.up->theirs.life});
   }
-  if (fx.receipt != 0) c.queue.confirmed(fx.receipt, local() * 1000);
+  for (const auto receipt : fx.receipts) c.queue.confirmed(receipt, local() * 1000);
   const auto peer = c.peer;
   for (const auto& payload : fx.adverts) {
     if (const auto wires = decode_adverts(payload.view()))

@@ -29,7 +29,7 @@ struct side {
   bytes out;
   std::size_t moved = 0; ///< bytes of `out` that were handed over already
   std::vector<shared_bytes> data, adverts;
-  std::uint64_t receipt = 0;
+  std::vector<std::uint64_t> receipts;
   std::optional<link_up> up;
   std::optional<error> closed;
 
@@ -40,7 +40,7 @@ struct side {
     append(out, fx.output);
     for (auto& d : fx.data) data.push_back(d);
     for (auto& a : fx.adverts) adverts.push_back(a);
-    if (fx.receipt != 0) receipt = fx.receipt;
+    for (auto r : fx.receipts) receipts.push_back(r);
     if (fx.up) up = fx.up;
     if (fx.closed) closed = fx.closed;
     fx = {};

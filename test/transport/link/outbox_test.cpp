@@ -56,7 +56,7 @@ struct sender : link_pair {
   /// The ids that have arrived.
   std::vector<message_id> received() {
     run();
-    box.confirmed(a.receipt, now * 1000);
+    for (const auto receipt : std::exchange(a.receipts, {})) box.confirmed(receipt, now * 1000);
     std::vector<message_id> ids;
     for (const auto& payload : b.data) {
       const auto opened = open(payload).value();
