@@ -35,7 +35,7 @@ struct block_exchange_config {
   std::uint32_t search_rounds_max = 6; ///< then the block is given up, after about a minute
   std::size_t serve_names_max = 1024;  ///< names that one member may wait for (four windows); more are refused
   std::size_t serve_names_all_max = 16 * 1024; ///< the same for all members together, in equal shares
-  std::size_t serve_bytes_step = 1024 * 1024;  ///< read between two ticks; larger: the link waits longer for the first
+  std::size_t serve_bytes_step = 1024 * 1024;  ///< bytes sent between two ticks; with more, the link idles meanwhile
   std::size_t serve_bytes_turn = 512 * 1024;   ///< bytes sent to one member before it is the next one's turn
   std::uint32_t asked_names_per_s = 16 * 1024; ///< names looked up for the asks of one member: 80 ms of work per second
   std::size_t early_max = 64;                  ///< requests kept from nodes that are not known as members yet

@@ -144,7 +144,8 @@ public:
   /// Members whose key was used on two nodes. Two of their blocks in the graph prove it.
   const std::set<identity>& forked() const noexcept { return forked_; }
 
-  /// Whether a block may be sent. An own one must be durable: after a crash, this node would sign another in its place.
+  /// Whether a block may be sent. This node's own blocks must be durable first. Otherwise, it could forget one in a
+  /// crash and sign a different one, which others would see as a fork.
   bool may_send(block_index b) const;
 
   /// The block of `creator` with the highest seq, accepted or waiting.

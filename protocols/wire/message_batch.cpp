@@ -21,7 +21,7 @@ enum class payload_kind : std::uint8_t { alone = 0, tree = 1, list = 2, alone_fr
 /// Precedes the signature of a batch in the hash `root`. No message begins like this.
 constexpr std::string_view root_context = "hanse-payload-v3";
 
-/// Begins the bytes that a list's signature covers, so that the signature is never valid for a message.
+/// Is signed together with a list of hashes. So the signature of a list is never valid for a message.
 constexpr std::string_view list_context = "hanse-list-v1";
 
 using salt_seed = std::array<std::byte, 32>;

@@ -19,9 +19,9 @@ inline constexpr std::size_t outbox_bytes_max = 64 << 20; ///< bytes that wait f
 inline constexpr std::size_t payload_target_min = 144 * 1024, payload_target_max = 576 * 1024;
 inline constexpr std::size_t payload_growth_divisor = 64;  ///< bytes that are sent until the target grows by one
 inline constexpr std::size_t bulk_message_min = 16 * 1024; ///< bytes of a message that others may overtake
-/// How long a link counts as shared after a small request or answer, and after another small message. The second is
-/// short, so that heartbeats do not slow down every transfer.
-inline constexpr time_us shared_by_request_us = 2'000'000, shared_by_other_us = 100'000;
+inline constexpr time_us shared_by_request_us = 2'000'000; ///< how long pacing lasts after a small request or answer
+/// The same after a small one-way message. It is short, so that heartbeats do not slow down every transfer.
+inline constexpr time_us shared_by_other_us = 100'000;
 
 class outbox {
 public:
@@ -31,10 +31,10 @@ public:
   /// Signs a batch of messages with the key, and sends it. Then it asks for the receipt, unless that is 0.
   using sender = std::function<expected<unit>(const key_pair&, std::span<const message_burst>, std::uint64_t receipt)>;
 
-  /// Passes the next messages to `send`, as many as fit into one payload of at most `room` bytes. Returns how many; 0
-  /// if none may go now. Call it again after a receipt, and every few seconds. While large messages wait, they get at
-  /// most every second payload. Messages from one source to one destination stay in order. Errors: those of `send`; the
-  /// messages stay in the queue.
+  /// Passes the next messages to `send`, as many as fit into one payload of at most `room` bytes. Returns their number,
+  /// or 0 if nothing may be sent now. In that case, call it again after each receipt, and every few seconds.
+  /// Small and large messages take turns. Messages from one source to one destination stay in order.
+  /// Errors: those of `send`; the messages stay in the queue.
   expected<std::size_t> send_next(std::size_t room, time_us now, const sender& send);
 
   void confirmed(std::uint64_t receipt, time_us now) { window_.confirmed(receipt, now); }

@@ -1,6 +1,6 @@
-// Limits how many large payloads are on their way to a peer. TCP fills every buffer on a path, and a small message
-// waits behind all of them. So the peer sends a receipt for each large payload, and the window allows only as many as
-// it has confirmed within two round trips: one on a short path, and enough to fill a long one.
+// Limits how many large payloads are on their way to a peer. Without a limit, TCP fills every buffer on the path, and
+// small messages wait behind them. The peer confirms each large payload with a receipt. The window is the number of
+// receipts in the last two round trips. That is one payload on a short path, and enough to keep a long path busy.
 // Source: the congestion window of BBR (Cardwell et al., 2016).
 #pragma once
 
@@ -11,9 +11,9 @@
 namespace hanse {
 
 inline constexpr std::size_t window_payloads_max = 1024;
-/// The part of a round trip that is spent on signing and encrypting. More payloads would not hide it, but only wait.
+/// The part of a round trip that is spent on signing and encrypting. It does not count as the length of the path.
 inline constexpr time_us receipt_work_us = 500;
-/// How long a receipt is awaited. Then the window is open: the peer may have dropped it, or this node does not read.
+/// How long to wait for a receipt before sending goes on. The peer may drop it, or this node may have paused reading.
 inline constexpr time_us receipt_patience_us = 2'000'000;
 /// How often the path is emptied to measure its round trip anew. Shorter: a long path is idle more often.
 inline constexpr time_us window_measure_us = 5'000'000;
