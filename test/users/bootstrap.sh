@@ -1,0 +1,84 @@
+#!/usr/bin/env bash
+# scripts/bootstrap takes CAF from Debian's own site, refuses any other source than the pinned one, and accepts a source folder or
+# an installed CAF instead. The sites are local folders, and a tiny project stands in for CAF. Usage: bootstrap.sh SOURCE_DIR
+set -euo pipefail
+real_apt=$(command -v apt-get) || { echo "skipped: there is no apt"; exit 77; }
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir -p "$work"/{hanse/scripts,apt/bin,apt/lists/partial,apt/cache,apt/none}
+cp "$1/scripts/bootstrap" "$work/hanse/scripts"
+cd "$work"
+unset CMAKE_PREFIX_PATH HANSE_CAF_SOURCE CAF_ROOT CAF_DIR
+
+fail() { echo "$1; it said: $(cat said)" >&2; exit 1; }
+bootstrap() { rm -rf hanse/.deps asked && hanse/scripts/bootstrap "$@" >said 2>&1; }
+refuses_with() {
+  if bootstrap; then fail "it went on instead of saying: $1"; fi
+  grep -q "$1" said || fail "it does not say: $1"
+  { grep -q HANSE_CAF_SOURCE= said && grep -q CMAKE_PREFIX_PATH= said; } || fail "it does not name the other ways"
+  [ ! -e hanse/.deps/caf ] || fail "it installed something"
+}
+
+make_caf() { # make_caf FOLDER VERSION
+  mkdir -p "$1"/libcaf_{core,io}
+  printf '%s\n' 'add_library(CAF::core INTERFACE IMPORTED)' "set(CAF_VERSION $2)" >"$1/CAFConfig.cmake"
+  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(CAF NONE)' \
+    'install(FILES CAFConfig.cmake DESTINATION lib/cmake/CAF)' >"$1/CMakeLists.txt"
+}
+make_site() { # make_site FOLDER ORIGIN LABEL
+  local packages=main/binary-all/Packages
+  mkdir -p "$1/dists/stable/${packages%/*}"
+  printf 'Package: nothing\nVersion: 1\nArchitecture: all\n' >"$1/dists/stable/$packages"
+  (cd "$1/dists/stable" && printf 'Origin: %s\nLabel: %s\nSuite: stable\nDate: %s\nSHA256:\n %s %s %s\n' "$2" "$3" \
+    "$(date -Ru -d yesterday)" "$(sha256sum <$packages | cut -c1-64)" "$(wc -c <$packages)" $packages >Release)
+  echo "deb [trusted=yes arch=all] file:$work/$1 stable main" >>apt/sources.list
+  "$real_apt" update -qq
+}
+
+# The real apt lists the sites. Downloads are copies from the site's folder, and every package but "absent" is installed.
+export APT_CONFIG=$work/apt/config
+printf '%s "%s";\n' Dir::Etc "$work/apt" Dir::Etc::Parts none Dir::Etc::SourceParts none Dir::State::Lists "$work/apt/lists" \
+  Dir::Cache "$work/apt/cache" APT::Sandbox::User "$(id -un)" >"$APT_CONFIG"
+cat >apt/bin/apt-get <<END
+#!/bin/sh
+case " \$* " in
+  *" indextargets "*) exec $real_apt "\$@" ;;
+  *" install "*) exit 100 ;;
+  *" source "*) site=\$(cut -d ' ' -f 3 sources.list); echo "\$site" >>$work/asked; cp "\${site#file:}"/*.tar.gz . ;;
+esac
+END
+printf '#!/bin/sh\ncase "$*" in *absent) exit 1 ;; esac\necho install ok installed\n' >apt/bin/dpkg-query
+printf '#!/bin/sh\nexec "$@"\n' >apt/bin/sudo
+chmod +x apt/bin/*
+PATH=$work/apt/bin:$PATH
+
+make_site a-third-party Vendor Vendor
+make_site b-security Debian Debian-Security
+if bootstrap; then echo "skipped: this machine has a CAF of its own"; exit 77; fi
+refuses_with "none of apt's package sources is Debian's own"
+
+make_site debian Debian Debian
+make_caf caf 0.18.7
+tar -czf debian/actor-framework_9.0.0.orig.tar.gz caf
+refuses_with "CAF 0.18.7 is not to be had"
+[ "$(cat asked)" = "file:$work/debian" ] || fail "it asked $(cat asked)"
+
+mv debian/actor-framework_{9.0.0,0.18.7}.orig.tar.gz
+refuses_with "does not have the SHA-256"
+
+sed -i "s/^caf_sha256=.*/caf_sha256=$(cat debian/*.tar.gz | sha256sum | cut -c1-64)/" hanse/scripts/bootstrap
+{ bootstrap && [ -f hanse/.deps/caf/lib/cmake/CAF/CAFConfig.cmake ]; } || fail "it does not build the pinned source"
+
+make_caf newer 1.1.0
+{ HANSE_CAF_SOURCE=newer bootstrap && grep -q 1.1.0 hanse/.deps/caf/lib/cmake/CAF/CAFConfig.cmake && [ ! -e asked ]; } ||
+  fail "it does not build a source folder"
+mv hanse/.deps/caf installed
+{ CMAKE_PREFIX_PATH=$work/installed bootstrap && [ ! -e hanse/.deps ]; } || fail "it does not use an installed CAF"
+
+make_caf older 0.17.6
+HANSE_CAF_SOURCE=older refuses_with "older than 0.18.7"
+HANSE_CAF_SOURCE=apt refuses_with "has no folder libcaf_core"
+
+if bootstrap absent; then fail "it went on without a package"; fi
+grep -q "could not install: absent" said || fail "it does not name the package"
+echo "bootstrap: Debian's site, the pinned source, a source folder and an installed CAF"
