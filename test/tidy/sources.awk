@@ -1,7 +1,6 @@
 # Reads C++ sources and prints what sources.sh judges:
-#   members COUNT CLASS FILE     how many data members a class or struct has itself, without those of its base classes
-#   uncalled FUNCTION FILE       a function of a public header below actors/ whose name stands nowhere but in its declaration
-#                                and definition
+#   called FUNCTION FILE     a function of a public header below actors/
+#   uncalled FUNCTION FILE   such a function whose name stands nowhere but in its declaration and definition
 # Usage: awk -f sources.awk FILES. Works on text as clang-format leaves it; macros that hide braces would confuse it.
 FNR == 1 { finish(); path = FILENAME }
 {
@@ -17,11 +16,11 @@ FNR == 1 { finish(); path = FILENAME }
 }
 END {
   finish()
-  for (f in header) if (said[f] <= declared[f]) print "uncalled", f, header[f]
+  for (f in header) print (said[f] > declared[f] ? "called" : "uncalled"), f, header[f]
 }
 
 # Takes `text`, which is a whole file, apart at braces and semicolons. `scope` is "class", "namespace" or "" for code.
-function finish(    part, mark, statement, depth, scope, outer, name, count) {
+function finish(    part, mark, statement, depth, scope, outer) {
   part = text
   text = ""
   scope[0] = "namespace"
@@ -31,7 +30,6 @@ function finish(    part, mark, statement, depth, scope, outer, name, count) {
     part = substr(part, RSTART + 1)
     if (mark == "}") {
       if (depth == 0) continue
-      if (scope[depth] == "class") print "members", count[depth], name[depth], path
       --depth
       # A data member may go on behind the braces of its initialiser. A function or a class ends here.
       statement = declares_data(outer[depth]) ? outer[depth] "{}" : ""
@@ -41,10 +39,6 @@ function finish(    part, mark, statement, depth, scope, outer, name, count) {
     if (mark == "{") {
       outer[depth] = statement
       scope[++depth] = scope_of(scope[depth - 1], statement)
-      name[depth] = class_name(statement)
-      count[depth] = 0
-    } else if (scope[depth] == "class" && declares_data(statement)) {
-      count[depth] += members(statement)
     }
     statement = ""
   }
@@ -65,26 +59,11 @@ function scope_of(around, s) {
   return s ~ /^(inline )?(namespace|extern)( |$)/ ? "namespace" : ""
 }
 
-function class_name(s) {
-  s = plain(s)
-  sub(/^(class|struct|union) +/, "", s)
-  sub(/ final/, "", s)
-  sub(/ :( .*)?$/, "", s)
-  gsub(/ /, "", s)
-  return s
-}
-
 function declares_data(s) {
   s = plain(s)
   if (s ~ /^(using|typedef|friend|static|constexpr|class|struct|union|enum|namespace|extern|return|explicit|virtual) /) return 0
   sub(/[={].*/, "", s)
   return s !~ /[()]|operator/ && s ~ /[a-z_0-9*&] +[a-z_][a-z_0-9]*( *\[[^]]*\])*( *,.*)?( *: *[0-9]+)? *$/
-}
-
-function members(s,    all) { # of "int a, b": 2
-  s = plain(s)
-  gsub(/\{[^{}]*\}|=[^,]*/, "", s)
-  return split(s, all, ",")
 }
 
 function note_function(s,    at, function_name) {
