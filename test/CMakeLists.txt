@@ -6,6 +6,14 @@ if(HANSE_SANITIZE)
   target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED) # long tests do less
 endif()
 
+# hanse_vectors_test(NAME PROGRAM CASE LABEL) runs a doctest case that reads external vectors as a test of its own, so that CTest
+# reports "skipped" when they are missing. The case is marked with doctest::skip() and then prints "SKIPPED: ".
+function(hanse_vectors_test name program case label)
+  add_test(NAME ${name} COMMAND ${program} --no-skip "--test-case=${case}")
+  set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT ${HANSE_TEST_TIMEOUT_S} SKIP_REGULAR_EXPRESSION "SKIPPED: "
+    FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+endfunction()
+
 foreach(dir IN ITEMS crypto protocols transport domains formats fuzz sim actors apps cluster compile package tidy users)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/CMakeLists.txt)
     add_subdirectory(${dir})

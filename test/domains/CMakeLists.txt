@@ -5,6 +5,7 @@ set_source_files_properties(membership/small_worlds_test.cpp membership/colluder
   PROPERTIES COMPILE_OPTIONS -O2)
 hanse_test(domains_test LABEL unit USES hanse::domains nlohmann_json::nlohmann_json SOURCES ${sources})
 set_tests_properties(domains_test PROPERTIES COST 90)
+hanse_vectors_test(eris_vectors domains_test "all test vectors of ERIS*" unit)
 
 # This test runs in the simulator.
 hanse_test(blocks_sim_test LABEL sim USES hanse::domains hanse::sim SOURCES storage/block_exchange_sim_test.cpp)

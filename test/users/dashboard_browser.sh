@@ -22,7 +22,8 @@ until_says said http://
 url=$(grep -o 'http://[^ ]*' said)
 browse() { # no sandbox: tests may run as root; the page is ours
   timeout 60 chromium --headless=new --no-sandbox --disable-gpu --user-data-dir="$work/profile" --virtual-time-budget=4000 \
-    --enable-logging=stderr --v=0 "$@" "$url" 2>console
+    --no-first-run --disable-background-networking --disable-component-update --disable-sync --disable-quic --no-proxy-server \
+    --host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' --enable-logging=stderr --v=0 "$@" "$url" 2>console
 }
 browse --dump-dom | sed "/<script/,\$d" >dom # what the scripts made, not their text
 for part in '>alice<' '1 node ·' 'echo' 'the watched nodes know no domain' 'nothing was dropped' 'No traced message so far'; do

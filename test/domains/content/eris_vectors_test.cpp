@@ -1,5 +1,5 @@
-// The test vectors of the ERIS 1.0 specification, read from the directory HANSE_VECTORS_DIR. Without it, the tests are
-// skipped with a message.
+// The test vectors of the ERIS 1.0 specification, read from the directory HANSE_VECTORS_DIR. CTest runs them as
+// eris_vectors, which is skipped without that directory.
 #include "hanse/domains/content/eris.hpp"
 
 #include "hanse/crypto/bech32m.hpp"
@@ -66,7 +66,7 @@ expected<bytes> decode(const eris_capability& c, const std::map<digest, bytes>& 
 
 } // namespace
 
-TEST_CASE("all test vectors of ERIS 1.0 pass, and the negative ones fail with the right error") {
+TEST_CASE("all test vectors of ERIS 1.0 pass, and the negative ones fail with the right error" * doctest::skip()) {
   const std::filesystem::path folder = std::filesystem::path{HANSE_VECTORS_DIR} / "eris";
   if (!std::filesystem::exists(folder)) {
     MESSAGE("SKIPPED: no vectors in " << folder.string());
