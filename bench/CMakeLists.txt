@@ -1,5 +1,5 @@
 # Benchmarks; scripts/bench builds them (release) and runs them.
-add_executable(end_to_end end_to_end.cpp stacks.cpp nats.cpp bare.cpp)
+add_executable(end_to_end end_to_end.cpp workloads.cpp stacks.cpp nats.cpp zenoh.cpp bare.cpp)
 target_include_directories(end_to_end PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(end_to_end PRIVATE hanse::actors nlohmann_json::nlohmann_json hanse_build_options)
 find_package(CAF QUIET COMPONENTS io) # optional: CAF's own remoting is one more column
@@ -11,6 +11,11 @@ pkg_check_modules(nats IMPORTED_TARGET libnats) # optional: one more column
 if(nats_FOUND)
   target_compile_definitions(end_to_end PRIVATE BENCH_HAS_NATS)
   target_link_libraries(end_to_end PRIVATE PkgConfig::nats)
+endif()
+find_package(zenohc QUIET HINTS ${PROJECT_SOURCE_DIR}/.deps/zenoh) # optional: one more column
+if(zenohc_FOUND)
+  target_compile_definitions(end_to_end PRIVATE BENCH_HAS_ZENOH)
+  target_link_libraries(end_to_end PRIVATE zenohc::lib)
 endif()
 
 add_executable(lattice lattice.cpp)
@@ -36,6 +41,8 @@ endforeach()
 hanse_compile_quickly(end_to_end lattice dissemination primitives simulation blocks topics content)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
+  add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,calls,reliable,round_trip,local)
+  set_tests_properties(bench_end_to_end PROPERTIES LABELS cluster TIMEOUT 240)
   add_test(NAME bench_content COMMAND content 2)
   set_tests_properties(bench_content PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "get again")
   add_test(NAME bench_blocks COMMAND blocks 8 ${CMAKE_CURRENT_BINARY_DIR})

@@ -34,32 +34,29 @@ bool receive_note(int fd, const identity& signer) {
 
 } // namespace
 
-int run_bare(const std::string& role, const std::string& port) {
+void run_bare(const process& self) {
   const auto server = key_of(1), client = key_of(2);
   seeded_random random{1};
   sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
   auto* name = reinterpret_cast<sockaddr*>(&address);
   socklen_t size = sizeof address;
   const int fd = socket(AF_INET, SOCK_STREAM, 0);
-  if (role == "server") {
-    if (bind(fd, name, size) != 0 || listen(fd, 1) != 0 || getsockname(fd, name, &size) != 0) return 1;
+  if (self.is_server) {
+    if (bind(fd, name, size) != 0 || listen(fd, 1) != 0 || getsockname(fd, name, &size) != 0) fail("cannot listen");
     std::printf("%d\n", ntohs(address.sin_port));
     std::fflush(stdout);
     for (const int peer = accept(fd, nullptr, nullptr); receive_note(peer, client.identity());)
       send_note(peer, server, random);
-    return 0;
+    return;
   }
-  address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(port)));
-  if (connect(fd, name, size) != 0) return 1;
-  run_workload(
-      "round_trip", [](const flood&) { return 0.0; },
-      [&] {
-        const auto began = clock_type::now();
-        send_note(fd, client, random);
-        if (!receive_note(fd, server.identity())) std::abort();
-        return seconds_since(began) * 1e6;
-      });
-  return 0;
+  address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(self.address)));
+  if (connect(fd, name, size) != 0) fail("cannot connect");
+  const auto round_trip = [&] {
+    send_note(fd, client, random);
+    if (!receive_note(fd, server.identity())) std::abort();
+    return std::uint64_t{0};
+  };
+  run_workload("round_trip", {nullptr, round_trip});
 }
 
 } // namespace bench

@@ -3,8 +3,6 @@
 #include "bench/node_process.hpp"
 #include "bench/rates.hpp"
 
-#include "hanse/apps/runtime/memory_reuse.hpp"
-
 namespace {
 
 using namespace bench;
@@ -76,7 +74,6 @@ void run(std::uint64_t size_bytes, const fs::path& directory) {
 } // namespace
 
 int main(int argc, char** argv) {
-  hanse::app::keep_freed_memory(); // as the program `hanse` does
   const std::uint64_t size_bytes = (argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 256) * piece;
   const fs::path folder = argc > 2 ? argv[2] : fs::temp_directory_path();
   const auto directory = folder / ("hanse-bench-content-" + std::to_string(getpid()));

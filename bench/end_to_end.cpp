@@ -1,18 +1,20 @@
-// Compares Hanse with NATS over TLS and with CAF's own remoting, in pairs of processes on loopback. Hanse signs all
-// messages and uses TLS 1.3. NATS does not sign. CAF neither signs nor encrypts. `bare` only signs (bare.cpp).
-// Prints medians.
-// Usage: end_to_end [--rounds N] [--json FILE] [--beside PROGRAM], an end_to_end of another build to compare with.
+// Compares Hanse with Zenoh and NATS over TLS and with CAF's own remoting, in pairs of processes on loopback. Only
+// Hanse signs. CAF does not encrypt either. `bare` only signs (bare.cpp). Prints medians of interleaved rounds.
+// Usage: end_to_end [--rounds N] [--json FILE] [--only WORKLOAD,…] [--quick] [--beside PROGRAM]
+// --quick only shows that everything runs. PROGRAM is the end_to_end of another build.
 #include "bench/stacks.hpp"
-
-#include "hanse/apps/runtime/memory_reuse.hpp"
 
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
+#include <atomic>
+#include <csignal>
 #include <cstdio>
 #include <fstream>
 #include <iostream>
 #include <map>
+#include <sstream>
+#include <thread>
 
 #include <fcntl.h>
 #include <sys/resource.h>
@@ -27,6 +29,7 @@ using figures = std::map<std::string, double>; // the output of a client
 struct child {
   pid_t pid = -1;
   FILE* out = nullptr;
+  int status = 0; ///< after join
 
   child(const std::string& program, const std::string& role, const std::string& stack, const std::string& argument) {
     int ends[2];
@@ -42,7 +45,7 @@ struct child {
   }
 
   std::string line() {
-    char buffer[8192];
+    char buffer[16384];
     if (!fgets(buffer, sizeof buffer, out)) return {};
     std::string text{buffer};
     if (!text.empty() && text.back() == '\n') text.pop_back();
@@ -52,7 +55,6 @@ struct child {
   /// Waits for the end of the process, and returns the CPU seconds that it used.
   double join() {
     rusage used{};
-    int status = 0;
     fclose(out);
     wait4(pid, &status, 0, &used);
     auto seconds = [](const timeval& t) {
@@ -62,6 +64,8 @@ struct child {
   }
 };
 
+std::atomic<bool> failed = false;
+
 /// Runs one workload on one stack, with a server process and a client process.
 figures run_pair(const std::string& program, const std::string& stack, const std::string& workload) {
   child server{program, "server", stack, workload};
@@ -69,6 +73,7 @@ figures run_pair(const std::string& program, const std::string& stack, const std
   if (address.empty()) {
     std::fprintf(stderr, "the server of %s did not start\n", stack.c_str());
     (void)server.join();
+    failed = true;
     return {};
   }
   child client{program, "client", stack, workload + ' ' + address};
@@ -82,7 +87,11 @@ figures run_pair(const std::string& program, const std::string& stack, const std
   auto cpu = client.join();
   kill(server.pid, SIGTERM);
   cpu += server.join();
-  if (result.contains("messages")) result["cpu_us_per_message"] = cpu * 1e6 / result["messages"];
+  if (client.status != 0) {
+    std::fprintf(stderr, "the client of %s failed\n", stack.c_str());
+    failed = true;
+  }
+  if (const auto messages = result.extract("messages")) result["cpu_us_per_message"] = cpu * 1e6 / messages.mapped();
   return result;
 }
 
@@ -102,47 +111,70 @@ double median(std::vector<double> values) {
   return values[values.size() / 2];
 }
 
-} // namespace
+struct stack {
+  std::string name;
+  void (*run)(const bench::process&);
+  std::string workloads; ///< those that it can run, separated by commas
+  std::string program = "/proc/self/exe";
+};
 
-int main(int argc, char** argv) {
-  hanse::app::keep_freed_memory(); // as the program `hanse` does; for all stacks
-  if (argc > 3 && (argv[1] == std::string{"server"} || argv[1] == std::string{"client"}))
-    return bench::run_role(argv[1], argv[2], argv[3]);
-  std::string json_file, other;
-  int rounds = 5;
-  for (int i = 1; i + 1 < argc; ++i) {
-    if (argv[i] == std::string{"--json"}) json_file = argv[i + 1];
-    if (argv[i] == std::string{"--rounds"}) rounds = std::max(1, std::atoi(argv[i + 1]));
-    if (argv[i] == std::string{"--beside"}) other = argv[i + 1];
-  }
-  struct column {
-    std::string name, program, stack;
+const std::string common_workloads = "small,large,calls,round_trip,beside_bulk,beside_others";
+const std::string hanse_workloads = "small,many,large,calls,reliable,round_trip,beside_bulk,beside_others,local";
+
+bool lists(const std::string& list, const std::string& word) {
+  return (',' + list + ',').find(',' + word + ',') != std::string::npos;
+}
+
+std::vector<stack> built_stacks() {
+  return {
+      {"hanse", [](const bench::process& self) { bench::run_hanse(self, false); }, hanse_workloads},
+      {"sharing", [](const bench::process& self) { bench::run_hanse(self, true); }, hanse_workloads},
+#ifdef BENCH_HAS_ZENOH
+      {"zenoh", bench::run_zenoh, common_workloads},
+#endif
+#ifdef BENCH_HAS_NATS
+      {"nats", bench::run_nats, common_workloads},
+#endif
+#ifdef BENCH_HAS_CAF_IO
+      {"caf", bench::run_caf, common_workloads + ",many,local"},
+#endif
+      {"bare", bench::run_bare, "round_trip,beside_others"},
   };
-  const std::string self = "/proc/self/exe";
-  std::vector<column> columns{{"hanse", self, "hanse"}};
-  if (bench::has_caf_io())
-    columns.push_back({"caf", self, "caf"});
-  else
-    std::fprintf(stderr, "without CAF's remoting: its middleman is not installed; see scripts/bench --help\n");
-  if (!other.empty()) columns.push_back({"other", other, "hanse"});
-  columns.push_back({"bare", self, "bare"});
-  if (bench::has_nats())
-    columns.push_back({"nats", self, "nats"});
-  else
-    std::fprintf(stderr, "without NATS: install nats-server and libnats-dev, and configure again\n");
-  const std::vector<std::string> workloads{"small", "large", "round_trip", "beside_bulk", "beside_others", "local"};
-  std::map<std::string, std::map<std::string, std::vector<double>>> all; // "workload figure" -> column -> values
-  for (int round = 0; round < rounds; ++round)
-    for (auto& workload : workloads)
-      for (auto& c : columns) {
-        if (workload == "local" && c.stack == "nats") continue; // NATS has no local calls
-        if (c.stack == "bare" && workload != "round_trip" && workload != "beside_others") continue;
-        std::fprintf(stderr, "round %d of %d: %s on %s\n", round + 1, rounds, workload.c_str(), c.name.c_str());
-        for (auto& [figure, value] : run(c.program, c.stack, workload))
-          all[workload + ' ' + figure][c.name].push_back(value);
-      }
+}
+
+/// Runs one process of a pair. `argument` is the workload, and for a client also the server's address.
+[[noreturn]] void run_role(bool is_server, const std::string& name, const std::string& argument) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, SIGTERM);
+  if (is_server) pthread_sigmask(SIG_BLOCK, &set, nullptr); // before any thread starts, for sigwait
+  const auto space = argument.find(' ');
+  const auto stacks = built_stacks();
+  const auto found = std::ranges::find(stacks, name, &stack::name);
+  if (found == stacks.end()) bench::fail("this build has no stack " + name);
+  found->run({is_server, argument.substr(0, space), is_server ? "" : argument.substr(space + 1)});
+  std::_Exit(0); // the measurement is over, so nothing needs to shut down
+}
+
+/// Describes the processor. Hashing is several times faster with SHA instructions.
+std::string processor() {
+  std::ifstream info{"/proc/cpuinfo"};
+  std::string name = "unknown processor";
+  bool has_sha = false;
+  for (std::string line; std::getline(info, line);) {
+    if (line.starts_with("model name")) name = line.substr(line.find(':') + 2);
+    has_sha = has_sha || line.find(" sha_ni") != line.npos || line.find(" sha2") != line.npos;
+  }
+  return name + ", " + std::to_string(std::thread::hardware_concurrency()) + " cores, " +
+         (has_sha ? "with" : "without") + " SHA instructions";
+}
+
+using results = std::map<std::string, std::map<std::string, std::vector<double>>>; // "workload figure", stack, values
+
+/// Prints the medians, and returns them as JSON.
+nlohmann::json print_table(const std::vector<stack>& columns, results all) {
   nlohmann::json report;
-  std::printf("%-30s", "median");
+  std::printf("%s\n%-30s", processor().c_str(), "median");
   for (auto& c : columns) std::printf(" %12s", c.name.c_str());
   std::printf("   hanse relative to the others\n");
   for (auto& [name, values] : all) {
@@ -150,15 +182,70 @@ int main(int argc, char** argv) {
     std::string ratios;
     std::printf("%-30s", name.c_str());
     for (auto& c : columns) {
+      if (values[c.name].empty()) {
+        std::printf(" %12s", "-");
+        continue;
+      }
       const auto value = median(values[c.name]);
       std::printf(" %12.2f", value);
       report[name][c.name] = value;
-      if (c.name == "hanse" || value <= 0) continue;
+      if (c.name == "hanse") continue;
       char ratio[64];
       std::snprintf(ratio, sizeof ratio, "   %s %.2f", c.name.c_str(), ours / value);
       ratios += ratio;
     }
     std::printf("%s\n", ratios.c_str());
   }
+  return report;
+}
+
+} // namespace
+
+int main(int argc, char** argv) {
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
+  if (argc == 4 && lists("server,client", arguments[0])) run_role(arguments[0] == "server", arguments[1], arguments[2]);
+  auto columns = built_stacks();
+  if (std::system("command -v nats-server >/dev/null") != 0)
+    std::erase_if(columns, [](const stack& column) { return column.name == "nats"; });
+  for (const std::string peer : {"zenoh", "nats", "caf"})
+    if (std::ranges::count(columns, peer, &stack::name) == 0)
+      std::fprintf(stderr, "without %s, which is not installed; see scripts/bench --help\n", peer.c_str());
+  std::string json_file, chosen = hanse_workloads;
+  int rounds = 5;
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const auto& option = arguments[i];
+    if (option == "--quick")
+      setenv(bench::quick_variable, "1", 1);
+    else if (i + 1 == arguments.size() || !lists("--json,--rounds,--only,--beside", option))
+      bench::fail("cannot use " + option + "; see scripts/bench --help");
+    else if (option == "--json")
+      json_file = arguments[++i];
+    else if (option == "--rounds")
+      rounds = std::max(1, std::atoi(arguments[++i].c_str()));
+    else if (option == "--only")
+      chosen = arguments[++i];
+    else
+      columns.push_back({"other", nullptr, hanse_workloads, arguments[++i]});
+  }
+  std::vector<std::string> workloads;
+  std::istringstream names{chosen};
+  for (std::string name; std::getline(names, name, ',');) {
+    if (!lists(hanse_workloads, name)) bench::fail("there is no workload " + name + ", only " + hanse_workloads);
+    workloads.push_back(name);
+  }
+  const auto scratch = bench::scratch_directory();
+  setenv("TMPDIR", scratch.c_str(), 1); // for the processes that this one starts
+  results all;
+  for (int round = 0; round < rounds; ++round)
+    for (auto& workload : workloads)
+      for (auto& c : columns) {
+        if (!lists(c.workloads, workload)) continue;
+        std::fprintf(stderr, "round %d of %d: %s on %s\n", round + 1, rounds, workload.c_str(), c.name.c_str());
+        for (auto& [figure, value] : run(c.program, c.run ? c.name : "hanse", workload))
+          all[workload + ' ' + figure][c.name].push_back(value);
+      }
+  std::filesystem::remove_all(scratch);
+  const auto report = print_table(columns, all);
   if (!json_file.empty()) std::ofstream{json_file} << report.dump(2) << '\n';
+  return failed ? 1 : 0;
 }

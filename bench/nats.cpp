@@ -1,30 +1,13 @@
 // NATS over TLS. Built if CMake finds libnats. nats-server must be in PATH.
+#ifdef BENCH_HAS_NATS
+
 #include "bench/stacks.hpp"
-
-#ifndef BENCH_HAS_NATS
-
-namespace bench {
-
-bool has_nats() {
-  return false;
-}
-
-int run_nats(const std::string&, const std::string&, const std::string&) {
-  return 1;
-}
-
-} // namespace bench
-
-#else
 
 #include <nats/nats.h>
 
 #include <atomic>
-#include <cstdlib>
-#include <filesystem>
+#include <cstring>
 #include <fstream>
-#include <memory>
-#include <semaphore>
 #include <sstream>
 #include <thread>
 #include <vector>
@@ -33,31 +16,39 @@ int run_nats(const std::string&, const std::string&, const std::string&) {
 #include <sys/wait.h>
 #include <unistd.h>
 
-namespace bench {
+namespace bench::nats {
 
 namespace {
 
 void check(natsStatus status) {
-  if (status == NATS_OK) return;
-  std::fprintf(stderr, "NATS: %s\n", natsStatus_GetText(status));
-  std::_Exit(1);
+  if (status != NATS_OK) fail(std::string{"NATS: "} + natsStatus_GetText(status));
 }
 
-natsConnection* connect(const std::string& url) {
+/// nats.h advises `at_once` for requests and replies, which would otherwise wait for a flush timer. A stream of
+/// messages is faster without it.
+natsConnection* connect(const std::string& url, bool at_once) {
   natsOptions* options = nullptr;
   natsConnection* connection = nullptr;
   check(natsOptions_Create(&options));
   check(natsOptions_SetURL(options, url.c_str()));
   check(natsOptions_SetSecure(options, true));
   check(natsOptions_SkipServerVerification(options, true));
+  check(natsOptions_SetSendAsap(options, at_once));
   check(natsConnection_Connect(&connection, options));
   natsOptions_Destroy(options);
   return connection;
 }
 
-/// Answers messages that have a reply subject, and drops the others.
-void count(natsConnection* connection, natsSubscription*, natsMsg* message, void*) {
-  if (const auto* reply = natsMsg_GetReply(message)) check(natsConnection_Publish(connection, reply, "ok", 2));
+std::atomic<std::uint64_t> received = 0;
+
+/// Answers messages that have a reply subject, and counts the others.
+void count_or_answer(natsConnection* connection, natsSubscription*, natsMsg* message, void*) {
+  if (const auto* reply = natsMsg_GetReply(message)) {
+    const std::uint64_t counted = received;
+    check(natsConnection_Publish(connection, reply, &counted, sizeof counted));
+  } else {
+    received.fetch_add(1, std::memory_order_relaxed);
+  }
   natsMsg_Destroy(message);
 }
 
@@ -78,13 +69,9 @@ std::string url_in(const std::filesystem::path& directory) {
   return {};
 }
 
-int serve() {
-  std::string directory = "/tmp/hanse-bench-XXXXXX";
-  if (!mkdtemp(directory.data())) return 1;
+void serve() {
+  const auto directory = make_certificate().string();
   const auto certificate = directory + "/cert.pem", key = directory + "/key.pem";
-  const auto make = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -days 2 -out " + certificate +
-                    " -keyout " + key + " 2>/dev/null";
-  if (std::system(make.c_str()) != 0) return 1;
   const auto server = fork();
   if (server == 0) {
     sigset_t none;
@@ -97,71 +84,57 @@ int serve() {
   }
   const auto url = url_in(directory);
   if (url.empty()) {
-    std::fprintf(stderr, "nats-server did not start; its log: %s/log\n", directory.c_str());
     kill(server, SIGKILL);
-    return 1;
+    fail("nats-server did not start");
   }
-  auto* connection = connect(url);
-  natsSubscription* subscription = nullptr;
-  check(natsConnection_Subscribe(&subscription, connection, "other", count, nullptr));
-  check(natsConnection_Subscribe(&subscription, connection, "sink", count, nullptr));
-  check(natsSubscription_SetPendingLimits(subscription, -1, -1));
+  auto* connection = connect(url, true);
+  for (const auto* subject : {"sink", "other"}) {
+    natsSubscription* subscription = nullptr;
+    check(natsConnection_Subscribe(&subscription, connection, subject, count_or_answer, nullptr));
+    check(natsSubscription_SetPendingLimits(subscription, -1, -1));
+  }
   check(natsConnection_Flush(connection));
-  std::printf("%s\n", url.c_str());
-  std::fflush(stdout);
-  wait_for_sigterm();
+  serve_until_sigterm(url);
   kill(server, SIGTERM);
   waitpid(server, nullptr, 0); // so that its CPU time counts
-  std::filesystem::remove_all(directory);
-  return 0;
 }
 
-/// Like run_flood in stacks.cpp: the last message of each burst is answered.
-double run_nats_flood(natsConnection* connection, const flood& f) {
-  std::counting_semaphore<> free{static_cast<std::ptrdiff_t>(f.bursts_under_way)};
-  natsSubscription* answers = nullptr;
-  const auto answered = [](natsConnection*, natsSubscription*, natsMsg* message, void* semaphore) {
+void run_client(const process& self) {
+  auto* connection = connect(self.address, self.workload == "calls");
+  semaphore answers;
+  const auto answered = [](natsConnection*, natsSubscription*, natsMsg* message, void* context) {
     natsMsg_Destroy(message);
-    static_cast<std::counting_semaphore<>*>(semaphore)->release();
+    static_cast<semaphore*>(context)->release();
   };
-  check(natsConnection_Subscribe(&answers, connection, "answers", answered, &free));
-  const std::vector<char> payload(f.size);
-  const auto size = static_cast<int>(f.size);
-  const auto began = clock_type::now();
-  for (std::uint64_t sent = 0; sent < f.total; sent += f.burst) {
-    free.acquire();
-    for (std::uint64_t i = 0; i < f.burst; ++i) check(natsConnection_Publish(connection, "sink", payload.data(), size));
-    check(natsConnection_PublishRequest(connection, "sink", "answers", "", 0));
-  }
-  for (std::uint64_t i = 0; i < f.bursts_under_way; ++i) free.acquire();
-  const auto seconds = seconds_since(began);
-  natsSubscription_Destroy(answers);
-  return seconds;
-}
-
-double round_trip_us(natsConnection* connection) {
-  const auto began = clock_type::now();
-  natsMsg* reply = nullptr;
-  check(natsConnection_Request(&reply, connection, "other", "", 0, 10'000));
-  natsMsg_Destroy(reply);
-  return seconds_since(began) * 1e6;
+  natsSubscription* subscription = nullptr;
+  check(natsConnection_Subscribe(&subscription, connection, "answers", answered, &answers));
+  const auto send = [&](const flood& traffic) {
+    const std::vector<char> payload(traffic.size);
+    const auto send_burst = [&] {
+      for (std::uint64_t i = 0; i < traffic.messages; ++i)
+        check(natsConnection_Publish(connection, "sink", payload.data(), static_cast<int>(payload.size())));
+      check(natsConnection_PublishRequest(connection, "sink", "answers", "", 0));
+    };
+    send_bursts(traffic, send_burst, [&] { answers.acquire(); });
+  };
+  const auto count = [&] {
+    natsMsg* reply = nullptr;
+    check(natsConnection_Request(&reply, connection, "other", "", 0, 60'000));
+    std::uint64_t counted = 0;
+    std::memcpy(&counted, natsMsg_GetData(reply), sizeof counted);
+    natsMsg_Destroy(reply);
+    return counted;
+  };
+  run_workload(self.workload, {send, count});
 }
 
 } // namespace
 
-bool has_nats() {
-  return std::system("command -v nats-server openssl >/dev/null") == 0;
-}
+} // namespace bench::nats
 
-int run_nats(const std::string& role, const std::string& workload, const std::string& address) {
-  if (role == "server") return serve();
-  auto* connection = connect(address);
-  run_workload(
-      workload, [&](const flood& f) { return run_nats_flood(connection, f); },
-      [&] { return round_trip_us(connection); });
-  return 0;
+void bench::run_nats(const process& self) {
+  if (self.is_server) return nats::serve();
+  nats::run_client(self);
 }
-
-} // namespace bench
 
 #endif

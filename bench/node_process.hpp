@@ -28,11 +28,7 @@ T must(expected<T> result, const char* what) {
 /// A member_node with its actor system.
 struct bench_node {
   struct config : caf::actor_system_config {
-    config() {
-      hanse::init_global_meta_objects();
-      set("caf.scheduler.max-threads", 2);
-      set("caf.scheduler.policy", "sharing"); // as the program `hanse` does
-    }
+    config() { hanse::init_global_meta_objects(); }
   };
 
   /// Without a directory, it keeps everything in memory.

@@ -1,19 +1,20 @@
-// See stacks.hpp. The same typed actor serves Hanse and CAF. Only the client's handle differs.
+// Hanse and CAF's own remoting, as a user's program runs them: the public API and default settings. The same typed
+// actor serves both. Only the client's handle differs.
 #include "bench/stacks.hpp"
 
-#include "hanse/actors/base/node_core.hpp"
-#include "hanse/apps/runtime/memory_reuse.hpp"
+#include "hanse/actors/node.hpp"
 
 #include <caf/actor_system_config.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/init_global_meta_objects.hpp>
+#include <caf/scoped_actor.hpp>
+#include <caf/typed_event_based_actor.hpp>
 #ifdef BENCH_HAS_CAF_IO
 #include <caf/io/middleman.hpp>
 #endif
 
-#include <csignal>
+#include <atomic>
 #include <sstream>
-
-#include <unistd.h>
 
 namespace bench {
 struct sync_atom;
@@ -29,165 +30,131 @@ HANSE_PROTOCOL(bench::sink_actor, "sink/1.0")
 
 namespace bench {
 
-void wait_for_sigterm() {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGTERM);
-  int number = 0;
-  sigwait(&set, &number);
-}
-
 namespace {
+
+std::atomic<std::uint64_t> sunk_messages = 0;
 
 struct sink_engine {
   explicit sink_engine(sink_actor::pointer) {}
   sink_actor::behavior_type make_behavior() {
-    return {[this](const caf::byte_buffer&) { ++count; }, [this](sync_atom) { return count; }};
-  }
-  std::uint64_t count = 0;
-};
-
-struct config : caf::actor_system_config {
-  config() {
-#ifdef BENCH_HAS_CAF_IO
-    load<caf::io::middleman>();
-#endif
-    set("caf.scheduler.max-threads", 2);
-    set("caf.scheduler.policy", "sharing");
+    return {[](const caf::byte_buffer&) { sunk_messages.fetch_add(1, std::memory_order_relaxed); },
+            [](sync_atom) { return sunk_messages.load(); }};
   }
 };
 
-double run_flood(caf::actor_system& system, const sink_actor& sink, const flood& f) {
-  std::promise<double> done;
-  auto began = clock_type::now();
-  system.spawn([&](caf::event_based_actor* self) {
-    auto sent = std::make_shared<std::uint64_t>(0);
-    auto answered = std::make_shared<std::uint64_t>(0);
-    auto more = std::make_shared<std::function<void()>>();
-    *more = [&, self, sent, answered, more, payload = caf::byte_buffer(f.size)] {
-      for (std::uint64_t i = 0; i < f.burst; ++i) self->send(sink, payload);
-      *sent += f.burst;
-      const auto go_on = [&, sent, answered, more](std::uint64_t) {
-        *answered += f.burst;
-        if (*answered >= f.total) {
-          done.set_value(seconds_since(began));
-          *more = nullptr;
-        } else if (*sent < f.total) {
-          (*more)();
-        }
-      };
-      self->request(sink, caf::infinite, sync_atom_v).then(go_on, [](const caf::error& why) {
-        std::fprintf(stderr, "a request failed: %s\n", to_string(why).c_str());
-        _exit(1);
-      });
-    };
-    auto start = *more;
-    for (std::uint64_t i = 0; i < f.bursts_under_way; ++i) start();
-  });
-  return done.get_future().get();
+/// Returns how many engines a workload needs. The last of them answers `client::count`.
+std::size_t sinks_for(const process& self) {
+  return self.workload == "many" ? 101 : 2;
 }
 
-/// Runs a workload. `other` answers the requests of round trips.
-void run(caf::actor_system& system, const sink_actor& sink, const sink_actor& other, const std::string& workload) {
-  caf::scoped_actor self{system};
-  run_workload(
-      workload, [&](const flood& f) { return run_flood(system, sink, f); },
-      [&] {
-        const auto began = clock_type::now();
-        self->request(other, caf::infinite, sync_atom_v).receive([](std::uint64_t) {}, [](const caf::error&) {});
-        return seconds_since(began) * 1e6;
-      });
+void request_failed(const caf::error& why) {
+  fail("a request failed: " + to_string(why));
 }
 
-int run_hanse(const std::string& role, const std::string& workload, const std::string& address) {
-  config cfg;
-  caf::actor_system system{cfg};
-  auto node = hanse::node::start(system, {.name = role, .listen = {"tls://127.0.0.1:0"}});
-  if (!node) return 1;
-  auto here = (*node)->spawn_engine<sink_actor, sink_engine>({.name = "sink"});
-  auto other = (*node)->spawn_engine<sink_actor, sink_engine>({.name = "other"});
-  if (!here || !other) return 1;
-  if (role == "server") {
-    std::printf("%s %s %s\n", (*node)->ticket().c_str(), to_string(here->id).c_str(), to_string(other->id).c_str());
-    std::fflush(stdout);
-    wait_for_sigterm();
-    _exit(0); // the measurement is over, so nothing needs to shut down
+/// Sends a flood to its sinks in turn.
+struct flooder {
+  void send_burst() {
+    for (std::uint64_t i = 0; i < traffic.messages; ++i) self->send(sinks[i % sinks.size()], payload);
+    self->request(sinks[sent++ % sinks.size()], caf::infinite, sync_atom_v)
+        .then(
+            [this](std::uint64_t) {
+              if (sent < traffic.bursts) send_burst();
+              if (++answered == traffic.bursts) done->release();
+            },
+            request_failed);
   }
-  std::istringstream in{address};
-  std::string ticket, id, other_id;
-  in >> ticket >> id >> other_id;
-  if (!(*node)->add(ticket)) return 1;
-  const auto handle = [&](const std::string& text) {
-    return (*node)->remote<sink_actor>(hanse::identity::parse(text).value());
+
+  std::vector<sink_actor> sinks;
+  flood traffic;
+  semaphore* done;
+  caf::byte_buffer payload = caf::byte_buffer(traffic.size);
+  caf::event_based_actor* self = nullptr;
+  std::uint64_t sent = 0, answered = 0;
+};
+
+/// Runs the client's workload and ends the process, since nothing needs to shut down.
+[[noreturn]] void run_on(caf::actor_system& system, std::vector<sink_actor> sinks, const std::string& workload) {
+  const auto other = sinks.back();
+  sinks.pop_back();
+  semaphore done;
+  const auto send = [&](const flood& traffic) {
+    flooder state{sinks, traffic, &done};
+    system.spawn([&state](caf::event_based_actor* self) {
+      state.self = self;
+      for (std::uint64_t i = 0; i < state.traffic.under_way; ++i) state.send_burst();
+    });
+    done.acquire();
   };
-  if (workload == "local")
-    run(system, (*node)->remote<sink_actor>(here->id), other->handle, workload);
-  else
-    run(system, handle(id), handle(other_id), workload);
-  return 0;
+  caf::scoped_actor self{system};
+  const auto count = [&] {
+    std::uint64_t counted = 0;
+    self->request(other, caf::infinite, sync_atom_v).receive([&](std::uint64_t n) { counted = n; }, request_failed);
+    return counted;
+  };
+  run_workload(workload, {send, count});
+  std::_Exit(0);
 }
 
-#ifdef BENCH_HAS_CAF_IO
-int run_caf(const std::string& role, const std::string& workload, const std::string& address) {
-  config cfg;
-  caf::actor_system system{cfg};
-  auto here = system.spawn<sink_actor::stateful_impl<sink_engine>>();
-  auto other = system.spawn<sink_actor::stateful_impl<sink_engine>>();
-  if (role == "server") {
-    auto port = system.middleman().publish(here, 0, "127.0.0.1");
-    auto other_port = system.middleman().publish(other, 0, "127.0.0.1");
-    if (!port || !other_port) return 1;
-    std::printf("%d %d\n", static_cast<int>(*port), static_cast<int>(*other_port));
-    std::fflush(stdout);
-    wait_for_sigterm();
-    _exit(0); // the measurement is over, so nothing needs to shut down
-  }
-  if (workload == "local") {
-    run(system, here, other, workload);
-    return 0;
-  }
-  std::istringstream in{address};
-  std::uint16_t port = 0, other_port = 0;
-  in >> port >> other_port;
-  auto far = system.middleman().remote_actor<sink_actor>("127.0.0.1", port);
-  auto far_other = system.middleman().remote_actor<sink_actor>("127.0.0.1", other_port);
-  if (!far || !far_other) return 1;
-  run(system, *far, *far_other, workload);
-  return 0;
+template <class Expected>
+auto value_or_fail(Expected result) {
+  if (!result) fail(to_string(result.error()));
+  return std::move(*result);
 }
-#endif
 
 } // namespace
 
-bool has_caf_io() {
-#ifdef BENCH_HAS_CAF_IO
-  return true;
-#else
-  return false;
-#endif
-}
-
-int run_role(const std::string& role, const std::string& stack, const std::string& argument) {
-  sigset_t set;
-  sigemptyset(&set);
-  sigaddset(&set, SIGTERM);
-  pthread_sigmask(SIG_BLOCK, &set, nullptr); // blocked before any thread starts, for sigwait
-  hanse::app::keep_freed_memory();           // as the program `hanse` does; for all stacks alike
-  auto space = argument.find(' ');
-  auto workload = argument.substr(0, space);
-  auto address = space == argument.npos ? std::string{} : argument.substr(space + 1);
-  if (stack == "nats") return run_nats(role, workload, address);
-  if (stack == "bare") return run_bare(role, address);
+void run_hanse(const process& self, bool sharing) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::bench>();
-  int status = 1;
-#ifdef BENCH_HAS_CAF_IO
-  caf::io::middleman::init_global_meta_objects(); // also for Hanse, because both use the same `config`
-  if (stack == "caf") status = run_caf(role, workload, address);
-#endif
-  if (stack == "hanse") status = run_hanse(role, workload, address);
-  std::fflush(stdout);
-  _exit(status); // the measurement is over, so nothing needs to shut down
+  caf::actor_system_config config;
+  if (sharing) config.set("caf.scheduler.policy", "sharing");
+  caf::actor_system system{config};
+  const bool reliable = self.workload == "reliable";
+  const auto node = value_or_fail(hanse::node::start(
+      system, {.data_dir = reliable ? scratch_directory().string() : "", .listen = {"tls://127.0.0.1:0"}}));
+  const auto spawn_sink = [&] { return value_or_fail(node->spawn_engine<sink_actor, sink_engine>({})).id; };
+  if (self.is_server) {
+    auto address = node->ticket();
+    for (std::size_t i = 0; i < sinks_for(self); ++i) address += ' ' + to_string(spawn_sink());
+    serve_until_sigterm(address);
+    std::_Exit(0);
+  }
+  std::istringstream words{self.address};
+  std::string word;
+  words >> word;
+  (void)value_or_fail(node->add(word));
+  std::vector<sink_actor> sinks;
+  while (words >> word) {
+    const auto id = self.workload == "local" ? spawn_sink() : value_or_fail(hanse::identity::parse(word));
+    sinks.push_back(node->remote<sink_actor>(id, {.reliable = reliable}));
+  }
+  run_on(system, sinks, self.workload);
 }
+
+#ifdef BENCH_HAS_CAF_IO
+void run_caf(const process& self) {
+  caf::core::init_global_meta_objects();
+  caf::io::middleman::init_global_meta_objects();
+  caf::init_global_meta_objects<caf::id_block::bench>();
+  caf::actor_system_config config;
+  config.load<caf::io::middleman>();
+  caf::actor_system system{config};
+  const auto spawn_sink = [&] { return sink_actor{system.spawn<sink_actor::stateful_impl<sink_engine>>()}; };
+  if (self.is_server) {
+    std::string ports;
+    for (std::size_t i = 0; i < sinks_for(self); ++i)
+      ports += std::to_string(value_or_fail(system.middleman().publish(spawn_sink(), 0, "127.0.0.1"))) + ' ';
+    serve_until_sigterm(ports);
+    std::_Exit(0);
+  }
+  std::istringstream ports{self.address};
+  std::vector<sink_actor> sinks;
+  for (std::uint16_t port = 0; ports >> port;)
+    sinks.push_back(self.workload == "local"
+                        ? spawn_sink()
+                        : value_or_fail(system.middleman().remote_actor<sink_actor>("127.0.0.1", port)));
+  run_on(system, sinks, self.workload);
+}
+#endif
 
 } // namespace bench

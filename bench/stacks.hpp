@@ -1,15 +1,14 @@
-// The stacks that end_to_end.cpp compares, and the workloads that each of them runs.
+// The stacks that end_to_end.cpp compares, and the workloads that each of them runs. A server counts the messages that
+// it gets, and answers each call with that count.
 #pragma once
 
-#include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
+#include <filesystem>
 #include <functional>
 #include <string>
-#include <thread>
-#include <vector>
+
+#include <semaphore.h>
 
 namespace bench {
 
@@ -19,76 +18,79 @@ inline double seconds_since(clock_type::time_point began) {
   return std::chrono::duration<double>(clock_type::now() - began).count();
 }
 
-/// Sends `total` messages of `size` bytes, `burst` at a time, with at most `bursts_under_way` bursts unanswered.
+/// Traffic in bursts. A burst is `messages` one-way messages of `size` bytes and then one call.
 struct flood {
-  std::uint64_t total, burst, bursts_under_way;
-  std::size_t size;
+  std::uint64_t bursts, under_way; ///< at most `under_way` calls are unanswered
+  std::uint64_t messages = 0;
+  std::size_t size = 0;
 };
 
-inline void print(const char* name, double value) {
-  std::printf("%s %f\n", name, value);
-  std::fflush(stdout);
-}
-
-inline void print_times(std::vector<double> times) {
-  std::ranges::sort(times);
-  print("p50_us", times[times.size() / 2]);
-  print("p99_us", times[times.size() * 99 / 100]);
-}
-
-/// Runs a workload by its name, and prints its figures. `run_flood` returns the seconds that it took. `round_trip_us`
-/// sends a request to another receiver and waits for the answer.
-inline void run_workload(const std::string& name, const std::function<double(const flood&)>& run_flood,
-                         const std::function<double()>& round_trip_us) {
-  (void)run_flood({2000, 500, 2, 128}); // warm up
-  if (name == "small") {
-    const flood f{400'000, 500, 8, 128};
-    const auto seconds = run_flood(f);
-    print("messages", static_cast<double>(f.total));
-    print("messages_per_s", static_cast<double>(f.total) / seconds);
-  } else if (name == "large") {
-    const flood f{8'000, 8, 8, 64 * 1024};
-    print("mb_per_s", static_cast<double>(f.total * f.size) / run_flood(f) / 1e6);
-  } else if (name == "round_trip") {
-    std::vector<double> times(3000);
-    std::ranges::generate(times, round_trip_us);
-    print_times(std::move(times));
-  } else if (name == "beside_bulk") { // round trips while large messages fill the connection
-    std::atomic<bool> over = false;
-    double seconds = 0, megabytes = 0;
-    std::thread bulk{[&] {
-      for (const flood f{800, 8, 8, 64 * 1024}; !over; megabytes += static_cast<double>(f.total * f.size) / 1e6)
-        seconds += run_flood(f);
-    }};
-    std::vector<double> times(1000);
-    std::ranges::generate(times, round_trip_us);
-    over = true;
-    bulk.join();
-    print("mb_per_s", megabytes / seconds);
-    print_times(std::move(times));
-  } else {
-    const flood f{1'000'000, 500, 8, 128};
-    print("messages_per_s", static_cast<double>(f.total) / run_flood(f));
+/// Sends a flood from this thread. `await_answer` blocks until one more call is answered.
+template <class Send, class Await>
+void send_bursts(const flood& traffic, Send send_burst, Await await_answer) {
+  for (std::uint64_t i = 0; i < traffic.bursts + traffic.under_way; ++i) {
+    if (i >= traffic.under_way) await_answer();
+    if (i < traffic.bursts) send_burst();
   }
 }
 
-/// Blocks until this process gets SIGTERM.
-void wait_for_sigterm();
+/// Counts answers. std::counting_semaphore of GCC 12 can miss a wake-up (GCC bug 104928).
+class semaphore {
+public:
+  semaphore() { sem_init(&value_, 0, 0); }
+  void release() { sem_post(&value_); }
+  void acquire() {
+    while (sem_wait(&value_) != 0) {
+    }
+  }
 
-/// Returns whether CAF was built with its middleman: `scripts/bootstrap --caf-io`.
-bool has_caf_io();
+private:
+  sem_t value_;
+};
 
-/// Returns whether this program was built with the client of NATS and finds the server.
-bool has_nats();
+/// The client of a stack.
+struct client {
+  std::function<void(const flood&)> send; ///< returns when every call is answered
+  std::function<std::uint64_t()> count;   ///< one call, to another receiver than that of the flood
+};
 
-/// Runs one process of a pair. The server prints its address and waits for SIGTERM. The client runs the workload in
-/// `argument` ("small ADDRESS", …) and prints its figures, one "name value" per line.
-int run_role(const std::string& role, const std::string& stack, const std::string& argument);
+/// One process of a pair. The server prints its address and waits for SIGTERM. The client runs the workload.
+struct process {
+  bool is_server;
+  std::string workload;
+  std::string address; ///< what the server printed
+};
 
-/// Does the same for NATS over TLS: a server, a subscriber that counts, and a publisher.
-int run_nats(const std::string& role, const std::string& workload, const std::string& address);
+/// If this variable is set in the environment, workloads are too short to measure and only show that they work.
+inline constexpr const char* quick_variable = "HANSE_BENCH_QUICK";
 
-/// Does the same for round trips over a bare socket, with nothing but their signatures.
-int run_bare(const std::string& role, const std::string& address);
+/// Runs a workload by its name, and prints its figures, one "name value" per line. Fails if a message gets lost.
+void run_workload(const std::string& name, const client& stack);
+
+/// Prints the server's address, and blocks until this process gets SIGTERM.
+void serve_until_sigterm(const std::string& address);
+
+[[noreturn]] void fail(const std::string& why);
+
+/// Makes a temporary directory, which end_to_end.cpp removes.
+std::filesystem::path scratch_directory();
+
+/// Writes cert.pem and key.pem for 127.0.0.1 into a new temporary directory, and returns it.
+std::filesystem::path make_certificate();
+
+/// Runs Hanse. `sharing` chooses CAF's work-sharing scheduler instead of its default.
+void run_hanse(const process& self, bool sharing);
+
+/// Runs CAF's own remoting. It needs CAF's middleman: `scripts/bootstrap --caf-io`.
+void run_caf(const process& self);
+
+/// Runs NATS over TLS. Its server is a third process.
+void run_nats(const process& self);
+
+/// Runs two Zenoh peers over TLS.
+void run_zenoh(const process& self);
+
+/// Runs round trips over a bare socket, with nothing but their signatures.
+void run_bare(const process& self);
 
 } // namespace bench

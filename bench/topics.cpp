@@ -3,8 +3,6 @@
 // topics [--events N] [--seconds S]. Times are from CLOCK_MONOTONIC, which the processes share.
 #include "bench/node_process.hpp"
 
-#include "hanse/apps/runtime/memory_reuse.hpp"
-
 #include <caf/stateful_actor.hpp>
 
 #include <algorithm>
@@ -235,7 +233,6 @@ int main(int argc, char** argv) {
     if (std::strcmp(argv[i], "--events") == 0) events = static_cast<unsigned>(std::stoul(argv[i + 1]));
     if (std::strcmp(argv[i], "--seconds") == 0) seconds = std::stod(argv[i + 1]);
   }
-  hanse::app::keep_freed_memory(); // as the program `hanse` does
   std::signal(SIGPIPE, SIG_IGN);
   two_processes(seconds);
   ten_nodes(events);
