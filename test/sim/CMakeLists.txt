@@ -4,6 +4,7 @@ list(FILTER multicast_sources INCLUDE REGEX "multicast|overlay")
 list(REMOVE_ITEM sources ${multicast_sources})
 hanse_test(sim_test LABEL sim USES hanse::sim hanse::domains SOURCES ${sources})
 hanse_test(multicast_sim_test LABEL sim USES hanse::sim SOURCES ${multicast_sources})
+hanse_vectors_test(linearizability_vectors sim_test "the checker agrees with the public verdicts*" sim)
 
 # All attacks at once. The counters show that they arrive: invented versions and nodes, silent connections, invented destinations and events.
 add_test(NAME sim_attacks COMMAND hanse_program sim run ${PROJECT_SOURCE_DIR}/apps/scenarios/attacks.json --seed 1)

@@ -1,7 +1,7 @@
 # What users see: documents, the manual, completions, error messages.
 add_test(NAME users_embedding_diff COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/embedding_diff.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(users_embedding_diff PROPERTIES LABELS tidy)
-foreach(name manual completion errors operating deploy readme watching dashboard_browser)
+foreach(name manual completion errors operating deploy readme histories watching dashboard_browser)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh)
     add_test(NAME users_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh $<TARGET_FILE:hanse_program>)
     set_tests_properties(users_${name} PROPERTIES LABELS cluster TIMEOUT 180 SKIP_RETURN_CODE 77)

@@ -1,5 +1,6 @@
 // hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is hanse/sim.
 #include "hanse/apps/cluster/cluster_run.hpp"
+#include "hanse/apps/commands/sim/check_command.hpp"
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
@@ -261,6 +262,7 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   s->footer("Ctrl-C ends it early. Exit status 1 if any seed failed.\n\nExample:\n  hanse sim soak --seeds 1000");
   s->callback([&context, soak] { soak_command(context, *soak); });
 
+  add_check_command(*sim, context);
   add_compare_command(*sim, context);
   add_reproduce_command(*sim, context);
 }
