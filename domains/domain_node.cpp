@@ -2,6 +2,7 @@
 // domain_node_receive.cpp; reports and searches are in domain_node_report.cpp.
 #include "hanse/domains/domain_node.hpp"
 
+#include "hanse/domains/config/domain_advert_0_1.hpp"
 #include "hanse/domains/membership/internal/domain_entry.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -16,7 +17,8 @@ constexpr std::uint64_t role_format = 1;
 std::optional<domain_terms> judge_advert(const identity& domain, byte_view data) {
   const auto advert = decode_domain_advert(data);
   if (!advert || advert->value.domain != domain) return std::nullopt;
-  domain_terms t{advert->value.version, {}, advert->value.permissions, advert->value.join_level};
+  domain_terms t{
+      advert->value.version, {}, advert->value.permissions, advert->value.join_level, is_advert_of_0_1(data)};
   for (const auto& i : introducers_of(advert->value)) t.introducers.push_back(i.node);
   return t;
 }

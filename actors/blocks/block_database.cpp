@@ -12,13 +12,8 @@ namespace {
 // block, with a checksum, and double the processor time and disk writes. A rollback journal only stores old pages,
 // which new blocks do not have. In exchange, a commit waits for the disk three times instead of once.
 const std::vector<const char*> block_settings{
-    "PRAGMA page_size=32768",
-    "PRAGMA locking_mode=EXCLUSIVE",
-    "PRAGMA journal_mode=PERSIST",
-    "PRAGMA synchronous=FULL",
-    "PRAGMA cell_size_check=ON",
-    "PRAGMA cache_size=-24576",
-    "PRAGMA journal_size_limit=16777216",
+    "PRAGMA page_size=32768",    "PRAGMA journal_mode=PERSIST", "PRAGMA synchronous=FULL",
+    "PRAGMA cell_size_check=ON", "PRAGMA cache_size=-24576",    "PRAGMA journal_size_limit=16777216",
 };
 
 constexpr const char* block_schema =
@@ -30,6 +25,11 @@ constexpr const char* block_schema =
     "domain))"
     " WITHOUT ROWID;"
     "CREATE INDEX lease_until ON lease(until)";
+
+// Hanse 0.1 and 0.2 both call their layout version 1, so only the names of the tables tell them apart.
+constexpr sqlite_migration blocks_from_0_1{
+    "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = 'octets'",
+    "ALTER TABLE octets RENAME TO bytes; ALTER TABLE block RENAME COLUMN octets TO bytes"};
 
 enum : std::size_t {
   put_data,
@@ -90,7 +90,8 @@ block_database::block_database(sqlite_file file) : file_(std::move(file)) {}
 
 expected<std::unique_ptr<block_database>> block_database::open(const std::filesystem::path& path, const char* vfs) {
   assert(block_statements.size() == statement_count);
-  const sqlite_format format{0x48616e42, 1, block_settings, block_schema, block_statements}; // "HanB"
+  const sqlite_format format{0x48616e42,       1, block_settings, block_schema, block_statements,
+                             {blocks_from_0_1}}; // "HanB"
   HANSE_TRY(auto file, sqlite_file::open(path, format, vfs));
   std::unique_ptr<block_database> db{new block_database{std::move(file)}};
   query q{db->file_, all_holders};

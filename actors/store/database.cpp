@@ -11,7 +11,7 @@ const sqlite_format& database_format() {
   static const sqlite_format format{
       0x48616e73, // "Hans"
       1,
-      {"PRAGMA locking_mode=EXCLUSIVE", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL"},
+      {"PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL"},
       "CREATE TABLE entry(tab TEXT NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL, PRIMARY KEY(tab, key)) "
       "WITHOUT ROWID",
       {"INSERT INTO entry(tab, key, value) VALUES(?1, ?2, ?3) "

@@ -59,18 +59,42 @@ expected<sqlite_file> sqlite_file::open(const std::filesystem::path& path, const
   return file;
 }
 
-expected<unit> sqlite_file::prepare(const sqlite_format& format) {
-  for (const auto* setting : format.settings) HANSE_CHECK(execute(setting));
+/// Returns 0 for a new file. Writes nothing, so that a file that is refused stays as it is.
+expected<int> sqlite_file::read_version(const sqlite_format& format) {
+  sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+  HANSE_CHECK(execute("PRAGMA locking_mode=EXCLUSIVE"));
   HANSE_TRY(const auto version, read_number("PRAGMA user_version"));
   HANSE_TRY(const auto application, read_number("PRAGMA application_id"));
-  if (version > format.version) return error{errc::bad_version, "written by a newer version of Hanse"};
   if (version != 0 && application != format.application_id) return error{errc::io_error, "another kind of database"};
-  if (version == 0) {
-    const auto sql = std::string{"BEGIN IMMEDIATE;"} + format.schema +
-                     ";PRAGMA application_id=" + std::to_string(format.application_id) +
-                     ";PRAGMA user_version=" + std::to_string(format.version) + ";COMMIT";
-    HANSE_CHECK(execute(sql.c_str()));
+  if (version > format.version)
+    return error{errc::bad_version, "a newer version of Hanse wrote it (layout " + std::to_string(version) +
+                                        "; this program reads up to " + std::to_string(format.version) +
+                                        "). The file is unchanged; run the newer version"};
+  sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 0, nullptr);
+  return version;
+}
+
+/// Creates the tables of a new file, or migrates an old one. After a crash the file has all of that or none.
+expected<unit> sqlite_file::bring_up_to_date(const sqlite_format& format, int version) {
+  const auto change = [&](const std::string& sql) -> expected<unit> {
+    HANSE_CHECK(begin());
+    return execute(sql.c_str());
+  };
+  if (version == 0) HANSE_CHECK(change(format.schema));
+  for (const auto& migration : format.migrations) {
+    HANSE_TRY(const auto is_needed, read_number(migration.is_needed));
+    if (is_needed != 0) HANSE_CHECK(change(migration.change));
   }
+  if (version != format.version)
+    HANSE_CHECK(change("PRAGMA application_id=" + std::to_string(format.application_id) +
+                       ";PRAGMA user_version=" + std::to_string(format.version)));
+  return commit();
+}
+
+expected<unit> sqlite_file::prepare(const sqlite_format& format) {
+  HANSE_TRY(const auto version, read_version(format));
+  for (const auto* setting : format.settings) HANSE_CHECK(execute(setting));
+  HANSE_CHECK(bring_up_to_date(format, version));
   for (const auto* sql : format.statements) HANSE_CHECK(add_statement(sql));
   return ok();
 }

@@ -14,19 +14,28 @@ struct sqlite3_stmt;
 
 namespace hanse {
 
+/// Brings a file of an earlier layout to the next one.
+struct sqlite_migration {
+  const char* is_needed = ""; ///< a query whose number is not 0 if the file has the earlier layout
+  const char* change = "";
+};
+
+/// A change of the schema, or a record that earlier releases would misread, needs a higher `version`.
 struct sqlite_format {
-  int application_id = 0;              ///< distinguishes these files from others
-  int version = 0;                     ///< files of a newer one are refused
-  std::vector<const char*> settings;   ///< run at each start
-  const char* schema = "";             ///< run once, in a transaction
-  std::vector<const char*> statements; ///< named by their index
+  int application_id = 0;                        ///< distinguishes these files from others
+  int version = 0;                               ///< files of a newer one are refused
+  std::vector<const char*> settings;             ///< run at each start
+  const char* schema = "";                       ///< run once, in a transaction
+  std::vector<const char*> statements;           ///< named by their index
+  std::vector<sqlite_migration> migrations = {}; ///< oldest first; all that a file needs run in one transaction
 };
 
 /// After the first I/O error, every call returns that error, because it is unknown which data is durable.
 class sqlite_file {
 public:
   /// Opens or creates a file that no other process has open. `vfs` names a registered SQLite VFS, by which tests inject
-  /// faults; null: the system's. Errors: `io_error` (the detail says why), `bad_version`.
+  /// faults; null: the system's. Errors: `io_error` (the detail says why), `bad_version` (the file
+  /// is of a newer version, and stays untouched).
   static expected<sqlite_file> open(const std::filesystem::path& path, const sqlite_format& format,
                                     const char* vfs = nullptr);
 
@@ -78,6 +87,8 @@ private:
   expected<unit> execute(const char* sql);
   expected<int> read_number(const char* pragma);
   expected<unit> add_statement(const char* sql);
+  expected<int> read_version(const sqlite_format& format);
+  expected<unit> bring_up_to_date(const sqlite_format& format, int version);
   expected<unit> prepare(const sqlite_format& format);
 
   std::unique_ptr<sqlite3, closer> db_;

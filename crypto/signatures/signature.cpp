@@ -2,6 +2,7 @@
 #include "hanse/crypto/signatures/signature.hpp"
 
 #include "hanse/crypto/internal/reader.hpp"
+#include "hanse/crypto/signatures/batch_0_1.hpp"
 #include "hanse/crypto/signatures/internal/contexts.hpp"
 #include "hanse/crypto/signatures/internal/merkle.hpp"
 #include "hanse/crypto/signatures/internal/single.hpp"
@@ -12,11 +13,14 @@ namespace hanse {
 
 namespace {
 
+using internal::merkle_hash;
+
 static_assert(batch_size_max == std::size_t{1} << batch_path_max);
 
 /// What a batch signature signs: context, signer, count as u32 BE, root.
-bytes batch_statement(const identity& signer, std::size_t count, const digest& root) {
-  bytes statement = to_bytes(internal::batch_context);
+bytes batch_statement(const identity& signer, std::size_t count, const digest& root,
+                      merkle_hash by = merkle_hash::sha256) {
+  bytes statement = to_bytes(by == merkle_hash::sha256 ? internal::batch_context : internal::batch_context_0_1);
   statement.reserve(statement.size() + identity::size_bytes + 4 + digest::size_bytes);
   append(statement, signer.wire());
   internal::append_number<4>(statement, static_cast<std::uint32_t>(count));
@@ -26,6 +30,28 @@ bytes batch_statement(const identity& signer, std::size_t count, const digest& r
 
 bool is_batch_size(std::size_t count) {
   return count >= 2 && count <= batch_size_max;
+}
+
+expected<unit> verify_tree(merkle_hash by, const identity& signer, std::span<const digest> message_hashes,
+                           std::span<const batch_salt> salts, const signature_bytes& sig) {
+  if (!is_batch_size(message_hashes.size())) return error{errc::bad_value, "batch size out of range"};
+  if (salts.size() != message_hashes.size()) return error{errc::bad_value, "not one salt for each message"};
+  const internal::merkle_tree tree{message_hashes, salts, by};
+  if (!verify_raw(signer, batch_statement(signer, message_hashes.size(), tree.root(), by), sig))
+    return errc::bad_signature;
+  return ok();
+}
+
+expected<unit> verify_path(merkle_hash by, const identity& signer, const digest& message_hash,
+                           const batch_proof& proof) {
+  if (!is_batch_size(proof.count)) return error{errc::bad_value, "batch size out of range"};
+  if (proof.index >= proof.count) return error{errc::bad_value, "batch index out of range"};
+  if (proof.path.size() != internal::merkle_path_length(proof.count, proof.index))
+    return error{errc::bad_value, "inclusion path of another length"};
+  const auto leaf = internal::merkle_leaf(proof.salt, message_hash, by);
+  const auto root = internal::merkle_root_of(leaf, proof.count, proof.index, proof.path, by);
+  if (!verify_raw(signer, batch_statement(signer, proof.count, root, by), proof.signature)) return errc::bad_signature;
+  return ok();
 }
 
 } // namespace
@@ -63,11 +89,12 @@ signed_batch sign_batch(const key_pair& key, std::span<const digest> message_has
 
 expected<unit> verify_batch(const identity& signer, std::span<const digest> message_hashes,
                             std::span<const batch_salt> salts, const signature_bytes& sig) {
-  if (!is_batch_size(message_hashes.size())) return error{errc::bad_value, "batch size out of range"};
-  if (salts.size() != message_hashes.size()) return error{errc::bad_value, "not one salt for each message"};
-  const internal::merkle_tree tree{message_hashes, salts};
-  if (!verify_raw(signer, batch_statement(signer, message_hashes.size(), tree.root()), sig)) return errc::bad_signature;
-  return ok();
+  return verify_tree(merkle_hash::sha256, signer, message_hashes, salts, sig);
+}
+
+expected<unit> verify_batch_0_1(const identity& signer, std::span<const digest> message_hashes,
+                                std::span<const batch_salt> salts, const signature_bytes& sig) {
+  return verify_tree(merkle_hash::blake2b, signer, message_hashes, salts, sig);
 }
 
 batch_proof prove(const signed_batch& batch, std::span<const digest> message_hashes, std::size_t index) {
@@ -82,14 +109,11 @@ batch_proof prove(const signed_batch& batch, std::span<const digest> message_has
 }
 
 expected<unit> verify_proof(const identity& signer, const digest& message_hash, const batch_proof& proof) {
-  if (!is_batch_size(proof.count)) return error{errc::bad_value, "batch size out of range"};
-  if (proof.index >= proof.count) return error{errc::bad_value, "batch index out of range"};
-  if (proof.path.size() != internal::merkle_path_length(proof.count, proof.index))
-    return error{errc::bad_value, "inclusion path of another length"};
-  const auto leaf = internal::merkle_leaf(proof.salt, message_hash);
-  const auto root = internal::merkle_root_of(leaf, proof.count, proof.index, proof.path);
-  if (!verify_raw(signer, batch_statement(signer, proof.count, root), proof.signature)) return errc::bad_signature;
-  return ok();
+  return verify_path(merkle_hash::sha256, signer, message_hash, proof);
+}
+
+expected<unit> verify_proof_0_1(const identity& signer, const digest& message_hash, const batch_proof& proof) {
+  return verify_path(merkle_hash::blake2b, signer, message_hash, proof);
 }
 
 expected<unit> verify(const identity& signer, const digest& message_hash, const message_signature& sig) {

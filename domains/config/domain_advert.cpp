@@ -3,6 +3,7 @@
 #include "hanse/domains/config/domain_advert.hpp"
 
 #include "hanse/crypto/bech32m.hpp"
+#include "hanse/domains/config/domain_advert_0_1.hpp"
 #include "hanse/domains/config/internal/domain_payload.hpp"
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
@@ -42,21 +43,26 @@ constexpr auto instance_fields = [](auto& i, const auto& f) {
     list_of(i.introducers, domain_introducers_max, introducer_fields));
 };
 
-constexpr internal::advert_codec domain_codec{
-    "domain-advert",
-    2,
-    &domain_config::domain,
-    [](auto& c, const auto& f) {
-      f(field(c.domain, identity::decode), c.version, field(c.name, domain_name_size_max), field(c.stack, stack_fields),
-        list_of(c.introducers, domain_introducers_max, introducer_fields), field(c.auth, auth_mechanism::psk),
-        c.permissions, field(c.join_level, level_lowest), c.own_stacks,
-        list_of(c.instances, domain_instances_max, instance_fields),
-        [&c](auto& codec) { internal::transfer_or_nil(codec, c.successor); });
-    },
-    internal::check_fields,
-    "hanse-domain-advert-v1",
-    domain_config_size_max,
-    domain_advert_size_max};
+/// The fields of layout 1, and those that a later layout has behind them.
+template <class Config, class F, class... Later>
+void list_config_fields(Config& c, const F& f, const Later&... later) {
+  f(field(c.domain, identity::decode), c.version, field(c.name, domain_name_size_max), field(c.stack, stack_fields),
+    list_of(c.introducers, domain_introducers_max, introducer_fields), field(c.auth, auth_mechanism::psk),
+    c.permissions, field(c.join_level, level_lowest), c.own_stacks,
+    list_of(c.instances, domain_instances_max, instance_fields), later...);
+}
+
+constexpr auto domain_codec_of(std::uint64_t layout, auto fields) {
+  return internal::advert_codec{"domain-advert",        layout,
+                                &domain_config::domain, fields,
+                                internal::check_fields, "hanse-domain-advert-v1",
+                                domain_config_size_max, domain_advert_size_max};
+}
+
+constexpr auto domain_codec = domain_codec_of(2, [](auto& c, const auto& f) {
+  list_config_fields(c, f, [&c](auto& codec) { internal::transfer_or_nil(codec, c.successor); });
+});
+constexpr auto domain_codec_0_1 = domain_codec_of(1, [](auto& c, const auto& f) { list_config_fields(c, f); });
 
 /// Checks that each introducer comes with its own node advert. Runs last, because it verifies the most signatures.
 expected<unit> verify_introducers(const std::vector<introducer>& list) {
@@ -86,8 +92,26 @@ expected<signed_domain_advert> attach(const domain_config& config, const message
   return decode_domain_advert(domain_codec.attach(config, signature).wire);
 }
 
+bool is_advert_of_0_1(byte_view wire) {
+  msgpack_reader in{wire, domain_advert_size_max};
+  in.array_exactly(2);
+  msgpack_reader payload{in.blob(domain_config_size_max), domain_config_size_max};
+  payload.array(codec_tokens_max);
+  payload.text(domain_codec_0_1.kind.size());
+  return payload.unsigned_integer() == domain_codec_0_1.version && payload.good();
+}
+
+digest hash_to_sign_0_1(const domain_config& config) {
+  return domain_codec_0_1.hash_of(domain_codec_0_1.payload_of(config));
+}
+
+expected<signed_domain_advert> attach_0_1(const domain_config& config, const message_signature& signature) {
+  HANSE_CHECK(check(config));
+  return decode_domain_advert(domain_codec_0_1.attach(config, signature).wire);
+}
+
 expected<signed_domain_advert> decode_domain_advert(byte_view wire) {
-  HANSE_TRY(auto advert, domain_codec.decode(wire));
+  HANSE_TRY(auto advert, is_advert_of_0_1(wire) ? domain_codec_0_1.decode(wire) : domain_codec.decode(wire));
   HANSE_CHECK(verify_introducers(advert.value.introducers));
   for (const auto& i : advert.value.instances) HANSE_CHECK(verify_introducers(i.introducers));
   return advert;

@@ -1,5 +1,6 @@
 #include "hanse/domains/history/archive_reader.hpp"
 
+#include "hanse/crypto/signatures/batch_0_1.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 
 #include <algorithm>
@@ -10,6 +11,13 @@ namespace {
 
 void keep_last(std::deque<topic_event>& events, std::size_t count) {
   if (events.size() > count) events.erase(events.begin(), events.end() - static_cast<std::ptrdiff_t>(count));
+}
+
+/// Whether Hanse 0.1 signed these events in a batch. Only archives hold such parcels.
+bool is_signed_by_0_1(const event_parcel& p) {
+  if (!p.batch.salts.empty()) return bool{verify_batch_0_1(p.publisher, p.ids, p.batch.salts, p.batch.signature)};
+  const auto* proof = std::get_if<batch_proof>(&p.alone.value);
+  return proof && verify_proof_0_1(p.publisher, p.ids[0], *proof);
 }
 
 } // namespace
@@ -81,7 +89,8 @@ std::vector<topic_event> archive_reader::read(const archive_segment& segment) {
   for (const auto& wire : segment.parcels) {
     auto& p = parcels.emplace_back();
     auto parcel = read_parcel(wire);
-    if (parcel && may_publish_(parcel->publisher) && verify_parcel(*parcel, verifier_)) p = *std::move(parcel);
+    if (parcel && may_publish_(parcel->publisher) && (verify_parcel(*parcel, verifier_) || is_signed_by_0_1(*parcel)))
+      p = *std::move(parcel);
   }
   for (const auto& run : segment.runs) {
     if (const auto& p = parcels[run.parcel]) {

@@ -92,7 +92,8 @@ void domain_lattice::follow_checkpoint(membership_effects& out) {
 void domain_lattice::consider(const archive_offer& offer, time_ms now, membership_effects& out) {
   arrival_ = arrival{offer.from, now + config_.archive_ms, std::nullopt, 0, lace_.accepted().size()};
   const auto op = decode_map_op(offer.voucher);
-  if (!op || op->archive.empty() || !map_.is_by_owner(*op)) return end_archive(false, now, out);
+  if (!op || op->archive.empty() || !(map_.is_by_owner(*op) || map_.is_by_owner_0_1(*op)))
+    return end_archive(false, now, out);
   out.emplace_back(archive_wanted{*decode_eris_capability(op->archive)});
 }
 

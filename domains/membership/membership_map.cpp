@@ -80,6 +80,11 @@ const membership_map::config_entry* membership_map::config_in(const scope& s) co
   return found == configs_.end() ? nullptr : &*found;
 }
 
+bool membership_map::is_under_0_1(const scope& s) const {
+  const auto* config = config_in(s);
+  return config && config->terms.is_of_0_1;
+}
+
 /// Decides between two concurrent changes of a member. The higher rank wins. Between equal ranks, a cut wins over an
 /// Add, and an Add over leaving. Of two cuts, the one that leaves less power wins. Otherwise the later change does.
 bool membership_map::prevails(const lace_graph& g, block_index change, block_index other) const {
@@ -246,10 +251,12 @@ bool membership_map::allows_in(const scope& s, block_index b, const expected<map
   if (acts.level > limit) return false;
   const auto before = s.g[b].self_prev;
   const bool leaves = op->kind == map_op_kind::remove && op->key == map_key{author};
-  if (acts.level > level_introducer && !leaves &&
+  if (acts.level > level_introducer && !leaves && !is_under_0_1(s) &&
       written_since_checkpoint(s, before) + charge_of(s.g, b) > map_share_bytes)
     return false;
-  if (op->kind == map_op_kind::checkpoint) {
+  if (op->kind == map_op_kind::checkpoint && is_under_0_1(s) && is_by_owner_0_1(*op)) {
+    checkpoints_0_1_.push_back(b);
+  } else if (op->kind == map_op_kind::checkpoint) {
     // otherwise the signature could be used again elsewhere
     if (op->past != s.g.past_name(b) || !is_by_owner(*op)) return false;
     checkpoints_.push_back(b);
@@ -316,6 +323,7 @@ void membership_map::forget(block_index b) {
   }
   if (r.potent) std::erase(potent_, b);
   std::erase(checkpoints_, b);
+  std::erase(checkpoints_0_1_, b);
   std::erase_if(configs_, [&](const config_entry& c) { return c.b == b; });
   r = record{};
 }

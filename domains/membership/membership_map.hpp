@@ -28,6 +28,7 @@ struct domain_terms {
   std::vector<identity> introducers; ///< nodes; they have level_introducer
   hanse::permissions permissions;
   member_level join_level = level_default; ///< of newcomers, and of introducers that a newer advert leaves out
+  bool is_of_0_1 = false; ///< Hanse 0.1 signed the advert, so the operations that 0.1 allowed stay valid under it
 };
 
 /// Verifies a signed DomainAdvert of this domain. Returns nothing if it is invalid. Must be a pure function of the
@@ -137,6 +138,7 @@ public:
 
   /// Whether the domain's owner signed this Checkpoint.
   bool is_by_owner(const map_op& checkpoint) const;
+  bool is_by_owner_0_1(const map_op& checkpoint) const; ///< the same for a Checkpoint of Hanse 0.1
 
   /// Blocks that checkpoint `c` covers, or one that would cover everything if `c` is no_block, and whose payloads are
   /// no longer needed: acknowledgements, and values that were replaced or removed later.
@@ -194,6 +196,7 @@ private:
   key_index intern(const map_key& key);
   key_index find_key(const map_key& key) const noexcept;
   const config_entry* config_in(const scope& s) const;
+  bool is_under_0_1(const scope& s) const;
   block_index newest_checkpoint(bool archived) const noexcept;
   void find_standing(scope& s) const;
   bool precedes(const lace_graph& g, block_index cut, block_index other) const;
@@ -236,7 +239,10 @@ private:
   std::vector<config_entry> configs_;    ///< newest first: by (version, hash) descending
   std::vector<block_index> potent_;      ///< cuts that can cancel something placed, in the order of evaluation
   std::vector<block_index> checkpoints_; ///< placed ones with a good signature
-  std::vector<block_index> applied_;     ///< in the order of `apply`
+  /// Checkpoints of Hanse 0.1. Their signature does not name their past, so a member could write it again elsewhere.
+  /// They vouch for their archive, but neither protect operations from cuts nor drop payloads.
+  std::vector<block_index> checkpoints_0_1_;
+  std::vector<block_index> applied_; ///< in the order of `apply`
   std::vector<key_index> dirty_;
   std::map<digest, std::optional<domain_terms>> read_adverts_; ///< by hash of the advert; bounded
   std::optional<config_entry> shown_config_;

@@ -202,9 +202,13 @@ digest membership_map::state_hash() const {
 block_index membership_map::newest_checkpoint(bool archived) const noexcept {
   block_index newest = no_block;
   const auto order = [&](block_index c) { return std::tuple{records_[c].version, (*lace_)[c].height, (*lace_)[c].id}; };
-  for (const auto c : checkpoints_)
-    if (records_[c].applied && (records_[c].archived || !archived) && (newest == no_block || order(newest) < order(c)))
-      newest = c;
+  for (const auto* list : {&checkpoints_, &checkpoints_0_1_}) {
+    for (const auto c : *list)
+      if (records_[c].applied && (records_[c].archived || !archived) &&
+          (newest == no_block || order(newest) < order(c)))
+        newest = c;
+    if (newest != no_block) break;
+  }
   return newest;
 }
 
@@ -225,6 +229,12 @@ bool membership_map::is_by_owner(const map_op& op) const {
   return signature && verify(owner_, checkpoint_statement(owner_, op.version, op.past, op.archive), *signature);
 }
 
+bool membership_map::is_by_owner_0_1(const map_op& op) const {
+  const auto signature = decode_message_signature(op.signature);
+  const auto statement = internal::encode_array("hanse-checkpoint-v1", owner_, op.version, op.past, op.archive);
+  return signature && verify(owner_, blake2b_256(statement), *signature);
+}
+
 std::uint64_t membership_map::checkpoint_version() const noexcept {
   const auto c = checkpoint();
   return c == no_block ? 0 : records_[c].version;
@@ -232,6 +242,7 @@ std::uint64_t membership_map::checkpoint_version() const noexcept {
 
 /// Nothing can cancel what the checkpoint covers any more, so what is replaced or removed below it stays so.
 std::vector<block_index> membership_map::strippable(const lace_graph& lace, block_index c) const {
+  if (std::ranges::find(checkpoints_0_1_, c) != checkpoints_0_1_.end()) return {};
   scope s{lace, records_, c, c != no_block, {}};
   find_standing(s);
   std::map<key_index, std::vector<block_index>> live;

@@ -48,7 +48,8 @@ expected<block> decode_block(shared_bytes wire) {
   internal::read_values(in, internal::field(b.header_bytes, block_header_max), b.signature);
   b.bare = in.good() && in.peek() != token_kind::blob;
   if (!b.bare) b.payload = in.blob(block_payload_max);
-  b.size = b.header_bytes.size() + (b.bare ? in.unsigned_integer(block_payload_max) : b.payload.size());
+  b.size = b.header_bytes.size() + b.payload.size();
+  if (b.bare && !in.nil()) b.size += in.unsigned_integer(block_payload_max); // Hanse 0.1 did not keep the size
   HANSE_CHECK(in.finish());
   HANSE_TRY(auto header, decode_block_header(b.header_bytes));
   b.header = std::move(header);

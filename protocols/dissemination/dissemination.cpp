@@ -9,16 +9,22 @@ namespace hanse {
 
 namespace {
 
+/// Ignores `queue_octets`. It has no effect, but domains that Hanse 0.1 founded may have it in their signed advert.
+param_reader builtin_params(dissemination_params params) {
+  params.erase("queue_octets");
+  return param_reader{params};
+}
+
 expected<std::unique_ptr<dissemination>> make_full_mesh(const dissemination_context& context,
                                                         const dissemination_params& params) {
-  HANSE_CHECK(param_reader{params}.finish());
+  HANSE_CHECK(builtin_params(params).finish());
   return std::unique_ptr<dissemination>{std::make_unique<full_mesh>(context)};
 }
 
 expected<std::unique_ptr<dissemination>> make_plumtree(const dissemination_context& context,
                                                        const dissemination_params& params) {
   plumtree_config config;
-  param_reader in{params};
+  auto in = builtin_params(params);
   in.number("active", 2, 64, config.overlay.active_max);
   in.number("passive", 4, 1024, config.overlay.passive_max);
   in.number("arwl", 1, 32, config.overlay.arwl);

@@ -116,7 +116,7 @@ expected<domain_file> sign_file(const sign_options& options) {
   for (const auto& file : options.merge) HANSE_CHECK(merge(domain, file));
   if (!options.key.empty()) {
     HANSE_TRY(const auto key, load_key(options.key, {options.passphrase_file}));
-    HANSE_CHECK(add_signature(domain, sign_member(key, domain.config.domain, hash_to_sign(domain.config))));
+    HANSE_CHECK(add_signature(domain, sign_member(key, domain.config.domain, hash_to_sign(domain))));
   }
   HANSE_CHECK(replace_file(options.file, encode_domain_file(domain), 0644));
   return domain;

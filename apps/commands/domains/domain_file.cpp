@@ -3,6 +3,7 @@
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/object_reader.hpp"
 #include "hanse/crypto/signatures/signature_collection.hpp"
+#include "hanse/domains/config/domain_advert_0_1.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -154,6 +155,11 @@ ordered_json tickets_of(const std::vector<introducer>& list) {
   return tickets;
 }
 
+/// Whether Hanse 0.1 made this signature. All signatures of a file cover the same layout as its first one.
+bool is_signature_of_0_1(const domain_config& c, const member_signature& part) {
+  return !c.successor && verify_member(part, c.domain, hash_to_sign_0_1(c));
+}
+
 } // namespace
 
 ordered_json to_file_json(const composite_descriptor& descriptor) {
@@ -302,11 +308,17 @@ std::string encode_domain_file(const domain_file& domain) {
   return file.dump(2) + "\n";
 }
 
+digest hash_to_sign(const domain_file& domain) {
+  const bool is_old = !domain.signatures.empty() && is_signature_of_0_1(domain.config, domain.signatures.front());
+  return is_old ? hash_to_sign_0_1(domain.config) : hash_to_sign(domain.config);
+}
+
 expected<unit> add_signature(domain_file& domain, const member_signature& part) {
   const auto signers = signers_for(domain.config.domain, domain.groups);
   if (!std::ranges::binary_search(signers, part.signer))
     return error{errc::wrong_signer, to_string(part.signer) + " does not sign for this domain"};
-  if (!verify_member(part, domain.config.domain, hash_to_sign(domain.config)))
+  const bool is_first_of_0_1 = domain.signatures.empty() && is_signature_of_0_1(domain.config, part);
+  if (!is_first_of_0_1 && !verify_member(part, domain.config.domain, hash_to_sign(domain)))
     return error{errc::bad_signature, "the signature does not match; the file was changed after it was signed"};
   const auto at = std::ranges::lower_bound(domain.signatures, part.signer, {}, &member_signature::signer);
   if (at == domain.signatures.end() || at->signer != part.signer) domain.signatures.insert(at, part);
@@ -316,10 +328,11 @@ expected<unit> add_signature(domain_file& domain, const member_signature& part) 
 expected<signed_domain_advert> complete(const domain_file& domain) {
   const auto& c = domain.config;
   if (domain.signatures.empty()) return errc::threshold_not_met;
-  if (c.domain.kind() == identity_kind::individual)
-    return attach(c, message_signature{domain.signatures.front().signature});
-  HANSE_TRY(auto signature, compose(c.domain, domain.groups, hash_to_sign(c), domain.signatures));
-  return attach(c, message_signature{std::move(signature)});
+  message_signature signature{domain.signatures.front().signature};
+  if (c.domain.kind() != identity_kind::individual) {
+    HANSE_TRY(signature.value, compose(c.domain, domain.groups, hash_to_sign(domain), domain.signatures));
+  }
+  return is_signature_of_0_1(c, domain.signatures.front()) ? attach_0_1(c, signature) : attach(c, signature);
 }
 
 expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std::string& ticket_or_file) {

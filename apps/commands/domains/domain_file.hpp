@@ -52,6 +52,9 @@ std::string encode_domain_file(const domain_file& domain);
 /// {"membership": {"protocol": "NAME/VERSION", "parameters": {…}}, "dissemination": …, "storage": …}
 nlohmann::ordered_json to_file_json(const protocol_stack& stack);
 
+/// The hash that the next signature of this file must cover.
+digest hash_to_sign(const domain_file& domain);
+
 /// Adds a signature, which is verified. Signing twice changes nothing. Errors: `bad_signature`, `wrong_signer`.
 expected<unit> add_signature(domain_file& domain, const member_signature& part);
 

@@ -7,13 +7,17 @@
 
 namespace hanse::internal {
 
-digest merkle_leaf(const batch_salt& salt, const digest& message_hash) noexcept;
-digest merkle_node(const digest& left, const digest& right) noexcept;
+/// The hash function of a tree. Hanse 0.1 used BLAKE2b.
+enum class merkle_hash : std::uint8_t { sha256, blake2b };
+
+digest merkle_leaf(const batch_salt& salt, const digest& message_hash, merkle_hash by = merkle_hash::sha256) noexcept;
+digest merkle_node(const digest& left, const digest& right, merkle_hash by = merkle_hash::sha256) noexcept;
 
 class merkle_tree {
 public:
   /// Precondition: there are as many salts as hashes, and at least one.
-  merkle_tree(std::span<const digest> message_hashes, std::span<const batch_salt> salts);
+  merkle_tree(std::span<const digest> message_hashes, std::span<const batch_salt> salts,
+              merkle_hash by = merkle_hash::sha256);
 
   const digest& root() const noexcept { return levels_.back().front(); }
 
@@ -28,7 +32,7 @@ private:
 std::size_t merkle_path_length(std::uint32_t count, std::uint32_t index) noexcept;
 
 /// The root that results from `leaf` at `index` of `count` and `path`. Precondition: the path has the length above.
-digest merkle_root_of(const digest& leaf, std::uint32_t count, std::uint32_t index,
-                      std::span<const digest> path) noexcept;
+digest merkle_root_of(const digest& leaf, std::uint32_t count, std::uint32_t index, std::span<const digest> path,
+                      merkle_hash by = merkle_hash::sha256) noexcept;
 
 } // namespace hanse::internal
