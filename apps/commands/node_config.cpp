@@ -2,6 +2,7 @@
 
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/object_reader.hpp"
+#include "hanse/apps/control/old_keys.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 #include "hanse/transport/pool/address.hpp"
 
@@ -229,7 +230,8 @@ void read_paths(object_reader& in, node_config& config, const fs::path& base) {
 } // namespace
 
 expected<node_config> parse_node_config(std::string_view text, const fs::path& file) {
-  HANSE_TRY(auto document, json_document::parse(text, file));
+  HANSE_TRY(const auto original, json_document::parse(text, file));
+  const auto document = original.with_root(upgrade_config_keys(original.root()));
   problem_list problems{document};
   object_reader in{problems, document.root(), ""};
   std::error_code ec;

@@ -110,7 +110,7 @@ void print_counters(command_context& c, const json& answer) {
   text_table table{{"counter", ">value"}};
   const auto flat = answer.flatten();
   for (const auto& [key, value] : flat.items())
-    if (!value.is_null()) // an object with nothing in it
+    if (!value.is_null() && !key.starts_with("/octets/")) // null: an empty object; octets: the old name of bytes
       table.add({printable(key.substr(std::min<std::size_t>(1, key.size()))), printable(value.dump())});
   table.print(c.out);
 }

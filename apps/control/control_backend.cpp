@@ -1,5 +1,7 @@
 #include "hanse/apps/control/control_backend.hpp"
 
+#include "hanse/apps/control/old_keys.hpp"
+
 namespace hanse::app {
 
 using nlohmann::json;
@@ -27,10 +29,11 @@ control_result control_backend::answer(std::string_view line, int file, std::fun
   if (program && !found->second.for_programs)
     return error{errc::permission_denied, "\"" + name + "\" is for the node's owner, at its control socket"};
   control_request request{in, file};
-  if (progress) request.progress = std::move(progress);
+  if (progress) request.progress = [name, progress](const json& line) { return progress(with_old_keys(name, line)); };
   request.program = program;
   try {
-    return found->second.answer(request);
+    HANSE_TRY(auto answer, found->second.answer(request));
+    return with_old_keys(name, std::move(answer));
   } catch (const std::exception& e) {
     return error{errc::internal, e.what()}; // a bug of the backend must not end the node
   }

@@ -8,6 +8,7 @@
 #include "hanse/apps/commands/templates.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
+#include "hanse/apps/control/old_keys.hpp"
 #include "hanse/sim/scenarios/scenario_keys.hpp"
 
 #include <algorithm>
@@ -361,7 +362,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   });
   if (!problems.empty()) return problems.to_error();
 
-  const auto document = original.with_root(std::move(root));
+  const auto document = original.with_root(upgrade_scenario_keys(std::move(root)));
   object_reader in{problems, document.root(), ""};
   scenario_file f;
   f.scenario.name = file.stem().string();

@@ -7,6 +7,7 @@
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/templates.hpp"
 #include "hanse/apps/control/http_server.hpp"
+#include "hanse/apps/control/old_keys.hpp"
 #include "hanse/crypto/encryption/mac.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
@@ -116,7 +117,7 @@ private:
     const auto path = path_of(req, res);
     if (!path) return;
     if (path->empty()) return serve_page(res);
-    if (*path == "api/now") return answer(res, look());
+    if (*path == "api/now") return answer(res, with_old_keys("look", look()));
     if (*path == "api/traces") return answer(res, newest_traces(nodes_.sockets(), answer_wait, &stopping_));
     if (*path == "api/trace") return trace(req, res);
     if (*path == "api/why") return why(req, res);

@@ -4,6 +4,7 @@
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/text_file.hpp"
+#include "hanse/apps/control/old_keys.hpp"
 #include "hanse/apps/watch/observer.hpp"
 #include "hanse/apps/watch/top_screen.hpp"
 #include "hanse/crypto/bytes.hpp"
@@ -102,7 +103,7 @@ void print_once(command_context& c, observer& nodes, const top_options& o, const
     return c.fail("watch",
                   {errc::not_found, "no node answers at " + field(all.at(0), "socket") +
                                         "; start one with `hanse node run`, or name its socket with --socket"});
-  c.print(view, [&] {
+  c.print(with_old_keys("look", view), [&] {
     const auto width = std::max<std::size_t>(style_of_stdout().width, 100);
     for (const auto& line : draw_top(view, width, 0)) c.out << line.text << '\n';
   });

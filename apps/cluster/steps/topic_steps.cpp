@@ -44,6 +44,8 @@ namespace {
 /// Creates a topic with a key of its own, and adds it at `node`.
 step_action topic_create(step_reader& r) {
   const auto topic = r.in.required_text("topic"), domain = r.domain(), node = r.node();
+  const auto publishers = r.in.texts("publishers");
+  for (const auto& name : publishers) r.check("publishers", "node", r.names.nodes, name);
   r.names.topics.push_back(topic);
   return [=, names = r.names.nodes](step_work& w) -> step_result {
     const auto key = key_pair::generate(w.nodes.random());
@@ -53,6 +55,11 @@ step_action topic_create(step_reader& r) {
     a.name = topic;
     HANSE_TRY(const auto of, w.nodes.domains.get(domain));
     HANSE_TRY(a.domain, identity::parse(of.identity));
+    for (const auto& name : publishers) {
+      HANSE_TRY(const auto text, w.nodes.identity_of({name, ""}, w.scope));
+      HANSE_TRY(a.publishers.emplace_back(), identity::parse(text));
+    }
+    std::ranges::sort(a.publishers);
     HANSE_CHECK(check(a));
     HANSE_CHECK(w.nodes.ask(node, {{"command", "topic_add"}, {"advert", to_hex(sign(a, key).wire)}}, w.scope));
     w.nodes.topics.put(topic, std::make_shared<checked_topic>(to_string(a.topic), names));
