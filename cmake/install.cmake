@@ -55,12 +55,17 @@ foreach(layer IN LISTS HANSE_INSTALLED_LAYERS)
 endforeach()
 install(FILES ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse
   COMPONENT development)
+install(FILES ${CMAKE_CURRENT_LIST_DIR}/released/middleman.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/released
+  COMPONENT development)
+install(CODE "set(destination \"${CMAKE_INSTALL_INCLUDEDIR}/hanse\")
+  cmake_path(ABSOLUTE_PATH destination BASE_DIRECTORY \"\${CMAKE_INSTALL_PREFIX}\")
+  include(\"${CMAKE_CURRENT_LIST_DIR}/released/install_headers.cmake\")" COMPONENT development)
 install(EXPORT hanse_targets NAMESPACE hanse:: FILE hanse-targets.cmake DESTINATION ${HANSE_CMAKE_DIR}
   COMPONENT development)
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/hanse-config.cmake.in ${CMAKE_BINARY_DIR}/hanse-config.cmake
   INSTALL_DESTINATION ${HANSE_CMAKE_DIR} NO_SET_AND_CHECK_MACRO)
-# Before 1.0, each minor version may be incompatible.
-write_basic_package_version_file(${CMAKE_BINARY_DIR}/hanse-config-version.cmake COMPATIBILITY SameMinorVersion)
+# A program for an earlier release works with this one.
+write_basic_package_version_file(${CMAKE_BINARY_DIR}/hanse-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_BINARY_DIR}/hanse-config.cmake ${CMAKE_BINARY_DIR}/hanse-config-version.cmake
   ${CMAKE_CURRENT_LIST_DIR}/plugin.cmake DESTINATION ${HANSE_CMAKE_DIR} COMPONENT development)
 
@@ -85,8 +90,12 @@ set(hanse_caf_cflags "")
 if(HANSE_TYPE_ID_START)
   set(hanse_caf_cflags "-DHANSE_TYPE_ID_START=${HANSE_TYPE_ID_START}")
 endif()
+set(hanse_caf_libs "-lcaf_core")
+if(TARGET CAF::io) # programs for Hanse 0.1 load it
+  set(hanse_caf_libs "-lcaf_io -lcaf_core")
+endif()
 hanse_pkgconfig(actors ABOUT "CAF actors; needs CAF's headers and libraries, name their place yourself"
-  REQUIRES hanse-transport hanse-domains REQUIRES_PRIVATE sqlite3 CFLAGS "${hanse_caf_cflags}" LIBS "-lcaf_core")
+  REQUIRES hanse-transport hanse-domains REQUIRES_PRIVATE sqlite3 CFLAGS "${hanse_caf_cflags}" LIBS "${hanse_caf_libs}")
 hanse_pkgconfig(test ABOUT "the test kit for engines" REQUIRES hanse-actors hanse-sim)
 
 # Packages: cpack -G DEB (or TGZ) in the build directory.
@@ -102,6 +111,7 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_NAME hanse)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SHLIBDEPS ON) # depends on the packages of the linked libraries
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS python3-msgpack) # for the Python package
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libhanse-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
@@ -109,7 +119,7 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
 set(CPACK_COMPONENT_RUNTIME_DESCRIPTION "The program hanse: nodes, test clusters, simulations.")
 set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION
   "Headers, static libraries, CMake and pkg-config files for programs that embed Hanse. hanse::actors also needs
- the C++ Actor Framework (0.18.7 or newer, core and io), which this package does not contain.")
+ the C++ Actor Framework (0.18.7 or newer), which this package does not contain.")
 if(HANSE_BUNDLE_CAF)
   get_target_property(hanse_caf_location CAF::core LOCATION)
   cmake_path(GET hanse_caf_location PARENT_PATH CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS)

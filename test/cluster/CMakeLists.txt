@@ -46,8 +46,11 @@ set_tests_properties(cluster_clocks PROPERTIES LABELS cluster TIMEOUT 180)
 add_test(NAME cluster_engine_commands COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/engines.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_engine_commands PROPERTIES LABELS cluster TIMEOUT 120)
 
-# With a program of the previous release; skipped without.
+# With a program of the previous release, which test/released/build_release.sh builds; skipped without.
 set(HANSE_PREVIOUS_PROGRAM "" CACHE FILEPATH "The program hanse of the previous release, for the test of a rolling upgrade")
+if(NOT HANSE_PREVIOUS_PROGRAM)
+  set(HANSE_PREVIOUS_PROGRAM ${PROJECT_SOURCE_DIR}/.deps/hanse-0.2/hanse)
+endif()
 add_test(NAME cluster_upgrade
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade.sh $<TARGET_FILE:hanse_program> ${HANSE_PREVIOUS_PROGRAM})
 set_tests_properties(cluster_upgrade PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)

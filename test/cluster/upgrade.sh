@@ -2,7 +2,7 @@
 # A rolling upgrade: three nodes of the previous release become nodes of this one, one after the other, while they call
 # each other, publish and store. Nothing may get lost. Usage: upgrade.sh HANSE PREVIOUS_HANSE; skipped without the latter.
 if [ ! -x "${2:-}" ]; then
-  echo "skipped: no program of the previous release; configure with -DHANSE_PREVIOUS_PROGRAM=PATH"
+  echo "skipped: no program of the previous release; test/released/build_release.sh 0.2 builds it"
   exit 77
 fi
 today=$1 previous=$2
@@ -49,4 +49,5 @@ for n in c b a; do
   until_says "[\"while $n was down\"]" timeout 5 "$hanse" --socket $n/data/control.sock sub news --history 10 --count $((++events))
   all_work "after $n" $n $((++events)) # from a new node to old ones, and back
 done
+hanse=$previous all_work "old client" a $((++events)) # the previous program as a client of today's nodes
 echo "three nodes upgraded one by one: calls, events and content as before"

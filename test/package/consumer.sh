@@ -10,10 +10,10 @@ cmake -S "$here/consumer" -B "$work" -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAK
 cmake --build "$work"
 "$work/consumer" | tee "$work/out"
 grep -q "the host got 42" "$work/out"
-# A wrong version is refused.
-sed 's/hanse 0.2/hanse 0.3/' "$here/consumer/CMakeLists.txt" >"$work/CMakeLists.txt"
+# A request for a later version is refused.
+sed -E 's/hanse [0-9.]+/hanse 99/' "$here/consumer/CMakeLists.txt" >"$work/CMakeLists.txt"
 cp "$here/consumer/consumer.cpp" "$work/"
-! cmake -S "$work" -B "$work/other" -G Ninja -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null 2>&1
+if cmake -S "$work" -B "$work/other" -G Ninja -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null 2>&1; then exit 1; fi
 # pkg-config knows all layers, their places and what they need.
 export PKG_CONFIG_PATH=$(dirname "$(find "$prefix" -name hanse-actors.pc)")
 for layer in crypto protocols transport domains sim actors; do pkg-config --exists --print-errors "hanse-$layer"; done

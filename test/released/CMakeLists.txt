@@ -1,0 +1,29 @@
+# What released versions stored and offered still works. README.md says how these tests get the releases.
+set(data ${CMAKE_CURRENT_BINARY_DIR}/data)
+foreach(version 0.1 0.2)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS data-${version}.tar.gz)
+  file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/data-${version}.tar.gz DESTINATION ${data}/${version})
+endforeach()
+hanse_test(released_test LABEL unit SOURCES released_test.cpp ../actors/store/fault_disk.cpp
+  USES hanse_runtime SQLite::SQLite3)
+target_compile_definitions(released_test PRIVATE HANSE_RELEASED_DATA="${data}")
+if(HANSE_SANITIZE) # the others preload a library, or link to the installed ones
+  return()
+endif()
+
+# released_test(SCRIPT VERSION ARGUMENTS…)
+function(released_test script version)
+  set(name released_${script}_${version})
+  add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script}.sh ${ARGN} ${version})
+  set_tests_properties(${name} PROPERTIES LABELS released TIMEOUT 900 SKIP_RETURN_CODE 77)
+endfunction()
+
+get_filename_component(caf_prefix ${CAF_DIR}/../../.. ABSOLUTE) # <prefix>/lib/cmake/CAF
+foreach(version 0.1 0.2)
+  released_test(open_data ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE:other_clock>)
+  released_test(scenarios ${version} $<TARGET_FILE:hanse_program>)
+  released_test(programs ${version} ${CMAKE_BINARY_DIR}/package/prefix ${CMAKE_CURRENT_BINARY_DIR}/programs-${version}
+    ${caf_prefix} ${CMAKE_CXX_COMPILER})
+  set_tests_properties(released_programs_${version} PROPERTIES FIXTURES_REQUIRED hanse_installed PROCESSORS 2)
+endforeach()
+released_test(python 0.2 $<TARGET_FILE:hanse_program>)

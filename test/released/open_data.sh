@@ -1,0 +1,110 @@
+#!/usr/bin/env bash
+# Today's program finds everything that a released program stored (write_data.sh), and goes on from there. It also has every
+# command and option of that program. Usage: open_data.sh HANSE OTHER_CLOCK VERSION
+released=$(cd "$(dirname "$0")" && pwd)
+# shellcheck source=test/cluster/nodes.bash
+. "$released/../cluster/nodes.bash"
+version=$3
+tar --no-same-owner -xpf "$released/data-$version.tar.gz"
+
+while IFS=: read -r command options; do
+  read -ra words <<<"$command"
+  help=$("$hanse" "${words[@]}" --help) || fail "the command '$command' is gone"
+  for word in "${words[@]}" $options; do grep -qwe "$word" <<<"$help" || fail "'hanse $command' has lost $word"; done
+done <commands.txt
+
+# The nodes start an hour after the data was written, when no lease has ended.
+printf '#!/bin/sh\nCLOCK_AHEAD_S=%s LD_PRELOAD=%s exec %s "$@"\n' $(($(cat written_at) + 3600 - $(date +%s))) "$2" "$hanse" >soon
+chmod +x soon
+hanse=$work/soon
+
+lines_with() { grep -E "\"($1)\":" | tr -d ','; } # lines_with KEY|KEY: of JSON with one key on each line
+same() { diff <(lines_with "$1" <"$2") <("${@:3}" | lines_with "$1") || fail "${*:3} differs from $2"; }
+agrees() { until_says "$(value "$(on a --json domain status lab)" state)" on "$1" --json domain status lab; }
+has_events() { # has_events NODE
+  timeout 60 "$hanse" --socket "$1/data/control.sock" sub news --history 21 --count 21 | grep -o 'event [0-9]*' >events || true
+  diff events <(seq 21 | sed 's/^/event /') || fail "$1 lacks events"
+}
+has_content() { # has_content NODE
+  on "$1" get "$(cat numbers.capability)" -o - | cmp - numbers || fail "$1 has other numbers"
+  on "$1" get "$(cat folder.capability)" -o "folder-$1/" >/dev/null
+  diff -r folder "folder-$1" || fail "$1 has another folder"
+}
+
+# Each node has all of it on its own disk.
+for n in b a; do
+  started $n
+  same 'identity|level|since_ms' members.json on $n --json domain members lab
+  same 'id|kind|seq' graph.json on $n --json domain graph lab
+  same 'domain|blocks|pending|covered|dropped|archived|state' status.json on $n --json domain status lab
+  has_content $n
+  says '0 damaged' on $n block verify
+  [ $n = a ] || on $n node stop >/dev/null
+done
+started b
+meets b a
+for n in a b; do has_events $n; done
+grep -q "$(value "$(on a --json send echo --protocol echo/1.0 --body '["hi"]')" destination)" engines.json || fail "echo has another key"
+says '"trust": 7' on b --json peers
+says hi on b send a/echo --protocol echo/1.0 --body '["hi"]' --reliable --expect-reply
+says "$(value "$(cat calculator.json)" identity)" on a --json engine import calculator.engine
+says '[7]' on a send calculator --protocol calculator/1.0 --body '["add", 3, 4]' --expect-reply
+
+# The formats of pictures, and the keys of answers, that 0.1 had.
+says 'digraph lace' on a domain graph lab --format dot
+on a domain graph lab --out lab.html
+says '<table>' cat lab.html
+says '"quota_octets"' on a --json block stat
+says '"byzantine": false' on a --json domain members lab
+says '"octets_in"' on a --json top --once --interval 0.2
+
+# A newcomer joins by the old ticket and gets the old history, events and content.
+joins() { # joins NODE
+  new_nodes '' "$1"
+  meets "$1" a
+  on "$1" domain join "$(cat lab.ticket)" --psk-file lab.psk >/dev/null
+  until_says '"archives_taken": 1' on "$1" --json domain status lab
+  on "$1" domain put lab newcomer "$1" >/dev/null
+  until_says "$(value "$(on "$1" --json domain status lab)" state)" on a --json domain status lab
+  until_says news on "$1" topic list
+  has_events "$1"
+  has_content "$1"
+}
+joins d
+
+# The owners finish signing the next version, publish one of today, and sign a checkpoint.
+export HANSE_PASSPHRASE
+HANSE_PASSPHRASE=$(cat passphrase)
+"$hanse" domain sign lab-next.json --key two.key >/dev/null
+on a domain publish lab-next.json --psk-file lab.psk >/dev/null
+"$hanse" domain create --owner board.json --replaces lab-next.json --out lab-today.json >/dev/null
+for key in one two; do "$hanse" domain sign lab-today.json --key $key.key >/dev/null; done
+on a domain publish lab-today.json --psk-file lab.psk >/dev/null
+says 'checkpoint     2, of ' on a domain checkpoint lab --owner board.json --key one.key --key two.key
+unset HANSE_PASSPHRASE
+on b domain put lab size small >/dev/null
+until_says "$(value "$(on b --json domain status lab)" state)" on a --json domain status lab
+agrees d
+joins e
+if grep -E 'level=error|not_restored|(block|domain|topic)_refused' ./?/log; then fail "a node complains"; fi
+
+if [ -d backup ]; then
+  on b node stop >/dev/null
+  mv b b-lost
+  "$hanse" node restore backup b >/dev/null
+  started b
+  meets b a
+  agrees b
+fi
+
+# A database of a later release is refused and stays as it is. Byte 63 of an SQLite file ends its version.
+on a node stop >/dev/null
+for file in node.db blocks.db; do
+  cp a/data/$file kept
+  printf '\x63' | dd of=a/data/$file bs=1 seek=63 conv=notrunc status=none
+  before=$(cat a/data/$file* | cksum)
+  refused "$file: a newer version of Hanse wrote it" timeout 60 "$hanse" node run a/config.json
+  [ "$(cat a/data/$file* | cksum)" = "$before" ] || fail "the refused $file was changed"
+  cp kept a/data/$file
+done
+echo "all that Hanse $version stored is there"

@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# The examples and the template of a release build, unchanged, against today's installation, and pass that release's tests.
+# Every header that the release offered is still there. Usage: programs.sh PREFIX WORK CAF CXX VERSION
+set -euo pipefail
+# shellcheck source=test/released/releases.bash
+. "$(dirname "$0")/releases.bash"
+prefix=$1 folder=$2 caf=$3 cxx=$4 version=$5
+rm -rf "$folder"
+extract "$version" "$folder"
+cd "$folder"
+
+if [ "$version" = 0.1 ]; then # the headers that its documents and programs name
+  grep -rhoE 'hanse/(crypto|protocols|transport|domains|actors|sim)/[a-z_]+\.hpp' README.md docs apps/examples apps/templates
+else
+  find crypto protocols transport domains actors apps/sim apps/test_kit -name '*.hpp' -not -name '*_shell.hpp' -not -path '*/internal/*' |
+    sed 's|^apps/test_kit|test|; s|^apps/||; s|^|hanse/|'
+fi | sort -u | (cd "$prefix/include" && xargs ls >/dev/null)
+
+mkdir greeter
+for file in apps/templates/engine/*.in; do
+  name=$(basename "$file" .in)
+  sed "s/@NAME@/greeter/g; s/@OFFSET@/2000/; s/@VERSION@/$version.0/" "$file" >"greeter/${name/NAME/greeter}"
+done
+cp "$released/programs.cmake" CMakeLists.txt
+cmake -B build -G Ninja -DRELEASE="$version" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
+cmake --build build --parallel "$(nproc)"
+ctest --test-dir build --output-on-failure --no-tests=error
+
+# The template's plug-in runs in today's node, by the template's configuration.
+set -- "$prefix/bin/hanse"
+# shellcheck source=test/cluster/nodes.bash
+. "$repository/test/cluster/nodes.bash"
+mkdir -p node/build
+cp "$folder/greeter/config.json" node/
+cp "$folder/build/greeter/greeter.so" node/build/
+"$hanse" id new --no-passphrase --out node/node.key >/dev/null
+started node
+says 'hello, world' on node send greeter --protocol greeter/1.0 --body '["greet", "world"]' --expect-reply
+echo "the examples and the template of Hanse $version work"

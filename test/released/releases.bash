@@ -1,0 +1,24 @@
+# shellcheck shell=bash
+# Sourced by the scripts of this folder: the released commits, and how to get their files.
+released=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+repository=$(dirname "$(dirname "$released")")
+
+commit_of() { # commit_of VERSION
+  case $1 in
+  0.1) echo fb4dd99 ;;
+  0.2) echo f6b8037 ;;
+  *) echo "no release has the version $1" >&2 && return 1 ;;
+  esac
+}
+
+# extract VERSION FOLDER [PATH…] copies files of that release from git's history. Without it, the test ends as skipped.
+extract() {
+  local commit
+  commit=$(commit_of "$1")
+  if ! git -C "$repository" cat-file -e "$commit^{commit}" 2>/dev/null; then
+    echo "SKIPPED: this copy of Hanse lacks commit $commit, the release $1; a full clone has it"
+    exit 77
+  fi
+  mkdir -p "$2"
+  git -C "$repository" archive "$commit" "${@:3}" | tar -x -C "$2"
+}

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# Lets a released program store one of everything, and packs the result as data-VERSION.tar.gz, which open_data.sh opens.
+# The keys in it protect nothing. Usage: write_data.sh PROGRAM, where build_release.sh makes the program.
+released=$(cd "$(dirname "$0")" && pwd)
+set -- "$(realpath "$1")"
+# shellcheck source=test/cluster/nodes.bash
+. "$released/../cluster/nodes.bash"
+umask 077
+version=$("$hanse" --version | grep -oE '[0-9]+\.[0-9]+' | head -1)
+here=/proc/self/cwd # an absolute path that is right wherever the data is unpacked
+identity() { value "$("$hanse" --json id new "$@")" identity; }
+
+settings='' parameter=()
+if [ "$version" = 0.1 ]; then
+  settings=', "gossip_domains": true, "limits": {"adverts": 1000}, "relay": {"octets_per_minute": 100000}'
+  parameter=(--parameter dissemination.queue_octets=2000000)
+fi
+for n in a b c; do
+  "$hanse" node init $n --no-passphrase --name $n >/dev/null
+  cat >$n/config.json <<JSON
+{"name": "$n", "key_file": "node.key", "listen": ["unix://$here/$n/link.sock"], "allow_private": true,
+ "engines": [{"name": "echo", "type": "echo"}]$settings}
+JSON
+  started $n
+done
+meets b a
+meets c a
+ticket=$(value "$(cat a/ready)" ticket)
+
+# A domain of a group, with a pre-shared key. Its next version lacks one signature.
+echo 'open sesame' >passphrase
+one=$(identity --out one.key --no-passphrase) two=$(identity --out two.key --passphrase-file passphrase)
+"$hanse" id group --threshold 2 "$one" "$two" --out board.json >/dev/null
+"$hanse" domain psk --out lab.psk >/dev/null
+"$hanse" domain create --owner board.json --name lab --auth psk --introducer "$ticket" "${parameter[@]}" --out lab.json >/dev/null
+"$hanse" domain create --owner board.json --replaces lab.json --out lab-next.json >/dev/null
+for file in lab.json lab-next.json; do "$hanse" domain sign $file --key one.key >/dev/null; done
+"$hanse" domain sign lab.json --key two.key --passphrase-file passphrase >/dev/null
+value "$("$hanse" --json domain show lab.json)" ticket >lab.ticket
+on a domain publish lab.json --psk-file $here/lab.psk >/dev/null
+for n in b c; do on $n domain join lab.json --psk-file $here/lab.psk >/dev/null; done
+for n in a b c; do until_says '"members": 3' on $n --json domain status; done
+
+# Its history: values, a member that goes, a checkpoint that drops payloads, and more after that.
+for i in $(seq 5); do on a domain put lab colour "shade $i" >/dev/null; done
+on a domain promote lab b --level 5 >/dev/null
+gone=$(value "$(cat c/ready)" identity)
+on a domain expel lab "$gone" >/dev/null
+on c node stop >/dev/null
+HANSE_PASSPHRASE=$(cat passphrase) on a domain checkpoint lab --owner board.json --key one.key --key two.key --replicas 1 >/dev/null
+until_says 'checkpoint     1, of ' on b domain status lab
+on b domain put lab size large >/dev/null
+until_says "$(value "$(on b --json domain status)" state)" on a --json domain status
+
+# A topic with an archive. Events that come together are signed as a batch.
+"$hanse" id new --no-passphrase --out news.key >/dev/null
+on a topic create --key news.key --domain lab --name news >/dev/null
+on a topic keep news >/dev/null
+until_says '"joined": true' on a --json topic show news
+seq 20 | sed 's/.*/["event &"]/' | on a pub news --stdin
+on a pub news --body '["event 21"]' >/dev/null
+until_says '"delivered": 21' on a --json topic show news
+
+mkdir -p folder/inner
+seq 1000 >numbers
+echo first >folder/first
+echo second >folder/inner/second
+on a put numbers --replicas 1 >numbers.capability
+on a put folder --private --replicas 1 >folder.capability
+
+on b trust "$gone" 7 >/dev/null
+says hi on b send a/echo --protocol echo/1.0 --body '["hi"]' --reliable --expect-reply
+on b engine spawn calculator --type calculator >/dev/null
+on b --json engine export calculator --out calculator.engine >calculator.json
+sed -i "s|$work/||" calculator.json
+[ "$version" = 0.1 ] || on b node backup "$work/backup" >/dev/null
+
+for question in members graph status; do on a --json domain $question lab >$question.json; done
+on a --json engines >engines.json
+on a node stop >/dev/null
+crash b # so that its database has a write-ahead log
+date +%s >written_at
+
+# commands_below COMMAND… prints each command with its options, as --help lists them.
+commands_below() {
+  local help inner
+  help=$("$hanse" "$@" --help)
+  echo "$*:$(sed -n '/^Options:/,/^$/p' <<<"$help" | grep -oE '^  -[-a-z,]+' | tr -s ', \n' ' ')"
+  while read -r inner; do
+    commands_below "$@" "$inner"
+  done < <(sed -n '/^Subcommands:/,/^$/p' <<<"$help" | grep -oE '^  [a-z][-a-z]*')
+}
+commands_below >commands.txt
+
+rm -rf c ./?/log ./?/ready ./?/link.sock ./?/data/*.sock
+tar --owner=0 --group=0 --numeric-owner --sort=name -czf "$released/data-$version.tar.gz" -- *
+echo "wrote $released/data-$version.tar.gz"
