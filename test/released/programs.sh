@@ -26,6 +26,31 @@ cmake -B build -G Ninja -DRELEASE="$version" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE
 cmake --build build --parallel "$(nproc)"
 ctest --test-dir build --output-on-failure --no-tests=error
 
+# A program that gets its flags from pkg-config names no version, so the names of both releases must work side by side.
+if [ "$version" = 0.1 ]; then
+  cat >both.cpp <<'CPP'
+#include <hanse/actors/member_node.hpp>
+
+int main() {
+  auto spreading = hanse::dissemination_registry::builtin();
+  const auto make = *spreading.find({"plumtree", 1, 0})->factory;
+  spreading.add("old/1", make);
+  const auto added = spreading.add({"new", 1, 0}, make);
+  hanse::domain_protocols protocols;
+  hanse::storage_registry::builtin().teach(protocols);
+  hanse::init_global_meta_objects();
+  caf::actor_system_config config;
+  config.load<caf::io::middleman>();
+  caf::actor_system system{config};
+  const bool is_right = added && spreading.check("old/1", {}) && spreading.known().size() == 4 && !protocols.storage.known().empty();
+  return is_right && hanse::node::start(system, {}) ? 0 : 1;
+}
+CPP
+  read -ra flags < <(PKG_CONFIG_PATH=$(dirname "$(find "$prefix" -name hanse-actors.pc)") pkg-config --static --cflags --libs 'hanse-actors >= 0.1')
+  "$cxx" -std=c++20 both.cpp -o both -isystem "$caf/include" -L"$caf/lib" -Wl,-rpath,"$caf/lib" "${flags[@]}"
+  ./both
+fi
+
 # The template's plug-in runs in today's node, by the template's configuration.
 set -- "$prefix/bin/hanse"
 # shellcheck source=test/cluster/nodes.bash
