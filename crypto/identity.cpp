@@ -2,6 +2,7 @@
 
 #include "hanse/crypto/bech32m.hpp"
 #include "hanse/crypto/keys.hpp"
+#include "hanse/crypto/text.hpp"
 
 #include <algorithm>
 
@@ -41,7 +42,7 @@ expected<identity> identity::decode(byte_view wire) {
 }
 
 expected<identity> identity::parse(std::string_view text) {
-  HANSE_TRY(const auto decoded, decode_bech32m(text));
+  HANSE_TRY(const auto decoded, decode_bech32m(without_spaces(text)));
   for (auto kind : {identity_kind::individual, identity_kind::composite}) {
     if (decoded.prefix != prefix_of(kind)) continue;
     HANSE_TRY(const auto data, from_groups(decoded.groups));

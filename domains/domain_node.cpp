@@ -96,7 +96,7 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
   if (in.unsigned_integer() != role_format) in.fail(errc::bad_version);
   const auto role = in.unsigned_integer(static_cast<std::uint8_t>(domain_role::expelled));
   auto instance = std::string{in.text(domain_name_size_max)};
-  auto key_file = std::string{in.text(4096)};
+  auto key_file = std::string{in.peek() == token_kind::blob ? as_text(in.blob(4096)) : in.text(4096)};
   HANSE_CHECK(in.finish());
   e->role = static_cast<domain_role>(role);
   e->instance = std::move(instance);
@@ -105,7 +105,9 @@ expected<unit> domain_node::restore(std::string_view table, byte_view key, byte_
 }
 
 void domain_node::keep_role(const entry& e, domain_effects& out) const {
-  auto value = internal::encode_array(role_format, e.role, e.instance, std::string_view{e.key_file}.substr(0, 4096));
+  const auto file = std::string_view{e.key_file}.substr(0, 4096);
+  auto value = is_utf8(file) ? internal::encode_array(role_format, e.role, e.instance, file)
+                             : internal::encode_array(role_format, e.role, e.instance, as_byte_view(file));
   out.push_back(domain_write{domain_role_table, {{to_bytes(e.domain.wire()), std::move(value)}}, {}, 0});
 }
 

@@ -3,6 +3,7 @@
 #include "hanse/apps/commands/text_table.hpp"
 #include "hanse/apps/control/control_client.hpp"
 
+#include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 #include <ostream>
 #include <regex>
@@ -19,12 +20,34 @@ constexpr std::chrono::milliseconds starting_max{1'000};
 
 /// Whether `detail` is a list of problems in a file, "FILE:LINE: …", as compilers write it.
 bool is_problem_list(const std::string& detail) {
-  static const std::regex place{":[0-9]+: "};
+  static const std::regex place{":[0-9]{1,9}: "};
   return std::regex_search(detail, place);
 }
 
+/// The command that runs, such as `hanse node run`.
+const CLI::App& running_command(const CLI::App& app) {
+  const auto chosen = app.get_subcommands();
+  return chosen.empty() ? app : running_command(*chosen.front());
+}
+
+/// Advice that only some commands can follow, because it names their options or their kind of file; may be empty.
+std::string_view advice_for_command(const error& e, const CLI::App& program) {
+  const auto& command = running_command(program);
+  const auto group = command.get_parent() ? command.get_parent()->get_name() : "";
+  if (e == errc::wrong_passphrase && command.get_option_no_throw("--passphrase-file"))
+    return "Give the passphrase with --passphrase-file or HANSE_PASSPHRASE.";
+  if (e == errc::timed_out && command.get_option_no_throw("--timeout"))
+    return "Is the other node running and reachable? See hanse peers; or try a longer --timeout.";
+  if (e != errc::bad_config) return {};
+  if (group == "node")
+    return "Compare with what `hanse node init DIR` writes, and with docs/reference/configuration.md.";
+  if (group == "domain") return "Compare with docs/reference/domains.md.";
+  if (group == "sim" || group == "cluster") return "Compare with docs/reference/scenarios.md.";
+  return {};
+}
+
 /// What a person can do about an error; may be empty.
-std::string_view advice_for(const error& e) {
+std::string_view advice_for(const error& e, const CLI::App& program) {
   // Only their text identifies failures of the operating system and SQLite.
   constexpr std::pair<std::string_view, std::string_view> by_text[] = {
       {"disk is full", "Make room on that disk (df -h); nothing that was acknowledged is lost."},
@@ -34,7 +57,7 @@ std::string_view advice_for(const error& e) {
       {"Cannot assign requested address", "Listen on an address of this machine; ip address lists them."},
       {"not a ticket", "A ticket begins with hticket1; hanse node status prints a node's."}};
   constexpr std::pair<errc, std::string_view> by_code[] = {
-      {errc::wrong_passphrase, "Give the passphrase with --passphrase-file or HANSE_PASSPHRASE."},
+      {errc::wrong_passphrase, "Give the passphrase with passphrase_file in the configuration or HANSE_PASSPHRASE."},
       {errc::bad_permissions, "Close it to others: chmod 600 for a file, chmod 700 for a directory."},
       {errc::already_exists, "Nothing is overwritten: choose another name, or remove the old one yourself."},
       {errc::bad_checksum, "It is damaged or mistyped: copy it again."},
@@ -45,16 +68,15 @@ std::string_view advice_for(const error& e) {
       {errc::unreachable, "Is the node running? Compare hanse peers and the node's log."},
       {errc::link_closed, "Is the node running? Compare hanse peers and the node's log."},
       {errc::wrong_peer, "Another node answers at that address: get a new ticket from the one you mean."},
-      {errc::timed_out, "Is the other node running and reachable? See hanse peers; or try a longer --timeout."},
+      {errc::timed_out, "Is the other node running and reachable? See hanse peers."},
       {errc::unsupported_protocol, "See what it speaks: hanse engines."},
       {errc::unsupported_version, "See what it speaks: hanse engines."},
       {errc::schema_mismatch, "The body is a JSON list with the handler's arguments, such as '[\"add\", 3, 4]'."},
       {errc::engine_down, "See which engines run: hanse engines."},
-      {errc::bad_proof, "Ask the operator of an introducer for the domain's current key file."},
-      {errc::bad_config, "Compare with what `hanse node init DIR` writes, with docs/reference/configuration.md, "
-                         "docs/reference/domains.md and docs/reference/scenarios.md."}};
+      {errc::bad_proof, "Ask the operator of an introducer for the domain's current key file."}};
   for (const auto& [text, advice] : by_text)
     if (e.detail.find(text) != e.detail.npos) return advice;
+  if (const auto advice = advice_for_command(e, program); !advice.empty()) return advice;
   for (const auto& [code, advice] : by_code)
     if (e == code) return advice;
   return {};
@@ -65,15 +87,11 @@ bool is_not_up(const error& e, const std::string& socket) {
   return (e == errc::not_found || e == errc::unreachable) && e.detail.starts_with(socket);
 }
 
-std::string indented(const json_value& value) {
-  return value.dump(2, ' ', false, json_value::error_handler_t::replace);
-}
-
 } // namespace
 
 void command_context::print(const nlohmann::json& result, const std::function<void()>& human) {
   if (json)
-    out << indented(result) << std::endl;
+    out << to_line(result, 2) << std::endl;
   else
     human();
 }
@@ -82,17 +100,18 @@ void command_context::fail(std::string_view doing, const error& e) {
   exit_code = exit_failed;
   // A detail of the form "what happened; what to do" already has better advice than its code would give.
   const bool complete = e.detail.find("; ") != e.detail.npos && !is_problem_list(e.detail);
-  const auto advice = complete ? std::string_view{} : advice_for(e);
+  const auto advice = complete ? std::string_view{} : advice_for(e, program);
   // A list of problems is printed as it is, so that editors find FILE:LINE as in a compiler's output.
   if (e.code == errc::bad_config && is_problem_list(e.detail))
     err << e.detail << "\nhanse: cannot " << doing << ": the file has errors\n";
   else
-    err << "hanse: cannot " << doing << ": " << to_string(e) << '\n';
+    err << "hanse: cannot " << printable(doing) << ": " << to_string(e) << '\n';
   if (!advice.empty()) err << "       " << advice << '\n';
   if (json)
-    out << indented(
+    out << to_line(
                {{"error",
-                 {{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}}}})
+                 {{"code", std::string{to_string(e.code)}}, {"detail", e.detail}, {"advice", std::string{advice}}}}},
+               2)
         << std::endl;
 }
 
@@ -121,11 +140,12 @@ std::optional<nlohmann::json> command_context::ask(std::string_view doing, const
     timeout = std::max(timeout, std::chrono::milliseconds{own_ms + grace_ms});
   const auto place = socket();
   const auto path = split_node_address(place).first;
+  std::error_code ignored;
   const auto give_up = steady_now() + starting_max;
   auto result = ask_node(place, request, timeout);
   // A script may have just run `hanse node run … &`.
-  while (!result && is_not_up(result.error(), path) && fs::exists(fs::absolute(path).parent_path().parent_path()) &&
-         steady_now() < give_up) {
+  while (!result && is_not_up(result.error(), path) &&
+         fs::exists(fs::absolute(path).parent_path().parent_path(), ignored) && steady_now() < give_up) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
     result = ask_node(place, request, timeout);
   }

@@ -23,8 +23,10 @@ inline constexpr int exit_usage = 2;  ///< the command line is wrong
 
 /// The options of the whole program, its output and its exit code.
 struct command_context {
-  std::ostream& out;
-  std::ostream& err;
+  std::ostream& out;                ///< standard output, for text: control characters become escapes
+  std::ostream& err;                ///< the same for standard error
+  std::ostream& raw;                ///< standard output, for data and colours: nothing is changed
+  const CLI::App& program;          ///< the parser, which knows the command that runs
   bool json = false;                ///< --json
   std::vector<std::string> sockets; ///< --socket
   std::vector<std::string> nodes;   ///< --node

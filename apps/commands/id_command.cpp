@@ -4,6 +4,7 @@
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/json_document.hpp"
+#include "hanse/crypto/text.hpp"
 
 namespace hanse::app {
 namespace {
@@ -72,7 +73,7 @@ void show_key(command_context& c, const show_options& options, std::string_view 
 void id_show(command_context& c, const show_options& options) {
   auto text = read_text_file(options.file, json_file_size_max);
   if (!text) return c.fail("show " + options.file, text.error());
-  if (!looks_like_object(*text)) return show_key(c, options, *text);
+  if (!looks_like_object(*text)) return show_key(c, options, trim_spaces(*text));
   auto group = parse_group_file(*text, options.file);
   if (!group) return c.fail("show " + options.file, group.error());
   show_group(c, *group);

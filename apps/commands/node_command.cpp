@@ -2,12 +2,14 @@
 // node itself; this file handles its files, signals and control socket.
 #include "hanse/apps/commands/node_runtime.hpp"
 #include "hanse/apps/commands/passphrase.hpp"
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
 #include "hanse/apps/control/control_client.hpp"
 #include "hanse/apps/control/control_server.hpp"
+#include "hanse/protocols/routing/advert.hpp"
 
 #include <mutex>
 #include <sys/resource.h>
@@ -33,10 +35,12 @@ std::string host_name() {
   return name;
 }
 
-/// The directory's name, or the host's for "hanse" and hidden directories. Tells the nodes of a machine apart.
+/// The directory's name, which tells the nodes of a machine apart. Returns the host's name for "hanse", for hidden
+/// directories, and for names that a node cannot have.
 std::string name_for(const fs::path& directory) {
-  auto name = directory.filename().string();
-  return name.empty() || name == "." || name.front() == '.' || name == "hanse" ? host_name() : name;
+  const auto name = (directory.has_filename() ? directory : directory.parent_path()).filename().string();
+  const bool fits = !name.empty() && name.size() <= advert_name_size_max && printable(name) == name;
+  return fits && name.front() != '.' && name != "hanse" ? name : host_name();
 }
 
 expected<identity> init_node(const init_options& options, const fs::path& directory) {
@@ -44,7 +48,8 @@ expected<identity> init_node(const init_options& options, const fs::path& direct
   auto config = default_node_config(options.name.empty() ? name_for(directory) : options.name, options.listen);
   HANSE_CHECK(parse_node_config(config, config_file)); // the name and the address come from the command line
   std::error_code ec;
-  if (directory.has_parent_path()) fs::create_directories(directory.parent_path(), ec);
+  const auto above = (directory.has_filename() ? directory : directory.parent_path()).parent_path();
+  if (!above.empty()) fs::create_directories(above, ec);
   HANSE_CHECK(make_private_directory(directory));
   if (fs::exists(config_file, ec)) return error{errc::already_exists, config_file.string() + ": already exists"};
   HANSE_TRY(const auto id, make_key_file(directory / "node.key", options.key, "Passphrase for the node's key: "));
@@ -58,8 +63,8 @@ void node_init(command_context& c, const init_options& options) {
   if (!id) return c.fail("make a node in " + directory.string(), id.error());
   auto config = (directory / "config.json").string();
   c.print({{"identity", to_string(*id)}, {"directory", directory.string()}, {"config", config}}, [&] {
-    c.out << "identity  " << to_string(*id) << "\nconfig    " << config << "\nnext      hanse node run " << config
-          << '\n';
+    c.out << "identity  " << to_string(*id) << "\nconfig    " << config << "\nnext      hanse node run "
+          << shell_word(config) << '\n';
   });
 }
 
@@ -145,7 +150,9 @@ struct node_run_options {
 };
 
 void node_run(command_context& c, const node_run_options& o) {
-  auto config = load_node_config(o.file.empty() ? default_node_directory() / "config.json" : fs::path{o.file});
+  const auto given = o.file.empty() ? default_node_directory() : fs::path{o.file};
+  std::error_code ignored;
+  auto config = load_node_config(o.file.empty() || fs::is_directory(given, ignored) ? given / "config.json" : given);
   if (!config) {
     const auto* advice = config.error() == errc::not_found ? "; make a node with `hanse node init DIR`" : "";
     return c.fail("read the configuration", {config.error().code, config.error().detail + advice});
@@ -224,8 +231,10 @@ expected<unit> restore(const fs::path& backup, const fs::path& directory) {
 
 void node_restore(command_context& c, const restore_options& o) {
   if (const auto done = restore(o.backup, o.directory); !done) return c.fail("restore the node", done.error());
-  c.print({{"directory", o.directory}},
-          [&] { c.out << "restored; start it with `hanse node run " << o.directory << "/config.json`\n"; });
+  c.print({{"directory", o.directory}}, [&] {
+    c.out << "restored; start it with `hanse node run " << shell_word((fs::path{o.directory} / "config.json").string())
+          << "`\n";
+  });
 }
 
 void print_findings(command_context& c, const json& answer) {
@@ -251,7 +260,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
   auto [run, r] = add_command(node, context, "run", "Run a node until Ctrl-C or SIGTERM", node_run,
                               "With --json it prints one line when it is ready: identity, addresses, ticket, "
                               "control_socket.\n\nExample:\n  hanse node run ~/.config/hanse/config.json");
-  run.add_option("CONFIG.json", r.file, "The configuration; by default ~/.config/hanse/config.json");
+  run.add_option("CONFIG.json", r.file, "The configuration, or its directory; by default ~/.config/hanse/config.json");
   run.add_flag("--lan", r.lan, "Find the nodes of the local network that are started with --lan, too");
 
   request_command(node, context, "status", "Show identity, addresses, ticket and counts of a running node",

@@ -3,6 +3,7 @@
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/object_reader.hpp"
 #include "hanse/apps/control/old_keys.hpp"
+#include "hanse/crypto/text.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 #include "hanse/transport/pool/address.hpp"
 
@@ -29,7 +30,9 @@ std::string bracket(const std::string& key, std::size_t index) {
 
 fs::path resolve(const std::string& text, const fs::path& base) {
   if (text.empty()) return {};
-  return fs::path{text}.is_absolute() ? fs::path{text} : (base / text).lexically_normal();
+  std::error_code ignored; // Release 0.2 took "~" for a folder of that name, and its data may still be there.
+  const fs::path path = fs::exists(base / text, ignored) ? text : expand_home(text);
+  return path.is_absolute() ? path : (base / path).lexically_normal();
 }
 
 void check_addresses(object_reader& in, const std::string& key, const std::vector<std::string>& addresses,
@@ -124,7 +127,7 @@ std::vector<domain_entry_config> read_domains(object_reader& in, const fs::path&
   in.each("domains", [&](object_reader& d) {
     domain_entry_config domain;
     domain.advert = d.required_text("advert");
-    if (!domain.advert.starts_with("hdomain1")) domain.advert = resolve(domain.advert, base).string();
+    if (!without_spaces(domain.advert).starts_with("hdomain1")) domain.advert = resolve(domain.advert, base).string();
     domain.psk_file = resolve(d.text("psk_file"), base);
     domain.instance = d.text("instance");
     domains.push_back(std::move(domain));

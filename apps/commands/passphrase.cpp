@@ -1,8 +1,10 @@
 // OpenSSL asks on the terminal, without echo. HANSE_PASSPHRASE is for scripts and tests; a file is safer.
 #include "hanse/apps/commands/passphrase.hpp"
 
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/crypto/text.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cerrno>
@@ -34,46 +36,87 @@ expected<secret_bytes> ask_terminal(const passphrase_options& options) {
   return first;
 }
 
-/// Returns the first line of a file. Reads no further than one byte over the longest passphrase.
-expected<secret_bytes> read_file(const fs::path& file) {
+/// A passphrase, and the bytes that releases up to 0.2 took for it.
+struct given_passphrase {
+  secret_bytes text;
+  secret_bytes literal;
+};
+
+/// Returns the first line of a file that is not blank. Reads no further, because the file may be a pipe.
+expected<given_passphrase> read_passphrase_file(const fs::path& file) {
   HANSE_TRY(const auto fd, open_file(file));
   struct stat info {};
   if (::fstat(fd.get(), &info) != 0) return io_failure(file, errno);
   if (S_ISREG(info.st_mode) && (info.st_mode & 077) != 0)
-    return error{errc::bad_permissions, file.string() + ": others can read it (run: chmod 600 " + file.string() + ")"};
-  secret_bytes line;
-  line.reserve(passphrase_size_max + 1); // never reallocated, so that no copies stay in memory
-  while (line.size() <= passphrase_size_max) {
+    return error{errc::bad_permissions,
+                 file.string() + ": others can read it (run: chmod 600 " + shell_word(file.string()) + ")"};
+  given_passphrase given;
+  bool has_text = false, has_literal = false;
+  text_decoder decoder{file.string(), [&](std::string_view part) {
+                         for (const char c : part) {
+                           if (has_text) return;
+                           if (c != '\n')
+                             given.text.push_back(static_cast<std::byte>(c));
+                           else if (trim_spaces(as_text(given.text)).empty())
+                             given.text.clear();
+                           else
+                             has_text = true;
+                         }
+                       }};
+  for (auto left = 4 * passphrase_size_max; left > 0 && !(has_text && has_literal); --left) {
     char c = 0;
     const auto n = ::read(fd.get(), &c, 1);
     if (n < 0 && errno == EINTR) continue;
     if (n < 0) return io_failure(file, errno);
-    if (n == 0 || c == '\n') break;
-    line.push_back(static_cast<std::byte>(c));
+    if (!has_text) HANSE_CHECK(n == 0 ? decoder.finish() : decoder.add({&c, 1}));
+    if (n == 0) break;
+    has_literal = has_literal || c == '\n';
+    if (!has_literal) given.literal.push_back(static_cast<std::byte>(c));
   }
-  return line;
+  return given;
 }
 
-} // namespace
+/// `HANSE_PASSPHRASE=$(cat FILE)` keeps the byte order mark and the carriage return of a file from Windows.
+given_passphrase from_variable(std::string_view value) {
+  auto text = value.substr(value.starts_with("\xef\xbb\xbf") ? 3 : 0);
+  text = text.substr(0, text.find_last_not_of("\r\n") + 1);
+  return {to_secret(text), to_secret(value)};
+}
 
-expected<secret_bytes> get_passphrase(const passphrase_options& options) {
-  const auto* variable = std::getenv("HANSE_PASSPHRASE");
-  HANSE_TRY(auto passphrase, !options.file.empty() ? read_file(options.file)
-                             : variable            ? to_secret(variable)
-                                                   : ask_terminal(options));
+expected<given_passphrase> find_passphrase(const passphrase_options& options) {
+  if (!options.file.empty()) return read_passphrase_file(options.file);
+  if (const auto* variable = std::getenv("HANSE_PASSPHRASE")) return from_variable(variable);
+  HANSE_TRY(const auto typed, ask_terminal(options));
+  return given_passphrase{typed, typed};
+}
+
+expected<secret_bytes> checked_passphrase(const secret_bytes& passphrase) {
   if (passphrase.empty()) return error{errc::bad_value, "the passphrase is empty"};
   if (passphrase.size() > passphrase_size_max)
     return error{errc::bad_value, "a passphrase has at most " + std::to_string(passphrase_size_max) + " bytes"};
   return passphrase;
 }
 
+} // namespace
+
+expected<secret_bytes> get_passphrase(const passphrase_options& options) {
+  HANSE_TRY(const auto given, find_passphrase(options));
+  return checked_passphrase(given.text);
+}
+
 expected<key_pair> load_key(const fs::path& file, const passphrase_options& options,
                             std::optional<secret_bytes>* used) {
-  auto key = load_key_file(file, [&]() -> expected<secret_bytes> {
-    HANSE_TRY(auto passphrase, get_passphrase(options));
+  given_passphrase given;
+  const auto use = [used](const secret_bytes& passphrase) {
     if (used) *used = passphrase;
-    return passphrase;
+    return checked_passphrase(passphrase);
+  };
+  auto key = load_key_file(file, [&]() -> expected<secret_bytes> {
+    HANSE_TRY(given, find_passphrase(options));
+    return use(given.text);
   });
+  if (!key && given.literal != given.text)
+    if (auto older = load_key_file(file, [&] { return use(given.literal); })) return older;
   if (key) return key;
   const auto& [code, detail] = key.error();
   if (detail.find((options.file.empty() ? file : options.file).string()) != detail.npos) return key;

@@ -15,7 +15,7 @@ namespace hanse::app {
 
 /// Where a passphrase comes from, in this order: `file`, HANSE_PASSPHRASE, the terminal.
 struct passphrase_options {
-  std::filesystem::path file; ///< the passphrase is its first line; refused if others can read it; empty: none
+  std::filesystem::path file; ///< the passphrase is its first line of text; refused if others can read it; empty: none
   bool confirm = false;       ///< ask twice on the terminal, for a new key
   std::string prompt = "Passphrase: ";
 };

@@ -1,10 +1,17 @@
 // Puts the subcommands together and parses the command line with CLI11.
+#include "hanse/apps/commands/arguments.hpp"
 #include "hanse/apps/commands/command.hpp"
+#include "hanse/apps/commands/terminal_text.hpp"
+#include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/json_document.hpp"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <nlohmann/json.hpp>
+#include <poll.h>
+#include <unistd.h>
 
 namespace hanse::app {
 namespace {
@@ -36,12 +43,65 @@ std::string unknown_command(const CLI::App& program, int argc, const char* const
   return {};
 }
 
+/// Gives each command the heading under which --help lists it.
+void group_by_subject(CLI::App& program) {
+  const std::pair<const char*, std::vector<std::string>> subjects[] = {
+      {"Nodes and keys", {"node", "id", "add", "peers", "trust"}},
+      {"Engines and messages", {"new", "engine", "engines", "send", "ping"}},
+      {"Domains and topics", {"domain", "topic", "pub", "sub"}},
+      {"Content", {"put", "get", "remove", "block"}},
+      {"Watching a network", {"top", "dashboard", "counters", "why", "trace", "spool"}},
+      {"Testing and experiments", {"sim", "cluster", "inject"}},
+      {"Help", {"man", "completion"}}};
+  for (const auto& [subject, names] : subjects)
+    for (auto* command : program.get_subcommands([](CLI::App*) { return true; }))
+      if (std::ranges::count(names, command->get_name()) != 0) command->group(subject);
+}
+
+/// Occupies standard streams that the caller has closed. Otherwise a socket or a database would get their numbers.
+void occupy_closed_streams() {
+  for (const int fd : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
+    if (::fcntl(fd, F_GETFD) < 0) (void)::open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+}
+
+/// Parses the command line, which runs the command.
+void run_command(CLI::App& program, command_context& c, int argc, const char* const* argv) {
+  auto words = join_pasted_words({argv + 1, argv + argc});
+  std::ranges::reverse(words); // as CLI11 takes them
+  try {
+    program.parse(words);
+  } catch (const CLI::ParseError& e) {
+    // CLI11 tells requests for help from mistakes by the exit code 0.
+    const auto unknown = e.get_exit_code() == 0 ? "" : unknown_command(program, argc, argv);
+    if (!unknown.empty()) return c.usage_error(unknown);
+    c.exit_code = program.exit(e, c.out, c.err) == 0 ? exit_ok : exit_usage;
+  } catch (const nlohmann::json::type_error& e) {
+    constexpr int not_utf8 = 316; // nlohmann's number for it
+    if (e.id != not_utf8) throw;
+    c.usage_error("a name is not UTF-8; only paths may have other bytes");
+  } catch (const std::filesystem::filesystem_error& e) {
+    c.fail("use a path", io_failure(e.path1(), e.code().value()));
+  }
+}
+
+/// Fails the command if some of its output is lost. Says nothing if a reader such as `head` has closed the pipe.
+void check_output(command_context& c) {
+  if (c.raw.flush()) return;
+  c.exit_code = exit_failed;
+  pollfd output{STDOUT_FILENO, 0, 0};
+  if (::poll(&output, 1, 0) != 1 || (output.revents & POLLERR) == 0)
+    c.err << "hanse: cannot write to standard output, so the output is incomplete\n"
+             "       Is the disk full (df -h)? The command itself may have taken effect.\n";
+}
+
 } // namespace
 
 int run_program(int argc, const char* const* argv, std::ostream& out, std::ostream& err) {
   std::signal(SIGPIPE, SIG_IGN); // so that a write to a closed pipe fails instead of ending the program
-  command_context context{out, err, false, {}, {}, exit_ok};
+  occupy_closed_streams();
   CLI::App program{"Networks of cryptographically addressed actors", "hanse"};
+  terminal_stream text{out}, complaints{err};
+  command_context context{text, complaints, out, program, false, {}, {}, exit_ok};
   program.require_subcommand(1);
   program.fallthrough();
   program.add_flag("--json", context.json, "Print JSON");
@@ -64,18 +124,10 @@ int run_program(int argc, const char* const* argv, std::ostream& out, std::ostre
     complete(program, {argv + 1, argv + argc}, out);
     return exit_ok;
   }
-  try {
-    program.parse(argc, argv);
-  } catch (const CLI::ParseError& e) {
-    // CLI11 tells requests for help from mistakes by the exit code 0.
-    if (e.get_exit_code() == 0) return program.exit(e, out, err);
-    if (auto unknown = unknown_command(program, argc, argv); !unknown.empty())
-      context.usage_error(unknown);
-    else
-      program.exit(e, out, err);
-    return exit_usage;
-  }
-  out.flush();
+  group_by_subject(program);
+  read_numbers_as_written(program);
+  run_command(program, context, argc, argv);
+  check_output(context);
   return context.exit_code;
 }
 

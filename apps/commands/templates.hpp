@@ -6,7 +6,7 @@
 
 namespace hanse::app {
 
-/// `name` may contain the placeholder NAME, and `text` the placeholders @NAME@, @OFFSET@ and @VERSION@.
+/// `name` may contain the placeholder NAME, and `text` those of write_project, such as @NAME@.
 struct template_file {
   std::string_view name;
   std::string_view text;

@@ -1,9 +1,13 @@
 // File access by POSIX calls, because permissions, exclusive creation and syncing matter here.
 #include "hanse/apps/commands/text_file.hpp"
 
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/crypto/random.hpp"
+#include "hanse/crypto/text.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -52,9 +56,39 @@ expected<unique_fd> open_file(const fs::path& file, int flags, unsigned mode) {
 }
 
 expected<std::string> read_text_file(const fs::path& file, std::size_t size_max) {
-  if (file == "-") return read_rest(STDIN_FILENO, size_max, "standard input");
-  HANSE_TRY(const auto fd, open_file(file));
-  return read_rest(fd.get(), size_max, file);
+  const auto name = file == "-" ? "standard input" : file.string();
+  HANSE_TRY(const auto fd, file == "-" ? unique_fd{} : open_file(file));
+  HANSE_TRY(const auto data, read_rest(fd ? fd.get() : STDIN_FILENO, size_max, name));
+  std::string text;
+  HANSE_CHECK(decode_text(data, name, [&](std::string_view part) { text += part; }));
+  return text;
+}
+
+expected<unit> read_input_lines(std::size_t size_max,
+                                const std::function<bool(const std::string& line, std::size_t number)>& use) {
+  const std::string name = "standard input";
+  std::string arrived, line;
+  text_decoder decoder{name, [&](std::string_view part) { arrived += part; }};
+  std::array<char, 65536> buffer{};
+  for (std::size_t number = 1;;) {
+    const auto n = ::read(STDIN_FILENO, buffer.data(), buffer.size());
+    if (n < 0 && errno == EINTR) continue;
+    if (n < 0) return io_failure(name, errno);
+    HANSE_CHECK(n == 0 ? decoder.finish() : decoder.add({buffer.data(), static_cast<std::size_t>(n)}));
+    if (n == 0) arrived += '\n';
+    for (std::string_view rest = arrived;; ++number, line.clear()) {
+      const auto end = rest.find('\n');
+      line += rest.substr(0, end);
+      if (line.size() > size_max)
+        return error{errc::too_long, name + ':' + std::to_string(number) + ": a line has at most " +
+                                         std::to_string(size_max) + " bytes"};
+      if (end == rest.npos) break;
+      rest.remove_prefix(end + 1);
+      if (!trim_spaces(line).empty() && !use(line, number)) return ok();
+    }
+    if (n == 0) return ok();
+    arrived.clear();
+  }
 }
 
 expected<std::string> read_text_tail(const fs::path& file, std::size_t bytes) {
@@ -73,12 +107,24 @@ expected<unit> write_new_file(const fs::path& file, std::string_view content, un
   return written;
 }
 
+fs::path temporary_name_beside(const fs::path& file) {
+  std::array<std::byte, 8> suffix{};
+  system_random{}.fill(suffix);
+  return file.parent_path() / (".hanse-" + to_hex(suffix) + ".tmp");
+}
+
 expected<unit> replace_file(const fs::path& file, std::string_view content, unsigned mode) {
-  auto temporary = file;
-  temporary += "." + std::to_string(::getpid()) + ".tmp";
-  ::unlink(temporary.c_str());
-  HANSE_CHECK(write_new_file(temporary, content, mode));
-  if (::rename(temporary.c_str(), file.c_str()) == 0) return ok();
+  std::error_code failed;
+  if (const auto kind = fs::status(file, failed); fs::exists(kind) && !fs::is_regular_file(kind)) {
+    HANSE_TRY(const auto fd, open_file(file, O_WRONLY));
+    return write_all(fd.get(), as_byte_view(content), file);
+  }
+  auto target = fs::canonical(file, failed);
+  if (failed) target = file;
+  const auto temporary = temporary_name_beside(target);
+  if (const auto written = write_new_file(temporary, content, mode); !written)
+    return error{written.code(), file.string() + written.error().detail.substr(temporary.string().size())};
+  if (::rename(temporary.c_str(), target.c_str()) == 0) return ok();
   auto failure = io_failure(file, errno);
   ::unlink(temporary.c_str());
   return failure;
@@ -93,7 +139,7 @@ expected<unit> make_private_directory(const fs::path& directory) {
   if (info.st_uid != ::geteuid()) return error{errc::bad_permissions, directory.string() + ": belongs to another user"};
   if ((info.st_mode & 077) != 0)
     return error{errc::bad_permissions,
-                 directory.string() + ": is open to others (run: chmod 700 " + directory.string() + ")"};
+                 directory.string() + ": is open to others (run: chmod 700 " + shell_word(directory.string()) + ")"};
   return ok();
 }
 

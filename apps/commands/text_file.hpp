@@ -6,15 +6,21 @@
 
 #include <fcntl.h>
 #include <filesystem>
+#include <functional>
 
 namespace hanse::app {
 
 /// Opens a file, by default to read it. Errors: `not_found`, `already_exists`, `permission_denied`, `io_error`.
 expected<unique_fd> open_file(const std::filesystem::path& file, int flags = O_RDONLY, unsigned mode = 0600);
 
-/// Returns the content of a file of at most `size_max` bytes; "-" is standard input. Errors: `not_found`, `too_long`,
-/// `io_error`; the detail names the file.
+/// Returns the text of a file of at most `size_max` bytes, as text_decoder gives it; "-" is standard input. Errors:
+/// `not_found`, `too_long`, `bad_value`, `io_error`; the detail names the file.
 expected<std::string> read_text_file(const std::filesystem::path& file, std::size_t size_max);
+
+/// Calls `use` for each line of standard input that is not blank, as soon as it has arrived, until `use` returns false.
+/// Errors: `too_long` (a line of more than `size_max` bytes), and those of read_text_file.
+expected<unit> read_input_lines(std::size_t size_max,
+                                const std::function<bool(const std::string& line, std::size_t number)>& use);
 
 /// Reads the rest of an open file, of at most `size_max` bytes; `name` is for messages. Errors: `too_long`,
 /// `io_error`.
@@ -29,7 +35,11 @@ expected<std::string> read_text_tail(const std::filesystem::path& file, std::siz
 /// Writes a new file of mode `mode`, complete and synced. Errors: `already_exists` (never overwrites), `io_error`.
 expected<unit> write_new_file(const std::filesystem::path& file, std::string_view content, unsigned mode = 0600);
 
-/// Creates or replaces a file, by renaming a temporary one. Error: `io_error`.
+/// Returns an unused name beside `file`, for writing it before it gets its own name.
+std::filesystem::path temporary_name_beside(const std::filesystem::path& file);
+
+/// Creates or replaces a file, by renaming a temporary one. Follows a symbolic link, and writes into a device or a pipe
+/// such as /dev/stdout. Error: `io_error`.
 expected<unit> replace_file(const std::filesystem::path& file, std::string_view content, unsigned mode = 0644);
 
 /// Creates `directory` (not its parents) with mode 0700, or checks that it belongs to this user and is closed to

@@ -1,5 +1,7 @@
 #include "hanse/apps/commands/text_table.hpp"
 
+#include "hanse/apps/commands/terminal_text.hpp"
+
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
@@ -24,26 +26,24 @@ std::size_t width_of(std::string_view text) noexcept {
 
 std::string printable(std::string_view text, std::size_t width) {
   std::string result;
-  std::size_t columns = 0;
-  for (char c : text) {
-    auto byte = static_cast<unsigned char>(c);
-    auto starts = (byte & 0xc0) != 0x80;
-    if (starts && columns == width) return result + "…";
-    columns += starts ? 1 : 0;
-    result += byte < 0x20 || byte == 0x7f ? '?' : c;
+  for (std::size_t columns = 0; !text.empty();) {
+    const auto shown = visible_character(take_character(text));
+    columns += width_of(shown);
+    if (columns > width) return result + "…";
+    result += shown;
   }
   return result;
 }
 
 std::string markup_text(std::string_view text) {
   std::string out;
-  for (const char c : text)
-    if (static_cast<unsigned char>(c) < 0x20 && c != '\n' && c != '\t')
-      out += '?';
-    else if (c == '&' || c == '<' || c == '>' || c == '"')
-      out += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : "&quot;";
+  while (!text.empty()) {
+    const auto c = take_character(text);
+    if (c == "&" || c == "<" || c == ">" || c == "\"")
+      out += c == "&" ? "&amp;" : c == "<" ? "&lt;" : c == ">" ? "&gt;" : "&quot;";
     else
-      out += c;
+      out += c == "\n" || c == "\t" ? std::string{c} : visible_character(c);
+  }
   return out;
 }
 

@@ -30,10 +30,10 @@ private:
 /// The number of characters in UTF-8 `text`. Each is assumed to be one column wide.
 std::size_t width_of(std::string_view text) noexcept;
 
-/// `text` without control characters and at most `width` wide: names come from peers and must not move the cursor.
+/// `text` on one line and at most `width` wide. Control characters and bytes that are not UTF-8 become escapes.
 std::string printable(std::string_view text, std::size_t width = std::string_view::npos);
 
-/// `text` for XML, SVG and HTML. Control characters, which XML 1.0 cannot represent, become "?".
+/// `text` for XML, SVG and HTML. What XML 1.0 cannot represent becomes an escape, as in printable().
 std::string markup_text(std::string_view text);
 
 /// "a, b, c".

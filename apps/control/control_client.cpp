@@ -18,7 +18,8 @@ std::string environment(const char* name) {
 std::pair<fs::path, std::string> split_node_address(const fs::path& place) {
   const auto file = place.filename().string();
   const auto at = file.find('@');
-  if (at == file.npos) return {place, {}};
+  std::error_code ignored;
+  if (at == file.npos || fs::is_socket(place, ignored)) return {place, {}};
   return {place.parent_path() / file.substr(0, at), file.substr(at + 1)};
 }
 

@@ -1,8 +1,15 @@
 // Records the line of each value while nlohmann's parser reads, and refuses duplicate keys and deep nesting.
 #include "hanse/apps/control/json_document.hpp"
 
+#include "hanse/apps/commands/terminal_text.hpp"
+#include "hanse/apps/commands/text_table.hpp"
+#include "hanse/crypto/hash.hpp"
+#include "hanse/protocols/wire/codec.hpp"
+
 #include <algorithm>
+#include <functional>
 #include <nlohmann/json.hpp>
+#include <optional>
 #include <set>
 #include <sstream>
 
@@ -14,7 +21,7 @@ using nlohmann::json;
 /// Records the line of every value. The parser does not report its position, so it comes from the stream.
 class line_scanner {
 public:
-  explicit line_scanner(std::string_view text) : text_(text), in_(std::string{text}) {}
+  explicit line_scanner(std::string_view text) : text_(text), in_(text_) {}
 
   /// Throws json::exception for text that is not JSON, and std::runtime_error for duplicate keys and deep nesting.
   json parse() {
@@ -68,11 +75,85 @@ private:
     return top.path.empty() ? top.key : top.path + "." + top.key;
   }
 
-  std::string_view text_;
+  std::string text_;
   std::istringstream in_;
   std::size_t counted_ = 0, line_ = 1;
   std::vector<level> open_;
 };
+
+/// Calls `change` for every text and key in `value`.
+void change_texts(json& value, const std::function<std::string(const std::string&)>& change) {
+  if (value.is_string()) value = change(value.get_ref<const std::string&>());
+  if (!value.is_structured()) return;
+  for (auto& item : value) change_texts(item, change);
+  if (!value.is_object()) return;
+  auto renamed = json::object();
+  for (const auto& [key, item] : value.items()) renamed[change(key)] = std::move(item);
+  value = std::move(renamed);
+}
+
+/// nlohmann's library handles only UTF-8, so other bytes pass through it as this mark and two hexadecimal digits. The
+/// mark is a hash of the whole text, which therefore cannot contain it.
+std::string byte_mark_for(std::string_view text) {
+  return to_hex(blake2b_256(as_byte_view(text)).view().first(12));
+}
+
+/// Calls `parse` on `text`, and turns the escapes "\udc80" to "\udcff" into their bytes.
+json parse_with_bytes(std::string_view text, const std::function<json(std::string_view)>& parse) {
+  if (text.find("\\udc") == text.npos) return parse(text);
+  const auto mark = byte_mark_for(text);
+  const auto is_one_of = [](std::string_view allowed, char c) { return allowed.find(c) != allowed.npos; };
+  std::string marked;
+  for (auto rest = text; !rest.empty();) {
+    std::size_t size = rest.front() == '\\' ? 2 : 1;
+    if (rest.size() >= 6 && rest.starts_with("\\u") && is_one_of("dD", rest[2])) {
+      if (is_one_of("89abAB", rest[3])) size = 12; // a pair of surrogates
+      if (rest.starts_with("\\udc") && is_one_of("89abcdef", rest[4]) && is_one_of("0123456789abcdef", rest[5])) {
+        marked += mark;
+        rest.remove_prefix(4);
+      }
+    }
+    marked += rest.substr(0, size);
+    rest.remove_prefix(std::min(size, rest.size()));
+  }
+  auto value = parse(marked);
+  change_texts(value, [&](const std::string& given) {
+    std::string restored;
+    std::size_t from = 0;
+    for (auto at = given.find(mark); at != given.npos; from = at + mark.size() + 2, at = given.find(mark, from)) {
+      restored += given.substr(from, at - from);
+      restored += static_cast<char>(std::stoi(given.substr(at + mark.size(), 2), nullptr, 16));
+    }
+    return restored + given.substr(from);
+  });
+  return value;
+}
+
+/// Counts brackets outside of strings. A callback of nlohmann's parser would take quadratic time for a list of objects.
+bool nests_deeper_than(std::string_view text, std::size_t depth_max) {
+  std::size_t depth = 0;
+  bool in_string = false, is_escaped = false;
+  for (const char c : text) {
+    if (c == '"' && !is_escaped) in_string = !in_string;
+    is_escaped = c == '\\' && !is_escaped;
+    if (in_string) continue;
+    if ((c == '[' || c == '{') && ++depth > depth_max) return true;
+    if ((c == ']' || c == '}') && depth > 0) --depth;
+  }
+  return false;
+}
+
+/// Says what is wrong with a text that nlohmann's parser has refused.
+std::string explain_json_error(const json::exception& e) {
+  // nlohmann's text reads "[json.exception.parse_error.101] parse error at line 3, column 5: what it is".
+  std::string what = e.what();
+  if (const auto at = what.find(": ", std::min(what.find("column "), what.size())); at != what.npos)
+    what.erase(0, at + 2);
+  if (what.find("ill-formed UTF-8") != what.npos) return "not valid JSON: this is not UTF-8; save the file as UTF-8";
+  if (what.ends_with("\xe2'") || what.find("\xe2';") != what.npos || what.find("\xc2'") != what.npos)
+    return "not valid JSON: a typographic quote, dash or space stands outside of a string; type it again as ASCII";
+  return "not valid JSON: " + printable(what, 200);
+}
 
 /// "FILE:LINE: ", or "" without a file.
 std::string place(const std::filesystem::path& file, std::size_t line) {
@@ -101,21 +182,18 @@ expected<json_document> json_document::parse(std::string_view text, const std::f
                                              std::size_t size_max) {
   if (text.size() > size_max)
     return error{errc::bad_config, place(file, 0) + "larger than " + std::to_string(size_max) + " bytes"};
-  line_scanner scanner{text};
+  std::optional<line_scanner> scanner;
+  const auto scan = [&](std::string_view plain) { return scanner.emplace(plain).parse(); };
   json_document document;
   try {
-    document.root_ = std::make_shared<const json>(scanner.parse());
+    document.root_ = std::make_shared<const json>(file.empty() ? parse_with_bytes(text, scan) : scan(text));
   } catch (const json::exception& e) {
-    // nlohmann's text reads "[json.exception.parse_error.101] parse error at line 3, column 5: what it is".
-    std::string what = e.what();
-    if (const auto at = what.find(": ", std::min(what.find("column "), what.size())); at != what.npos)
-      what.erase(0, at + 2);
-    return error{errc::bad_config, place(file, scanner.line()) + "not valid JSON: " + what};
+    return error{errc::bad_config, place(file, scanner->line()) + explain_json_error(e)};
   } catch (const std::runtime_error& e) {
-    return error{errc::bad_config, place(file, scanner.line()) + e.what()};
+    return error{errc::bad_config, place(file, scanner->line()) + e.what()};
   }
   document.file_ = file;
-  document.lines_ = std::move(scanner.lines);
+  document.lines_ = std::move(scanner->lines);
   return document;
 }
 
@@ -144,8 +222,42 @@ error problem_list::to_error() const {
   return {errc::bad_config, std::move(detail)};
 }
 
-std::string to_line(const json& value) {
-  return value.dump(-1, ' ', false, json::error_handler_t::replace);
+std::string to_line(const json& value, int indent) {
+  if (has_only_utf8(value)) return value.dump(indent);
+  const auto mark = byte_mark_for(value.dump(-1, ' ', false, json::error_handler_t::ignore));
+  auto marked = value;
+  change_texts(marked, [&](std::string_view rest) {
+    std::string text;
+    while (!rest.empty()) {
+      const auto character = take_character(rest);
+      text += is_utf8(character) ? std::string{character} : mark + to_hex(as_byte_view(character));
+    }
+    return text;
+  });
+  const auto dumped = marked.dump(indent);
+  std::string text;
+  std::size_t from = 0;
+  for (auto at = dumped.find(mark); at != dumped.npos; from = at + mark.size(), at = dumped.find(mark, from))
+    text += dumped.substr(from, at - from) + "\\udc";
+  return text + dumped.substr(from);
+}
+
+expected<json> parse_json(std::string_view text, std::size_t depth_max) {
+  if (nests_deeper_than(text, depth_max))
+    return error{errc::too_deep, "nested deeper than " + std::to_string(depth_max)};
+  try {
+    return parse_with_bytes(text, [](std::string_view plain) { return json::parse(plain); });
+  } catch (const json::exception& e) {
+    return error{errc::bad_value, explain_json_error(e)};
+  }
+}
+
+bool has_only_utf8(const json& value) {
+  if (value.is_string()) return is_utf8(value.get_ref<const std::string&>());
+  if (!value.is_structured()) return true;
+  for (auto i = value.begin(); i != value.end(); ++i)
+    if ((value.is_object() && !is_utf8(i.key())) || !has_only_utf8(*i)) return false;
+  return true;
 }
 
 bool looks_like_object(std::string_view text) {
@@ -156,8 +268,7 @@ bool looks_like_object(std::string_view text) {
 std::string describe(const json& value) {
   if (value.is_object()) return "an object";
   if (value.is_array()) return "a list";
-  auto text = to_line(value);
-  if (text.size() > 40) text = text.substr(0, 40) + "…";
+  const auto text = printable(to_line(value), 40);
   return (value.is_string() ? "the text " : value.is_number() ? "the number " : "") + text;
 }
 

@@ -20,7 +20,8 @@ inline constexpr std::size_t json_file_size_max = 1 << 20; ///< bytes of a confi
 class json_document {
 public:
   /// Parses `text`. `file` is for messages; it is empty if the text comes from elsewhere. Errors: `bad_config` with
-  /// "FILE:LINE: …" for text that is not JSON, a duplicate key, and too deep nesting.
+  /// "FILE:LINE: …" for text that is not JSON, a duplicate key, and too deep nesting. Only text from elsewhere may
+  /// have the bytes that to_line() escapes.
   static expected<json_document> parse(std::string_view text, const std::filesystem::path& file,
                                        std::size_t size_max = json_file_size_max);
 
@@ -58,8 +59,15 @@ private:
   std::multimap<std::size_t, std::string> problems_; ///< by line
 };
 
-/// `value` as JSON on one line. Invalid UTF-8, which names of peers may hold, is replaced.
-std::string to_line(const nlohmann::json& value);
+/// `value` as JSON, on one line unless `indent` is 0 or more. A byte that is not UTF-8, as a path may have, is written
+/// "\udcXX", like Python's surrogateescape.
+std::string to_line(const nlohmann::json& value, int indent = -1);
+
+/// Parses JSON, including what to_line() writes. Errors: `too_deep`, `bad_value`.
+expected<nlohmann::json> parse_json(std::string_view text, std::size_t depth_max = json_depth_max);
+
+/// Whether all texts and keys in `value` are UTF-8.
+bool has_only_utf8(const nlohmann::json& value);
 
 /// Whether `text` begins as a JSON object does.
 bool looks_like_object(std::string_view text);

@@ -83,13 +83,17 @@ const json* object_reader::find(const std::string& key) {
   if (schema_) note_schema(key, json::object());
   if (!object_) return nullptr;
   auto i = object_->find(key);
-  return i == object_->end() ? nullptr : &*i;
+  if (i == object_->end()) return nullptr;
+  if (has_only_utf8(*i)) return &*i;
+  problem(key, "expected text in UTF-8, found " + describe(*i));
+  return nullptr;
 }
 
 const json* object_reader::require(const std::string& key, const std::string& expected) {
   auto* value = find(key);
   if (schema_) required_.push_back(key);
-  if (!value && object_) problems_.add(path_, "the key \"" + key + "\" is missing; expected " + expected);
+  if (!value && object_ && !object_->contains(key))
+    problems_.add(path_, "the key \"" + key + "\" is missing; expected " + expected);
   return value;
 }
 
@@ -111,6 +115,15 @@ std::string object_reader::required_text(const std::string& key) {
   const auto* value = require(key, "a string");
   if (value && *value == "") problem(key, "expected a string, found an empty one");
   return text(key);
+}
+
+std::string object_reader::file_name(const std::string& key, bool required) {
+  const bool has_other_bytes =
+      object_ && object_->contains(key) && object_->at(key).is_string() && !has_only_utf8(object_->at(key));
+  if (has_other_bytes) known_.push_back(key);
+  auto name = has_other_bytes ? object_->at(key).get<std::string>() : required ? required_text(key) : text(key);
+  if (name.find('\0') != name.npos) problem(key, "a path cannot contain a zero byte");
+  return name;
 }
 
 std::string object_reader::choice(const std::string& key, const std::vector<std::string>& choices) {
@@ -191,7 +204,9 @@ void object_reader::texts_by_key(const std::string& key, std::map<std::string, s
   object(key, [&](object_reader& o) {
     values.clear();
     for (const auto& name : o.keys()) {
-      const auto& value = *o.find(name);
+      const auto* found = o.find(name);
+      if (!found) continue;
+      const auto& value = *found;
       values[name] = value.is_string() ? value.get<std::string>() : value.dump();
       if (!value.is_string() && !value.is_number_integer() && !value.is_boolean())
         o.problem(name, "expected a string, a whole number, true or false, found " + describe(value));

@@ -27,12 +27,14 @@ public:
   std::string path_of(const std::string& key) const;
   void problem(const std::string& key, std::string what);
 
-  /// The raw value, or nullptr.
+  /// The raw value, or nullptr. A value with text that is not UTF-8 is a problem.
   const nlohmann::json* find(const std::string& key);
   const nlohmann::json* require(const std::string& key, const std::string& expected);
 
   std::string text(const std::string& key, std::string fallback = {});
   std::string required_text(const std::string& key);
+  /// A path, which may have any bytes but zero.
+  std::string file_name(const std::string& key, bool required = false);
   /// A text that must be one of `choices`; the first is the fallback. `schema_of` tries the first and the last.
   std::string choice(const std::string& key, const std::vector<std::string>& choices);
   std::string required_choice(const std::string& key, const std::vector<std::string>& choices);

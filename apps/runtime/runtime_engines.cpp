@@ -104,7 +104,7 @@ control_result export_engine(runtime_backend& n, control_request& r) {
 /// Starts an exported engine, from a file or from the answer to `export_engine`. The file is removed once the engine is
 /// durable here.
 control_result import_engine(runtime_backend& n, control_request& r) {
-  const auto file = r.in.text("file");
+  const auto file = r.in.file_name("file");
   const auto given = r.in.object_text("engine");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto text, file.empty() ? given : read_text_file(file, engine_file_size_max));

@@ -392,11 +392,11 @@ error error_of(const fault_body& fault) {
 }
 
 bool is_identity_text(std::string_view text) {
-  return text.starts_with("hk1") || text.starts_with("hg1");
+  return text.starts_with("hk1") || text.starts_with("hg1") || identity::parse(text).has_value();
 }
 
 std::string absolute_path(object_reader& in, const std::string& key, bool required) {
-  const auto path = required ? in.required_text(key) : in.text(key);
+  const auto path = in.file_name(key, required);
   if (!path.empty() && path[0] != '/') in.problem(key, "expected an absolute path, found \"" + path + "\"");
   return path;
 }

@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/internal/sodium.hpp"
 #include "hanse/crypto/keys/internal/pkcs8.hpp"
+#include "hanse/crypto/keys/private_file.hpp"
 
 namespace hanse::internal {
 
@@ -13,11 +14,6 @@ constexpr std::string_view plain_label = "PRIVATE KEY";
 constexpr std::string_view encrypted_label = "ENCRYPTED PRIVATE KEY";
 constexpr std::size_t line_length = 64; // RFC 7468
 
-void add(secret_bytes& out, std::string_view text) {
-  const auto view = as_byte_view(text);
-  out.insert(out.end(), view.begin(), view.end());
-}
-
 /// Returns the file that contains `der` under `label`. It is secret, because the base64 text of a plain key is the key.
 secret_bytes render(std::string_view id_text, std::string_view label, byte_view der) {
   secret_bytes base64(sodium_base64_encoded_len(der.size(), sodium_base64_VARIANT_ORIGINAL));
@@ -27,12 +23,12 @@ secret_bytes render(std::string_view id_text, std::string_view label, byte_view 
 
   secret_bytes out;
   out.reserve(512);
-  for (auto part : {identity_label, id_text, {"\n-----BEGIN "}, label, {"-----\n"}}) add(out, part);
+  for (auto part : {identity_label, id_text, {"\n-----BEGIN "}, label, {"-----\n"}}) append_text(out, part);
   for (auto rest = as_text(base64); !rest.empty(); rest.remove_prefix(std::min(line_length, rest.size()))) {
-    add(out, rest.substr(0, line_length));
-    add(out, "\n");
+    append_text(out, rest.substr(0, line_length));
+    append_text(out, "\n");
   }
-  for (auto part : {std::string_view{"-----END "}, label, {"-----\n"}}) add(out, part);
+  for (auto part : {std::string_view{"-----END "}, label, {"-----\n"}}) append_text(out, part);
   return out;
 }
 
@@ -83,14 +79,50 @@ expected<key_text_parts> take_apart(std::string_view text) {
   return damaged;
 }
 
+/// Encodes UTF-8 as Windows does for a file: UTF-16, little-endian, with a byte order mark.
+secret_bytes as_windows_utf16(byte_view text) {
+  secret_bytes out;
+  const auto add_unit = [&](std::uint32_t code) {
+    out.insert(out.end(), {static_cast<std::byte>(code & 0xff), static_cast<std::byte>(code >> 8 & 0xff)});
+  };
+  add_unit(0xfeff);
+  for (std::size_t i = 0; i < text.size();) {
+    auto code = std::to_integer<std::uint32_t>(text[i++]);
+    auto following = code < 0xc0 ? 0 : code < 0xe0 ? 1 : code < 0xf0 ? 2 : 3;
+    if (following > 0) code &= 0x3fU >> following;
+    for (; following > 0 && i < text.size(); --following)
+      code = code << 6 | (std::to_integer<std::uint32_t>(text[i++]) & 0x3f);
+    if (code >= 0x10000) add_unit(0xd800 | (code - 0x10000) >> 10);
+    add_unit(code < 0x10000 ? code : 0xdc00 | (code & 0x3ff));
+  }
+  return out;
+}
+
+/// Returns the passphrase, and then what releases up to 0.2 read from a file that was saved on Windows with it: they
+/// locked the key with the byte order mark and the carriage return.
+std::vector<secret_bytes> spellings_of(const secret_bytes& passphrase) {
+  std::vector<secret_bytes> all;
+  for (const auto* ending : {"", "\r"}) {
+    auto line = passphrase;
+    append_text(line, ending);
+    auto marked = to_secret("\xef\xbb\xbf");
+    append_text(marked, as_text(line));
+    all.insert(all.end(), {line, marked, as_windows_utf16(line)});
+  }
+  return all;
+}
+
 expected<secret_bytes> decrypt(byte_view der, const passphrase_source& passphrase) {
   HANSE_TRY(const auto fields, decode_encrypted_pkcs8(der));
   if (!passphrase) return error{errc::wrong_passphrase, "the key file is encrypted"};
   HANSE_TRY(const auto phrase, passphrase());
-  HANSE_TRY(const auto plain, decrypt_pkcs8(fields, phrase));
-  auto seed = decode_pkcs8(plain);
-  if (!seed) return errc::wrong_passphrase; // padding is right by chance once in 256 times
-  return seed;
+  for (const auto& spelling : spellings_of(phrase)) {
+    const auto plain = decrypt_pkcs8(fields, spelling);
+    if (!plain && plain.code() != errc::wrong_passphrase) return plain.error();
+    if (!plain) continue;
+    if (auto seed = decode_pkcs8(*plain)) return seed; // padding is right by chance once in 256 times
+  }
+  return errc::wrong_passphrase;
 }
 
 } // namespace

@@ -2,6 +2,9 @@
 // so use them at start-up and in commands.
 #include "hanse/crypto/keys/private_file.hpp"
 
+#include "hanse/crypto/text.hpp"
+
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -56,16 +59,13 @@ expected<unit> sync_folder(const std::filesystem::path& path) {
   return ok();
 }
 
-/// Writes `content` to `path`.<random>.tmp. `publish` then turns that file into `path`.
+/// Writes `content` to a temporary file beside `path`. `publish` then turns that file into `path`.
 template <class Publish>
 expected<unit> write_by_way_of(const std::filesystem::path& path, byte_view content, random_source& random,
                                Publish publish) {
   std::array<std::byte, 8> suffix{};
   random.fill(suffix);
-  auto temporary = path;
-  temporary += '.';
-  temporary += to_hex(suffix);
-  temporary += ".tmp";
+  const auto temporary = path.parent_path() / (".hanse-" + to_hex(suffix) + ".tmp");
   const descriptor file{::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR)};
   if (file.get() < 0) return error{errc::io_error, system_error("open").detail};
   auto result = write_all(file.get(), content);
@@ -95,7 +95,7 @@ expected<secret_bytes> read_file(int fd, std::size_t size_max) {
     if (got == 0) break;
     size += static_cast<std::size_t>(got);
   }
-  if (size > size_max) return errc::too_long;
+  if (size > size_max) return error{errc::too_long, "the file is larger than " + std::to_string(size_max) + " bytes"};
   text.resize(size);
   return text;
 }
@@ -108,6 +108,19 @@ expected<secret_bytes> read_private_file(const std::filesystem::path& path, std:
   if (file.get() < 0) return system_error("open");
   HANSE_CHECK(check_file(file.get()));
   return read_file(file.get(), size_max);
+}
+
+expected<secret_bytes> read_private_text(const std::filesystem::path& path, std::size_t size_max) {
+  HANSE_TRY(const auto data, read_private_file(path, size_max));
+  secret_bytes text, lines;
+  HANSE_CHECK(decode_text(as_text(data), path.string(), [&](std::string_view part) { append_text(text, part); }));
+  for (auto rest = as_text(text); !rest.empty();) {
+    const auto size = std::min(rest.find('\n'), rest.size() - 1) + 1;
+    append_text(lines, trim_spaces(rest.substr(0, size)));
+    append_text(lines, "\n");
+    rest.remove_prefix(size);
+  }
+  return lines;
 }
 
 expected<unit> write_private_file(const std::filesystem::path& path, byte_view content, random_source& random) {

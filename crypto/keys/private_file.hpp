@@ -8,10 +8,20 @@
 
 namespace hanse {
 
+/// Appends text to a secret.
+inline void append_text(secret_bytes& secret, std::string_view text) {
+  const auto view = as_byte_view(text);
+  secret.insert(secret.end(), view.begin(), view.end());
+}
+
 /// Reads a whole regular file. Refuses it if others than its owner may access it.
 /// Errors: `not_found`, `bad_permissions` (group or others have any access), `bad_value` (no regular file), `too_long`,
 /// `io_error`.
 expected<secret_bytes> read_private_file(const std::filesystem::path& path, std::size_t size_max);
+
+/// The same for a text that people may have edited. Returns its lines without spaces at their ends, each ended by "\n".
+/// Errors: also those of text_decoder.
+expected<secret_bytes> read_private_text(const std::filesystem::path& path, std::size_t size_max);
 
 /// Writes a new file of mode 0600: writes a temporary file next to `path`, syncs it, and links it. Never overwrites.
 /// Errors: `already_exists`, `io_error` (also when the folder does not exist).

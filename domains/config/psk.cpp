@@ -106,7 +106,7 @@ secret_bytes to_psk_text(const psk_list& keys) {
 }
 
 expected<psk_list> load_psk_file(const std::filesystem::path& file) {
-  HANSE_TRY(const auto text, read_private_file(file, psk_file_size_max));
+  HANSE_TRY(const auto text, read_private_text(file, psk_file_size_max));
   return parse_psk_text(text);
 }
 

@@ -2,6 +2,7 @@
 #include "hanse/domains/content/eris.hpp"
 
 #include "hanse/crypto/bech32m.hpp"
+#include "hanse/crypto/text.hpp"
 
 #include <algorithm>
 
@@ -45,6 +46,8 @@ std::string to_urn(const eris_capability& c) {
 }
 
 expected<eris_capability> parse_eris_urn(std::string_view text) {
+  const auto compact = without_spaces(text);
+  text = compact;
   if (!text.starts_with(prefix)) return error{errc::bad_value, "expected urn:eris:…"};
   text.remove_prefix(prefix.size());
   if (text.size() > 2 * eris_capability_size) return errc::trailing_bytes;

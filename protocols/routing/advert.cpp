@@ -2,6 +2,7 @@
 #include "hanse/protocols/routing/advert.hpp"
 
 #include "hanse/crypto/bech32m.hpp"
+#include "hanse/crypto/text.hpp"
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
 
 #include <algorithm>
@@ -132,7 +133,7 @@ std::string to_ticket(const signed_node_advert& advert) {
 }
 
 expected<signed_node_advert> parse_ticket(std::string_view text) {
-  HANSE_TRY(const auto decoded, decode_bech32m(text, ticket_size_max));
+  HANSE_TRY(const auto decoded, decode_bech32m(without_spaces(text), ticket_size_max));
   if (decoded.prefix != ticket_prefix) return error{errc::bad_value, "not a ticket"};
   HANSE_TRY(const auto wire, from_groups(decoded.groups));
   return decode_node_advert(wire);

@@ -2,6 +2,7 @@
 #include "hanse/protocols/routing/engine_address.hpp"
 
 #include "hanse/crypto/bech32m.hpp"
+#include "hanse/crypto/text.hpp"
 
 #include <algorithm>
 
@@ -33,7 +34,7 @@ expected<std::string> to_text(const engine_address& a) {
 }
 
 expected<engine_address> parse_engine_address(std::string_view text) {
-  HANSE_TRY(const auto decoded, decode_bech32m(text, engine_address_size_max));
+  HANSE_TRY(const auto decoded, decode_bech32m(without_spaces(text), engine_address_size_max));
   if (decoded.prefix != engine_address_prefix) return error{errc::bad_value, "not the address of an engine"};
   HANSE_TRY(const auto wire, from_groups(decoded.groups));
   const byte_view all{wire};

@@ -232,7 +232,7 @@ TEST_CASE("tables have aligned columns and contain no control characters") {
   std::ostringstream out;
   table.print(out);
   CHECK(out.str() == "name    n\nä…      1\nb     100\n");
-  CHECK(printable("a\033[2Jb\n") == "a?[2Jb?");
+  CHECK(printable("a\033[2Jb\n") == "a\\u001b[2Jb\\u000a");
   CHECK(printable("äöü", 2) == "äö…");
   CHECK(duration_text(850) == "850 µs");
   CHECK(duration_text(12'340) == "12.3 ms");

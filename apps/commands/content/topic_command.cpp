@@ -1,7 +1,9 @@
 // hanse topic create, list, show, keep; hanse pub; hanse sub. Events are JSON lists as the node takes them.
 #include "hanse/apps/commands/passphrase.hpp"
 #include "hanse/apps/commands/request_command.hpp"
+#include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
+#include "hanse/apps/control/control_backend.hpp"
 #include "hanse/apps/control/json_document.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/domains/history/topic_archive.hpp"
@@ -78,9 +80,13 @@ bool publish_event(command_context& c, const publish_options& o, const std::stri
 
 void publish(command_context& c, const publish_options& o) {
   if (o.lines == !o.body.empty()) return c.usage_error("give --body or --stdin");
-  if (!o.lines) publish_event(c, o, o.body);
-  for (std::string line; o.lines && std::getline(std::cin, line);)
-    if (!publish_event(c, o, line)) return;
+  if (!o.lines) return (void)publish_event(c, o, o.body);
+  const auto read = read_input_lines(control_line_max, [&](const std::string& line, std::size_t number) {
+    if (publish_event(c, o, line)) return true;
+    c.err << "       Stopped at line " << number << " of standard input; the lines before it are published.\n";
+    return false;
+  });
+  if (!read) c.fail("publish", read.error());
 }
 
 struct subscribe_options {

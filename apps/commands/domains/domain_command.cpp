@@ -1,8 +1,10 @@
 // hanse domain create, sign, show, psk: the commands that only work with files and need no running node.
 #include "hanse/apps/commands/domains/domain_file.hpp"
 #include "hanse/apps/commands/passphrase.hpp"
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/text_file.hpp"
+#include "hanse/apps/commands/text_table.hpp"
 #include "hanse/apps/control/json_document.hpp"
 #include "hanse/apps/control/json_members.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
@@ -206,7 +208,7 @@ void print_domain(command_context& c, const domain_file& domain, const std::stri
     if (group != domain.groups.end())
       c.out << "threshold      " << group->second.threshold << " of the owner's members' weights\n";
     c.out << "\nSignatures are missing. Somebody with one of these keys signs the file and passes it on:\n"
-          << "  hanse domain sign " << (file.empty() ? "FILE" : file) << " --key KEYFILE\n";
+          << "  hanse domain sign " << (file.empty() ? "FILE" : shell_word(file)) << " --key KEYFILE\n";
   });
 }
 
@@ -238,7 +240,7 @@ void domain_sign(command_context& c, const sign_options& o) {
 
 void domain_show(command_context& c, const std::string& what) {
   const auto read = read_domain(what);
-  if (!read) return c.fail("show " + what.substr(0, 64), read.error());
+  if (!read) return c.fail("show " + printable(what, 64), read.error());
   if (const auto* advert = std::get_if<signed_domain_advert>(&*read)) return print_domain(c, *advert);
   print_domain(c, std::get<domain_file>(*read), what);
 }

@@ -3,6 +3,7 @@
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/object_reader.hpp"
 #include "hanse/crypto/signatures/signature_collection.hpp"
+#include "hanse/crypto/text.hpp"
 #include "hanse/domains/config/domain_advert_0_1.hpp"
 
 #include <algorithm>
@@ -336,14 +337,18 @@ expected<signed_domain_advert> complete(const domain_file& domain) {
 }
 
 expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std::string& ticket_or_file) {
-  const bool is_ticket = ticket_or_file.starts_with("hdomain1") || ticket_or_file.starts_with("HDOMAIN1");
+  const auto compact = without_spaces(ticket_or_file);
+  const bool is_ticket = compact.starts_with("hdomain1") || compact.starts_with("HDOMAIN1");
   HANSE_TRY(const auto text, is_ticket ? ticket_or_file : read_text_file(ticket_or_file, json_file_size_max));
   if (looks_like_object(text)) {
     HANSE_TRY(auto domain, parse_domain_file(text, ticket_or_file));
     return std::variant<signed_domain_advert, domain_file>{std::move(domain)};
   }
-  HANSE_TRY(auto advert, parse_domain_ticket(text.substr(0, text.find_last_not_of(" \t\r\n") + 1)));
-  return std::variant<signed_domain_advert, domain_file>{std::move(advert)};
+  auto advert = parse_domain_ticket(text);
+  if (advert) return std::variant<signed_domain_advert, domain_file>{*std::move(advert)};
+  if (is_ticket || without_spaces(text).starts_with("hdomain1")) return advert.error();
+  return error{errc::bad_value, ticket_or_file + ":1: this is neither a domain file nor a domain's ticket; give what "
+                                                 "`hanse domain create` wrote or printed"};
 }
 
 expected<signed_domain_advert> read_domain_advert(const std::string& ticket_or_file) {

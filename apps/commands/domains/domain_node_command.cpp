@@ -92,7 +92,7 @@ struct enter_options {
 /// Returns the ticket in `what`: a ticket, a file, or the identity of a domain, whose ticket other nodes are asked
 /// for.
 std::optional<std::string> ticket_of(command_context& c, const std::string& what, milliseconds timeout) {
-  if (what.starts_with("hk1") || what.starts_with("hg1")) {
+  if (identity::parse(what) || ((what.starts_with("hk1") || what.starts_with("hg1")) && !fs::exists(what))) {
     auto found = c.ask("find the domain", {{"command", "domain_find"}, {"domain", what}}, timeout);
     if (!found) return std::nullopt;
     return field(*found, "ticket");

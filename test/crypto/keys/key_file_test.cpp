@@ -137,7 +137,7 @@ TEST_CASE("a key file of up to 16 KiB is read, a longer one is refused") {
   auto text = content(folder / "key");
   text.resize(16 * 1024, '\n');
   write(folder / "long", text);
-  CHECK(load_key_file(folder / "long").code() == errc::trailing_bytes);
+  CHECK(load_key_file(folder / "long").code() == errc::none);
   write(folder / "longer", text + "\n");
   CHECK(load_key_file(folder / "longer").code() == errc::too_long);
 }
