@@ -105,7 +105,7 @@ void run_cluster(command_context& c, const cluster_arguments& o, const scenario_
       runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
   if (!simulation) fs::remove(*directory, ec);
   if (!simulation) return c.fail("simulate the nodes", simulation.error());
-  timeline shown{c.out, style_of_stdout(), c.json};
+  timeline shown{c.raw, style_of_stdout(), c.json};
   auto report =
       cluster_run{plan, {program, *directory, o.keep, hosts, simulation->get()}, shown, interrupts.abort}.run();
   simulation->reset();

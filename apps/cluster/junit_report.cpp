@@ -11,13 +11,8 @@ namespace {
 
 using state = step_record::state;
 
-/// Logs may contain any bytes. What is not UTF-8 becomes U+FFFD.
-std::string escaped(std::string_view text) {
-  return markup_text(nlohmann::json::parse(to_line(text)).get<std::string>());
-}
-
 std::string attribute(std::string_view name, std::string_view value) {
-  auto text = escaped(value);
+  auto text = markup_text(value);
   std::ranges::replace(text, '\n', ' '); // readers would do this, too
   return " " + std::string{name} + "=\"" + text + "\"";
 }
@@ -31,15 +26,15 @@ void write_case(std::ostream& out, const run_report& report, const step_record& 
       << attribute("time", seconds(r.status == state::skipped ? 0 : r.elapsed_us)) << '>';
   if (r.status == state::failed) {
     out << "\n      <failure" << attribute("message", r.problem) << attribute("type", r.kind) << '>'
-        << escaped(r.problem) << '\n';
+        << markup_text(r.problem) << '\n';
     for (const auto& log : report.logs)
       if (std::ranges::find(r.involved, log.node) != r.involved.end())
-        out << "\nThe end of " << escaped(log.file.string()) << ":\n" << escaped(log.text) << '\n';
+        out << "\nThe end of " << markup_text(log.file.string()) << ":\n" << markup_text(log.text) << '\n';
     out << "</failure>\n    ";
   } else if (r.status != state::done) {
     out << "<skipped" << (r.outcome.detail.empty() ? "" : attribute("message", r.outcome.detail)) << "/>";
   } else if (!r.outcome.detail.empty()) {
-    out << "\n      <system-out>" << escaped(r.outcome.detail) << "</system-out>\n    ";
+    out << "\n      <system-out>" << markup_text(r.outcome.detail) << "</system-out>\n    ";
   }
   out << "</testcase>\n";
 }

@@ -3,6 +3,7 @@
 
 #include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/text_file.hpp"
+#include "hanse/apps/commands/text_table.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/crypto/text.hpp"
 
@@ -10,6 +11,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <iostream>
 #include <openssl/ui.h>
 #include <sys/stat.h>
 
@@ -40,6 +42,7 @@ expected<secret_bytes> ask_terminal(const passphrase_options& options) {
 struct given_passphrase {
   secret_bytes text;
   secret_bytes literal;
+  std::size_t line = 1; ///< of the text in its file
 };
 
 /// Returns the first line of a file that is not blank. Reads no further, because the file may be a pipe.
@@ -55,6 +58,7 @@ expected<given_passphrase> read_passphrase_file(const fs::path& file) {
   text_decoder decoder{file.string(), [&](std::string_view part) {
                          for (const char c : part) {
                            if (has_text) return;
+                           if (c == '\n' && trim_spaces(as_text(given.text)).empty()) ++given.line;
                            if (c != '\n')
                              given.text.push_back(static_cast<std::byte>(c));
                            else if (trim_spaces(as_text(given.text)).empty())
@@ -101,6 +105,9 @@ expected<secret_bytes> checked_passphrase(const secret_bytes& passphrase) {
 
 expected<secret_bytes> get_passphrase(const passphrase_options& options) {
   HANSE_TRY(const auto given, find_passphrase(options));
+  if (!options.file.empty() && trim_spaces(as_text(given.text)) != as_text(given.text))
+    std::cerr << "hanse: " << printable(options.file.string()) << ':' << given.line
+              << ": the spaces at the ends of this line are part of the passphrase, so type them, too\n";
   return checked_passphrase(given.text);
 }
 
@@ -115,8 +122,9 @@ expected<key_pair> load_key(const fs::path& file, const passphrase_options& opti
     HANSE_TRY(given, find_passphrase(options));
     return use(given.text);
   });
-  if (!key && given.literal != given.text)
-    if (auto older = load_key_file(file, [&] { return use(given.literal); })) return older;
+  for (const auto& other : {given.literal, to_secret(trim_spaces(as_text(given.text)))})
+    if (!key && other != given.text)
+      if (auto opened = load_key_file(file, [&] { return use(other); })) return opened;
   if (key) return key;
   const auto& [code, detail] = key.error();
   if (detail.find((options.file.empty() ? file : options.file).string()) != detail.npos) return key;

@@ -5,6 +5,7 @@
 
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
+#include <random>
 
 namespace json_document_test {
 
@@ -50,6 +51,26 @@ TEST_CASE("invalid JSON is refused with its line") {
   CHECK(has(refusal("{} {}"), "not valid JSON"));
   CHECK(has(refusal("{\"a\": 1e999}"), "not valid JSON"));
   CHECK(has(refusal(std::string("{\"a\": \"\xff\"}")), "not valid JSON"));
+}
+
+TEST_CASE("any bytes survive being written as JSON and parsed again") {
+  constexpr std::uint64_t seed = 37;
+  CAPTURE(seed);
+  std::mt19937_64 random{seed};
+  const std::vector<std::string> pieces{"a",  "\\",   "udc80", "\"",   "[",
+                                        "\n", "\xff", "\xc3",  "\xa4", "\xf0\x9f\x92\x80"};
+  for (int round = 0; round < 500; ++round) {
+    std::string text;
+    for (auto left = random() % 8; left > 0; --left) text += pieces[random() % pieces.size()];
+    const nlohmann::json value{{text, nlohmann::json::array({text, 1})}};
+    const auto line = to_line(value);
+    CAPTURE(line);
+    CHECK((*parse_json(line) == value));
+    CHECK((json_document::parse(line, "")->root() == value));
+  }
+  CHECK((*parse_json(R"("\ud83d\udc80\udc80")") == "\xf0\x9f\x92\x80\x80"));
+  CHECK(parse_json(std::string(32, '[') + std::string(32, ']')));
+  CHECK(parse_json(std::string(33, '[') + std::string(33, ']')).code() == errc::too_deep);
 }
 
 TEST_CASE("a duplicate key is refused") {

@@ -49,7 +49,7 @@ TEST_CASE("a failed step contains the logs of its nodes, and the steps after it 
   CHECK(has(xml, R"(tests="2" failures="1" errors="0" skipped="1")"));
   CHECK(has(xml, R"(classname="a &quot;b&quot; &lt;c&gt; &amp; d")"));
   CHECK(has(xml, R"(<failure message="expected &lt;1&gt;, got &quot;2&quot;" type="call">)"));
-  CHECK(has(xml, "a?line\n\xef\xbf\xbd]]&gt; \xc3\xa9 \xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd"));
+  CHECK(has(xml, "a\\u0001line\n\\xff]]&gt; \xc3\xa9 \\xed\\xa0\\x80"));
   CHECK(!has(xml, "not involved"));
   CHECK(has(
       xml,

@@ -72,12 +72,13 @@ TEST_CASE("an empty identity is printed as \"none\", which cannot be read back")
   CHECK(identity::decode_unchecked(none.wire()).code() == errc::bad_type);
 }
 
-TEST_CASE("text with any bit flipped, or of another length, is refused") {
+TEST_CASE("text with any bit flipped, or of another length, is refused unless a line break was added") {
   const auto group = identity::trusted(identity_kind::composite, hash_of("a group").bytes);
   for (const auto& each : {id(1), group}) {
     const auto parses = [](byte_view text) { return identity::parse(as_text(text)).has_value(); };
     CHECK(count_accepted_flips(as_byte_view(to_string(each)), parses) == 0);
-    CHECK(count_accepted_lengths(as_byte_view(to_string(each)), parses) == 0);
+    CHECK(*identity::parse(to_string(each) + '\n') == each);
+    CHECK(count_accepted_lengths(as_byte_view(to_string(each)), parses) == 1);
   }
 }
 

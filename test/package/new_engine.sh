@@ -9,6 +9,8 @@ node= && trap '[ -z "$node" ] || kill $node' EXIT
 "$hanse" new engine greeter
 ! "$hanse" new engine greeter 2>err && grep -q "Nothing is overwritten" err
 ! "$hanse" new engine Greeter 2>err && grep -q "a-z" err
+"$hanse" new engine test >/dev/null # a name that CMake keeps for a target of its own
+cmake -S test -B test/build -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
 cd greeter
 ! grep -rn '@[A-Z]*@' . || { echo "a place was left open"; exit 1; }
 # As its README says, but without optimisation, which takes longer to compile than to run.

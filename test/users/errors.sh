@@ -22,6 +22,7 @@ mistake() {
   shift
   said=$(timeout 40 "$@" 2>&1 </dev/null) || status=$?
   said=${said//$work\//}
+  printf '%s\0%s\0' "$*" "$said" >>"$work/transcript"
   tried=$((tried + 1)) seen+=("$name")
   if [ "$show" ]; then printf -- '--- %s (status %s)\n%s\n' "$name" "$status" "$said"; return; fi
   row=$(grep -F "| $name |" "$table") || { echo "docs/reference/errors.md has no row for: $name"; failed=$((failed + 1)); return; }
@@ -51,6 +52,7 @@ mistake "the key is missing" "$hanse" node run keys/config.json
 printf 'right\n' >right && printf 'wrong\n' >wrong && chmod 600 right wrong
 "$hanse" id new --out keys/node.key --passphrase-file right >/dev/null
 mistake "wrong passphrase" env HANSE_PASSPHRASE=wrong "$hanse" node run keys/config.json
+mistake "wrong passphrase for a command" "$hanse" id show keys/node.key --check --passphrase-file wrong
 mistake "no terminal to ask for the passphrase" setsid "$hanse" node run keys/config.json
 chmod 644 right
 mistake "the passphrase file is readable by others" "$hanse" id new --out other.key --passphrase-file right
@@ -66,6 +68,8 @@ config c <<<'{"name": "c", "key_file": "node.key", "listn": []}'
 mistake "a key that does not exist" "$hanse" node run c/config.json
 config c <<<'{"name": "c", "key_file": "node.key",}'
 mistake "broken JSON" "$hanse" node run c/config.json
+config c <<<$'{"name": "caf\xe9", "key_file": "node.key"}'
+mistake "a file in a Windows code page" "$hanse" node run c/config.json
 config c <<<'{"name": "c", "key_file": "node.key", "allow_private": "yes"}'
 mistake "a value of the wrong type" "$hanse" node run c/config.json
 config c <<<'{"name": "c", "key_file": "node.key", "listen": ["127.0.0.1:7480"]}'
@@ -132,6 +136,8 @@ mistake "content in a domain that nobody knows" "$hanse" put right --domain lab
 mistake "a capability that is none" "$hanse" get urn:eris:abc -o x.out
 mistake "a lease that is no time" "$hanse" put right --lease soon
 mistake "a file to put that is not there" "$hanse" put nothing.txt
+mistake "output to a full disk" sh -c '"$0" node status >/dev/full' "$hanse"
+mistake "a name that is not UTF-8" "$hanse" node init x --no-passphrase --name $'caf\xe9'
 mistake "an unknown type at run time" "$hanse" engine spawn e --type calculater
 mistake "an unknown command" "$hanse" engin
 mistake "a missing argument" "$hanse" send echo
@@ -152,5 +158,10 @@ while IFS= read -r name; do # every row that has a text is tried
   case " $name " in *" the disk is full "*) continue ;; esac
   grep -qxF "$name" <<<"$all_seen" || { echo "docs/reference/errors.md has a row that nothing tries: $name"; failed=$((failed + 1)); }
 done < <(grep '^| ' "$table" | sed '1d' | grep '`' | cut -d'|' -f2 | sed 's/^ *//; s/ *$//' | grep -v '^mistake$')
+if command -v python3 >/dev/null; then
+  python3 -B "${table%/docs/*}/test/users/advice.py" "$hanse" "$work/transcript" || failed=$((failed + 1))
+else
+  echo "not checked, as it takes python3: advice names only what exists"
+fi
 echo "$tried mistakes tried, $failed wrong"
 [ "$failed" = 0 ]
