@@ -18,6 +18,7 @@ namespace {
 constexpr std::size_t piece_size = 1024 * 1024;        // bytes of content read at once, and of blocks in one message
 constexpr std::size_t encoders_max = 3;                // threads of one put; enough to be as fast as a disk
 constexpr std::size_t batches_max = 8;                 // sent before the actor has answered
+constexpr std::size_t replications_max = 8;            // parts of one put that are copied to other members at once
 constexpr std::uint32_t part_ms = 250;                 // between two calls of the watch
 constexpr auto disk_timeout = std::chrono::minutes{2}; // for a disk that is very busy
 
@@ -47,13 +48,20 @@ private:
   caf::scoped_actor self_;
 };
 
-/// Sends encoded blocks to the actor in few, large messages.
+/// Sends the encoded blocks of one put to the actor in few, large messages.
 class batch_sender {
 public:
-  batch_sender(block_asker& to, const identity& domain, time_ms until, eris_block_size size)
-      : to_(to), batch_{domain, until, size, {}, {}} {}
+  batch_sender(block_asker& to, const identity& domain, time_ms until, std::uint64_t token)
+      : to_(to), batch_{domain, until, eris_block_size::large, {}, {}, token} {}
 
-  block_batch empty_batch() const { return {batch_.domain, batch_.until, batch_.size, {}, {}}; }
+  block_batch empty_batch() const { return {batch_.domain, batch_.until, batch_.size, {}, {}, batch_.put}; }
+
+  /// Sets the size of the blocks that follow.
+  expected<unit> use_size(eris_block_size size) {
+    if (size != batch_.size) HANSE_CHECK(send());
+    batch_.size = size;
+    return ok();
+  }
 
   expected<unit> add(const digest& name, byte_view block) {
     if (batch_.bytes.capacity() == 0) batch_.bytes.reserve(piece_size + stored_block_size_max);
@@ -69,10 +77,10 @@ public:
     return ok();
   }
 
-  expected<unit> finish() {
+  expected<unit> finish(const digest& root) {
     HANSE_CHECK(send());
     while (!flights_.empty()) HANSE_CHECK(land());
-    return to_.call<unit>(flush_atom_v);
+    return to_.call<unit>(flush_atom_v, batch_.put, root);
   }
 
 private:
@@ -119,6 +127,67 @@ encoded_leaves encode_leaves(const eris_key& secret, block_batch piece) {
   return result;
 }
 
+/// Encodes one content and adds its size to `progress`. `piece` is a buffer of piece_size bytes.
+expected<eris_capability> encode_part(const content_source& source, const eris_key& secret, batch_sender& blocks,
+                                      bytes& piece, put_progress& progress, const put_watch& watch) {
+  const auto before = progress.bytes;
+  HANSE_TRY(auto size, fill(source, piece));
+  const auto block = recommended_block_size(size);
+  HANSE_CHECK(blocks.use_size(block));
+  eris_encoder encoder{block, secret, [&blocks](const digest& name, byte_view data) { return blocks.add(name, data); }};
+  std::deque<std::future<encoded_leaves>> pieces; // in threads of their own
+  const auto take = [&]() -> expected<unit> {
+    auto done = pieces.front().get();
+    pieces.pop_front();
+    for (const auto& leaf : done.pairs) HANSE_CHECK(encoder.add_leaf(leaf));
+    return blocks.send(std::move(done.batch));
+  };
+  for (; size == piece_size; progress.bytes = before + encoder.content_size()) {
+    if (watch && !watch(progress)) return errc::cancelled;
+    if (pieces.size() == encoders_max) HANSE_CHECK(take());
+    auto next = blocks.empty_batch();
+    next.bytes = std::exchange(piece, bytes(piece_size));
+    pieces.push_back(std::async(encode_leaves, secret, std::move(next)));
+    HANSE_TRY(size, fill(source, piece));
+  }
+  while (!pieces.empty()) HANSE_CHECK(take());
+  progress.bytes = before + encoder.content_size();
+  if (watch && !watch(progress)) return errc::cancelled;
+  HANSE_CHECK(encoder.update(byte_view{piece}.first(size)));
+  progress.bytes = before + encoder.content_size();
+  return encoder.finish();
+}
+
+/// Copies the parts of a put to other members, several at once and the last one alone. Sets the replicas of `kept` to
+/// those of the part that has the fewest.
+expected<unit> replicate_parts(block_asker& to, const put_request& wish, const std::vector<eris_capability>& parts,
+                               content_kept& kept, const put_watch& watch) {
+  std::deque<std::uint64_t> tokens;
+  std::size_t fewest = SIZE_MAX;
+  const auto await_first = [&]() -> expected<unit> {
+    for (;;) {
+      HANSE_TRY(auto state, to.call<spread_state>(keep_atom_v, tokens.front(), part_ms));
+      const bool is_all_done = state.done && parts.size() == 1;
+      if (!is_all_done && watch && !watch({kept.bytes, state.replicas})) return errc::cancelled;
+      if (!state.done) continue;
+      tokens.pop_front();
+      std::erase_if(state.replicas, [](const auto& r) { return !r.complete; });
+      if (state.replicas.size() > fewest) return ok();
+      fewest = state.replicas.size();
+      kept.replicas = std::move(state.replicas);
+      kept.last_refusal = std::move(state.last_refusal);
+      return ok();
+    }
+  };
+  for (const auto& part : parts) {
+    while (tokens.size() >= (&part == &parts.back() ? 1 : replications_max)) HANSE_CHECK(await_first());
+    HANSE_TRY(const auto token,
+              to.call<std::uint64_t>(keep_atom_v, replicate_request{wish.domain, part, wish.replicas, kept.until}));
+    tokens.push_back(token);
+  }
+  return await_first();
+}
+
 } // namespace
 
 std::vector<protocol_id> block_node_protocols(const storage_registry& storage) {
@@ -136,6 +205,8 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   }
   core->services->random().fill(options.store.scrub_start.bytes);
   HANSE_TRY(disk->store, block_store::open(*disk->table, options.store));
+  disk->own.emplace(*disk->store, *disk->table, durable ? options.directory / "puts.db" : std::filesystem::path{});
+  HANSE_CHECK(disk->own->recover(core->services->now_ms()));
   auto setup = std::make_shared<const block_setup>(
       block_setup{options.storage, std::move(options.quotas), options.store.quota_bytes});
   using impl = block_actor::stateful_impl<block_shell>;
@@ -163,53 +234,46 @@ expected<eris_key> node_blocks::secret_of(const put_request& wish) {
   return secret_from(answer);
 }
 
-expected<content_kept> node_blocks::put(const put_request& wish, const content_source& source, const put_watch& watch) {
+expected<content_kept> node_blocks::put_parts(const put_request& wish,
+                                              const std::function<expected<unit>(const part_writer&)>& write,
+                                              const put_watch& watch) {
   HANSE_TRY(const auto secret, secret_of(wish));
-  const auto now = core_->services->now_ms();
-  put_progress progress;
   content_kept kept;
-  kept.until = wish.lease_ms == 0 ? lease_forever : now + wish.lease_ms;
+  kept.until = wish.lease_ms == 0 ? lease_forever : core_->services->now_ms() + wish.lease_ms;
   block_asker to{*core_, actor_};
+  HANSE_TRY(const auto token, to.call<std::uint64_t>(put_atom_v, wish.domain, std::uint64_t{kept.until}));
+  batch_sender blocks{to, wish.domain, kept.until, token};
   bytes piece(piece_size);
-  HANSE_TRY(auto size, fill(source, piece));
-  const auto block = recommended_block_size(size);
-  batch_sender blocks{to, wish.domain, kept.until, block};
-  eris_encoder encoder{block, secret, [&blocks](const digest& name, byte_view data) { return blocks.add(name, data); }};
-  std::deque<std::future<encoded_leaves>> pieces; // in threads of their own
-  const auto take = [&]() -> expected<unit> {
-    auto done = pieces.front().get();
-    pieces.pop_front();
-    for (const auto& leaf : done.pairs) HANSE_CHECK(encoder.add_leaf(leaf));
-    return blocks.send(std::move(done.batch));
-  };
-  for (; size == piece_size; progress.bytes = encoder.content_size()) {
-    if (watch && !watch(progress)) return errc::cancelled;
-    if (pieces.size() == encoders_max) HANSE_CHECK(take());
-    auto next = blocks.empty_batch();
-    next.bytes = std::exchange(piece, bytes(piece_size));
-    pieces.push_back(std::async(encode_leaves, secret, std::move(next)));
-    HANSE_TRY(size, fill(source, piece));
+  put_progress progress;
+  std::vector<eris_capability> parts;
+  auto stored = write([&](const content_source& source) {
+    auto part = encode_part(source, secret, blocks, piece, progress, watch);
+    if (part) parts.push_back(*part);
+    return part;
+  });
+  if (stored)
+    stored = parts.empty() ? error{errc::bad_value, "a put has no part"} : blocks.finish(parts.back().root.reference);
+  if (!stored) {
+    (void)to.call<unit>(remove_atom_v, token); // if this fails, the node's next start removes the blocks
+    return stored.error();
   }
-  while (!pieces.empty()) HANSE_CHECK(take());
-  progress.bytes = encoder.content_size();
-  if (size != 0 && watch && !watch(progress)) return errc::cancelled;
-  HANSE_CHECK(encoder.update(byte_view{piece}.first(size)));
-  HANSE_TRY(kept.content, encoder.finish());
-  HANSE_CHECK(blocks.finish());
-  kept.bytes = encoder.content_size();
-  if (wish.replicas == 0) return kept;
-  HANSE_TRY(const auto token, to.call<std::uint64_t>(keep_atom_v, replicate_request{wish.domain, kept.content,
-                                                                                    wish.replicas, kept.until}));
-  for (;;) {
-    HANSE_TRY(auto state, to.call<spread_state>(keep_atom_v, token, part_ms));
-    progress.replicas = state.replicas;
-    kept.replicas = std::move(state.replicas);
-    kept.last_refusal = std::move(state.last_refusal);
-    if (state.done) break;
-    if (watch && !watch(progress)) return errc::cancelled; // the content stays on this node
-  }
-  std::erase_if(kept.replicas, [](const auto& r) { return !r.complete; });
+  kept.content = parts.back();
+  kept.bytes = progress.bytes;
+  if (wish.replicas > 0) HANSE_CHECK(replicate_parts(to, wish, parts, kept, watch));
   return kept;
+}
+
+expected<content_kept> node_blocks::put(const put_request& wish, const content_source& source, const put_watch& watch) {
+  const auto write = [&source](const part_writer& add) -> expected<unit> {
+    HANSE_CHECK(add(source));
+    return ok();
+  };
+  return put_parts(wish, write, watch);
+}
+
+expected<std::uint64_t> node_blocks::remove(const identity& domain, const eris_capability& content, bool force) {
+  block_asker to{*core_, actor_};
+  return to.call<std::uint64_t>(remove_atom_v, get_request{domain, content}, force);
 }
 
 expected<content_kept> node_blocks::put(const put_request& wish, byte_view content) {

@@ -13,7 +13,7 @@
 namespace hanse {
 
 struct block_options {
-  std::filesystem::path directory = {};                   ///< blocks.db is made there; empty: in memory only
+  std::filesystem::path directory = {};                   ///< for blocks.db and puts.db; empty: in memory only
   storage_registry storage = storage_registry::builtin(); ///< what a domain may use
   std::map<identity, std::uint64_t> quotas = {};          ///< bytes, by domain
   block_store_config store = {};
@@ -25,6 +25,9 @@ std::vector<protocol_id> block_node_protocols(const storage_registry& storage = 
 
 /// Fills the span with the next bytes and returns their number; 0: the end. May wait.
 using content_source = std::function<expected<std::size_t>(std::span<std::byte>)>;
+
+/// Stores one part of a put and returns its capability.
+using part_writer = std::function<expected<eris_capability>(const content_source&)>;
 
 /// Takes the next bytes. May wait. At most a few MiB are fetched meanwhile.
 using content_sink = std::function<expected<unit>(byte_view)>;
@@ -49,9 +52,22 @@ public:
 
   /// Stores content. Returns when it is durable on this node and at as many other members as requested, or as there
   /// are. Encodes in the calling thread, with a few MiB of memory. Errors: `not_found` (not in that domain),
-  /// `table_full` (quota), `io_error` (the node stops), the source's, `cancelled`.
+  /// `table_full` (quota), `io_error` (the node stops), the source's, `cancelled`. A put that fails leaves nothing,
+  /// unless it is cancelled while it copies to other members.
   expected<content_kept> put(const put_request& wish, const content_source& source, const put_watch& watch = {});
   expected<content_kept> put(const put_request& wish, byte_view content);
+
+  /// Stores several contents as one, such as the files and manifests of a directory. `write` gives each to its
+  /// argument; the last one is the result. `replicas` are those of the part that has the fewest. Errors: those of put
+  /// and `write`.
+  expected<content_kept> put_parts(const put_request& wish,
+                                   const std::function<expected<unit>(const part_writer&)>& write,
+                                   const put_watch& watch = {});
+
+  /// Undoes the puts of this content at this node, and returns how many blocks that frees. Blocks that other content
+  /// needs stay, and so do copies at other members. Error: `not_found` if the node has no record of such a put, as for
+  /// content of release 0.2. `force` removes that, too, and may damage other unrecorded content with equal blocks.
+  expected<std::uint64_t> remove(const identity& domain, const eris_capability& content, bool force = false);
 
   /// Fetches content in order: blocks that are here come from the store, the others from several members at once.
   /// Fetched blocks are kept for a day (fetch_lease_s), so an interrupted get does not fetch them again. Memory: about

@@ -193,6 +193,9 @@ using block_actor = caf::typed_actor<
     caf::result<std::vector<bytes>>(load_atom, get_request),                   // whole content
     caf::result<void>(put_atom, block_batch),                                  // durable after the next flush
     caf::result<void>(flush_atom),                                      // everything before it is durable when answered
+    caf::result<uint64_t>(put_atom, identity, uint64_t),                // begins a put with that lease: returns a token
+    caf::result<void>(flush_atom, uint64_t, digest),                    // finishes that put with its root block
+    caf::result<uint64_t>(remove_atom, get_request, bool),              // removes content; true: by force
     caf::result<uint64_t>(keep_atom, replicate_request),                // copies to other members: returns a token
     caf::result<spread_state>(keep_atom, uint64_t, uint32_t),           // answers when done, or after that many ms
     caf::result<uint64_t>(find_atom, get_request),                      // fetches a stream: returns a token

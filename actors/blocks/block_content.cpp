@@ -30,28 +30,75 @@ expected<eris_key> secret_from(const std::vector<bytes>& answer) {
   return secret;
 }
 
+std::uint64_t block_shell::quota_of(const identity& domain) const {
+  const auto own = setup_->quotas.find(domain);
+  return own == setup_->quotas.end() ? setup_->quota_bytes : own->second;
+}
+
+error block_shell::explain_refusal(const identity& domain, const error& why) const {
+  if (why != errc::table_full || why.detail.find("quota") == why.detail.npos) return why;
+  return {why.code, "the domain's quota at this node is " + std::to_string(quota_of(domain)) +
+                        " bytes; remove content, or raise blocks.quota_bytes in the configuration"};
+}
+
+expected<std::uint64_t> block_shell::begin_put(const identity& domain, time_ms until) {
+  HANSE_CHECK(open(domain));
+  HANSE_TRY(const auto begun, checked(disk_->own->begin(domain, until, now())));
+  puts_.emplace(++last_token_, begun);
+  return own(last_token_);
+}
+
 caf::result<void> block_shell::put(const block_batch& b) {
   if (auto e = open(b.domain); !e) return to_caf(e.error());
   const auto size = bytes_of(b.size);
   if (b.bytes.size() != b.names.size() * size) return to_caf(error{errc::bad_value, "blocks of another size"});
+  const auto begun = puts_.find(b.put);
+  if (b.put != 0 && (begun == puts_.end() || begun->second.domain != b.domain)) return to_caf(no_such(b.put));
   const auto keep = [&]() -> expected<unit> {
-    for (std::size_t i = 0; i < b.names.size(); ++i)
+    for (std::size_t i = 0; i < b.names.size(); ++i) {
+      HANSE_CHECK(b.put == 0 ? disk_->own->claim_unrecorded(b.domain, b.names[i], b.until)
+                             : disk_->own->claim(begun->second, b.names[i]));
       HANSE_CHECK(store().put(b.domain, b.names[i], byte_view{b.bytes}.subspan(i * size, size), b.until, now(),
                               block_check::trusted));
-    if (store().commit_due(now())) return store().commit();
-    return ok();
+    }
+    if (!store().commit_due(now())) return ok();
+    HANSE_CHECK(disk_->own->commit());
+    return store().commit();
   };
-  if (auto kept = checked(keep()); !kept) return to_caf(kept.error());
+  if (auto kept = checked(keep()); !kept) return to_caf(explain_refusal(b.domain, kept.error()));
   settle_commits();
   return caf::unit;
+}
+
+expected<unit> block_shell::finish_put(std::uint64_t token, const digest& root) {
+  if (failed_) return *failed_;
+  const auto begun = puts_.extract(token);
+  if (!begun) return no_such(token);
+  HANSE_CHECK(checked(disk_->own->finish(begun.mapped(), root)));
+  settle_commits();
+  return ok();
+}
+
+expected<std::uint64_t> block_shell::remove_content(const get_request& wish, bool force) {
+  if (failed_) return *failed_;
+  auto released = checked(disk_->own->remove(wish.domain, wish.content, force, now()));
+  settle_commits();
+  return released;
 }
 
 expected<eris_capability> block_shell::encode_whole(const put_request& wish, const bytes& content,
                                                     const eris_key& secret, time_ms until) {
   HANSE_CHECK(open(wish.domain));
-  content_put put{store(), wish.domain, recommended_block_size(content.size()), secret, until};
-  HANSE_CHECK(put.feed(content, now()));
-  return put.finish(now());
+  auto& own = *disk_->own;
+  HANSE_TRY(const auto begun, own.begin(wish.domain, until, now()));
+  const auto claim = [&](const digest& name) { return own.claim(begun, name); };
+  content_put put{store(), wish.domain, recommended_block_size(content.size()), secret, until, claim};
+  const auto fed = put.feed(content, now());
+  auto made = fed ? put.finish(now()) : fed.error();
+  if (made) HANSE_CHECK(own.finish(begun, made->root.reference));
+  if (made || made.error() == errc::io_error) return made;
+  HANSE_CHECK(own.abandon(begun, now()));
+  return explain_refusal(wish.domain, made.error());
 }
 
 caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content) {
@@ -250,6 +297,8 @@ void block_shell::remove(std::uint64_t token) {
   for (auto& [owner, tokens] : owned_) tokens.erase(token);
   if (auto g = gets_.extract(token); g && g.mapped().get && !g.mapped().failed) g.mapped().get->cancel();
   spreads_.erase(token);
+  if (const auto begun = puts_.extract(token); begun && !failed_ && checked(disk_->own->abandon(begun.mapped(), now())))
+    settle_commits();
 }
 
 // --- reports ---
@@ -272,8 +321,7 @@ block_report block_shell::report() {
       if (const auto trees = trees_.find(domain); trees != trees_.end()) d.trees = trees->second.size();
     }
     if (const auto u = usage.find(domain); u != usage.end()) d.usage = u->second;
-    const auto q = setup_->quotas.find(domain);
-    d.quota_bytes = q == setup_->quotas.end() ? setup_->quota_bytes : q->second;
+    d.quota_bytes = quota_of(domain);
     r.domains.push_back(std::move(d));
     usage.erase(domain);
   };

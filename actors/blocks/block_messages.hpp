@@ -29,7 +29,8 @@ struct block_batch {
   time_ms until = 0;
   eris_block_size size = eris_block_size::large;
   std::vector<digest> names;
-  hanse::bytes bytes; ///< of the blocks, one after the other
+  hanse::bytes bytes;    ///< of the blocks, one after the other
+  std::uint64_t put = 0; ///< the token of the put that they belong to; 0: none
 };
 
 /// A request to copy content from this node to `replicas` other members.

@@ -45,6 +45,9 @@ block_actor::behavior_type block_shell::make_behavior() {
       },
       [this](load_atom, get_request& wish) { return get_whole(std::move(wish)); },
       [this](put_atom, const block_batch& b) { return put(b); },
+      [this](put_atom, const identity& domain, std::uint64_t until) { return answer_of(begin_put(domain, until)); },
+      [this](flush_atom, std::uint64_t token, const digest& root) { return answer_of(finish_put(token, root)); },
+      [this](remove_atom, const get_request& wish, bool force) { return answer_of(remove_content(wish, force)); },
       [this](flush_atom) -> caf::result<void> {
         auto promise = self_->make_response_promise<void>();
         flush([promise](const expected<unit>& done) mutable {
@@ -202,6 +205,7 @@ void block_shell::send_posts() {
 void block_shell::flush(done_function done) {
   if (failed_) return done(*failed_);
   if (commits_.size() >= block_commits_max) return done(error{errc::queue_full, "requests that wait for the disk"});
+  if (const auto claimed = checked(disk_->own->commit()); !claimed) return done(claimed);
   commits_.emplace_back(store().batch(), std::move(done));
   store().await_commit(now());
   if (store().commit_due(now()) && !checked(store().commit())) return;
@@ -235,7 +239,7 @@ void block_shell::fail(const error& why) {
 }
 
 void block_shell::stop() {
-  if (!failed_) {
+  if (!failed_ && checked(disk_->own->commit())) {
     if (auto written = checked(store().commit()); written) settle_commits();
   }
   for (auto& [token, g] : gets_) {
@@ -248,6 +252,7 @@ void block_shell::stop() {
   spreads_.clear();
   entries_.clear();
   failed_ = error{errc::cancelled, "the node stops"};
+  disk_->own.reset();
   disk_->store.reset();
   disk_->table.reset(); // closes the database
   self_->quit();

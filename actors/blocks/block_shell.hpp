@@ -5,6 +5,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
+#include "hanse/actors/blocks/own_content.hpp"
 
 #include <caf/stateful_actor.hpp>
 #include <caf/typed_response_promise.hpp>
@@ -33,6 +34,7 @@ inline constexpr std::size_t block_commits_max = 4096;             ///< requests
 struct block_disk {
   std::unique_ptr<block_table> table;
   std::optional<block_store> store;
+  std::optional<own_content> own;
 };
 
 /// What the actor is made with.
@@ -126,7 +128,12 @@ private:
   void learn(const topic_tree& tree);
 
   // block_content.cpp
+  expected<std::uint64_t> begin_put(const identity& domain, time_ms until);
   caf::result<void> put(const block_batch& b);
+  expected<unit> finish_put(std::uint64_t token, const digest& root);
+  expected<std::uint64_t> remove_content(const get_request& wish, bool force);
+  std::uint64_t quota_of(const identity& domain) const;
+  error explain_refusal(const identity& domain, const error& why) const;
   caf::result<content_kept> put_whole(put_request wish, bytes content);
   expected<eris_capability> encode_whole(const put_request& wish, const bytes& content, const eris_key& secret,
                                          time_ms until);
@@ -152,7 +159,8 @@ private:
   std::shared_ptr<const block_setup> setup_;
   std::map<identity, entry> entries_;
   std::map<identity, std::map<identity, std::vector<identity>>>
-      trees_; ///< by domain and topic; may come before entries_
+      trees_;                                      ///< by domain and topic; may come before entries_
+  std::map<std::uint64_t, own_content::put> puts_; ///< unfinished, by token
   std::map<std::uint64_t, get_under_way> gets_;
   std::map<std::uint64_t, spread_under_way> spreads_;
   std::uint64_t last_token_ = 0;

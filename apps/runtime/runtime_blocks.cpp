@@ -1,9 +1,11 @@
 // The blocks of the program's node, for `hanse put`, `hanse get` and `hanse block …`. The client passes an open file
 // for the content. So the content is not encoded as JSON, the node opens no path that a client names, and files, pipes
 // and terminals all work.
+#include "hanse/apps/commands/content/part_stream.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/domains/content/directory_manifest.hpp"
 
 #include <cerrno>
 #include <limits.h>
@@ -32,7 +34,7 @@ auto make_teller(const control_request& request, const std::atomic<bool>& ending
 }
 
 error failure_of(const char* doing, int number) {
-  return {errc::io_error, std::string{doing} + " the file: " + io_failure("", number).detail};
+  return {errc::io_error, std::string{doing} + " the file" + io_failure("", number).detail};
 }
 
 /// Waits until the file can be read or written. Stops with `cancelled` if `tell` returns false meanwhile.
@@ -108,7 +110,9 @@ control_result content_put(runtime_backend& n, control_request& r) {
   wish.is_private = r.in.flag("private");
   wish.lease_ms = r.in.number("lease_ms", 0, lease_max_ms, 0);
   wish.replicas = r.in.count("replicas", 0, 64, 0);
+  const auto has_parts = r.in.flag("parts");
   HANSE_TRY(wish.domain, read_transfer(n, r));
+  (void)n.parts.blocks->await_members(wish.domain, 1, 500); // the blocks learn of a new domain a moment after the join
   auto tell = make_teller(r, n.ending);
   put_progress latest;
   const auto watch = [&](const put_progress& p) {
@@ -120,9 +124,13 @@ control_result content_put(runtime_backend& n, control_request& r) {
     });
   };
   const auto waiting = [&] { return watch(put_progress{latest}); };
+  const content_source read = [&](std::span<std::byte> into) { return read_file(r.file, into, waiting); };
+  const auto read_parts = [&](const part_writer& add) {
+    return receive_parts(
+        read, [&](byte_view answer) { return write_file(r.file, answer, PIPE_BUF, waiting); }, add);
+  };
   HANSE_TRY(const auto kept,
-            n.parts.blocks->put(
-                wish, [&](std::span<std::byte> into) { return read_file(r.file, into, waiting); }, watch));
+            has_parts ? n.parts.blocks->put_parts(wish, read_parts, watch) : n.parts.blocks->put(wish, read, watch));
   auto replicas = json::array();
   for (const auto& replica : kept.replicas)
     replicas.push_back({{"node", replica.node},
@@ -133,28 +141,44 @@ control_result content_put(runtime_backend& n, control_request& r) {
               {"until_ms", until_json(kept.until)}, {"replicas", replicas},  {"refusal", kept.last_refusal}};
 }
 
+/// Reads the argument "content". Adds a problem if it is no capability.
+eris_capability read_capability(control_request& r) {
+  const auto capability = parse_eris_urn(r.in.required_text("content"));
+  if (capability) return *capability;
+  r.in.problem("content", "this is no capability; one begins with urn:eris: and has 106 more characters");
+  return {};
+}
+
+control_result content_remove(runtime_backend& n, control_request& r) {
+  const auto content = read_capability(r);
+  const auto name = r.in.text("domain");
+  const auto force = r.in.flag("force");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto domain, own_domain(n, name));
+  HANSE_TRY(const auto blocks, n.parts.blocks->remove(domain, content, force));
+  return json{{"domain", domain}, {"blocks", blocks}};
+}
+
 /// Writes content to the client's file.
 control_result content_get(runtime_backend& n, control_request& r) {
   constexpr std::uint64_t size_max = 1ull << 40;
-  const auto urn = r.in.required_text("content");
   get_request wish;
+  wish.content = read_capability(r);
   wish.size_max = r.in.number("size_max", 0, size_max, size_max);
-  const auto capability = parse_eris_urn(urn);
-  if (!capability)
-    r.in.problem("content", "this is no capability; one begins with urn:eris: and has 106 more characters");
   HANSE_TRY(wish.domain, read_transfer(n, r));
-  wish.content = *capability;
   struct stat kind {};
   const auto regular = ::fstat(r.file, &kind) == 0 && S_ISREG(kind.st_mode);
   const std::size_t step = regular ? file_write_max : PIPE_BUF;
   auto tell = make_teller(r, n.ending);
   content_progress latest;
   std::uint64_t written = 0;
+  bool is_directory = false;
   const auto say = [&] {
     return json{{"bytes", written}, {"blocks_fetched", latest.blocks_fetched}, {"sources", latest.sources.size()}};
   };
   const auto sink = [&](byte_view part) -> expected<unit> {
     HANSE_CHECK(write_file(r.file, part, step, [&] { return tell(say); }));
+    if (written == 0) is_directory = begins_like_manifest(part);
     written += part.size();
     return ok();
   };
@@ -166,7 +190,8 @@ control_result content_get(runtime_backend& n, control_request& r) {
   for (const auto& [node, blocks] : done.sources)
     if (node != n.parts.node->id()) sources.push_back({{"node", node}, {"name", n.name_of(node)}, {"blocks", blocks}});
   auto answer = HANSE_MEMBERS(done, bytes, blocks_local, blocks_fetched);
-  answer.update({{"content", urn}, {"domain", wish.domain}, {"sources", sources}});
+  answer.update(
+      {{"content", to_urn(wish.content)}, {"domain", wish.domain}, {"sources", sources}, {"directory", is_directory}});
   return answer;
 }
 
@@ -223,8 +248,9 @@ control_result block_verify(runtime_backend& n, control_request& r) {
 } // namespace
 
 runtime_commands block_commands() {
-  return {{"content_put", content_put}, {"content_get", content_get},  {"block_stat", plain<block_stat>},
-          {"block_list", block_list},   {"block_gc", plain<block_gc>}, {"block_verify", block_verify}};
+  return {{"content_put", content_put},      {"content_get", content_get}, {"content_remove", content_remove},
+          {"block_stat", plain<block_stat>}, {"block_list", block_list},   {"block_gc", plain<block_gc>},
+          {"block_verify", block_verify}};
 }
 
 } // namespace hanse::app

@@ -13,11 +13,12 @@ constexpr std::size_t ask_every = 16; // blocks read before more are requested; 
 } // namespace
 
 content_put::content_put(block_store& store, const identity& domain, eris_block_size size, const eris_key& secret,
-                         time_ms until)
-    : store_(store), domain_(domain), until_(until),
+                         time_ms until, std::function<expected<unit>(const digest&)> announce)
+    : store_(store), domain_(domain), until_(until), announce_(std::move(announce)),
       encoder_(size, secret, [this](const digest& name, byte_view block) { return keep(name, block); }) {}
 
 expected<unit> content_put::keep(const digest& name, byte_view block) {
+  if (announce_) HANSE_CHECK(announce_(name));
   HANSE_CHECK(store_.put(domain_, name, block, until_, now_, block_check::trusted)); // the encoder has just hashed it
   if (store_.commit_due(now_)) return store_.commit();
   return ok();

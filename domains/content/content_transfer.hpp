@@ -14,7 +14,9 @@ public:
   content_put(const content_put&) = delete; // the encoder's sink captures `this`
   content_put& operator=(const content_put&) = delete;
   /// `secret`: the domain's convergence secret, or a random one for content that nobody should be able to guess.
-  content_put(block_store& store, const identity& domain, eris_block_size size, const eris_key& secret, time_ms until);
+  /// `announce` gets the name of each block before the block is stored.
+  content_put(block_store& store, const identity& domain, eris_block_size size, const eris_key& secret, time_ms until,
+              std::function<expected<unit>(const digest&)> announce = {});
 
   /// Takes more content and commits it to disk in batches. Errors: those of block_store::put; start again after one.
   expected<unit> feed(byte_view content, time_ms now);
@@ -30,6 +32,7 @@ private:
   block_store& store_;
   identity domain_;
   time_ms until_, now_ = 0;
+  std::function<expected<unit>(const digest&)> announce_;
   eris_encoder encoder_;
 };
 

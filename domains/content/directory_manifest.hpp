@@ -7,9 +7,9 @@
 
 namespace hanse {
 
-inline constexpr std::size_t manifest_entries_max = 8192; ///< of one directory; fits in codec_size_max with short names
-inline constexpr std::size_t manifest_name_size_max = 255;    ///< bytes, as on most file systems
-inline constexpr std::size_t manifest_size_max = 1024 * 1024; ///< bytes, codec_size_max
+inline constexpr std::size_t manifest_entries_max = 262'144;       ///< of one directory
+inline constexpr std::size_t manifest_name_size_max = 255;         ///< bytes, as on most file systems
+inline constexpr std::size_t manifest_size_max = 96 * 1024 * 1024; ///< bytes; enough for the most and longest names
 inline constexpr std::size_t manifest_depth_max = 64; ///< nested directories; a limit for code that walks the tree
 
 enum class manifest_kind : std::uint8_t { file = 0, directory = 1 }; // numbers on the wire; no links, no devices
@@ -28,8 +28,11 @@ struct directory_manifest {
   friend bool operator==(const directory_manifest&, const directory_manifest&) = default;
 };
 
-/// Whether a name can be an entry: UTF-8 of 1 to 255 bytes, not "." or "..", without '/', '\\' and control characters.
+/// Whether a name can be an entry: as on Linux, 1 to 255 bytes without '/' and zero, and not "." or "..".
 bool is_manifest_name(std::string_view name) noexcept;
+
+/// Whether content is meant to be a manifest, judging by its first bytes.
+bool begins_like_manifest(byte_view content);
 
 /// Sorts the entries. Errors: `bad_value` (a name, a mode), `already_exists` (a name twice), `too_long`.
 expected<bytes> encode(directory_manifest m);

@@ -2,6 +2,8 @@
 // manifests, what a malicious manifest cannot do, and who gives up when.
 #include "apps/captured_run.hpp"
 #include "hanse/apps/commands/content/content_tree.hpp"
+#include "hanse/apps/commands/content/part_stream.hpp"
+#include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/control_server.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/content/eris.hpp"
@@ -37,15 +39,29 @@ struct shelf final : control_backend {
         gone = true;
         return errc::cancelled;
       }
-      bytes content;
-      bytes piece(4096);
-      for (ssize_t n; (n = ::read(r.file, piece.data(), piece.size())) > 0;)
-        content.insert(content.end(), piece.begin(), piece.begin() + n);
-      CHECK(r.progress(json{{"bytes", content.size()}}));
-      const auto size = content.size();
+      std::string urn;
+      std::size_t size = 0;
+      const byte_source read = [&](std::span<std::byte> into) -> expected<std::size_t> {
+        return static_cast<std::size_t>(std::max<ssize_t>(0, ::read(r.file, into.data(), into.size())));
+      };
+      const auto store = [&](const byte_source& source) -> expected<eris_capability> {
+        bytes content, piece(4096);
+        for (std::size_t n = 1; n > 0; content.insert(content.end(), piece.data(), piece.data() + n)) {
+          HANSE_TRY(n, source(piece));
+        }
+        size += content.size();
+        urn = keep(std::move(content));
+        return parse_eris_urn(urn);
+      };
+      const auto answer = [&](byte_view data) { return write_all(r.file, data, "the client"); };
+      if (r.in.flag("parts"))
+        HANSE_CHECK(receive_parts(read, answer, store));
+      else
+        HANSE_CHECK(store(read));
+      CHECK(r.progress(json{{"bytes", size}}));
       auto replicas = json::array();
       for (std::uint32_t i = 0; i < std::min(wanted, 1u); ++i) replicas.push_back({{"node", "x"}});
-      return json{{"content", keep(std::move(content))}, {"bytes", size}, {"replicas", replicas}, {"refusal", json{}}};
+      return json{{"content", urn}, {"bytes", size}, {"replicas", replicas}, {"refusal", json{}}};
     }};
     commands["content_get"] = {[this](control_request& r) -> control_result {
       std::lock_guard guard{mutex};
@@ -106,13 +122,12 @@ TEST_CASE_FIXTURE(shelf_fixture, "put stores a file, and get restores it without
   const auto out = dir / "film.out";
   REQUIRE(run({"get", urn, "-o", out.string()}).exit_code == exit_ok);
   CHECK(content_of(out) == "a film");
-  CHECK_FALSE(fs::exists(out.string() + ".part"));
   // Nothing is overwritten, and what fails leaves nothing.
   CHECK(run({"get", urn, "-o", out.string()}).exit_code == exit_failed);
   const auto missing = dir / "missing";
   CHECK(run({"get", "urn:eris:x", "-o", missing.string()}).exit_code == exit_failed);
   CHECK_FALSE(fs::exists(missing));
-  CHECK_FALSE(fs::exists(missing.string() + ".part"));
+  for (const auto& left : fs::directory_iterator{dir / ""}) CHECK(left.path().extension() != ".tmp");
 }
 
 TEST_CASE_FIXTURE(shelf_fixture, "put prints the capability but fails if there are fewer replicas than requested") {
@@ -201,6 +216,7 @@ TEST_CASE_FIXTURE(shelf_fixture, "a file is refused if its size differs from tha
       {"film", manifest_kind::file, 0644, 3, *parse_eris_urn(backend.keep(to_bytes("longer than three")))});
   tree_summary got;
   CHECK(get_tree(client, backend.keep(*encode(std::move(m))), dir / "lies", got).code() == errc::too_long);
+  CHECK_FALSE(fs::exists(dir / "lies"));
 }
 
 } // namespace content_test

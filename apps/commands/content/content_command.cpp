@@ -6,8 +6,10 @@
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
 
+#include <cerrno>
 #include <charconv>
 #include <cmath>
+#include <cstdio>
 #include <iostream>
 
 namespace hanse::app {
@@ -16,9 +18,10 @@ namespace {
 namespace fs = std::filesystem;
 using nlohmann::json;
 
-constexpr std::uint32_t page_size = 1024; // entries in one answer
-constexpr std::size_t bar_width = 30;     // columns
-constexpr double smoothing = 0.3;         // weight of the newest rate; larger means that the shown rate changes faster
+constexpr std::uint32_t page_size = 1024;     // entries in one answer
+constexpr std::size_t bar_width = 30;         // columns
+constexpr std::uint64_t lease_max_days = 400; // as in block_store_config
+constexpr double smoothing = 0.3; // weight of the newest rate; larger means that the shown rate changes faster
 
 struct put_options {
   std::string what, domain, lease;
@@ -28,6 +31,12 @@ struct put_options {
 
 struct get_options {
   std::string content, domain, output;
+  bool is_raw = false;
+};
+
+struct remove_options {
+  std::string content, domain;
+  bool force = false;
 };
 
 /// Shows the progress of a transfer in one line of a terminal: a bar if the size is known, the rate, the sources. The
@@ -48,12 +57,13 @@ public:
     if (!on_) return;
     const auto now = std::chrono::steady_clock::now();
     const auto seconds = std::chrono::duration<double>(now - at_).count();
+    if (shown_ && seconds <= 0.05) return; // a directory reports every file
     if (seconds > 0.05 && bytes >= before_) {
       const auto latest = static_cast<double>(bytes - before_) / seconds;
       rate_ = rate_ == 0 ? latest : smoothing * latest + (1 - smoothing) * rate_;
       before_ = bytes;
-      at_ = now;
     }
+    at_ = now;
     out_ << "\r\x1b[K"; // clears the line
     if (expected_ != 0) {
       const auto part = std::min(1.0, static_cast<double>(bytes) / static_cast<double>(expected_));
@@ -86,7 +96,7 @@ std::optional<std::uint64_t> parse_span_ms(std::string_view text) {
       {'s', 1000}, {'m', 60'000}, {'h', 3'600'000}, {'d', 86'400'000}, {'w', 7 * 86'400'000ull}};
   std::uint64_t n = 0;
   const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (failed != std::errc{} || end + 1 != text.data() + text.size() || n == 0 || n > 1'000'000) return std::nullopt;
+  if (failed != std::errc{} || end + 1 != text.data() + text.size() || n == 0 || n > UINT32_MAX) return std::nullopt;
   for (const auto& [letter, ms] : units)
     if (*end == letter) return n * ms;
   return std::nullopt;
@@ -105,6 +115,10 @@ struct transfer {
       if (line.value("spread_blocks", std::uint64_t{0}) != 0)
         more = "replicated: " + std::to_string(line["spread_blocks"].get<std::uint64_t>()) + " blocks, " +
                std::to_string(line.value("replicas", std::uint64_t{0})) + " complete";
+      if (done.files_in_all != 0) {
+        meter.expect(done.bytes_in_all);
+        more = std::to_string(done.files) + " of " + std::to_string(done.files_in_all) + " files  " + more;
+      }
       meter.show(done.bytes + line.value("bytes", std::uint64_t{0}), more);
     };
   }
@@ -129,7 +143,8 @@ void put_directory(command_context& c, const put_options& o, transfer& t) {
   auto content = put_tree(t.client, o.what, t.done);
   t.meter.clear();
   if (!content) return c.fail_to_ask("put " + o.what, content.error());
-  for (const auto& path : done.left_out) c.err << "hanse: left out " << path << ": neither a file nor a directory\n";
+  for (const auto& path : done.left_out)
+    c.err << "hanse: left out " << printable(path) << ": neither a file nor a directory\n";
   json answer{{"content", *content},       {"bytes", done.bytes},
               {"files", done.files},       {"directories", done.directories},
               {"left_out", done.left_out}, {"replicas_least", done.replicas}};
@@ -142,6 +157,9 @@ void put(command_context& c, const put_options& o) {
   if (!o.lease.empty()) {
     const auto span = parse_span_ms(o.lease);
     if (!span) return c.usage_error("--lease takes a number with s, m, h, d or w, such as 7d");
+    if (*span > lease_max_days * 86'400'000)
+      return c.usage_error("a lease has at most " + std::to_string(lease_max_days) +
+                           " days; without --lease this node keeps the content for ever");
     lease_ms = *span;
   }
   transfer t{c, o.domain};
@@ -173,19 +191,36 @@ void get_directory(command_context& c, const get_options& o, transfer& t) {
           [&] { c.err << done.files << " files, " << done.directories << " directories in " << o.output << '\n'; });
 }
 
-/// Writes the file under another name until it is complete.
+/// Gives a file its name, unless another file has got it meanwhile.
+expected<unit> rename_without_replacing(const fs::path& from, const fs::path& to) {
+  if (::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), RENAME_NOREPLACE) == 0) return ok();
+  if (errno != EINVAL && errno != ENOSYS) return io_failure(to, errno);
+  std::error_code ignored; // some file systems, such as NFS, lack that flag
+  if (fs::exists(fs::symlink_status(to, ignored))) return io_failure(to, EEXIST);
+  if (::rename(from.c_str(), to.c_str()) != 0) return io_failure(to, errno);
+  return ok();
+}
+
+bool is_unwanted_manifest(const get_options& o, const json& answer) {
+  return !o.is_raw && answer.value("directory", false);
+}
+
+/// Writes the file under another name until it is complete. Leaves no file if the content is a directory.
 expected<json> get_file(const get_options& o, transfer& t) {
-  const fs::path file = o.output, part = o.output + ".part";
-  std::error_code failed;
-  if (fs::exists(file, failed)) return error{errc::already_exists, file.string() + " already exists"};
-  HANSE_TRY(const auto fd, open_file(part, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0666));
-  auto answer = t.client.get(o.content, fd.get());
-  if (answer) fs::rename(part, file, failed);
-  if (answer && !failed) return std::move(*answer);
+  const fs::path file = o.output, part = temporary_name_beside(file);
   std::error_code ignored;
+  if (fs::exists(fs::symlink_status(file, ignored)))
+    return error{errc::already_exists, file.string() + " already exists"};
+  const unique_fd fd{::open(part.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666)};
+  if (!fd) return io_failure(file, errno);
+  auto answer = t.client.get(o.content, fd.get());
+  if (answer && !is_unwanted_manifest(o, *answer)) {
+    const auto named = ::fsync(fd.get()) == 0 ? rename_without_replacing(part, file) : io_failure(file, errno);
+    if (named) return answer;
+    answer = named.error();
+  }
   fs::remove(part, ignored);
-  if (!answer) return answer.error();
-  return error{errc::io_error, file.string() + ": " + failed.message()};
+  return answer;
 }
 
 void get(command_context& c, const get_options& o) {
@@ -193,15 +228,39 @@ void get(command_context& c, const get_options& o) {
     return c.usage_error("with --json give a file to -o, since the answer goes to standard output");
   transfer t{c, o.domain};
   std::error_code ignored;
-  if (o.output != "-" && (o.output.ends_with('/') || fs::is_directory(o.output, ignored)))
+  if (o.output != "-" && !o.is_raw && (o.output.ends_with('/') || fs::is_directory(o.output, ignored)))
     return get_directory(c, o, t);
   auto answer = o.output == "-" ? t.client.get(o.content, STDOUT_FILENO) : get_file(o, t);
   t.meter.clear();
   if (!answer) return c.fail_to_ask("get the content", answer.error());
+  if (is_unwanted_manifest(o, *answer)) {
+    if (o.output != "-") return get_directory(c, o, t);
+    return c.fail("get the content", {errc::bad_type, "it is a directory, and only its manifest was written; "
+                                                      "get it with -o DIR, or accept these bytes with --raw"});
+  }
   if (c.json) return c.print(*answer, [] {});
   if (::isatty(STDERR_FILENO) != 1) return;
   c.err << answer->at("bytes") << " bytes, " << answer->at("blocks_fetched") << " blocks fetched from "
         << answer->at("sources").size() << " nodes\n";
+}
+
+void remove_content(command_context& c, const remove_options& o) {
+  transfer t{c, o.domain};
+  const auto parts = o.force ? parts_of(t.client, o.content) : std::vector{o.content};
+  t.meter.clear();
+  if (!parts) return c.fail_to_ask("remove the content", parts.error());
+  std::uint64_t blocks = 0;
+  for (const auto& part : *parts) {
+    const json request{{"command", "content_remove"}, {"domain", o.domain}, {"content", part}, {"force", o.force}};
+    auto answer = ask_node(t.client.socket, request, std::chrono::minutes{2}, t.client.cancel);
+    if (!answer && answer.error().detail.starts_with("this node has no record"))
+      answer = error{errc::not_found, answer.error().detail +
+                                          "; a file in a directory goes with the directory, and "
+                                          "content that was fetched or put by release 0.2 needs --force"};
+    if (!answer) return c.fail_to_ask("remove the content", answer.error());
+    blocks += answer->at("blocks").get<std::uint64_t>();
+  }
+  c.print({{"blocks", blocks}}, [&] { c.out << "removed " << blocks << " blocks that no other content needs\n"; });
 }
 
 std::string size_of(const json& object, const char* key) {
@@ -322,9 +381,19 @@ void add_content_commands(CLI::App& program, command_context& context) {
                   "An interrupted get continues where it stopped, because the node keeps fetched blocks for a day.\n\n"
                   "Example:\n  hanse get urn:eris:… -o report.pdf\n  hanse get urn:eris:… -o photos/");
   g.add_option("CAPABILITY", get_from.content, "The capability that hanse put printed: urn:eris:…")->required();
-  g.add_option("-o,--output", get_from.output, "A new file, a directory (ending in /), or - for standard output")
+  g.add_option("-o,--output", get_from.output, "A new file, a new or empty directory, or - for standard output")
       ->required();
   g.add_option("--domain", get_from.domain, "The domain to fetch it from; needed only if the node is in several");
+  g.add_flag("--raw", get_from.is_raw, "Write the bytes of the content, even if they describe a directory");
+
+  auto [r, unwanted] =
+      add_command(program, context, "remove", "Remove content that was put at this node", remove_content,
+                  "Blocks that other content needs stay. Other members keep their replicas until the lease ends.\n\n"
+                  "Example:\n  hanse remove urn:eris:…");
+  r.add_option("CAPABILITY", unwanted.content, "The capability that hanse put printed: urn:eris:…")->required();
+  r.add_option("--domain", unwanted.domain, "The domain that it is in; needed only if the node is in several");
+  r.add_flag("--force", unwanted.force,
+             "Also remove what was fetched, or put by release 0.2; other such content loses the blocks that it shares");
 }
 
 void add_block_commands(CLI::App& program, command_context& context) {

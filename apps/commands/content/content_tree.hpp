@@ -35,20 +35,24 @@ expected<unique_fd> memory_file(byte_view content);
 /// What a transfer has done so far.
 struct tree_summary {
   std::uint64_t files = 0, directories = 0, bytes = 0;
-  std::vector<std::string> left_out; ///< neither files nor directories
-  std::uint32_t replicas = 0;        ///< the lowest number of replicas that any part has
+  std::uint64_t files_in_all = 0, bytes_in_all = 0; ///< 0 until they are known
+  std::vector<std::string> left_out;                ///< neither files nor directories
+  std::uint32_t replicas = 0;                       ///< the lowest number of replicas that any part has
 };
 
 /// Stores everything below `directory` and returns the capability of its manifest. A manifest is stored after all that
-/// it lists, so a capability stands for complete content. Errors: those of content_client::put, `too_deep`
-/// (manifest_depth_max), `bad_value` (a name that cannot be in a manifest), `too_long` (too many entries), `io_error`.
+/// it lists, so a capability stands for complete content. After an error nothing stays stored. Errors: those of
+/// content_client::put, `too_deep` (manifest_depth_max), `too_long` (too many entries or copies), `io_error`.
 expected<std::string> put_tree(const content_client& client, const std::filesystem::path& directory,
                                tree_summary& done);
 
 /// Fetches a tree into `directory`, which must be empty or not exist. Creates nothing outside of it. Errors: those of
 /// content_client::get, `bad_type` (the content is no directory), `already_exists`, `too_deep`, `too_long` (the tree
-/// repeats directories too often), `io_error`.
+/// repeats directories too often), `io_error`. After an error, it removes what it has created.
 expected<unit> get_tree(const content_client& client, const std::string& content,
                         const std::filesystem::path& directory, tree_summary& done);
+
+/// Returns the capabilities of everything in a tree, and then `content` itself, which may also be a file.
+expected<std::vector<std::string>> parts_of(const content_client& client, const std::string& content);
 
 } // namespace hanse::app

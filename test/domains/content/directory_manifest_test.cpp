@@ -57,8 +57,7 @@ TEST_CASE("a manifest is sorted, can be read back, and has only one encoding") {
 }
 
 TEST_CASE("names that lead out of the directory are refused when a manifest is written and when it is read") {
-  for (const std::string name :
-       {"", ".", "..", "/", "/etc/passwd", "../x", "a/b", "a\\b", "a\nb", "a\x7f", "\xff\xfe"}) {
+  for (const std::string name : {"", ".", "..", "/", "/etc/passwd", "../x", "a/b"}) {
     CAPTURE(name);
     CHECK_FALSE(is_manifest_name(name));
     CHECK(encode({{file(name)}}).code() == errc::bad_value);
@@ -74,6 +73,38 @@ TEST_CASE("names that lead out of the directory are refused when a manifest is w
   CHECK(is_manifest_name(std::string(255, 'x')));
   CHECK(is_manifest_name("..."));
   CHECK(is_manifest_name(".hidden"));
+}
+
+TEST_CASE("a manifest has version 2 only if version 1, which release 0.2 reads, cannot hold it") {
+  constexpr std::size_t version_at = 17;
+  directory_manifest m{{file("a"), file("b")}};
+  CHECK(*encode(m) == forge(m.entries));
+  for (const std::string name : {"a\\b", "a\nb", "a\x7f", "\xff\xfe"}) {
+    CAPTURE(name);
+    const directory_manifest odd{{file(name)}};
+    auto wire = *encode(odd);
+    CHECK(wire[version_at] == std::byte{2});
+    CHECK(*decode_manifest(wire) == odd);
+    for (std::size_t cut = 0; cut < wire.size(); ++cut) CHECK_FALSE(decode_manifest(byte_view{wire}.first(cut)));
+    if (is_utf8(name)) CHECK(decode_manifest(forge(odd.entries)).code() == errc::bad_value);
+  }
+  auto wire = *encode({{file("a\nb")}});
+  const auto at = as_text(wire).find("a\nb") + 1;
+  wire[at] = std::byte{'/'};
+  CHECK(decode_manifest(wire).code() == errc::bad_value);
+  wire[at] = std::byte{'-'};
+  CHECK(decode_manifest(wire).code() == errc::not_canonical);
+}
+
+TEST_CASE("a manifest holds 262,144 entries and no more") {
+  directory_manifest m{std::vector(manifest_entries_max, file(""))};
+  for (std::size_t i = 0; i < m.entries.size(); ++i) m.entries[i].name = std::to_string(1'000'000 + i);
+  const auto wire = encode(m);
+  REQUIRE(wire);
+  CHECK(begins_like_manifest(*wire));
+  CHECK((*decode_manifest(*wire) == m));
+  m.entries.push_back(file("one more"));
+  CHECK(encode(std::move(m)).code() == errc::too_long);
 }
 
 TEST_CASE("manifests with repeated names, wrong order, setuid, unknown kinds or bad capabilities are refused") {

@@ -1,0 +1,59 @@
+// Keeps the leases of this node's own content in step with the ledger of its puts. So a put that fails leaves nothing,
+// and content can be removed without damage to other content that shares blocks with it.
+#pragma once
+
+#include "hanse/actors/blocks/put_ledger.hpp"
+#include "hanse/domains/storage/block_store.hpp"
+
+#include <filesystem>
+#include <optional>
+
+namespace hanse {
+
+/// Not thread-safe. Every call may fail with `io_error`, which is final.
+class own_content {
+public:
+  using put = put_ledger::put;
+
+  /// `store` and its `table` must outlive it. The ledger is created at the first put; an empty `file` means in memory.
+  own_content(block_store& store, block_table& table, std::filesystem::path file)
+      : store_(store), table_(table), file_(std::move(file)) {}
+
+  /// Removes what the puts left that a crash or the end of the node has interrupted.
+  expected<unit> recover(time_ms now);
+
+  expected<put> begin(const identity& domain, time_ms until, time_ms now);
+
+  /// Records that `p` needs a block. Call it before the block is stored.
+  expected<unit> claim(const put& p, const digest& block);
+
+  /// The same for a block that belongs to no put.
+  expected<unit> claim_unrecorded(const identity& domain, const digest& block, time_ms until);
+
+  /// Makes the blocks of a put durable, and then its record.
+  expected<unit> finish(const put& p, const digest& root);
+
+  /// Ends an unfinished put, and returns how many blocks the node no longer keeps for the domain.
+  expected<std::uint64_t> abandon(const put& p, time_ms now);
+
+  /// The same for the finished put of `content`. Error: `not_found` if there is none, unless `force` is set. `force`
+  /// also releases the blocks of `content` that were stored without a record.
+  expected<std::uint64_t> remove(const identity& domain, const eris_capability& content, bool force, time_ms now);
+
+  /// Makes the claims durable. Call it before a commit of the store.
+  expected<unit> commit() { return ledger_ ? ledger_->commit() : ok(); }
+
+private:
+  expected<unit> open();
+  expected<time_ms> leased_until(const identity& domain, const digest& block);
+  expected<unit> claim_earlier_lease(const identity& domain, const digest& block);
+  expected<bool> shorten_lease(const identity& domain, const digest& block, time_ms now);
+  expected<std::uint64_t> release_unrecorded(const identity& domain, const eris_capability& content, time_ms now);
+
+  block_store& store_;
+  block_table& table_;
+  std::filesystem::path file_;
+  std::optional<put_ledger> ledger_;
+};
+
+} // namespace hanse

@@ -1,0 +1,59 @@
+// Records which blocks each put of this node needs. Equal content shares its blocks, so a block may go only when no
+// other put claims it. The ledger holds names of blocks and no keys.
+#pragma once
+
+#include "hanse/actors/store/sqlite_file.hpp"
+#include "hanse/crypto/identity.hpp"
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <vector>
+
+namespace hanse {
+
+/// Times are milliseconds since 1970. Changes are durable after commit(). Not thread-safe. Every call may fail with
+/// `io_error`, which is final.
+class put_ledger {
+public:
+  struct put {
+    std::uint64_t id = 0;
+    identity domain;
+  };
+
+  /// Opens or creates the file; ":memory:" keeps the ledger in memory. Errors: those of sqlite_file::open.
+  static expected<put_ledger> open(const std::filesystem::path& path);
+
+  /// Begins a put whose leases end at `until`. It is unfinished until finish().
+  expected<put> begin(const identity& domain, std::uint64_t until);
+  expected<unit> claim(const put& p, const digest& block);
+
+  /// Gives a put its root block. It merges with an earlier put of the same content.
+  expected<unit> finish(const put& p, const digest& root);
+
+  /// Makes the put with this root unfinished again and returns it, or nothing if there is none.
+  expected<std::optional<put>> withdraw(const identity& domain, const digest& root);
+  expected<std::vector<put>> unfinished();
+
+  /// Removes some claims of a put and returns their blocks. When there are none left, it removes the put.
+  expected<std::vector<digest>> take_claims(const put& p);
+
+  /// Claims a block whose lease comes from no recorded put, such as one that release 0.2 has stored.
+  expected<unit> claim_unrecorded(const identity& domain, const digest& block, std::uint64_t until);
+  expected<unit> drop_unrecorded(const identity& domain, const digest& block);
+
+  /// When the last claim on a block ends; 0 if it has none.
+  expected<std::uint64_t> claimed_until(const identity& domain, const digest& block);
+
+  /// Forgets the puts whose leases ended before `time`.
+  expected<unit> forget_until(std::uint64_t time);
+
+  expected<unit> commit() { return file_.commit(); }
+
+private:
+  explicit put_ledger(sqlite_file file) : file_(std::move(file)) {}
+
+  sqlite_file file_;
+};
+
+} // namespace hanse
