@@ -154,7 +154,7 @@ std::string object_reader::name(const std::string& key) {
 std::string object_reader::protocol(const std::string& key, const std::string& fallback) {
   const auto value = fallback.empty() ? required_text(key) : text(key, fallback);
   if (!value.empty() && !parse_protocol_id(value))
-    problem(key, "expected NAME/VERSION like \"echo/1.0\", found \"" + value + "\"");
+    problem(key, "expected NAME/VERSION like \"echo/1.0\" with a name of at most 64 bytes, found \"" + value + "\"");
   return value;
 }
 

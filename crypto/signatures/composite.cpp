@@ -18,10 +18,14 @@ std::uint32_t weight_sum(const composite_descriptor& group) noexcept {
   return sum;
 }
 
+error too_many_members() {
+  return {errc::too_long, "a group has at most " + std::to_string(composite_leaves_max) + " members over all levels"};
+}
+
 /// Checks everything except the order of members. Errors: `bad_value`, `too_long`.
 expected<unit> check_values(const composite_descriptor& group) {
   if (group.members.empty()) return error{errc::bad_value, "a group without members"};
-  if (group.members.size() > composite_leaves_max) return error{errc::too_long, "too many members"};
+  if (group.members.size() > composite_leaves_max) return too_many_members();
   for (const auto& m : group.members) {
     if (m.member.is_none()) return error{errc::bad_value, "no identity as a member"};
     if (m.weight < 1 || m.weight > composite_weight_max) return error{errc::bad_value, "weight out of range"};
@@ -39,7 +43,8 @@ public:
   /// Whether the signers reach `id`, which has `depth` groups above it.
   expected<bool> visit(const identity& id, std::size_t depth) {
     if (id.kind() != identity_kind::composite) return visit_individual(id);
-    if (depth >= composite_depth_max) return errc::too_deep;
+    if (depth >= composite_depth_max)
+      return error{errc::too_deep, "groups have at most " + std::to_string(composite_depth_max) + " levels"};
     const auto found = table_.find(id);
     if (found == table_.end() || found->second.members.empty()) {
       result.complete = false;
@@ -70,7 +75,7 @@ private:
   }
 
   expected<unit> count_leaf() {
-    if (++leaves_ > composite_leaves_max) return errc::too_long;
+    if (++leaves_ > composite_leaves_max) return too_many_members();
     return ok();
   }
 

@@ -1,6 +1,7 @@
 #include "hanse/domains/config/domain_config.hpp"
 
 #include "hanse/domains/config/internal/domain_payload.hpp"
+#include "hanse/protocols/wire/internal/limit_errors.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -12,10 +13,12 @@ namespace {
 
 expected<unit> check_protocol(const stack_protocol& p, const std::string& where) {
   if (!is_protocol_name(p.id.name)) return error{errc::bad_value, where + ": protocol name"};
-  if (p.parameters.size() > protocol_parameters_max) return error{errc::too_long, where + ": parameters"};
+  if (p.parameters.size() > protocol_parameters_max)
+    return internal::over_limit(where + ": parameters", protocol_parameters_max);
   for (const auto& [key, value] : p.parameters) {
     if (!is_protocol_name(key)) return error{errc::bad_value, where + ": the key of a parameter"};
-    if (value.size() > protocol_parameter_value_max) return error{errc::too_long, where + ": parameter " + key};
+    if (value.size() > protocol_parameter_value_max)
+      return internal::over_limit(where + ": parameter " + key, protocol_parameter_value_max, "bytes");
     if (!internal::is_plain_text(value)) return error{errc::bad_value, where + ": parameter " + key};
   }
   return ok();
@@ -28,7 +31,7 @@ expected<unit> check_stack(const protocol_stack& stack, const std::string& prefi
 }
 
 expected<unit> check_introducers(const std::vector<introducer>& list, const std::string& where) {
-  if (list.size() > domain_introducers_max) return error{errc::too_long, where};
+  if (list.size() > domain_introducers_max) return internal::over_limit(where, domain_introducers_max);
   std::set<identity> seen;
   for (const auto& i : list) {
     if (i.node.kind() != identity_kind::individual) return error{errc::bad_value, where + ": a node is an individual"};
@@ -40,7 +43,7 @@ expected<unit> check_introducers(const std::vector<introducer>& list, const std:
 }
 
 expected<unit> check_instances(const domain_config& c) {
-  if (c.instances.size() > domain_instances_max) return error{errc::too_long, "instances"};
+  if (c.instances.size() > domain_instances_max) return internal::over_limit("instances", domain_instances_max);
   const std::string* last = nullptr;
   for (const auto& i : c.instances) {
     if (!is_protocol_name(i.name)) return error{errc::bad_value, "name of an instance"};
@@ -59,8 +62,8 @@ expected<unit> check_instances(const domain_config& c) {
 expected<unit> internal::check_fields(const domain_config& c) {
   if (!c.domain) return error{errc::bad_value, "no domain"};
   if (c.version == 0 || c.version > wire_number_max) return error{errc::bad_value, "version"};
-  if (c.name.size() > domain_name_size_max) return error{errc::too_long, "name"};
-  if (!is_plain_text(c.name)) return error{errc::bad_value, "name"};
+  if (c.name.size() > domain_name_size_max) return internal::over_limit("name", domain_name_size_max, "bytes");
+  if (!is_plain_text(c.name)) return error{errc::bad_value, "name: expected UTF-8 without control characters"};
   if (c.auth > auth_mechanism::psk) return error{errc::bad_value, "auth"};
   for (const auto level : c.permissions.level_max)
     if (level == level_none) return error{errc::bad_value, "permissions"};

@@ -2,6 +2,7 @@
 #include "hanse/protocols/topics/topic_advert.hpp"
 
 #include "hanse/protocols/routing/internal/signed_payload.hpp"
+#include "hanse/protocols/wire/internal/limit_errors.hpp"
 
 #include <algorithm>
 
@@ -15,11 +16,14 @@ expected<unit> check_fields(const topic_advert& a) {
   if (!a.topic) return error{errc::bad_value, "no topic"};
   if (!a.domain) return error{errc::bad_value, "no domain"};
   if (a.version > wire_number_max) return error{errc::bad_value, "advert version"};
-  if (a.name.size() > advert_name_size_max) return error{errc::too_long, "name"};
-  if (!internal::is_plain_text(a.name)) return error{errc::bad_value, "name"};
-  if (a.tags.size() > topic_tags_max) return error{errc::too_long, "tags"};
-  if (!std::ranges::all_of(a.tags, is_topic_tag)) return error{errc::bad_value, "tag"};
-  if (a.publishers.size() > topic_publishers_max) return error{errc::too_long, "publishers"};
+  if (a.name.size() > advert_name_size_max) return internal::over_limit("name", advert_name_size_max, "bytes");
+  if (!internal::is_plain_text(a.name))
+    return error{errc::bad_value, "name: expected UTF-8 without control characters"};
+  if (a.tags.size() > topic_tags_max) return internal::over_limit("tags", topic_tags_max);
+  if (!std::ranges::all_of(a.tags, is_topic_tag))
+    return error{errc::bad_value,
+                 "tag: expected 1 to " + std::to_string(topic_tag_size_max) + " of a-z, 0-9, \".\", \"_\" and \"-\""};
+  if (a.publishers.size() > topic_publishers_max) return internal::over_limit("publishers", topic_publishers_max);
   if (std::ranges::any_of(a.publishers, &identity::is_none)) return error{errc::bad_value, "publisher"};
   if (!internal::ascends(a.tags) || !internal::ascends(a.publishers)) return errc::not_canonical;
   return ok();

@@ -42,7 +42,9 @@ expected<std::optional<key_pair>> read_owner(const create_options& options, doma
   domain.groups.emplace(owner.group, owner.descriptor);
   for (const auto& file : options.groups) HANSE_CHECK(add_group_file(domain.groups, file));
   if (auto nested = check_nesting(owner.group, domain.groups); !nested)
-    return error{nested.error().code, "a group within the owner is not known; give its file with --group"};
+    return nested.error() != errc::not_found
+               ? nested.error()
+               : error{errc::not_found, "a group within the owner is not known; give its file with --group"};
   return std::optional<key_pair>{};
 }
 

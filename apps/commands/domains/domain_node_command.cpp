@@ -203,7 +203,9 @@ expected<message_signature> sign(const signers& s, const identity& domain, const
     return error{errc::wrong_signer,
                  "the domain's owner is the group " + to_string(domain) + "; give its file with --owner"};
   if (auto nested = check_nesting(domain, s.groups); !nested)
-    return error{nested.error().code, "a group within the owner is not known; give its file with --group"};
+    return nested.error() != errc::not_found
+               ? nested.error()
+               : error{errc::not_found, "a group within the owner is not known; give its file with --group"};
   std::vector<member_signature> parts;
   for (const auto& key : s.keys) parts.push_back(sign_member(key, domain, statement));
   HANSE_TRY(auto signature, compose(domain, s.groups, statement, std::move(parts)));
