@@ -179,7 +179,11 @@ TEST_CASE("a domain's ticket can be read in lower and upper case, and a damaged 
   CHECK(parse_domain_ticket(upper)->value == c);
   const auto refused = [](byte_view bad) { CHECK_FALSE(parse_domain_ticket(as_text(bad))); };
   for_each_bit_flip(as_byte_view(text), refused);
-  for_each_other_length(as_byte_view(text), refused);
+  for_each_other_length(as_byte_view(text), [&](byte_view other) {
+    const bool is_pasted =
+        other.size() > text.size() && std::string_view{" \t\r\n"}.find(as_text(other).back()) != text.npos;
+    CHECK(parse_domain_ticket(as_text(other)).has_value() == is_pasted);
+  });
   CHECK(parse_domain_ticket(to_ticket(node_advert_of(11))).code() == errc::bad_value);
   CHECK(parse_domain_ticket(std::string(domain_ticket_size_max + 1, 'q')).code() == errc::too_long);
   CHECK(parse_domain_ticket(encode_bech32m("hdomain", to_groups(node_advert_of(11).wire))).code() == errc::bad_type);

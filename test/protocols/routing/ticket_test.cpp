@@ -56,11 +56,15 @@ TEST_CASE("a ticket is refused if any character was replaced") {
   }
 }
 
-TEST_CASE("a ticket with a flipped bit, a missing or an extra character is refused") {
+TEST_CASE("a ticket with a flipped bit, a missing or an extra character other than a space is refused") {
   const auto text = to_ticket(sign(sample_node_advert(), key(1)));
   const auto refused = [](byte_view bad) { CHECK_FALSE(parse_ticket(as_text(bad))); };
   for_each_bit_flip(as_byte_view(text), refused);
-  for_each_other_length(as_byte_view(text), refused);
+  for_each_other_length(as_byte_view(text), [&](byte_view other) {
+    const bool is_pasted =
+        other.size() > text.size() && std::string_view{" \t\r\n"}.find(as_text(other).back()) != text.npos;
+    CHECK(parse_ticket(as_text(other)).has_value() == is_pasted);
+  });
 }
 
 TEST_CASE("a ticket with a valid checksum is refused if its prefix or its advert is wrong") {
