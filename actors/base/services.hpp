@@ -5,6 +5,7 @@
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/base/log.hpp"
 #include "hanse/actors/base/messages.hpp"
+#include "hanse/actors/base/node_clock.hpp"
 
 #include <caf/telemetry/counter.hpp>
 #include <caf/telemetry/gauge.hpp>
@@ -63,7 +64,7 @@ public:
   node_services(caf::actor_system& system, const identity& self, log_level level, log_sink sink,
                 node_environment environment = {});
 
-  /// Microseconds since the Unix epoch. Read from the wall clock at the start, and steady afterwards.
+  /// Microseconds since the Unix epoch. Never goes back; see node_clock.
   std::uint64_t now_us() const;
   time_ms now_ms() const { return now_us() / 1000; }
 
@@ -104,8 +105,7 @@ private:
   };
 
   node_environment environment_;
-  std::uint64_t wall_start_us_;
-  std::chrono::steady_clock::time_point steady_start_;
+  mutable node_clock clock_;
   log_level level_;
   log_sink sink_;
   mutable std::mutex log_mutex_;

@@ -28,6 +28,15 @@ expected<unit> sync_directory(const std::filesystem::path& path) {
   return ok();
 }
 
+/// Lets the users read a bundle who may read its directory, so that nodes of several users can share a spool. Failures
+/// are ignored, because the file systems of many removable disks have neither groups nor modes.
+void share_like_directory(int file, const std::filesystem::path& directory) {
+  struct stat s {};
+  if (::stat(directory.c_str(), &s) != 0) return;
+  if ((s.st_mode & S_IRGRP) != 0) (void)!::fchown(file, static_cast<uid_t>(-1), s.st_gid);
+  (void)::fchmod(file, 0600 | (s.st_mode & (S_IRGRP | S_IROTH)));
+}
+
 expected<unit> write_all(int fd, byte_view data, const std::string& path) {
   while (!data.empty()) {
     const auto n = ::write(fd, data.data(), data.size());
@@ -97,6 +106,7 @@ expected<unit> spool_directory::write(const std::string& name, byte_view data) c
   {
     const socket_fd f{::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
     if (f.get() < 0) return file_error("create " + temporary);
+    share_like_directory(f.get(), path_);
     done = write_all(f.get(), data, temporary);
   }
   if (done && ::rename(temporary.c_str(), target.c_str()) != 0) done = file_error("rename " + temporary);

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
+#include "hanse/actors/transport/owner_watch.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/pool/address.hpp"
 
@@ -10,20 +11,22 @@ namespace hanse {
 namespace {
 
 /// Looks up the dtls:// addresses of a node, in a thread of its own, because the name service may take long.
-void resolve_in_background(caf::blocking_actor*, datagram_actor engine, identity to,
+void resolve_in_background(caf::blocking_actor* self, datagram_actor engine, identity to,
                            std::vector<weighted_address> addresses, bool private_allowed) {
+  const auto cancelled = watch_owner(self, engine);
   std::vector<bytes> all;
   error why{errc::no_address, "no dtls:// address of it is known"};
   std::ranges::stable_sort(addresses, {}, &weighted_address::weight); // the last one is tried first
   for (const auto& a : addresses) {
     const auto parsed = parse_transport_address(a.address);
     if (!parsed || parsed->scheme != "dtls") continue;
-    auto found = resolve_datagram_host(parsed->host, parsed->port, private_allowed);
+    auto found = resolve_datagram_host(parsed->host, parsed->port, private_allowed, cancelled);
     if (found)
       std::move(found->begin(), found->end(), std::back_inserter(all));
     else
       why = found.error();
   }
+  self->demonitor(engine);
   compat::anon_send(engine, connected_atom_v, to, std::move(all), why);
 }
 
@@ -48,7 +51,7 @@ datagram_actor::behavior_type datagram_shell::make_behavior() {
       [this](received_atom, const std::vector<bytes>& what) {
         credit_ = std::make_shared<const credit>(
             [b = backlog_](std::uint32_t) { b->fetch_sub(1, std::memory_order_relaxed); });
-        receive(what.at(0), what.at(1));
+        receive(what.at(0), what.at(1), what.at(2));
         credit_.reset();
         schedule();
       },
@@ -124,11 +127,11 @@ void datagram_shell::dial_next(const identity& to) {
   if (!lost.empty()) give_back(std::move(lost), why);
 }
 
-void datagram_shell::receive(const bytes& from, const bytes& datagram) {
+void datagram_shell::receive(const bytes& from, const bytes& datagram, const bytes& local) {
   const auto i = links_.find(from);
-  if (i == links_.end()) return accept(from, datagram);
+  if (i == links_.end()) return accept(from, datagram, local);
   // The peer has restarted, or a forged hello says so. Its cookie decides.
-  if (i->second.peer && is_dtls_hello(datagram)) return accept(from, datagram);
+  if (i->second.peer && is_dtls_hello(datagram)) return accept(from, datagram, local);
   run(from, [&](auto& fx) { i->second.machine->received(datagram, now(), fx); });
 }
 
@@ -143,15 +146,16 @@ void datagram_shell::renew_context() {
   listener_.emplace(context_, core_->services->random());
 }
 
-void datagram_shell::accept(const bytes& from, const bytes& datagram) {
+void datagram_shell::accept(const bytes& from, const bytes& datagram, const bytes& local) {
   dtls_effects fx;
   renew_context();
   auto session = listener_->receive(from, datagram, now(), fx);
-  for (const auto& d : fx.datagrams) sockets_->send(from, d);
+  for (const auto& d : fx.datagrams) sockets_->send(from, d, local);
   if (!session) return;
   if (links_.contains(from)) ended(from, {errc::link_closed, "the peer has restarted"});
   if (links_.size() >= datagram_links_max) return core_->services->counters.drop(errc::table_full);
   auto& e = links_[from];
+  e.local = local;
   e.machine = std::make_unique<datagram_link>(std::move(session), config(), core_->services->random());
   e.active = now();
 }
@@ -167,7 +171,7 @@ void datagram_shell::perform(const bytes& address, datagram_link_effects& fx) {
   auto& e = links_.at(address);
   for (const auto& d : fx.datagrams) {
     core_->services->counters.bytes_sent.inc(d.size());
-    sockets_->send(address, d);
+    sockets_->send(address, d, e.local);
   }
   if (fx.up) came_up(address, e, *fx.up);
   for (const auto& payload : fx.adverts) {
@@ -221,7 +225,7 @@ void datagram_shell::flush(const identity& peer) {
   }
   for (const auto& d : fx.datagrams) {
     core_->services->counters.bytes_sent.inc(d.size());
-    sockets_->send(address->second, d);
+    sockets_->send(address->second, d, e.local);
   }
 }
 
@@ -302,7 +306,7 @@ void datagram_shell::stop() {
   for (auto& [address, e] : links_) {
     datagram_link_effects fx;
     e.machine->close({errc::cancelled, "the node stops"}, fx);
-    for (const auto& d : fx.datagrams) sockets_->send(address, d);
+    for (const auto& d : fx.datagrams) sockets_->send(address, d, e.local);
   }
   self_->quit();
 }

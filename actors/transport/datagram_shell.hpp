@@ -13,7 +13,7 @@ namespace hanse {
 
 using datagram_actor =
     caf::typed_actor<caf::result<void>(identity, way, std::vector<outbound>),
-                     caf::result<void>(received_atom, std::vector<bytes>), // from the reading thread: sender, datagram
+                     caf::result<void>(received_atom, std::vector<bytes>), // what datagram_sockets::taker takes
                      caf::result<void>(connected_atom, identity, std::vector<bytes>,
                                        error), // the addresses of a node, or why not
                      caf::result<void>(stop_atom)>;
@@ -39,6 +39,7 @@ private:
     std::unique_ptr<datagram_link> machine;
     identity dialled; ///< the node that we expect; none: the peer dialled
     identity peer;
+    bytes local;             ///< our address that the peer dialled; empty: we dialled
     bool introduced = false; ///< whether our adverts were sent on it
     time_ms active = 0;
   };
@@ -56,8 +57,8 @@ private:
   void find(const identity& to);
   void found(const identity& to, std::vector<bytes> addresses, const error& why);
   void dial_next(const identity& to);
-  void receive(const bytes& from, const bytes& datagram);
-  void accept(const bytes& from, const bytes& datagram);
+  void receive(const bytes& from, const bytes& datagram, const bytes& local);
+  void accept(const bytes& from, const bytes& datagram, const bytes& local);
   void renew_context();
   template <class F>
   void run(const bytes& address, F input);

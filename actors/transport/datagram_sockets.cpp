@@ -4,8 +4,10 @@
 #include "hanse/transport/pool/selection.hpp"
 
 #include <arpa/inet.h>
+#include <cstddef>
 #include <cstring>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 namespace hanse {
@@ -14,15 +16,56 @@ namespace {
 
 constexpr std::size_t read_max = 2048; // larger than any valid datagram
 
+/// A datagram for recvmsg and sendmsg, with room for its local address.
+struct addressed_datagram {
+  addressed_datagram(void* data, std::size_t size) : content{data, size} {
+    message.msg_name = &peer;
+    message.msg_namelen = sizeof peer;
+    message.msg_iov = &content;
+    message.msg_iovlen = 1;
+    message.msg_control = control;
+    message.msg_controllen = sizeof control;
+  }
+  addressed_datagram(const addressed_datagram&) = delete;
+
+  sockaddr_storage peer{};
+  iovec content;
+  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(in6_pktinfo))] = {};
+  msghdr message{};
+};
+
+bytes copy_of(const void* data, std::size_t size) {
+  const auto* first = static_cast<const std::byte*>(data);
+  return bytes(first, first + size);
+}
+
 /// Reads the next datagram, if there is one.
 void read_from(int fd, const datagram_sockets::taker& take) {
   std::array<std::byte, read_max> buffer;
-  sockaddr_storage from{};
-  socklen_t size = sizeof from;
-  const auto got = ::recvfrom(fd, buffer.data(), buffer.size(), 0, reinterpret_cast<sockaddr*>(&from), &size);
+  addressed_datagram d{buffer.data(), buffer.size()};
+  const auto got = ::recvmsg(fd, &d.message, 0);
   if (got <= 0) return; // nothing, or an ICMP error of an earlier datagram
-  const auto* address = reinterpret_cast<const std::byte*>(&from);
-  take(bytes(address, address + size), bytes(buffer.begin(), buffer.begin() + got));
+  bytes local;
+  if (const auto* c = CMSG_FIRSTHDR(&d.message); c && c->cmsg_level == IPPROTO_IP)
+    local = copy_of(CMSG_DATA(c) + offsetof(in_pktinfo, ipi_spec_dst), sizeof(in_addr));
+  else if (c && c->cmsg_level == IPPROTO_IPV6)
+    local = copy_of(CMSG_DATA(c) + offsetof(in6_pktinfo, ipi6_addr), sizeof(in6_addr));
+  take(copy_of(&d.peer, d.message.msg_namelen), copy_of(buffer.data(), static_cast<std::size_t>(got)),
+       std::move(local));
+}
+
+/// Makes `local` the source of a datagram, unless it is empty.
+void set_source(msghdr& message, byte_view local) {
+  const bool is_ipv4 = local.size() == sizeof(in_addr);
+  const auto size = is_ipv4 ? sizeof(in_pktinfo) : sizeof(in6_pktinfo);
+  message.msg_controllen = is_ipv4 || local.size() == sizeof(in6_addr) ? CMSG_SPACE(size) : 0;
+  auto* c = CMSG_FIRSTHDR(&message);
+  if (!c) return;
+  c->cmsg_level = is_ipv4 ? IPPROTO_IP : IPPROTO_IPV6;
+  c->cmsg_type = is_ipv4 ? IP_PKTINFO : IPV6_PKTINFO;
+  c->cmsg_len = CMSG_LEN(size);
+  const auto offset = is_ipv4 ? offsetof(in_pktinfo, ipi_spec_dst) : offsetof(in6_pktinfo, ipi6_addr);
+  std::memcpy(CMSG_DATA(c) + offset, local.data(), local.size());
 }
 
 error failure(const std::string& what) {
@@ -62,7 +105,12 @@ expected<unit> datagram_sockets::add(const std::string& host, std::uint16_t port
   socket_fd fd{::socket(first->ai_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
   if (fd.get() < 0) return failure("socket");
   const int yes = 1;
-  if (first->ai_family == AF_INET6) (void)::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &yes, sizeof yes);
+  if (first->ai_family == AF_INET6) {
+    (void)::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &yes, sizeof yes);
+    (void)::setsockopt(fd.get(), IPPROTO_IPV6, IPV6_RECVPKTINFO, &yes, sizeof yes);
+  } else {
+    (void)::setsockopt(fd.get(), IPPROTO_IP, IP_PKTINFO, &yes, sizeof yes);
+  }
   if (::bind(fd.get(), first->ai_addr, first->ai_addrlen) != 0)
     return failure("dtls://" + host + ":" + std::to_string(port));
   sockets_.push_back({first->ai_family, std::move(fd)});
@@ -80,21 +128,23 @@ void datagram_sockets::read(taker take) {
   }
 }
 
-bool datagram_sockets::send(byte_view to, byte_view datagram) {
-  sockaddr_storage address{};
-  if (to.size() > sizeof address) return false;
-  std::memcpy(&address, to.data(), to.size());
+bool datagram_sockets::send(byte_view to, byte_view datagram, byte_view local) {
+  addressed_datagram d{const_cast<std::byte*>(datagram.data()), datagram.size()};
+  if (to.size() > sizeof d.peer) return false;
+  std::memcpy(&d.peer, to.data(), to.size());
+  d.message.msg_namelen = static_cast<socklen_t>(to.size());
+  set_source(d.message, local);
   for (const auto& s : sockets_) {
-    if (s.family != address.ss_family) continue;
-    (void)::sendto(s.fd.get(), datagram.data(), datagram.size(), MSG_NOSIGNAL,
-                   reinterpret_cast<const sockaddr*>(&address), static_cast<socklen_t>(to.size()));
+    if (s.family != d.peer.ss_family) continue;
+    (void)::sendmsg(s.fd.get(), &d.message, MSG_NOSIGNAL);
     return true;
   }
   return false;
 }
 
-expected<std::vector<bytes>> resolve_datagram_host(const std::string& host, std::uint16_t port, bool private_allowed) {
-  HANSE_TRY(const auto found, look_up(host, port, SOCK_DGRAM, false));
+expected<std::vector<bytes>> resolve_datagram_host(const std::string& host, std::uint16_t port, bool private_allowed,
+                                                   const std::function<bool()>& cancelled) {
+  HANSE_TRY(const auto found, look_up(host, port, SOCK_DGRAM, false, cancelled));
   std::vector<bytes> out;
   error why{errc::not_found, host};
   for (const auto* a = found.get(); a; a = a->ai_next) {
@@ -102,8 +152,7 @@ expected<std::vector<bytes>> resolve_datagram_host(const std::string& host, std:
       why = fine.error();
       continue;
     }
-    const auto* data = reinterpret_cast<const std::byte*>(a->ai_addr);
-    out.emplace_back(data, data + a->ai_addrlen);
+    out.push_back(copy_of(a->ai_addr, a->ai_addrlen));
   }
   if (out.empty()) return why;
   return out;

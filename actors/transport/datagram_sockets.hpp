@@ -11,9 +11,9 @@ inline constexpr std::size_t datagram_backlog_max = 1'024; ///< datagrams read b
 /// One socket for IPv4 and one for IPv6. `send` may be called while the thread reads.
 class datagram_sockets {
 public:
-  /// Takes a datagram and the address of its sender, in the format of the operating system. Called in the reading
-  /// thread.
-  using taker = std::function<void(bytes from, bytes datagram)>;
+  /// Takes a datagram with the address of its sender and the IP address that it was sent to, in the formats of the
+  /// operating system. Called in the reading thread.
+  using taker = std::function<void(bytes from, bytes datagram, bytes local)>;
 
   /// Binds to "dtls://HOST:PORT", at most one address for each of IPv4 and IPv6. Families without an address get any
   /// free port, for dialling. Errors: `bad_config`, `already_exists` (port in use), `permission_denied`, `io_error`.
@@ -25,8 +25,9 @@ public:
   /// Calls `take` for each datagram from now on. Call it once.
   void read(taker take);
 
-  /// Sends a datagram, which may get lost. Returns false if there is no socket for that family.
-  bool send(byte_view to, byte_view datagram);
+  /// Sends a datagram, which may get lost. An answer has to come from the address `local` that the peer has used; if
+  /// that is empty, the system chooses. Returns false if there is no socket for that family.
+  bool send(byte_view to, byte_view datagram, byte_view local = {});
 
 private:
   datagram_sockets() = default;
@@ -42,7 +43,8 @@ private:
 };
 
 /// Returns the addresses of a host in the format of `send`. Waits for the name service. Private addresses are refused
-/// unless `private_allowed`. Errors: `not_found`, those of check_resolved (transport/pool/selection.hpp).
-expected<std::vector<bytes>> resolve_datagram_host(const std::string& host, std::uint16_t port, bool private_allowed);
+/// unless `private_allowed`. Errors: `not_found`, `cancelled`, those of check_resolved (transport/pool/selection.hpp).
+expected<std::vector<bytes>> resolve_datagram_host(const std::string& host, std::uint16_t port, bool private_allowed,
+                                                   const std::function<bool()>& cancelled = {});
 
 } // namespace hanse

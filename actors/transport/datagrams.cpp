@@ -14,7 +14,7 @@ expected<std::unique_ptr<node_datagrams>> node_datagrams::start(node& n, std::un
   auto actor = caf::actor_cast<datagram_actor>(n.system().spawn<datagram_actor::stateful_impl<datagram_shell>>(
       core, shared, std::move(context), floor, backlog));
   auto result = std::make_unique<node_datagrams>(core, caf::actor_cast<carrier_actor>(actor));
-  shared->read([actor, backlog, services = core->services](bytes from, bytes datagram) {
+  shared->read([actor, backlog, services = core->services](bytes from, bytes datagram, bytes local) {
     services->counters.bytes_received.inc(datagram.size());
     if (backlog->fetch_add(1, std::memory_order_relaxed) >= datagram_backlog_max) {
       backlog->fetch_sub(1, std::memory_order_relaxed);
@@ -23,6 +23,7 @@ expected<std::unique_ptr<node_datagrams>> node_datagrams::start(node& n, std::un
     std::vector<bytes> what;
     what.push_back(std::move(from));
     what.push_back(std::move(datagram));
+    what.push_back(std::move(local));
     compat::anon_send(actor, received_atom_v, std::move(what));
   });
   HANSE_CHECK(n.register_carrier("dtls", result->handle()));

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
+#include <future>
 #include <memory>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -14,14 +16,17 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <thread>
 #include <unistd.h>
+#include <vector>
 
 namespace hanse {
 
 namespace {
 
 constexpr int backlog = 256;
-constexpr int cancel_slice_ms = 50; ///< how often a waiting connect checks whether it is cancelled
+constexpr int cancel_slice_ms = 50;                     ///< how often a waiting connect checks whether it is cancelled
+constexpr std::chrono::milliseconds attempt_delay{250}; ///< before the next address is tried; RFC 8305, section 5
 
 error system_error(errc code, const std::string& doing) {
   return {code, doing + ": " + std::strerror(errno)};
@@ -46,21 +51,67 @@ expected<sockaddr_un> unix_address(const std::string& path) {
   return a;
 }
 
-expected<unit> connect_within(int fd, const sockaddr* to, socklen_t size, int timeout_ms,
-                              const std::function<bool()>& cancelled) {
-  if (::connect(fd, to, size) == 0) return ok();
-  if (errno != EINPROGRESS) return system_error(errc::unreachable, "connect");
-  pollfd p{fd, POLLOUT, 0};
-  int ready = 0;
-  for (; ready == 0 && timeout_ms > 0; timeout_ms -= cancel_slice_ms) {
-    ready = ::poll(&p, 1, std::min(timeout_ms, cancel_slice_ms));
-    if (ready == 0 && cancelled()) return error{errc::cancelled, "connect"};
+expected<address_list> resolve_now(const std::string& host, std::uint16_t port, int kind, int flags) {
+  addrinfo hints{};
+  hints.ai_socktype = kind;
+  hints.ai_flags = AI_NUMERICSERV | flags;
+  addrinfo* found = nullptr;
+  if (auto status = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found); status != 0)
+    return error{errc::not_found, "cannot resolve " + host + ": " + gai_strerror(status)};
+  return address_list{found, [](addrinfo* list) { freeaddrinfo(list); }};
+}
+
+/// Orders addresses so that IPv4 and IPv6 take turns, because one of the two may be filtered as a whole.
+void alternate_families(std::vector<const addrinfo*>& addresses) {
+  for (auto i = addresses.begin(); i != addresses.end(); ++i) {
+    const auto other = std::find_if(i, addresses.end(), [i](auto* a) { return a->ai_family != (*i)->ai_family; });
+    if (other != addresses.end()) std::rotate(i + 1, other, other + 1);
   }
-  if (ready == 0) return error{errc::timed_out, "connect: no answer"};
-  socklen_t length = sizeof errno;
-  getsockopt(fd, SOL_SOCKET, SO_ERROR, &errno, &length);
-  if (ready < 0 || errno != 0) return system_error(errc::unreachable, "connect");
-  return ok();
+}
+
+expected<socket_fd> begin_connecting(const addrinfo& to) {
+  socket_fd fd{::socket(to.ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
+  if (fd.get() < 0) return system_error(errc::io_error, "socket");
+  set_no_delay(fd.get());
+  if (::connect(fd.get(), to.ai_addr, to.ai_addrlen) != 0 && errno != EINPROGRESS)
+    return system_error(errc::unreachable, "connect");
+  return fd;
+}
+
+/// Returns the first connection that is made. `failure` is the error if there is no address.
+expected<socket_fd> connect_to_first(const std::vector<const addrinfo*>& addresses, int timeout_ms,
+                                     const std::function<bool()>& cancelled, error failure) {
+  using clock = std::chrono::steady_clock;
+  std::vector<socket_fd> attempts;
+  clock::time_point next_at{}, deadline{};
+  for (auto next = addresses.begin(); next != addresses.end() || !attempts.empty();) {
+    if (next != addresses.end() && (attempts.empty() || clock::now() >= next_at)) {
+      auto fd = begin_connecting(**next++);
+      if (!fd) {
+        failure = fd.error();
+        continue;
+      }
+      attempts.push_back(*std::move(fd));
+      next_at = clock::now() + attempt_delay;
+      deadline = clock::now() + std::chrono::milliseconds{timeout_ms};
+    }
+    std::vector<pollfd> waiting;
+    for (const auto& fd : attempts) waiting.push_back({fd.get(), POLLOUT, 0});
+    if (::poll(waiting.data(), waiting.size(), cancel_slice_ms) <= 0) {
+      if (cancelled()) return error{errc::cancelled, "connect"};
+      if (next == addresses.end() && clock::now() >= deadline) return error{errc::timed_out, "connect: no answer"};
+      continue;
+    }
+    const auto ended = attempts.begin() + (std::ranges::find_if(waiting, &pollfd::revents) - waiting.begin());
+    int result = 0;
+    socklen_t size = sizeof result;
+    if (::getsockopt(ended->get(), SOL_SOCKET, SO_ERROR, &result, &size) != 0) result = errno;
+    if (result == 0) return std::move(*ended);
+    failure = {errc::unreachable, std::string{"connect: "} + std::strerror(result)};
+    attempts.erase(ended);
+    next_at = {};
+  }
+  return failure;
 }
 
 } // namespace
@@ -69,17 +120,20 @@ socket_fd::~socket_fd() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-expected<address_list> look_up(const std::string& host, std::uint16_t port, int kind, bool passive) {
-  addrinfo hints{};
-  hints.ai_socktype = kind;
-  hints.ai_flags = AI_NUMERICSERV | (passive ? AI_PASSIVE : 0);
-  addrinfo* found = nullptr;
-  if (auto status = getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found); status != 0)
-    return error{errc::not_found, "cannot resolve " + host + ": " + gai_strerror(status)};
-  return address_list{found, [](addrinfo* list) { freeaddrinfo(list); }};
+expected<address_list> look_up(const std::string& host, std::uint16_t port, int kind, bool passive,
+                               const std::function<bool()>& cancelled) {
+  const int flags = passive ? AI_PASSIVE : 0;
+  if (!cancelled || classify_ip(host)) return resolve_now(host, port, kind, flags);
+  // Nothing interrupts getaddrinfo, so it gets a thread that may be left behind.
+  std::packaged_task<expected<address_list>()> resolving{[=] { return resolve_now(host, port, kind, flags); }};
+  auto found = resolving.get_future();
+  std::thread{std::move(resolving)}.detach();
+  while (found.wait_for(std::chrono::milliseconds{cancel_slice_ms}) != std::future_status::ready)
+    if (cancelled()) return error{errc::cancelled, "resolve " + host};
+  return found.get();
 }
 
-expected<socket_fd> listen_tcp(const std::string& host, std::uint16_t port) {
+expected<socket_fd> listen_tcp(const std::string& host, std::uint16_t port, bool ipv6_only) {
   auto addresses = look_up(host, port, SOCK_STREAM, true);
   if (!addresses) return error{errc::bad_config, addresses.error().detail};
   auto& a = **addresses;
@@ -87,6 +141,7 @@ expected<socket_fd> listen_tcp(const std::string& host, std::uint16_t port) {
   if (fd.get() < 0) return system_error(errc::io_error, "socket");
   int on = 1;
   setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  if (ipv6_only && a.ai_family == AF_INET6) setsockopt(fd.get(), IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
   set_no_delay(fd.get()); // accepted sockets inherit it
   auto where = host + ":" + std::to_string(port);
   if (::bind(fd.get(), a.ai_addr, a.ai_addrlen) != 0) {
@@ -133,6 +188,20 @@ std::uint16_t local_port(const socket_fd& fd) {
   return 0;
 }
 
+std::string local_host(const socket_fd& fd) {
+  sockaddr_storage a{};
+  socklen_t size = sizeof a;
+  if (getsockname(fd.get(), reinterpret_cast<sockaddr*>(&a), &size) != 0) return {};
+  return numeric_host(reinterpret_cast<sockaddr*>(&a), size);
+}
+
+bool takes_ipv4(const socket_fd& listener, std::uint16_t port) {
+  if (port == 0 || local_port(listener) != port) return false;
+  int ipv6_only = 0; // binding to a single IPv6 address sets it, and an IPv4 socket has no such option
+  socklen_t size = sizeof ipv6_only;
+  return getsockopt(listener.get(), IPPROTO_IPV6, IPV6_V6ONLY, &ipv6_only, &size) != 0 || ipv6_only == 0;
+}
+
 std::string source_network(const socket_fd& fd) {
   sockaddr_storage a{};
   socklen_t size = sizeof a;
@@ -154,23 +223,19 @@ std::string numeric_host(const sockaddr* address, std::size_t size) {
 
 expected<socket_fd> connect_tcp(const std::string& host, std::uint16_t port, int timeout_ms,
                                 const std::function<bool()>& cancelled, bool private_allowed) {
-  HANSE_TRY(auto addresses, look_up(host, port, SOCK_STREAM, false));
-  error last{errc::unreachable, "no address"};
-  for (auto* a = addresses.get(); a != nullptr; a = a->ai_next) {
-    if (auto fine = check_resolved(numeric_host(a->ai_addr, a->ai_addrlen), private_allowed); !fine) {
-      last = fine.error();
-      continue;
-    }
-    socket_fd fd{::socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
-    if (fd.get() < 0) return system_error(errc::io_error, "socket");
-    set_no_delay(fd.get());
-    auto done = connect_within(fd.get(), a->ai_addr, a->ai_addrlen, timeout_ms, cancelled);
-    if (done) return fd;
-    last = done.error();
-    if (last == errc::cancelled) break;
+  HANSE_TRY(const auto found, look_up(host, port, SOCK_STREAM, false, cancelled));
+  error refusal{errc::unreachable, "no address"};
+  std::vector<const addrinfo*> addresses;
+  for (const auto* a = found.get(); a != nullptr; a = a->ai_next) {
+    if (const auto fine = check_resolved(numeric_host(a->ai_addr, a->ai_addrlen), private_allowed))
+      addresses.push_back(a);
+    else
+      refusal = fine.error();
   }
-  last.detail += " (" + host + ":" + std::to_string(port) + ")";
-  return last;
+  alternate_families(addresses);
+  auto fd = connect_to_first(addresses, timeout_ms, cancelled, std::move(refusal));
+  if (fd) return fd;
+  return error{fd.code(), fd.error().detail + " (" + host + ":" + std::to_string(port) + ")"};
 }
 
 expected<socket_fd> connect_unix(const std::string& path) {

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 struct addrinfo;
 struct sockaddr;
@@ -34,8 +35,14 @@ private:
 };
 
 /// Listens on a TCP port; port 0 takes a free one. `host` is a numeric address or a name. Errors: `bad_config` (host),
-/// `already_exists` (port in use), `permission_denied`, `io_error`.
-expected<socket_fd> listen_tcp(const std::string& host, std::uint16_t port);
+/// `already_exists` (port in use), `permission_denied`, `io_error`. "::" takes IPv4, too, unless `ipv6_only` is set.
+expected<socket_fd> listen_tcp(const std::string& host, std::uint16_t port, bool ipv6_only = false);
+
+/// Whether a listener takes connections over IPv4 at this port.
+bool takes_ipv4(const socket_fd& listener, std::uint16_t port);
+
+/// The address that an IP socket is bound to, as text without its port.
+std::string local_host(const socket_fd& fd);
 
 /// Listens on a unix socket, 0600. Replaces a socket file on which nobody listens. Errors: `already_exists` (in use),
 /// `bad_config` (path too long), `io_error`.
@@ -45,9 +52,10 @@ expected<socket_fd> listen_unix(const std::string& path);
 expected<std::optional<socket_fd>> accept_from(const socket_fd& listener);
 
 /// Returns at least one address of a host for sockets of type `kind` (SOCK_STREAM, SOCK_DGRAM). Waits for the name
-/// service. `passive`: addresses to listen on. Errors: `not_found`.
+/// service, unless `cancelled` says to give up. `passive`: addresses to listen on. Errors: `not_found`, `cancelled`.
 using address_list = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
-expected<address_list> look_up(const std::string& host, std::uint16_t port, int kind, bool passive);
+expected<address_list> look_up(const std::string& host, std::uint16_t port, int kind, bool passive,
+                               const std::function<bool()>& cancelled = {});
 
 /// The port that an IP socket is bound to.
 std::uint16_t local_port(const socket_fd& fd);
@@ -59,9 +67,10 @@ std::string source_network(const socket_fd& fd);
 /// An IP address as text, without its port.
 std::string numeric_host(const sockaddr* address, std::size_t size);
 
-/// Connects. Blocks for the name lookup and at most `timeout_ms` per address. `cancelled` is called regularly and ends
-/// it early. Does not connect to private addresses behind a name unless `private_allowed`. Errors: `unreachable`,
-/// `timed_out`, `not_found`, `cancelled`, those of check_resolved (transport/pool/selection.hpp).
+/// Connects to the first address of a host that answers, and tries the next one after a quarter of a second (RFC 8305).
+/// Blocks for the name lookup and at most `timeout_ms` after the last attempt has begun. `cancelled` is called
+/// regularly and ends it early. Does not connect to private addresses behind a name unless `private_allowed`. Errors:
+/// `unreachable`, `timed_out`, `not_found`, `cancelled`, those of check_resolved (transport/pool/selection.hpp).
 expected<socket_fd> connect_tcp(const std::string& host, std::uint16_t port, int timeout_ms,
                                 const std::function<bool()>& cancelled, bool private_allowed);
 expected<socket_fd> connect_unix(const std::string& path);

@@ -1,6 +1,7 @@
 #include "hanse/actors/transport/transport_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/transport/owner_watch.hpp"
 #include "hanse/actors/transport/sockets.hpp"
 
 #include <caf/blocking_actor.hpp>
@@ -38,12 +39,7 @@ constexpr std::size_t refused_max = 128; ///< further ones are closed at once, b
 /// stopping node need not wait for unreachable peers.
 void dial_in_background(caf::blocking_actor* self, transport_actor transport, link_id id, transport_address address,
                         int timeout_ms, bool private_allowed) {
-  self->monitor(transport);
-  const auto cancelled = [self] {
-    bool gone = false;
-    self->receive([&](const caf::down_msg&) { gone = true; }, caf::after(std::chrono::milliseconds{0}) >> [] {});
-    return gone;
-  };
+  const auto cancelled = watch_owner(self, transport);
   auto fd = address.scheme == "unix" ? connect_unix(address.host)
                                      : connect_tcp(address.host, address.port, timeout_ms, cancelled, private_allowed);
   self->demonitor(transport);
@@ -111,7 +107,13 @@ expected<std::string> transport_shell::listen(const std::string& text) {
   }
   if (address.scheme != "tls")
     return error{errc::bad_config, "cannot listen on " + text + ": tls://, unix:// and mem:// can be listened on"};
-  HANSE_TRY(auto fd, listen_tcp(address.host, address.port));
+  bool has_ipv4 = false;
+  for (const auto& [id, listener] : listeners_) { // "::" takes IPv4, too, so the two wildcards would collide
+    if (!takes_ipv4(listener, address.port)) continue;
+    if (address.host == "0.0.0.0" && local_host(listener) == "::") return to_string(address);
+    has_ipv4 = true;
+  }
+  HANSE_TRY(auto fd, listen_tcp(address.host, address.port, has_ipv4));
   address.port = local_port(fd);
   listen_on(std::move(fd));
   return to_string(address);

@@ -23,8 +23,14 @@ void link_metrics::sample_loss(bool lost) {
 
 void link_metrics::sample_clock(time_ms theirs, time_ms sent, time_ms now) {
   const auto half = static_cast<std::int64_t>(now - sent) / 2;
-  if (clock_ahead_ms && half >= clock_error_ms && now < clock_sampled_ + clock_window_ms) return;
-  clock_ahead_ms = static_cast<std::int64_t>(theirs - now) + half;
+  const auto ahead = static_cast<std::int64_t>(theirs - now) + half;
+  // A larger difference than both errors means that a clock was set. Unsigned, because the peer's number may be any.
+  const auto margin = static_cast<std::uint64_t>(clock_error_ms + half + 1);
+  const auto agrees =
+      clock_ahead_ms &&
+      static_cast<std::uint64_t>(ahead) - static_cast<std::uint64_t>(*clock_ahead_ms) + margin <= 2 * margin;
+  if (agrees && half >= clock_error_ms && now < clock_sampled_ + clock_window_ms) return;
+  clock_ahead_ms = ahead;
   clock_error_ms = half + 1; // clocks are read in whole milliseconds
   clock_sampled_ = now;
 }

@@ -143,9 +143,10 @@ address_range range_of(const ipv4& ip) noexcept {
   if (a == 10 || (a == 172 && (b & 0xf0) == 16) || (a == 192 && b == 168)) return address_range::private_use;
   if (a == 100 && (b & 0xc0) == 64) return address_range::private_use; // RFC 6598
   if (a == 169 && b == 254) return address_range::link_local;
-  if (a == 0 || a >= 224) return address_range::unusable;                       // this host, multicast, reserved
+  if (a == 198 && (b & 0xfe) == 18) return address_range::private_use;       // benchmarking; container networks use it
+  if (a >= 240 && (a & b & c & d) != 255) return address_range::private_use; // reserved; they use this, too
+  if (a == 0 || a >= 224) return address_range::unusable;                    // this host, multicast, broadcast
   if (a == 192 && b == 0 && (c == 0 || c == 2)) return address_range::unusable; // protocol assignments, TEST-NET-1
-  if (a == 198 && (b & 0xfe) == 18) return address_range::unusable;             // benchmarking
   if (a == 198 && b == 51 && c == 100) return address_range::unusable;          // TEST-NET-2
   if (a == 203 && b == 0 && c == 113) return address_range::unusable;           // TEST-NET-3
   return address_range::global;

@@ -196,6 +196,8 @@ TEST_CASE("a link measures how far the peer's clock is ahead, and a delayed ping
   CHECK(m.clock_error_ms == 6);
   m.sample_clock(400'000, 302'009, 302'109); // a worse one replaces the best when that is old
   CHECK(m.clock_ahead_ms == 97'941);
+  m.sample_clock(313'100, 303'000, 303'200); // so does one that contradicts it, because a clock was set
+  CHECK(m.clock_ahead_ms == 10'000);
 
   pair_options older;
   older.config.ours.protocols = {{std::string{link_protocol_name}, 1, 0}}; // whose pongs do not tell the time

@@ -1,0 +1,115 @@
+"""What the Python tests of this folder share: a directory for each test, scenario runs, nodes, and namespaces. Not a test."""
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+HANSE = os.path.abspath(sys.argv[1])
+ROOT = Path(__file__).resolve().parents[2]
+ECHO = [{"name": "e", "type": "echo"}]
+os.environ["PATH"] += ":/usr/sbin:/sbin"
+for name in ("HANSE_SOCKET", "HANSE_PASSPHRASE", "SLURM_JOB_ID"):
+    os.environ.pop(name, None)
+
+
+def skip(why):
+    print("skipped:", why)
+    sys.exit(77)
+
+
+def need(*programs):
+    for program in programs:
+        if not shutil.which(program):
+            skip(f"{program} is not installed")
+
+
+def enter_namespaces():
+    """Starts the script again with a network and mounts of its own."""
+    need("unshare", "ip")
+    if os.environ.get("HANSE_TEST_NAMESPACES"):
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    elif subprocess.run(["unshare", "-n", "-m", "true"], check=False).returncode != 0:
+        skip("namespaces cannot be made here")
+    else:
+        os.environ["HANSE_TEST_NAMESPACES"] = "1"
+        os.execvp("unshare", ["unshare", "-n", "-m", sys.executable, "-B", *sys.argv])
+
+
+def main():
+    """Runs the test cases. Further arguments are those of unittest."""
+    unittest.main(argv=[sys.argv[0], "-v", *sys.argv[2:]])
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(tempfile.mkdtemp(prefix="h"))
+        self.addCleanup(shutil.rmtree, self.work, ignore_errors=True)
+        os.chdir(self.work)
+        self.addCleanup(os.chdir, "/")
+        self.env = {**os.environ, "TMPDIR": str(self.work)}
+
+    def call(self, *words, status=0, **more):
+        """Runs a program, checks its exit status unless that is None, and returns all that it printed."""
+        done = subprocess.run(words, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              errors="replace", timeout=200, check=False, **more)
+        if status is not None:
+            self.assertEqual(done.returncode, status, done.stdout)
+        return done.stdout
+
+    def start(self, *words, **more):
+        process = subprocess.Popen(words, env=self.env, text=True, **more)
+        self.addCleanup(process.__exit__, None, None, None)
+        self.addCleanup(process.kill)
+        return process
+
+    def until(self, condition):
+        deadline = time.monotonic() + 60
+        while not (result := condition()):
+            self.assertLess(time.monotonic(), deadline, "it did not happen")
+            time.sleep(0.05)
+        return result
+
+    def mount(self, *words):
+        self.call("mount", *words)
+        self.addCleanup(self.call, "umount", "--lazy", words[-1])
+
+    def run_scenario(self, runner, scenario, *options, status=0):
+        """Runs `hanse sim run` or `hanse cluster run`, and returns the report with the output under "said"."""
+        Path("s.json").write_text(json.dumps(scenario))
+        report = Path("report.json")
+        report.unlink(missing_ok=True)
+        said = self.call(HANSE, runner, "run", "s.json", "--report", report, *options, status=status)
+        return {**(json.loads(report.read_text()) if report.exists() else {}), "said": said}
+
+    def refused(self, text, scenario, runner="sim"):
+        self.assertIn(text, self.run_scenario(runner, scenario, status=1)["said"])
+
+    def make_node(self, name, **config):
+        self.call(HANSE, "node", "init", name, "--no-passphrase")
+        Path(name, "config.json").write_text(json.dumps({
+            "name": name, "key_file": "node.key", "listen": ["tls://127.0.0.1:0"], "allow_private": True,
+            "engines": ECHO, **config}))
+
+    def run_node(self, name, before=(), stdin=subprocess.DEVNULL, **more):
+        """Returns the process, with the node's first line under `ready`."""
+        process = self.start(*before, HANSE, "--json", "node", "run", f"{name}/config.json", stdin=stdin,
+                             stdout=subprocess.PIPE, **more)
+        process.ready = json.loads(process.stdout.readline())
+        self.assertIn("ticket", process.ready)
+        return process
+
+    def node(self, name, **config):
+        self.make_node(name, **{"log": {"level": "error"}, **config})
+        return self.run_node(name)
+
+    def on(self, node, *words, **more):
+        return self.call(HANSE, "--socket", f"{node}/data/control.sock", *words, **more)
+
+    def echoes(self, node, to, *more):
+        return '"hi"' in self.on(node, "send", f"{to}/e", "--protocol", "echo/1.0", "--body", '["hi"]', "--expect-reply",
+                                 *more, status=None)
