@@ -4,6 +4,8 @@ namespace hanse {
 
 namespace {
 
+constexpr time_ms first_repeat_ms = 200; // TCP's shortest retransmission timeout on Linux; it doubles with each loss
+
 std::size_t side_of(endpoint_id endpoint) noexcept {
   return endpoint & 1;
 }
@@ -68,7 +70,11 @@ time_ms sim_network::transmit(const path_key& path, std::size_t size, time_ms no
 void sim_network::put(endpoint_id sender, item_kind what, bytes data, time_ms now) {
   auto& way = find(sender)->ways[side_of(sender)];
   const auto& path = path_of(way.path);
-  const auto at = std::max(transmit(way.path, data.size(), now) + latency(path), way.last_at);
+  time_ms repeating_ms = 0;
+  while (repeating_ms <= reset_after_ms_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
+    repeating_ms = 2 * repeating_ms + first_repeat_ms;
+  if (repeating_ms > reset_after_ms_) agenda_.at(now + reset_after_ms_, [this, sender] { reset(sender, now_); });
+  const auto at = std::max(transmit(way.path, data.size(), now) + repeating_ms + latency(path), way.last_at);
   way.last_at = at;
   way.under_way.push_back({what, at, std::move(data)});
   if (!way.blocked_since) agenda_.at(at, [this, sender] { run_way(sender); });

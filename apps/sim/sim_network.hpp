@@ -28,7 +28,7 @@ struct sim_path {
   time_ms latency_max = 10;         ///< each delivery takes a random time between the two
   std::uint32_t spike_permille = 0; ///< share of deliveries that take `spike_ms` longer
   time_ms spike_ms = 0;
-  std::uint32_t loss_permille = 0;      ///< datagrams only; streams are reliable
+  std::uint32_t loss_permille = 0;      ///< a stream repeats what is lost, as TCP does, until it is reset
   std::uint32_t duplicate_permille = 0; ///< datagrams only
   std::uint32_t split_permille = 0;     ///< share of stream chunks that arrive in two pieces
   std::uint64_t bytes_per_second = 0;   ///< of all that a host sends, and of all that it receives; 0: unlimited

@@ -125,8 +125,10 @@ private:
     case action_kind::reorder:
       return world_.chaos.add(a);
     case action_kind::clog:
+      ++world_.faults[fault_kind::clog];
       return world_.net.clog(network_host(a.a), network_host(a.b), a.y, world_.now);
     case action_kind::block:
+      if (partitions_.emplace(a.at, a.y).second) ++world_.faults[fault_kind::partition]; // it blocks many paths
       world_.net.clog(network_host(a.a), network_host(a.b), a.y, world_.now);
       if (!a.flag) world_.net.clog(network_host(a.b), network_host(a.a), a.y, world_.now);
       return;
@@ -139,6 +141,7 @@ private:
     case action_kind::disk_error:
       return world_.nodes[a.a]->fail_disk(a.y);
     case action_kind::byzantine:
+      ++world_.faults[fault_kind::byzantine];
       return world_.nodes[a.a]->turn(static_cast<byzantine_behaviour>(a.x));
     default:
       return;
@@ -270,7 +273,23 @@ private:
     add_delays(r, "message", world_.message_delays);
     add_delays(r, "event", world_.event_delays);
     for (const auto& [code, n] : world_.dropped) r.counters["drop." + std::string{to_string(code)}] = n;
+    count_faults(r);
+    for (const auto& [kind, counter] :
+         {std::pair{"messages", "delivered"}, {"deliveries", "events_delivered"}, {"writes", "writes"}})
+      if (const auto n = r.counters.find(counter); n != r.counters.end() && n->second > 0) r.checked[kind] = n->second;
     return r;
+  }
+
+  void count_faults(run_result& r) const {
+    for (const auto& f : world_.what.faults) r.faults[std::string{to_string(f.what)}] = 0;
+    const auto add = [&r](auto kind, std::uint64_t n) {
+      if (n > 0) r.faults[std::string{to_string(kind)}] = n;
+    };
+    for (const auto& [kind, n] : world_.faults) add(kind, n);
+    for (const auto& [kind, n] : world_.chaos.hits) add(kind, n);
+    add(fault_kind::pause, world_.counters.at("pauses"));
+    add(fault_kind::clock_jump, world_.counters.at("clock_jumps"));
+    add(fault_kind::disk_error, world_.counters.at("disk_errors"));
   }
 
   static void add_delays(run_result& r, const std::string& what, std::vector<time_ms> delays) {
@@ -285,6 +304,7 @@ private:
   const run_options& options_;
   std::size_t next_ = 0; // index into schedule_
   std::uint64_t steps_ = 0;
+  std::set<std::pair<time_ms, time_ms>> partitions_; // by begin and end
   time_ms converged_at_ = 0;
   bool probed_ = false, domain_probed_ = false, done_ = false, interrupted_ = false;
 };

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
+#include "hanse/sim/counts.hpp"
 #include "hanse/sim/scenarios/plan.hpp"
 #include "hanse/sim/trace.hpp"
 
@@ -31,6 +32,9 @@ struct run_result {
   bool real_signatures = false;
   bool interrupted = false;                      ///< `stop` ended the run early
   std::map<std::string, std::uint64_t> counters; ///< "sent", "delivered", "confirmed", "crashes", "drop.expired", …
+  counts
+      faults; ///< that really happened, of each kind in the scenario; of a fault of messages, the messages that it hit
+  counts checked; ///< operations that the invariants judged
 };
 
 struct run_options {

@@ -65,6 +65,7 @@ void message_chaos::delays(std::uint32_t from, std::uint32_t to, time_ms now, st
   for (const auto& r : rules_) {
     if ((r.a != any_node && r.a != from) || (r.b != any_node && r.b != to)) continue;
     if (random_.below(1000) >= r.x) continue;
+    ++hits[r.what];
     switch (r.what) {
     case action_kind::loss:
       out.clear();

@@ -31,6 +31,8 @@ public:
   /// Sets `out` to the delay of each copy of a payload: {0} if nothing happens to it, empty if it is lost.
   void delays(std::uint32_t from, std::uint32_t to, time_ms now, std::vector<time_ms>& out);
 
+  std::map<action_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
+
 private:
   seeded_random random_;
   std::vector<action> rules_;
@@ -93,6 +95,7 @@ struct world {
   trace_log* log;
   std::unordered_map<std::string_view, std::uint64_t> counters; ///< all counters of a run, including those that are 0
   std::map<errc, std::uint64_t> dropped;
+  std::map<fault_kind, std::uint64_t> faults; ///< crashes and faults of the network, when they take effect
   std::vector<std::unique_ptr<sim_node>> nodes;
   std::unordered_map<identity, std::uint32_t> owners;
   std::vector<link_id> links;            ///< by endpoint: the id that its node gave to it

@@ -1,6 +1,8 @@
 // Searches for a seed with which a test fails, and for the fewest faults that make it fail. See world.hpp.
 #include "hanse/test/world.hpp"
 
+#include "hanse/sim/counts.hpp"
+
 #include <cstdlib>
 #include <iostream>
 #include <sstream>
@@ -57,6 +59,14 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
 }
 
 int search(const std::function<void(world&)>& test, const search_options& options) {
+  sim::counts faults;
+  const auto counted = [&](world& w) {
+    test(w);
+    for (const auto& fault : w.faults_so_far()) { // "fault 3: crash alice at …"
+      const auto kind = fault.find(": ") + 2;
+      ++faults[fault.substr(kind, fault.find(' ', kind) - kind)];
+    }
+  };
   std::optional<finding> found;
   if (const auto* replay = std::getenv("HANSE_SEED")) {
     std::istringstream in{replay};
@@ -70,10 +80,11 @@ int search(const std::function<void(world&)>& test, const search_options& option
     if (found)
       for (const auto& line : found->trace) std::cerr << line << '\n';
   } else {
-    found = find_failure(test, options);
+    found = find_failure(counted, options);
   }
   if (!found) {
     std::cout << "holds under " << (std::getenv("HANSE_SEED") ? 1 : options.seeds) << " seeds" << std::endl;
+    if (!faults.empty()) std::cerr << "faults: " << sim::counts_text(faults) << std::endl;
     return 0;
   }
   std::cout << "does not hold: " << found->what << '\n';

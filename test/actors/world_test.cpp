@@ -39,6 +39,43 @@ TEST_CASE("test kit: engines on several nodes answer in virtual time") {
   CHECK_FALSE(never->has_value());
 }
 
+TEST_CASE("test kit: a path that loses everything delivers nothing") {
+  world w{1, {.loss_permille = 1000}};
+  host_calculator(w, "a");
+  w.start("b");
+  CHECK_FALSE(w.ask<std::int32_t>(calculator(w, "b", "a"), calc::add_atom_v, 1, 2));
+}
+
+TEST_CASE("test kit: faults that overlap last until the last one ends") {
+  for (const auto is_crash : {false, true}) {
+    world w{3};
+    w.start("a");
+    if (!is_crash) host_calculator(w, "b");
+    w.run_for(1000);
+    const auto end = w.now_ms() + 3000;
+    std::vector<time_ms> signs_of_life;
+    for (time_ms delay = 0; delay < 3000; delay += 50)
+      w.after(delay, [&] {
+        if (is_crash && w.is_up("a")) signs_of_life.push_back(w.now_ms());
+        if (is_crash) return;
+        const auto sum = w.call<std::int32_t>(calculator(w, "a", "b"), calc::add_atom_v, 1, 2);
+        w.after(100, [&, sum] {
+          if (sum->has_value() && **sum) signs_of_life.push_back(w.now_ms() - 100);
+        });
+      });
+    w.run_with({.partitions = is_crash ? 0U : 6U, .crashes = is_crash ? 6U : 0U, .length_min = 600, .length_max = 1200},
+               3000);
+    REQUIRE(w.faults_so_far().size() == 6);
+    for (const auto& fault : w.faults_so_far()) { // "… at 1234 ms for 600 ms"
+      const auto begin = std::stoull(fault.substr(fault.find(" at ") + 4));
+      const auto length = std::stoull(fault.substr(fault.find(" for ") + 5));
+      for (const auto at : signs_of_life)
+        CHECK_MESSAGE((at <= begin || at + 100 >= std::min<time_ms>(end, begin + length)), fault);
+    }
+    w.run_for(200); // for the last actions, which use the list
+  }
+}
+
 TEST_CASE("test kit: a crashed node handles nothing, and restarts with its identity and its durable state") {
   world w{2};
   host_calculator(w, "a");

@@ -154,7 +154,9 @@ void sim_node::crash_after(std::uint64_t commits, bool last_one_done, time_ms do
   crash_applies_ = last_one_done;
   crash_down_ms_ = down_ms;
   world_.events.at(world_.now + crash_anyway_ms, [this, life = lives_, down_ms] {
-    if (life_ && life == lives_ && crash_in_) restart(down_ms);
+    if (!life_ || life != lives_ || !crash_in_) return;
+    ++world_.faults[fault_kind::crash];
+    restart(down_ms);
   });
 }
 
@@ -176,7 +178,10 @@ void sim_node::jump_clock(std::int64_t offset_ms) {
 }
 
 void sim_node::heal() {
-  crash_in_.reset();
+  if (crash_in_) { // it has waited in vain for its commit, and this is its last chance
+    ++world_.faults[fault_kind::crash];
+    crash();
+  }
   disk_error_down_.reset();
   paused_until_ = std::min(paused_until_, world_.now);
   if (jump_ms_ != 0) {
@@ -275,6 +280,7 @@ void sim_node::end_commit() {
   if (crash_in_ && *crash_in_ == 0) {
     if (crash_applies_) apply(l.committing);
     l.commit_under_way = false;
+    ++world_.faults[fault_kind::crash];
     return restart(crash_down_ms_);
   }
   if (crash_in_) --*crash_in_;
