@@ -2,10 +2,12 @@
 // each other by their names from the start, as the keys are made here.
 #include "hanse/apps/cluster/cluster_export.hpp"
 
+#include "hanse/apps/commands/node_config.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace hanse::app {
@@ -18,12 +20,55 @@ constexpr auto start_script =
     "umask 077; cd /var/lib/hanse && printf %s \"$KEY\" >node.key && mkdir -p data && "
     "chmod -R go= node.key data && printf %s \"$CONFIG\" >config.json && exec hanse node run config.json";
 
-json service_of(const std::string& name, const std::string& image, const json& variables) {
-  return {{"image", image},           {"hostname", name},        {"command", {"sh", "-c", start_script}},
-          {"environment", variables}, {"restart", "on-failure"}, {"volumes", {name + ":/var/lib/hanse"}}};
+/// A pod's label has the name of its set and a hash, and at most 63 characters.
+constexpr std::size_t kubernetes_name_max = 52;
+
+/// Succeeds while the node answers at its control socket, which opens when its engines run.
+json health_command() {
+  return json::array({"hanse", "node", "status"});
 }
 
-json stateful_set_of(const std::string& name, const std::string& image, const json& variables) {
+/// Returns the bytes that a node may store: its quotas for content, and a gibibyte for everything else.
+std::uint64_t storage_for(const node_config& config) {
+  auto total = (std::uint64_t{1} << 30) + config.blocks.quota_bytes * std::max<std::size_t>(1, config.domains.size());
+  for (const auto& [domain, quota] : config.blocks.quotas) total += quota;
+  return total;
+}
+
+/// Returns a problem if a configuration has a variable that gets its value only from the runner of a scenario.
+expected<unit> fill_for_export(json& config, const std::string& node) {
+  expected<unit> filled = ok();
+  fill_variables(config, [&](const std::string& name, const std::string& path) -> std::optional<json> {
+    if (name == "$") return name;
+    filled = error{errc::bad_config, node + ": " + path + ": ${" + name + "} has a value only in `hanse cluster run`"};
+    return {};
+  });
+  return filled;
+}
+
+json service_of(const std::string& name, const std::string& image, const json& variables) {
+  auto test = health_command();
+  test.insert(test.begin(), "CMD");
+  // In the short form "a:/var/lib/hanse", a name of one letter would be a drive of Windows.
+  const json volume{{"type", "volume"}, {"source", name}, {"target", "/var/lib/hanse"}};
+  return {{"image", image},
+          {"hostname", name},
+          {"command", {"sh", "-c", start_script}},
+          {"environment", variables},
+          {"healthcheck", {{"test", test}, {"interval", "10s"}, {"timeout", "15s"}}},
+          {"restart", "on-failure"},
+          {"volumes", json::array({volume})}};
+}
+
+json probe_of(int period_s, int failures) {
+  return {{"exec", {{"command", health_command()}}},
+          {"periodSeconds", period_s},
+          {"timeoutSeconds", 15},
+          {"failureThreshold", failures}};
+}
+
+json stateful_set_of(const std::string& name, const std::string& image, const json& variables, std::uint64_t bytes) {
+  const auto storage = std::to_string((bytes + (1 << 30) - 1) >> 30) + "Gi";
   auto environment = json::array();
   for (const auto& [key, value] : variables.items()) environment.push_back({{"name", key}, {"value", value}});
   const json container{{"name", "hanse"},
@@ -31,9 +76,13 @@ json stateful_set_of(const std::string& name, const std::string& image, const js
                        {"imagePullPolicy", "IfNotPresent"},
                        {"command", {"sh", "-c", start_script}},
                        {"env", environment},
+                       {"startupProbe", probe_of(2, 300)},
+                       {"readinessProbe", probe_of(10, 1)},
+                       {"livenessProbe", probe_of(20, 3)},
                        {"volumeMounts", json::array({{{"name", "data"}, {"mountPath", "/var/lib/hanse"}}})}};
-  const json claim{{"metadata", {{"name", "data"}}},
-                   {"spec", {{"accessModes", {"ReadWriteOnce"}}, {"resources", {{"requests", {{"storage", "1Gi"}}}}}}}};
+  const json claim{
+      {"metadata", {{"name", "data"}}},
+      {"spec", {{"accessModes", {"ReadWriteOnce"}}, {"resources", {{"requests", {{"storage", storage}}}}}}}};
   return {{"apiVersion", "apps/v1"},
           {"kind", "StatefulSet"},
           {"metadata", {{"name", name}}},
@@ -50,6 +99,8 @@ json stateful_set_of(const std::string& name, const std::string& image, const js
 
 expected<std::string> export_cluster(const scenario_file& plan, bool for_kubernetes, const std::string& image,
                                      const std::filesystem::path& key_file) {
+  if (image.empty() || !std::ranges::all_of(image, [](char c) { return c > ' ' && c < 0x7f && c != '$'; }))
+    return error{errc::bad_value, "\"" + image + "\" is not the name of an image, such as example.org/hanse:1"};
   system_random random;
   auto tickets = json::array();
   auto items = json::array({{{"apiVersion", "v1"},
@@ -61,8 +112,15 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
                                {"selector", {{"app", "hanse"}}}}}}});
   auto services = json::object(), volumes = json::object();
   for (const auto& [name, base] : plan.nodes) {
-    if (for_kubernetes && name.find_first_of("._") != name.npos)
-      return error{errc::bad_config, "Kubernetes allows neither \".\" nor \"_\" in a name; rename the node " + name};
+    if (for_kubernetes &&
+        (name.find_first_of("._") != name.npos || name.ends_with('-') || name.size() > kubernetes_name_max))
+      return error{
+          errc::bad_config,
+          "Kubernetes allows names of at most 52 of a-z, 0-9 and \"-\", which do not end in \"-\"; rename the node " +
+              name};
+    auto config = base;
+    HANSE_CHECK(fill_for_export(config, name));
+    HANSE_TRY(const auto settings, parse_node_config(to_line(config), "config.json"));
     const auto key = key_pair::generate(random);
     HANSE_CHECK(write_key_file(key_file, key, std::nullopt, random));
     const auto key_text = read_text_file(key_file, key_file_size_max);
@@ -70,19 +128,23 @@ expected<std::string> export_cluster(const scenario_file& plan, bool for_kuberne
     std::filesystem::remove(key_file, ignored);
     if (!key_text) return key_text.error();
     const auto address = "tls://" + name + (for_kubernetes ? "-0.hanse" : "") + ":7480";
-    auto config = base;
-    config.update(
-        {{"key_file", "node.key"}, {"listen", {"tls://0.0.0.0:7480"}}, {"advertise", {address}}, {"peers", tickets}});
+    config.update({{"key_file", "node.key"},
+                   {"control_socket", "data/control.sock"},
+                   {"listen", {"tls://0.0.0.0:7480"}},
+                   {"advertise", {address}},
+                   {"peers", tickets}});
     tickets.push_back(to_ticket(sign(node_advert{key.identity(), 1, {{address, 1}}, {}, name}, key)));
-    const json variables{
-        {"KEY", *key_text}, {"CONFIG", config.dump()}, {"HANSE_SOCKET", "/var/lib/hanse/data/control.sock"}};
-    items.push_back(stateful_set_of(name, image, variables));
+    const auto ascii = config.dump(-1, ' ', true); // YAML forbids some characters that JSON allows
+    const json variables{{"KEY", *key_text}, {"CONFIG", ascii}, {"HANSE_SOCKET", "/var/lib/hanse/data/control.sock"}};
+    items.push_back(stateful_set_of(name, image, variables, storage_for(settings)));
     services[name] = service_of(name, image, variables);
     volumes[name] = json::object();
   }
-  if (for_kubernetes) return json{{"apiVersion", "v1"}, {"kind", "List"}, {"items", items}}.dump(2) + "\n";
-  auto text = json{{"services", services}, {"volumes", volumes}}.dump(2) + "\n";
-  for (std::size_t at = 0; (at = text.find('$', at)) != text.npos; at += 2) text.insert(at, 1, '$'); // for the shell
+  const auto manifest = for_kubernetes ? json{{"apiVersion", "v1"}, {"kind", "List"}, {"items", items}}
+                                       : json{{"services", services}, {"volumes", volumes}};
+  auto text = manifest.dump(2) + "\n";
+  // Compose would replace $NAME, and Kubernetes $(NAME). Both read $$ as $.
+  for (std::size_t at = 0; (at = text.find('$', at)) != text.npos; at += 2) text.insert(at, 1, '$');
   return text;
 }
 

@@ -9,10 +9,12 @@
 #include "hanse/apps/commands/text_table.hpp"
 #include "hanse/apps/control/control_client.hpp"
 #include "hanse/apps/control/control_server.hpp"
+#include "hanse/apps/control/descriptor_limit.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 
+#include <cerrno>
 #include <mutex>
-#include <sys/resource.h>
+#include <termios.h>
 
 namespace hanse::app {
 namespace {
@@ -96,7 +98,9 @@ void show_reload(command_context& c, const json& changes) {
 /// Waits for a signal or the end of the node. SIGHUP reloads the configuration, except on a terminal, where it means
 /// that the terminal was closed.
 void run_until_stopped(command_context& c, control_backend& backend, stop_signals& signals, const stop_event& end) {
-  while (signals.wait(end) == SIGHUP && !::isatty(STDIN_FILENO)) {
+  termios ignored{};
+  const auto has_terminal = ::tcgetattr(STDIN_FILENO, &ignored) == 0 || errno == EIO; // EIO: it is closed already
+  while (signals.wait(end) == SIGHUP && !has_terminal) {
     if (auto changes = backend.answer(R"({"command": "reload"})"); !changes)
       c.err << "hanse: the configuration was not read again: " << to_string(changes.error()) << std::endl;
     else if (!c.json)
@@ -136,14 +140,6 @@ expected<unit> run_node(command_context& c, const node_config& config) {
   return ok();
 }
 
-/// Every link needs a descriptor. The usual limit of 1024 is a soft one, for programs that use select().
-void raise_descriptor_limit() {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 struct node_run_options {
   std::string file;
   bool lan = false;
@@ -158,7 +154,7 @@ void node_run(command_context& c, const node_run_options& o) {
     return c.fail("read the configuration", {config.error().code, config.error().detail + advice});
   }
   if (o.lan && config->lan.empty()) config->lan = "0.0.0.0";
-  raise_descriptor_limit();
+  raise_descriptor_limit(); // every link needs one
   if (const auto end = run_node(c, *config); !end) c.fail("run the node", end.error());
 }
 

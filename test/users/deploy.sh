@@ -21,5 +21,5 @@ done
 if command -v systemd-analyze >/dev/null; then
   sed "s#/usr/bin/hanse#$hanse#" "$deploy/hanse.service" >"$work/hanse.service"
   systemd-analyze verify "$work/hanse.service" 2>"$work/said" || { cat "$work/said"; exit 1; }
-  ! grep hanse.service "$work/said"
+  if grep hanse.service "$work/said"; then exit 1; fi
 fi

@@ -78,7 +78,10 @@ function show_drops(view) {
     set_text(row.children[0], r.reason);
     set_text(row.children[1], `${r.total}${r.per_s ? `, ${number_text(r.per_s)} a second` : ""}`);
     track.firstChild.style.width = Math.max(2, 100 * r.total / rows[0].total) + "%";
-    set_text(where, r.where.join(", "));
+    // Members hear of a newcomer at different moments, so a few of its first messages come too early and are repeated.
+    const is_usual = !r.per_s && (r.reason === "not_found" || r.reason === "permission_denied");
+    bar.classList.toggle("usual", is_usual);
+    set_text(where, r.where.join(", ") + (is_usual ? "; none now, and a few are usual when nodes join" : ""));
   });
 }
 
