@@ -4,6 +4,7 @@
 #include "hanse/apps/control/line_channel.hpp"
 
 #include <condition_variable>
+#include <functional>
 #include <future>
 #include <mutex>
 #include <optional>
@@ -14,7 +15,7 @@ namespace hanse::app {
 
 /// What to start.
 struct process_spec {
-  std::vector<std::string> arguments; ///< the first one is the program's path
+  std::vector<std::string> arguments; ///< the first one is the program: a path, or a name in `tool_path()`
   std::filesystem::path log;          ///< standard error is appended to this file
   std::filesystem::path directory;    ///< working directory; empty: the current one
   bool die_with_parent = true;        ///< the kernel kills it when this process ends, for whatever reason
@@ -22,9 +23,30 @@ struct process_spec {
   bool signals_by_input = false; ///< it reads signals as numbers, one a line, and passes them on to another machine
 };
 
-/// Runs a shell command, which may be one that Debian installs for root only, and returns its output. Errors:
-/// `not_found` (not installed), `io_error` with the output.
-expected<std::string> run_shell(const std::string& command);
+/// When to stop waiting.
+struct wait_limit {
+  steady_time deadline = steady_time::max();
+  const stop_event* abort = nullptr;
+};
+
+struct tool_options {
+  int input = -1; ///< an open file to read; -1: `input_text`
+  std::string input_text = {};
+  std::function<expected<unit>(std::string_view)> output = {}; ///< takes standard output as it comes; empty: collect it
+  wait_limit limit = {};
+};
+
+/// What a tool has printed. Of a very long output only the end is kept.
+struct tool_output {
+  std::string out, errors;
+};
+
+/// Returns where programs are looked for: in PATH, and where Debian installs those for root.
+std::string tool_path();
+
+/// Runs a program with these arguments, which no shell reads, and waits for its end. At its limit, kills it with all
+/// that it has started. Errors: `not_found` (not installed), `io_error` with what it said, `timed_out`, `cancelled`.
+expected<tool_output> run_tool(const std::vector<std::string>& arguments, const tool_options& options = {});
 
 /// A started process. The destructor kills it (SIGKILL) and waits for it, unless it was released. Not thread-safe.
 class child_process {
@@ -38,11 +60,17 @@ public:
   /// Returns the reading end of its standard output, once.
   unique_fd take_output() noexcept { return std::move(output_); }
 
+  /// Returns the socket to its standard input, once, with `signals_by_input`. Signals then go to the process itself.
+  unique_fd take_input() noexcept { return std::move(input_); }
+
   /// Sends `signal`, or does nothing if the process has ended. A pidfd never refers to another process.
   void signal(int number) const noexcept;
 
   /// Returns whether it has ended, and waits for that until `deadline`.
   bool ended(steady_time deadline = {});
+
+  /// Waits until `deadline` for its end, and then kills its process group, even if it passes signals on.
+  void kill_at(steady_time deadline);
 
   /// Returns "exited with status 1" or "was ended by signal 9 (Killed)". Precondition: `ended` has returned true.
   std::string how_it_ended() const;
@@ -53,8 +81,12 @@ public:
 
 private:
   friend class process_starter;
-  child_process(pid_t pid, unique_fd pidfd, unique_fd output, unique_fd input)
-      : pid_(pid), pidfd_(std::move(pidfd)), output_(std::move(output)), input_(std::move(input)) {}
+  friend expected<tool_output> run_tool(const std::vector<std::string>&, const tool_options&);
+  child_process(pid_t pid, unique_fd pidfd, unique_fd output)
+      : pid_(pid), pidfd_(std::move(pidfd)), output_(std::move(output)) {}
+
+  /// Starts a process from this thread, with open files as its standard input and error.
+  static expected<child_process> fork_and_exec(const process_spec& spec, int input, int errors);
 
   pid_t pid_;
   unique_fd pidfd_; ///< none if moved from or released
@@ -72,11 +104,11 @@ public:
   process_starter(const process_starter&) = delete;
   process_starter& operator=(const process_starter&) = delete;
 
-  /// Error: `io_error`. A program that cannot be executed ends with status 127.
+  /// Errors: `not_found` (not installed), `io_error`. A program that cannot be executed ends with status 127.
   expected<child_process> start(process_spec spec);
 
 private:
-  static expected<child_process> fork_and_exec(const process_spec& spec);
+  static expected<child_process> start_here(const process_spec& spec);
   void work();
 
   std::mutex mutex_;

@@ -1,6 +1,7 @@
 // Each node has a mutex for its process. Requests to the node do not lock it, so that a hanging node can be killed.
 #include "hanse/apps/cluster/cluster.hpp"
 
+#include "hanse/apps/cluster/socket_relay.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/control_client.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
@@ -21,6 +22,19 @@ constexpr auto exit_grace = 1s;           // for a process to end after it has c
 constexpr auto stop_grace = 5s;           // between SIGTERM and SIGKILL
 constexpr std::size_t tail_bytes = 65536; // read from the end of a log
 constexpr std::size_t ready_line_max = 1 << 16;
+constexpr std::size_t starts_at_once = 32; // more: nodes compete for processors, and each is ready later
+constexpr std::size_t logins_at_once = 8;  // sshd refuses logins when ten are under way
+
+/// Returns the identity of the key in `file`, which is made first if it does not exist.
+expected<std::string> provide_key(const fs::path& file, random_source& random) {
+  std::error_code ignored; // the errors of the key file say more
+  if (!fs::exists(file, ignored)) {
+    fs::create_directories(file.parent_path(), ignored);
+    HANSE_CHECK(write_key_file(file, key_pair::generate(random), std::nullopt, random));
+  }
+  HANSE_TRY(const auto key, load_key_file(file));
+  return to_string(key.identity());
+}
 
 } // namespace
 
@@ -42,6 +56,23 @@ expected<unit> step_scope::pause() const {
   if (steady_now() >= deadline) return error{errc::timed_out, "the time of the step is up"};
   if (abort.wait_until(std::min(deadline, steady_now() + poll_interval))) return errc::cancelled;
   return ok();
+}
+
+expected<unit> run_in_parallel(std::size_t count, std::size_t at_once,
+                               const std::function<expected<unit>(std::size_t)>& work) {
+  std::atomic<std::size_t> next = 0;
+  std::mutex mutex;
+  expected<unit> first = ok();
+  run_tasks(std::min(count, at_once), [&](std::size_t) {
+    for (auto i = next++; i < count; i = next++) {
+      auto done = without_exceptions([&] { return work(i); });
+      if (done) continue;
+      next = count;
+      std::lock_guard lock{mutex};
+      if (first) first = std::move(done);
+    }
+  });
+  return first;
 }
 
 endpoint endpoint::parse(const std::string& text) {
@@ -78,7 +109,7 @@ cluster::cluster(const scenario_file& plan, cluster_options options) : plan_(pla
     entry->name = n.name;
     entry->config = &n.config;
     entry->directory = options_.directory / n.name;
-    entry->socket = entry->directory / "data" / "control.sock";
+    entry->socket = control_socket_of(options_.directory, n.name);
     nodes_.push_back(std::move(entry));
   }
 }
@@ -102,8 +133,7 @@ expected<unit> cluster::make_network(step_scope& scope) {
     network_facts_.note = std::to_string(options_.hosts.size()) + " hosts, whose links are not shaped or cut";
     std::vector<std::string> names;
     for (const auto& n : nodes_) names.push_back(n->name);
-    HANSE_TRY(hosts_,
-              remote_hosts::connect(options_.hosts, names, options_.directory, starter_, scope.deadline, scope.abort));
+    HANSE_TRY(hosts_, remote_hosts::connect(options_.hosts, names, options_.directory, starter_, scope.limit()));
     return ok();
   }
   if (plan_.network == network_kind::loopback || options_.simulation) return ok();
@@ -130,20 +160,46 @@ expected<unit> cluster::prepare(step_scope& scope) {
   for (std::uint32_t i = 0; i < nodes_.size() && network() && network_facts_.note.empty(); ++i)
     for (const auto& link : plan_.scenario.links)
       if (sim::in_group(plan_.scenario, i, link.to)) HANSE_CHECK(network()->shape(nodes_[i]->name, link.path));
-  for (auto& n : nodes_) {
-    HANSE_CHECK(make_private_directory(n->directory));
-    auto config = *n->config;
-    const auto address = network_ ? network_->address_of(n->name) : hosts_ ? hosts_->address_of(n->name) : "";
-    if (!address.empty() && config["listen"] == json::array({loopback_listen}))
-      config["listen"] = json::array({"tls://" + address + ":0"});
-    config["control_socket"] = n->socket.string();
-    if (hosts_) n->socket = n->directory.string() + ".sock"; // which leads to that one
-    HANSE_CHECK(write_new_file(n->config_file(), config.dump(2) + "\n"));
-    auto key_file = n->directory / config.value("key_file", "node.key");
-    if (options_.simulation || fs::exists(key_file)) continue;
-    HANSE_CHECK(write_key_file(key_file, key_pair::generate(random_), std::nullopt, random_));
+  for (auto& n : nodes_) HANSE_CHECK(make_keys(*n, scope));
+  for (auto& n : nodes_) HANSE_CHECK(write_config(*n, scope));
+  return hosts_ ? hosts_->copy_cluster(options_.program, starter_, scope.limit()) : ok();
+}
+
+/// Makes the node's directory and key. Also makes the keys of the engines that a configuration names, because their
+/// identities are needed before they start.
+expected<unit> cluster::make_keys(node& n, step_scope& scope) {
+  HANSE_CHECK(make_private_directory(n.directory));
+  const auto path_at = [&](const json& object, const char* key, const fs::path& otherwise) -> expected<fs::path> {
+    HANSE_TRY(const auto text, fill_text(object.value(key, otherwise.string()), scope));
+    return n.directory / text;
+  };
+  HANSE_TRY(const auto key_file, path_at(*n.config, "key_file", "node.key"));
+  if (options_.simulation) {
+    identities_.put(n.name, to_string(options_.simulation->identity_of(n.name)));
+  } else if (plan_.named_at_start.contains(n.name) || !fs::exists(key_file)) {
+    HANSE_TRY(const auto identity, provide_key(key_file, random_));
+    identities_.put(n.name, identity);
   }
-  return hosts_ ? hosts_->copy_cluster(options_.program) : ok();
+  for (const auto& engine : n.config->value("engines", json::array())) {
+    const auto name = engine.value("name", "");
+    if (!plan_.named_at_start.contains(n.name + "/" + name)) continue;
+    HANSE_TRY(const auto data, path_at(*n.config, "data_dir", "data"));
+    HANSE_CHECK(make_private_directory(data));
+    HANSE_TRY(const auto file, path_at(engine, "key_file", data / "engines" / (name + ".key")));
+    HANSE_TRY(const auto identity, provide_key(file, random()));
+    identities_.put(n.name + "/" + name, identity);
+  }
+  return ok();
+}
+
+expected<unit> cluster::write_config(node& n, step_scope& scope) {
+  HANSE_TRY(auto config, fill(*n.config, scope));
+  const auto address = network_ ? network_->address_of(n.name) : hosts_ ? hosts_->address_of(n.name) : "";
+  if (!address.empty() && config["listen"] == json::array({loopback_listen}))
+    config["listen"] = json::array({"tls://" + address + ":0"});
+  config["control_socket"] = n.socket.string();
+  if (hosts_) n.socket = n.directory.string() + ".sock"; // which leads to that one
+  return write_new_file(n.config_file(), to_line(config, 2) + "\n");
 }
 
 expected<unit> cluster::launch(node& n) {
@@ -177,18 +233,18 @@ control_result cluster::read_ready_line(node& n, step_scope& scope) {
   auto deadline = std::min(scope.deadline, steady_now() + plan_.ready_timeout);
   line_channel channel{std::move(output), ready_line_max, &scope.abort};
   auto line = channel.read_line(deadline);
-  auto ready = line ? json::parse(*line, nullptr, false) : json{};
-  auto is_ready =
-      ready.is_object() && ready.value("identity", json{}).is_string() && ready.value("ticket", json{}).is_string();
-  if (!is_ready && (line || line.error() == errc::link_closed)) {
-    std::lock_guard lock{n.mutex};
-    auto ended = n.process->ended(steady_now() + exit_grace);
-    n.wanted = false;
-    return error{errc::unreachable, n.name + (ended ? " " + n.process->how_it_ended() : " printed an unexpected line") +
-                                        " before it was ready"};
+  for (; line; line = channel.read_line(deadline)) { // login scripts and plug-ins may print other lines
+    const auto ready = parse_json(*line);
+    if (ready && ready->is_object() && ready->value("identity", json{}).is_string() &&
+        ready->value("ticket", json{}).is_string())
+      return *ready;
   }
-  if (!line) return error{line.error().code, n.name + " is not ready"};
-  return ready;
+  if (line.error() != errc::link_closed) return error{line.error().code, n.name + " is not ready"};
+  std::lock_guard lock{n.mutex};
+  const auto ended = n.process->ended(steady_now() + exit_grace);
+  n.wanted = false;
+  return error{errc::unreachable,
+               n.name + " " + (ended ? n.process->how_it_ended() : "closed its output") + " before it was ready"};
 }
 
 expected<unit> cluster::await_ready(node& n, step_scope& scope) {
@@ -200,12 +256,12 @@ expected<unit> cluster::await_ready(node& n, step_scope& scope) {
 }
 
 expected<unit> cluster::start_all(step_scope& scope) {
-  for (auto& n : nodes_) {
-    scope.involve(n->name);
-    HANSE_CHECK(launch(*n));
-  }
-  for (auto& n : nodes_) HANSE_CHECK(await_ready(*n, scope));
-  return ok();
+  return run_in_parallel(nodes_.size(), hosts_ ? logins_at_once : starts_at_once, [&](std::size_t i) {
+    step_scope alone{scope.deadline, scope.abort}; // only the logs of nodes that fail are shown
+    auto started = start(nodes_[i]->name, alone);
+    if (!started) scope.involve(nodes_[i]->name);
+    return started;
+  });
 }
 
 expected<unit> cluster::start(const std::string& name, step_scope& scope) {
@@ -220,6 +276,7 @@ expected<unit> cluster::end(const std::string& name, int signal, step_scope& sco
   scope.involve(name);
   if (options_.simulation) {
     if (!std::exchange(n.wanted, false)) return error{errc::not_found, name + " is not running"};
+    faults.add(signal == SIGKILL ? "crash" : "stop");
     options_.simulation->end(name, signal == SIGKILL);
     return ok();
   }
@@ -229,7 +286,10 @@ expected<unit> cluster::end(const std::string& name, int signal, step_scope& sco
     if (!n.process || (signal != 0 && n.process->ended())) return error{errc::not_found, name + " is not running"};
     may_fail = !std::exchange(n.wanted, false) || may_fail; // it may be ending by itself already
     n.process->signal(SIGCONT);                             // a paused process must resume to end
-    if (signal != 0) n.process->signal(signal);
+    if (signal != 0) {
+      n.process->signal(signal);
+      faults.add(signal == SIGKILL ? "crash" : "stop");
+    }
   }
   while (true) {
     {
@@ -254,6 +314,7 @@ expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& 
   std::lock_guard lock{n.mutex};
   if (!n.runs()) return error{errc::not_found, name + " is not running"};
   n.process ? n.process->signal(paused ? SIGSTOP : SIGCONT) : options_.simulation->pause(name, paused);
+  if (paused && !n.paused) faults.add("pause");
   n.paused = paused;
   return ok();
 }
@@ -265,8 +326,9 @@ control_result cluster::ask(const std::string& name, const json& request, step_s
     limit += answer_grace;
   else if (file < 0)
     limit = std::min<milliseconds>(limit, request_max);
-  auto answer = options_.simulation ? options_.simulation->ask(name, request, limit, file)
-                                    : ask_node(find(name).socket, request, limit, &scope.abort, file);
+  auto answer = options_.simulation   ? options_.simulation->ask(name, request, limit, file)
+                : hosts_ && file >= 0 ? hosts_->ask(name, request, file, scope.limit())
+                                      : ask_node(find(name).socket, request, limit, &scope.abort, file);
   if (answer || answer.error() == errc::cancelled) return answer;
   return error{answer.error().code, name + ": " + answer.error().detail};
 }
@@ -292,14 +354,14 @@ expected<std::string> cluster::ticket_of(const std::string& name) {
   return n.ready["ticket"].get<std::string>();
 }
 
-expected<std::string> cluster::send_file(const fs::path& file, const std::string& name) const {
+expected<std::string> cluster::send_file(const fs::path& file, const std::string& name, step_scope& scope) const {
   if (!hosts_) return fs::absolute(file).string();
-  HANSE_TRY(const auto there, hosts_->send(fs::absolute(file), name));
+  HANSE_TRY(const auto there, hosts_->send(file, name, scope.limit()));
   return there.string();
 }
 
-expected<unit> cluster::fetch_file(const fs::path& file, const std::string& name) const {
-  return hosts_ ? hosts_->fetch(file, name) : ok();
+expected<fs::path> cluster::fetch_file(const fs::path& file, const std::string& name, step_scope& scope) const {
+  return hosts_ ? hosts_->fetch(file, name, scope.limit()) : file;
 }
 
 std::string cluster::log_tail(const std::string& name, std::size_t lines) const {
@@ -337,16 +399,14 @@ void cluster::moved(const std::string& engine, const std::string& from, const st
 }
 
 expected<std::string> cluster::value_of(const std::string& variable, step_scope& scope) {
+  if (variable == "$") return variable;
   if (variable == "dir") return directory().string();
   const auto name = variable.substr(variable.find(':') + 1);
   if (variable.starts_with("domain:")) {
     HANSE_TRY(const auto domain, domains.get(name));
     return domain.identity;
   }
-  const auto place = endpoint::parse(name); // the reader of the scenario accepts only "identity:" here
-  if (std::ranges::find(plan_.nodes, place.node, &scenario_node::name) == plan_.nodes.end())
-    return error{errc::not_found, "${" + variable + "}: no such node"};
-  return identity_of(place, scope);
+  return identity_of(endpoint::parse(name), scope); // the reader of the scenario has checked the name
 }
 
 expected<json> cluster::fill(json value, step_scope& scope) {
@@ -362,6 +422,11 @@ expected<json> cluster::fill(json value, step_scope& scope) {
   return value;
 }
 
+expected<std::string> cluster::fill_text(const std::string& text, step_scope& scope) {
+  HANSE_TRY(const auto filled, fill(text, scope));
+  return filled.is_string() ? filled.get<std::string>() : filled.dump();
+}
+
 void cluster::stop_all() {
   for (auto& n : nodes_) {
     std::lock_guard lock{n->mutex};
@@ -375,10 +440,10 @@ void cluster::stop_all() {
     std::lock_guard lock{n->mutex};
     if (n->process && !n->process->ended(deadline)) n->process->signal(SIGKILL);
   }
+  deadline = steady_now() + exit_grace; // an ssh that hangs passes no signal on
   for (auto& n : nodes_) {
     std::lock_guard lock{n->mutex};
-    while (n->process && !n->process->ended(steady_now() + 1s)) {
-    }
+    if (n->process) n->process->kill_at(deadline);
   }
   network_.reset();
   hosts_.reset();

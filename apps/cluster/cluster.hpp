@@ -6,6 +6,7 @@
 #include "hanse/apps/cluster/simulated_nodes.hpp"
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
+#include "hanse/sim/counts.hpp"
 
 #include <csignal>
 #include <mutex>
@@ -17,7 +18,7 @@ struct cluster_options {
   std::filesystem::path program;         ///< runs a node as PROGRAM node run --json CONFIG
   std::filesystem::path directory;       ///< contains a directory for each node
   bool keep = false;                     ///< nodes may outlive this process
-  std::vector<std::string> hosts = {};   ///< the machines that run the nodes; none: this one
+  std::vector<remote_host> hosts = {};   ///< the machines that run the nodes; none: this one
   simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
 };
 
@@ -35,12 +36,45 @@ public:
   /// Returns the milliseconds that are left, at least 1.
   milliseconds left() const;
 
+  wait_limit limit() const { return {deadline, &abort}; }
+
   /// Waits briefly before the next attempt. Errors: `cancelled`, `timed_out`.
   expected<unit> pause() const;
 
 private:
   mutable std::mutex mutex_;
   std::set<std::string> involved_; ///< guarded by mutex_
+};
+
+/// Returns what `work` returns, or an error if it throws, as it does when a node's answer has an unexpected form.
+template <class F>
+auto without_exceptions(const F& work) -> decltype(work()) {
+  try {
+    return work();
+  } catch (const std::exception& e) {
+    return error{errc::bad_value, std::string{"a node answered in an unexpected form: "} + e.what()};
+  }
+}
+
+/// Calls `work` with 0 to `count` - 1, in up to `at_once` tasks. Begins no more after an error, and returns the first.
+expected<unit> run_in_parallel(std::size_t count, std::size_t at_once,
+                               const std::function<expected<unit>(std::size_t)>& work);
+
+/// How often things happened, by kind. Thread-safe.
+class count_table {
+public:
+  void add(const std::string& kind, std::uint64_t count = 1) {
+    std::lock_guard lock{mutex_};
+    counts_[kind] += count;
+  }
+  sim::counts all() const {
+    std::lock_guard lock{mutex_};
+    return counts_;
+  }
+
+private:
+  mutable std::mutex mutex_;
+  sim::counts counts_;
 };
 
 /// "node2/calculator" (an engine, by the node that has it) or "node2" (the node itself).
@@ -93,6 +127,7 @@ struct cluster_domain {
   std::string identity;
   std::string ticket;
   std::string key_file, wrong_key_file; ///< only with a pre-shared key
+  std::set<std::string> introducers;
 };
 
 struct checked_topic; ///< steps/topic_steps.cpp
@@ -123,7 +158,8 @@ public:
   /// Creates the network and the directory, key and configuration of each node. Errors: `io_error`, …
   expected<unit> prepare(step_scope& scope);
 
-  /// Starts all nodes at once and waits until they are ready. Errors: those of the first that is not ready in time.
+  /// Starts the nodes, many at once, and waits until they are ready. Errors: those of the first that is not ready in
+  /// time.
   expected<unit> start_all(step_scope& scope);
   expected<unit> start(const std::string& node, step_scope& scope);
 
@@ -146,8 +182,9 @@ public:
   /// Records that an engine has moved to another node.
   void moved(const std::string& engine, const std::string& from, const std::string& to);
 
-  /// Replaces ${identity:NODE/ENGINE}, ${domain:NAME} and ${dir} in the texts of `value`.
+  /// Replaces ${identity:NODE/ENGINE}, ${domain:NAME}, ${number} and ${dir} in the texts of `value`.
   expected<nlohmann::json> fill(nlohmann::json value, step_scope& scope);
+  expected<std::string> fill_text(const std::string& text, step_scope& scope);
 
   /// Returns the ticket that a node printed when it was ready.
   expected<std::string> ticket_of(const std::string& node);
@@ -158,10 +195,10 @@ public:
   /// Returns the end of a node's log.
   std::string log_tail(const std::string& node, std::size_t lines) const;
 
-  /// Copies a file to the machine of a node and returns its path there, or copies a file of the cluster's directory
-  /// back.
-  expected<std::string> send_file(const std::filesystem::path& file, const std::string& node) const;
-  expected<unit> fetch_file(const std::filesystem::path& file, const std::string& node) const;
+  /// Copies a file to the machine of a node and returns its path there, or the other way round.
+  expected<std::string> send_file(const std::filesystem::path& file, const std::string& node, step_scope& scope) const;
+  expected<std::filesystem::path> fetch_file(const std::filesystem::path& file, const std::string& node,
+                                             step_scope& scope) const;
 
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
@@ -181,12 +218,16 @@ public:
   named_table<cluster_domain> domains{"domain"};
   named_table<std::shared_ptr<checked_topic>> topics{"topic"};
   named_table<kept_content> contents{"content"};
+  count_table faults;  ///< that have happened
+  count_table checked; ///< operations whose results were checked
 
 private:
   struct node;
 
   node& find(const std::string& name) const;
   expected<unit> make_network(step_scope& scope);
+  expected<unit> make_keys(node& n, step_scope& scope);
+  expected<unit> write_config(node& n, step_scope& scope);
   expected<unit> launch(node& n);
   control_result read_ready_line(node& n, step_scope& scope);
   expected<unit> await_ready(node& n, step_scope& scope);

@@ -1,9 +1,13 @@
 // hanse cluster run and export.
 #include "hanse/apps/cluster/cluster_export.hpp"
 #include "hanse/apps/cluster/cluster_run.hpp"
+#include "hanse/apps/cluster/socket_relay.hpp"
 #include "hanse/apps/commands/command.hpp"
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/text_file.hpp"
+#include "hanse/apps/control/control_client.hpp"
+#include "hanse/apps/control/descriptor_limit.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cstdlib>
@@ -39,8 +43,7 @@ void write_reports(command_context& c, const cluster_arguments& o, const run_rep
     if (file.empty()) return;
     if (auto written = replace_file(file, text); !written) c.fail("write the report", written.error());
   };
-  write(o.report,
-        o.report.empty() ? "" : to_json(report).dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
+  write(o.report, o.report.empty() ? "" : to_line(to_json(report), 2) + "\n");
   write(o.junit, o.junit.empty() ? "" : to_junit(report, wall_clock_ms()));
 }
 
@@ -71,10 +74,24 @@ void cluster_export_command(command_context& c, const export_options& o) {
   else
     written = text.error();
   if (!written) return c.fail("export the cluster", written.error());
-  const auto next =
-      (o.compose.empty() ? "kubectl apply -f " : "docker compose -f ") + file + (o.compose.empty() ? "" : " up");
+  const auto next = (o.compose.empty() ? "kubectl apply -f " : "docker compose -f ") + shell_word(file) +
+                    (o.compose.empty() ? "" : " up");
   c.print({{"file", file}, {"nodes", plan->nodes.size()}},
           [&] { c.out << file << " has " << plan->nodes.size() << " nodes and their keys\nnext  " << next << '\n'; });
+}
+
+struct relay_options {
+  std::string directory, node, request, file;
+};
+
+void cluster_relay_command(const relay_options& o) {
+  if (o.request.empty()) return socket_relay::serve(o.directory, unique_fd{STDIN_FILENO}, unique_fd{STDOUT_FILENO});
+  const auto request = parse_json(o.request);
+  const auto answer = request ? ask_node(control_socket_of(o.directory, o.node), *request, std::chrono::hours{24},
+                                         nullptr, o.file == "output" ? STDOUT_FILENO : STDIN_FILENO)
+                              : request;
+  const auto line = "\n" + std::string{relayed_answer_mark} + encode_reply(answer) + "\n";
+  (void)write_all(STDERR_FILENO, as_byte_view(line), "standard error"); // the runner notices a missing answer
 }
 
 } // namespace
@@ -88,7 +105,7 @@ std::optional<scenario_file> read_scenario(command_context& c, const cluster_arg
 }
 
 void run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan, scenario_runner runner) {
-  std::vector<std::string> hosts;
+  std::vector<remote_host> hosts;
   if (!o.hosts.empty()) {
     auto list = read_hosts(o.hosts);
     if (!list) return c.fail("read the hosts", list.error());
@@ -100,6 +117,7 @@ void run_cluster(command_context& c, const cluster_arguments& o, const scenario_
   auto directory = make_directory();
   if (!directory) return c.fail("make a directory for the nodes", directory.error());
 
+  raise_descriptor_limit(); // each node and each call under way takes some
   interrupt_watch interrupts;
   auto simulation =
       runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
@@ -130,7 +148,7 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
   r->add_option("--logs", o->logs, "Collect the nodes' logs in this directory, as NAME.log")->type_name("DIR");
   auto* keep = r->add_flag("--keep", o->keep, "Leave the nodes running and print how to reach them");
   r->add_option("--hosts", o->hosts,
-                "Run the nodes on the machines in this file, over ssh; \"slurm\": those of this job")
+                "Run the nodes on the machines in this file, over ssh; \"slurm\": those of this job, by srun")
       ->type_name("FILE")
       ->excludes(keep);
   r->add_option("--file", o->file, "Set the scenario's variable \"file\", like --set file=PATH");
@@ -154,6 +172,17 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
   e->footer("The file has the private keys of the nodes.\n\n"
             "Example:\n  hanse cluster export demo.json --compose compose.yaml");
   e->callback([&context, to] { cluster_export_command(context, *to); });
+
+  auto* y = cluster->add_subcommand("relay", "Pass the runner's requests to the nodes on this machine");
+  auto relay = std::make_shared<relay_options>();
+  y->add_option("DIR", relay->directory, "The cluster's directory")->required();
+  y->add_option("NODE", relay->node, "The node for a single request");
+  y->add_option("REQUEST", relay->request, "The request, as JSON");
+  y->add_option("FILE", relay->file, "The standard stream that goes with it")
+      ->check(CLI::IsMember({"input", "output"}));
+  y->footer("`hanse cluster run --hosts` starts it on the hosts.\n\nExample:\n  hanse cluster relay "
+            "/tmp/hanse-cluster-a1b2c3");
+  y->callback([relay] { cluster_relay_command(*relay); });
 
   auto* s = cluster->add_subcommand("schema", "Print the JSON Schema of scenarios, for editors");
   s->footer("Example:\n  hanse cluster schema >scenario.schema.json");

@@ -22,8 +22,10 @@ constexpr auto names_directory = "/run/netns/"; // where `ip netns` keeps them
 /// Runs `ip` with a command on each line, in the namespace `network` or, if that is empty, in this one. Stops at the
 /// first command that fails, unless `all` is set.
 expected<unit> ip_batch(const std::string& network, const std::string& lines, bool all = false) {
-  const auto where = network.empty() ? "" : " -netns " + network;
-  HANSE_CHECK(run_shell("ip" + where + (all ? " -force" : "") + " -batch - <<'END'\n" + lines + "END"));
+  std::vector<std::string> ip{"ip", "-batch", "-"};
+  if (!network.empty()) ip.insert(ip.begin() + 1, {"-netns", network});
+  if (all) ip.insert(ip.begin() + 1, "-force");
+  HANSE_CHECK(run_tool(ip, {.input_text = lines}));
   return ok();
 }
 
@@ -35,10 +37,10 @@ pid_t maker_of(const std::string& name) {
 
 /// Removes the namespaces of runners that have ended, unless nodes still run in them.
 void remove_leftovers() {
-  auto list = run_shell("ip netns list");
+  auto list = run_tool({"ip", "netns", "list"});
   if (!list) return;
   std::map<pid_t, std::vector<std::string>> found;
-  std::istringstream lines{*list};
+  std::istringstream lines{list->out};
   for (std::string line; std::getline(lines, line);) {
     auto name = line.substr(0, line.find(' '));
     auto maker = maker_of(name);
@@ -47,27 +49,24 @@ void remove_leftovers() {
   }
   for (const auto& [maker, names] : found) {
     auto lived_in = std::any_of(names.begin(), names.end(), [&](const auto& name) {
-      auto pids = run_shell("ip netns pids " + name);
-      return pids && !pids->empty();
+      auto pids = run_tool({"ip", "netns", "pids", name});
+      return pids && !pids->out.empty();
     });
     if (lived_in) continue;
-    std::string batch;
-    for (const auto& name : names) batch += "netns del " + name + "\n";
-    (void)ip_batch("", batch, true); // another runner may be removing them, too
+    for (const auto& name : names) (void)run_tool({"ip", "netns", "del", name}); // another runner may do so, too
   }
 }
 
 expected<unit> set_netem(const std::string& network, const std::string& port, const sim_path& p) {
   const auto half_ms = [](time_ms twice) { return " " + std::to_string(500 * twice) + "us"; };
-  auto command =
-      "tc -netns " + network + " qdisc replace dev " + port + " root netem limit " + std::to_string(packets_max(p));
+  auto command = "qdisc replace dev " + port + " root netem limit " + std::to_string(packets_max(p));
   if (p.latency_max > 0) command += " delay" + half_ms(p.latency_min + p.latency_max);
   if (p.latency_max > p.latency_min) command += half_ms(p.latency_max - p.latency_min);
   if (p.loss_permille > 0)
     command += " loss " + std::to_string(p.loss_permille / 10) + "." + std::to_string(p.loss_permille % 10) + "%";
   // The rate is always given, because a change keeps the old rate, unlike all other settings (seen with Linux 6.1).
   command += " rate " + std::to_string(8 * p.bytes_per_second) + "bit";
-  HANSE_CHECK(run_shell(command));
+  HANSE_CHECK(run_tool({"tc", "-netns", network, "-batch", "-"}, {.input_text = command + "\n"}));
   return ok();
 }
 

@@ -1,6 +1,7 @@
 // Writes the report of a run as text and as JSON. Printed paths can be pasted into a shell.
 #include "hanse/apps/cluster/cluster_run.hpp"
 
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/text_table.hpp"
 
 #include <algorithm>
@@ -39,12 +40,13 @@ void print_logs(std::ostream& out, const run_report& report) {
 void print_kept(std::ostream& out, const run_report& report) {
   out << "\nThe nodes go on running. To talk to them:\n";
   for (const auto& n : report.nodes)
-    if (n.running) out << "  hanse --socket " << n.socket.string() << " node status    # " << n.name << '\n';
+    if (n.running)
+      out << "  hanse --socket " << shell_word(n.socket.string()) << " node status    # " << n.name << '\n';
   out << "To stop them: hanse --socket SOCKET node stop, each, or: kill";
   for (const auto& n : report.nodes)
     if (n.running) out << ' ' << n.pid;
-  out << "\nTo watch them: hanse top --cluster " << report.directory.string() << ", or hanse dashboard --cluster "
-      << report.directory.string();
+  const auto directory = shell_word(report.directory.string());
+  out << "\nTo watch them: hanse top --cluster " << directory << ", or hanse dashboard --cluster " << directory;
   if (!report.network.removal.empty())
     out << "\nTheir network is removed by the next run when they have ended, or by: " << report.network.removal;
   out << "\nTheir files are in " << report.directory.string() << '\n';
@@ -59,6 +61,9 @@ json to_json(const run_report& report) {
                 {"kept", report.kept},
                 {"elapsed_us", report.elapsed_us},
                 {"directory", report.directory.string()},
+                {"faults", report.faults},
+                {"checked", report.checked},
+                {"notes", report.notes},
                 {"steps", json::array()},
                 {"nodes", json::array()}};
   if (!report.problem.empty()) document["problem"] = report.problem;
@@ -83,13 +88,15 @@ void print_summary(std::ostream& out, const run_report& report) {
   auto done = std::count_if(report.steps.begin(), report.steps.end(),
                             [](const auto& r) { return r.status == step_record::state::done; });
   auto all = static_cast<std::size_t>(done) == report.steps.size();
-  out << report.scenario << ": " << (all ? "all " : "") << done
+  out << printable(report.scenario) << ": " << (all ? "all " : "") << done
       << (all ? "" : " of " + std::to_string(report.steps.size())) << " steps done in "
       << duration_text(report.elapsed_us)
       << (report.ok            ? ""
           : report.interrupted ? "; INTERRUPTED"
                                : "; FAILED")
       << '\n';
+  out << "Faults: " << sim::counts_text(report.faults) << ". Checked: " << sim::counts_text(report.checked) << ".\n";
+  for (const auto& note : report.notes) out << "Note: " << note << '\n';
   if (!report.problem.empty()) out << report.problem << '\n';
   if (!report.network.note.empty()) out << "Network: " << report.network.note << '\n';
   if (report.kept) print_kept(out, report);

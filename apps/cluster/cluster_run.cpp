@@ -46,6 +46,8 @@ run_report cluster_run::run() {
 
   run_report report;
   report.scenario = plan_.scenario.name;
+  report.notes = plan_.notes;
+  for (const auto& f : plan_.scenario.faults) cluster_.faults.add(std::string{to_string(f.what)}, 0);
   auto end = bring_up();
   if (end) end = run_steps();
   report.interrupted = abort_.is_set();
@@ -70,6 +72,8 @@ void cluster_run::conclude(run_report& report) {
   }
   report.kept = keep_ && !report.interrupted;
   report.nodes = cluster_.nodes();
+  report.faults = cluster_.faults.all();
+  report.checked = cluster_.checked.all();
   if (!report.kept) {
     shown_.note("stopping the nodes");
     cluster_.stop_all();
@@ -85,9 +89,8 @@ expected<unit> cluster_run::bring_up() {
   auto& record = records_.front();
   record.status = step_record::state::running;
   shown_.step_started(record.name);
-  step_scope preparation{deadline_, abort_}; // to copy a program to other machines takes its time
-  auto up = cluster_.prepare(preparation);
-  step_scope scope{std::min(deadline_, steady_now() + 2 * plan_.ready_timeout), abort_};
+  step_scope scope{deadline_, abort_}; // each node has a limit of its own to be ready
+  auto up = cluster_.prepare(scope);
   const auto& network = cluster_.network_facts();
   if (up && (network.kind != "loopback" || !network.note.empty()))
     shown_.note("network: " + network.kind + (network.links.empty() ? "" : ", " + network.links + " links") +

@@ -25,6 +25,8 @@ struct run_report {
   std::uint64_t elapsed_us = 0;
   std::filesystem::path directory;
   network_summary network;
+  sim::counts faults, checked;    ///< faults that happened, and operations whose results were checked
+  std::vector<std::string> notes; ///< what the scenario says without effect
   std::vector<step_record> steps;
   std::vector<node_summary> nodes;
   std::vector<log_excerpt> logs; ///< of the nodes that the failed step used

@@ -10,7 +10,8 @@ namespace hanse::app {
 /// `virtual_time`.
 class simulated_nodes : public network_control {
 public:
-  virtual expected<unit> start(const std::string& node) = 0;
+  virtual identity identity_of(const std::string& node) = 0;
+  virtual expected<unit> start(const std::string& node) = 0; ///< with the config.json in its directory
   virtual void end(const std::string& node, bool crashes) = 0;
   virtual void pause(const std::string& node, bool paused) = 0;
   virtual control_result ask(const std::string& node, const nlohmann::json& request, milliseconds timeout,

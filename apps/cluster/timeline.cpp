@@ -46,7 +46,7 @@ void timeline::step_ended(const step_record& r) {
   auto failed = r.status == step_record::state::failed;
   auto skipped = r.status == step_record::state::skipped;
   auto word = failed ? paint(red, "FAILED") : skipped ? paint(red, "skip  ") : paint(green, "ok    ");
-  auto line = paint(dim, elapsed()) + "  " + word + "  " + padded(r.name, 44) + "  " +
+  auto line = paint(dim, elapsed()) + "  " + word + "  " + padded(printable(r.name), 44) + "  " +
               padded(duration_text(r.elapsed_us), 9) + "  ";
   print(line + printable(failed ? r.problem : r.outcome.detail, 400));
 }
@@ -54,7 +54,7 @@ void timeline::step_ended(const step_record& r) {
 void timeline::note(const std::string& text) {
   std::lock_guard lock{mutex_};
   running_.clear();
-  print(paint(dim, elapsed()) + "          " + text);
+  print(paint(dim, elapsed()) + "          " + printable(text));
 }
 
 std::string timeline::paint(const char* code, const std::string& text) const {

@@ -9,21 +9,47 @@
 namespace hanse::app {
 namespace {
 
+/// Returns the configuration of a simulated node. Errors: `bad_config` also for settings that need a real machine.
+expected<node_config> simulated_config(const std::string& text, const std::filesystem::path& directory) {
+  HANSE_TRY(auto config, parse_node_config(text, directory / "config.json"));
+  const auto* real = config.metrics.port != 0          ? "metrics"
+                     : !config.lan.empty()             ? "lan"
+                     : !config.spool.directory.empty() ? "spool://"
+                     : !config.datagrams.empty()       ? "dtls://"
+                                                       : nullptr;
+  if (real)
+    return error{errc::bad_config,
+                 directory.filename().string() + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
+  std::erase(config.schemes, "dtls");
+  config.advertise.clear();
+  config.log.file = directory / "node.log";
+  for (auto& e : config.engines) { // a process would run in the node's directory
+    HANSE_TRY(auto parameters, parse_json(e.parameters));
+    if (e.type == "file_receiver") parameters["dir"] = (directory / field(parameters, "dir")).string();
+    e.parameters = to_line(parameters);
+  }
+  return config;
+}
+
 class simulation final : public simulated_nodes, virtual_time {
 public:
-  simulation(const scenario_file& plan, const std::map<std::string, node_config>& configs)
-      : world_(plan.seed.value_or(1), {.latency_min = 0, .latency_max = 1}) {
-    for (const auto& [name, config] : configs) hosts_[name].config = config;
+  simulation(const scenario_file& plan, std::filesystem::path directory)
+      : directory_(std::move(directory)), world_(plan.seed.value_or(1), {.latency_min = 0, .latency_max = 1}) {
+    for (const auto& n : plan.nodes) hosts_.try_emplace(n.name);
   }
 
   ~simulation() override {
     for (const auto& [name, h] : hosts_) end(name, true);
   }
 
+  identity identity_of(const std::string& name) override { return world_.key(name).identity(); }
+
   expected<unit> start(const std::string& name) override {
     auto& h = hosts_.at(name);
     std::lock_guard lock{h.changing};
     if (h.backend) return error{errc::already_exists, name + " is running"};
+    HANSE_TRY(const auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
+    HANSE_TRY(h.config, simulated_config(text, directory_ / name));
     wait([] { return false; }, now() + milliseconds{20 + random().below(80)}); // as long as a process takes
     auto backend = std::make_shared<runtime_backend>(
         h.config, node_secrets{world_.key(name), {}}, [](const error&) {}, &world_.actors());
@@ -74,13 +100,7 @@ public:
     return now() > deadline ? late : answer;
   }
 
-  /// Links are reliable streams, so a lost packet becomes the mean delay until TCP has repeated it.
-  expected<unit> shape(const std::string& name, const sim_path& wanted) override {
-    auto path = wanted;
-    if (path.loss_permille > 0) {
-      path.spike_permille = path.loss_permille;
-      path.spike_ms = test::usual_path.spike_ms * 1000 / (1001 - path.loss_permille);
-    }
+  expected<unit> shape(const std::string& name, const sim_path& path) override {
     for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path);
     return ok();
   }
@@ -113,6 +133,7 @@ private:
     world_.run_until([&] { return world_.is_idle() && done(); }, static_cast<time_ms>(left.count()));
   }
 
+  const std::filesystem::path directory_;
   std::map<std::string, host> hosts_;
   test::world world_;
 };
@@ -121,27 +142,11 @@ private:
 
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
                                                           const std::filesystem::path& directory) {
-  std::map<std::string, node_config> configs;
-  for (const auto& [name, settings] : plan.nodes) {
-    HANSE_TRY(auto config, parse_node_config(settings.dump(), directory / name / "config.json"));
-    const auto* real = config.metrics.port != 0          ? "metrics"
-                       : !config.lan.empty()             ? "lan"
-                       : !config.spool.directory.empty() ? "spool://"
-                       : !config.datagrams.empty()       ? "dtls://"
-                                                         : nullptr;
-    if (real) return error{errc::bad_config, name + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
-    std::erase(config.schemes, "dtls");
-    config.advertise.clear();
-    config.log.file = directory / name / "node.log";
-    for (auto& e : config.engines) { // a process would run in the node's directory
-      auto parameters = nlohmann::json::parse(e.parameters);
-      if (e.type == "file_receiver") parameters["dir"] = (directory / name / field(parameters, "dir")).string();
-      e.parameters = parameters.dump();
-    }
+  for (const auto& n : plan.nodes) { // plug-ins are loaded before the actor system is made
+    HANSE_TRY(const auto config, simulated_config(to_line(n.config), directory / n.name));
     HANSE_CHECK(register_types(config));
-    configs.emplace(name, std::move(config));
   }
-  return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, configs)};
+  return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory)};
 }
 
 } // namespace hanse::app

@@ -9,6 +9,7 @@
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
 #include "hanse/apps/control/old_keys.hpp"
+#include "hanse/apps/scenarios/scenario_checks.hpp"
 #include "hanse/sim/scenarios/scenario_keys.hpp"
 
 #include <algorithm>
@@ -40,7 +41,7 @@ json read_engines(object_reader& in) {
 
 /// Returns the configuration and the engines.
 std::pair<json, json> read_node_settings(object_reader& in) {
-  return {json::parse(in.object_text("config")), read_engines(in)};
+  return {read_object(in, "config"), read_engines(in)};
 }
 
 /// Reads the keys of one part of a scenario. See scenario_keys.hpp.
@@ -159,6 +160,12 @@ std::vector<std::string> keys_of(const json& object) {
   return keys;
 }
 
+/// Returns a text that is the same after variables are filled in.
+std::string without_variables(std::string text) {
+  for (std::size_t at = 0; (at = text.find("${", at)) != text.npos; at += 4) text.replace(at, 1, "${$}");
+  return text;
+}
+
 /// Returns the variables in "set", with the values from the command line.
 json read_variables(problem_list& problems, const json& root, const scenario_variables& given) {
   auto values = json::object();
@@ -173,16 +180,12 @@ json read_variables(problem_list& problems, const json& root, const scenario_var
                    "the command line sets \"" + name + "\", which is not there" + suggestion(name, keys_of(values)));
       continue;
     }
-    auto parsed = json::parse(text, nullptr, false);
+    const auto parsed = parse_json(text);
     // A text stays a text, even if it looks like a number.
-    values[name] = values[name].is_string() || parsed.is_discarded() ? json(text) : parsed;
+    values[name] =
+        values[name].is_string() || !parsed ? json(name == "file" ? without_variables(text) : text) : *parsed;
   }
   return values;
-}
-
-/// Returns whether a variable gets its value only when the nodes run, in cluster::fill.
-bool is_filled_later(const std::string& name) {
-  return name == "dir" || name == "number" || name.starts_with("identity:") || name.starts_with("domain:");
 }
 
 /// Reads the schedule, a list of actions. Each names its nodes, and its values as in action_forms.
@@ -264,7 +267,7 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
       config.merge_patch(defaults.first);
       config.merge_patch(overrides);
       if (!engines.empty()) config["engines"] = engines;
-      if (auto checked = parse_node_config(config.dump(), "config"); !checked)
+      if (auto checked = parse_node_config(to_line(config), "config"); !checked)
         n.problem("config", "this makes no configuration for " + *name + ": " + checked.error().detail);
       for (const auto& e : config.value("engines", json::array()))
         if (e.is_object() && e.contains("name") && e["name"].is_string()) names.engines.push_back(e["name"]);
@@ -280,32 +283,48 @@ void read_common(object_reader& in, scenario_file& f) {
   if (in.has("seed")) f.seed = in.number("seed", 0, wire_number_max, 0);
   const auto network = in.choice("network", {"loopback", "namespaces", "auto"});
   if (network != "loopback") f.network = network == "auto" ? network_kind::automatic : network_kind::namespaces;
-  f.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 300)};
+  f.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 300 * patience_for(f.scenario.node_count()))};
+  (void)in.choice("steps_begin", {"after_faults", "with_faults"}); // which add_rule_steps uses
   f.ready_timeout = milliseconds{1000 * in.number("ready_timeout_s", 1, 3'600, 30)};
 }
 
+/// Returns whether a scenario has steps, engines or plug-ins, for which the simulator has to run whole nodes.
+bool needs_whole_nodes(const json& root) {
+  const auto has = [](const json& object, const char* key) { return object.contains(key) && !object[key].empty(); };
+  const auto has_engines = [&](const json& node) {
+    return has(node, "engines") ||
+           (has(node, "config") && (has(node["config"], "engines") || has(node["config"], "plugins")));
+  };
+  return has(root, "steps") || (has(root, "defaults") && has_engines(root["defaults"])) ||
+         std::ranges::any_of(root["nodes"], has_engines);
+}
+
 /// Reads the part for whole nodes, which are processes unless they are simulated.
-void read_cluster(object_reader& in, scenario_file& f, bool is_simulated) {
-  scenario_names names;
-  names.is_simulated = is_simulated;
-  if (is_simulated) f.network = network_kind::automatic;
+void read_cluster(object_reader& in, scenario_file& f, scenario_names& names) {
+  if (names.is_simulated) f.network = network_kind::automatic;
   if (f.scenario.node_count() > processes_max)
     return in.problem("nodes", "expected at most " + std::to_string(processes_max) + " processes");
   read_nodes(in, f, names);
   for (const auto& g : f.scenario.groups)
     if (g.region != sim::cloud_region{})
-      in.problem("nodes", "only the simulator knows regions, in a file without steps");
+      in.problem("nodes", "only the simulator knows regions, in a file without steps or engines");
   for (const auto& link : f.scenario.links)
-    if (link.from != "*") in.problem("links", "only the simulator knows \"from\", in a file without steps");
+    if (link.from != "*") in.problem("links", "only the simulator knows \"from\", in a file without steps or engines");
   if (f.network == network_kind::loopback && !f.scenario.links.empty())
     in.problem("links", "processes need \"network\": \"namespaces\" (or \"auto\") beside it");
   names.network = f.network;
   names.shapes_links = !f.scenario.links.empty();
-  if (f.scenario.workload.empty() && f.scenario.faults.empty() && !f.schedule)
+  const auto read_own_steps = [&] {
+    std::vector<scenario_step> steps;
+    in.each("steps", [&](object_reader& step) { steps.push_back(read_step(step, names)); });
+    return steps;
+  };
+  if (!f.scenario.workload.empty() || !f.scenario.faults.empty() || f.schedule || f.scenario.domain) {
+    add_rule_steps(in, f, names, read_own_steps);
+  } else {
     in.require("steps", "a list of objects, or a \"workload\"");
-  else
-    add_rule_steps(in, f, names);
-  in.each("steps", [&](object_reader& step) { f.steps.push_back(read_step(step, names)); });
+    f.steps = read_own_steps();
+  }
   f.shapes_links = names.shapes_links;
 }
 
@@ -339,6 +358,12 @@ void fill_variables(json& value, const variable_lookup& look_up, const std::stri
   value = out + text.substr(at);
 }
 
+json read_object(object_reader& in, const std::string& key) {
+  const auto object = parse_json(in.object_text(key));
+  if (!object) in.problem(key, object.error().detail);
+  return object ? *object : json::object();
+}
+
 sim_path read_path(object_reader& in) {
   sim_path path{0, 0};
   key_reader keys{in};
@@ -354,8 +379,12 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   auto root = original.root();
   const auto values = read_variables(problems, root, variables);
   if (root.is_object()) root.erase("set");
+  scenario_names names;
+  names.is_simulated = runner == scenario_runner::simulator;
+  if (variables.contains("file")) names.given_file = variables.at("file");
   fill_variables(root, [&](const std::string& name, const std::string& path) -> std::optional<json> {
     if (is_filled_later(name)) return {};
+    if (name == "file" && names.given_file && path.ends_with(".command")) return {}; // the step keeps it from the shell
     if (values.contains(name)) return values[name];
     problems.add(path, "no variable \"" + name + "\" in \"set\"" + suggestion(name, keys_of(values)));
     return {};
@@ -375,12 +404,17 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   if (problems.empty()) read_schedule(in, f);
   if (seed) f.seed = seed;
   if (seed) f.schedule.reset(); // it belongs to the seed of the file
-  const bool is_simulated = runner == scenario_runner::simulator;
-  if (const auto* steps = in.find("steps"); problems.empty() && (!is_simulated || (steps && !steps->empty())))
-    read_cluster(in, f, is_simulated);
-  for (const auto* key : {"schedule", "defaults"}) (void)in.find(key);
+  if (problems.empty()) {
+    const auto has_whole_nodes = !names.is_simulated || needs_whole_nodes(document.root());
+    if (has_whole_nodes) read_cluster(in, f, names);
+    if (has_whole_nodes && problems.empty()) check_late_variables(problems, document.root(), names, f);
+    if (!has_whole_nodes) in.object("defaults", read_node_settings);
+    check_rules(problems, document.root(), f);
+  }
+  for (const auto* key : {"steps", "schedule", "defaults"}) (void)in.find(key);
   in.finish();
   if (!problems.empty()) return problems.to_error();
+  for (auto& note : unused_keys(document.root(), f, runner)) f.notes.push_back(std::move(note));
   return f;
 }
 

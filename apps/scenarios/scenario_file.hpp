@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <nlohmann/json.hpp>
+#include <set>
 
 namespace hanse::app {
 
@@ -54,13 +55,16 @@ struct scenario_file {
   std::optional<std::uint64_t> seed = {};                ///< of the schedule and of all random choices
   std::optional<std::vector<sim::action>> schedule = {}; ///< replaces the one that follows from the seed
 
-  // For processes, and for the simulator if the file has steps.
+  std::vector<std::string> notes = {}; ///< what has no effect in this runner
+
+  // For processes, and for the simulator if the file has steps or engines.
   network_kind network = network_kind::loopback;
   bool shapes_links = false;          ///< a step or the start shapes them
   milliseconds timeout{300'000};      ///< for the whole run
   milliseconds ready_timeout{30'000}; ///< for a node to be ready
   std::vector<scenario_node> nodes = {};
-  std::vector<scenario_step> steps = {}; ///< begins with those that follow from the rules of `scenario`
+  std::set<std::string> named_at_start = {}; ///< NODE or NODE/ENGINE, whose identity a configuration needs
+  std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
 };
 
 /// Who will run the scenario. Keys that this runner does not support are errors.
@@ -86,6 +90,9 @@ nlohmann::ordered_json to_json(const scenario_file& file);
 /// Returns the scenario with `nodes` nodes. Groups keep their proportions, with at least one node each.
 /// Precondition: nodes >= s.groups.size().
 sim::scenario with_nodes(sim::scenario s, std::uint32_t nodes);
+
+/// Reads an object with any keys, which is empty if `key` is missing.
+nlohmann::json read_object(object_reader& in, const std::string& key);
 
 /// Reads the latency, loss and rate of a link.
 sim_path read_path(object_reader& in);

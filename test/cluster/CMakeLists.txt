@@ -71,6 +71,21 @@ set_tests_properties(cluster_hosts PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RE
 add_test(NAME cluster_fault_report COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fault_report.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
 
+# With python3. Each says what else it needs, and is skipped without that.
+find_program(HANSE_PYTHON3 python3)
+foreach(name experiments names_as_text networks recipes slurm)
+  set(more)
+  if(name STREQUAL networks)
+    set(more $<TARGET_FILE:other_clock>)
+  endif()
+  add_test(NAME cluster_${name}
+    COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py $<TARGET_FILE:hanse_program> ${more})
+  set_tests_properties(cluster_${name} PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
+  if(NOT HANSE_PYTHON3)
+    set_tests_properties(cluster_${name} PROPERTIES DISABLED ON)
+  endif()
+endforeach()
+
 # With python3-jsonschema; skipped elsewhere.
 add_test(NAME cluster_schema COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/schema.py $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_schema PROPERTIES LABELS cluster SKIP_RETURN_CODE 77)

@@ -37,7 +37,7 @@ for i in 1 2; do
     "StrictModes no" "PermitRootLogin yes" "PidFile none" "SetEnv HOME=$work" >sshd$i
   printf '%s\n' "Host host$i" "HostName 10.0.0.$i" "IdentityFile $work/key" "UserKnownHostsFile $work/known" \
     "StrictHostKeyChecking accept-new" >>ssh_config
-  echo "-F $work/ssh_config host$i # a comment" >>hosts.txt
+  echo "host$i -F $work/ssh_config # a comment" >>hosts.txt
   ip netns exec $here-$i sh -c "mount -t tmpfs tmpfs $work/tmp && exec $(command -v sshd) -D -e -f $work/sshd$i" 2>>sshd.log &
   started+=($!)
 done
@@ -51,11 +51,11 @@ nothing_left() { # of processes and files on the hosts, within some 10 s
   fail "left on the hosts: $(pgrep -af "$work/tmp/hanse-cluster" | cut -c1-200; listed)"
 }
 
-(run "$root/apps/scenarios/demo.json" --hosts hosts.txt --file "$root/README.md" --set calls=20 --report report.json \
+(run "$root/apps/scenarios/demo.json" --hosts hosts.txt --file "$root/README.md" --set calls=20 --set mebibytes=4 --report report.json \
   --logs logs) >said 2>&1 || fail "the demo on hosts: $(cat said sshd.log)"
 cat said
 grep -q '"kind": "hosts"' report.json || fail "not on hosts"
-[ "$(grep -c '"result": "skipped"' report.json)" = 2 ] || fail "not only the steps with content are skipped"
+! grep -q '"result": "skipped"' report.json || fail "steps are skipped"
 grep -q link_up logs/node2.log || fail "the log of a node on a host has not come"
 nothing_left
 

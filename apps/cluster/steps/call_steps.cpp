@@ -90,7 +90,7 @@ struct load_plan {
   std::uint32_t retries = 0;
   milliseconds call_timeout{30'000};
   bool reliable = false;
-  std::filesystem::path history; ///< gets a line for each attempt; empty: none
+  std::string history; ///< gets a line for each attempt; empty: none
 
   /// Returns the number of calls of each caller.
   std::uint64_t calls() const {
@@ -103,15 +103,16 @@ std::int64_t micros_between(steady_time from, steady_time to) {
 }
 
 /// One attempt of a call, which is written to the open file `history` unless that is none.
-control_result attempt(const load_plan& plan, const endpoint& from, const std::string& to, const unique_fd& history,
-                       step_work& w) {
+control_result attempt(const load_plan& plan, const endpoint& from, const std::string& to, steady_time due,
+                       const unique_fd& history, step_work& w) {
   HANSE_TRY(const auto body, w.nodes.fill(plan.body, w.scope));
   step_scope scope{std::min(w.scope.deadline, steady_now() + plan.call_timeout), w.scope.abort};
   step_work alone{w.nodes, scope};
   const auto begin = steady_now();
   auto reply = app::call(alone, from, to, plan.protocol, body, plan.reliable);
   if (!history) return reply;
-  const json line{{"at_us", micros_between(w.nodes.started, begin)},
+  const json line{{"due_us", micros_between(w.nodes.started, due)},
+                  {"at_us", micros_between(w.nodes.started, begin)},
                   {"took_us", micros_between(begin, steady_now())},
                   {"from", from.text()},
                   {"to", plan.to.text()},
@@ -129,7 +130,8 @@ step_result run_load(const load_plan& plan, step_work& w) {
   HANSE_TRY(const auto expect, w.nodes.fill(plan.expect, w.scope));
   unique_fd history;
   if (!plan.history.empty()) {
-    HANSE_TRY(history, open_file(plan.history, O_WRONLY | O_CREAT | O_APPEND));
+    HANSE_TRY(const auto file, w.nodes.fill_text(plan.history, w.scope));
+    HANSE_TRY(history, open_file(file, O_WRONLY | O_CREAT | O_APPEND));
   }
   for (const auto& from : plan.from) w.scope.involve(from.node);
   const auto calls = plan.calls(), all = calls * plan.from.size();
@@ -140,10 +142,10 @@ step_result run_load(const load_plan& plan, step_work& w) {
       const std::chrono::duration<double> after{static_cast<double>(number) / plan.per_second};
       const auto due = begin + std::chrono::duration_cast<steady_time::duration>(after);
       if (w.scope.abort.wait_until(std::min(due, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
-      auto reply = attempt(plan, from, to, history, w);
+      auto reply = attempt(plan, from, to, due, history, w);
       std::uint32_t repeated = 0;
       for (; !reply && repeated < plan.retries && !w.scope.abort.is_set(); ++repeated)
-        reply = attempt(plan, from, to, history, w);
+        reply = attempt(plan, from, to, due, history, w);
       const auto took_us = micros_between(due, steady_now());
       std::lock_guard lock{t.mutex};
       t.repeated += repeated > 0;
@@ -217,13 +219,14 @@ step_action load(step_reader& r) {
 /// Sends a file from a file_sender engine to a file_receiver engine and compares the hashes.
 step_action send_file(step_reader& r) {
   const auto from = r.engine("from"), to = r.engine("to");
-  const std::filesystem::path file = r.in.required_text("file");
+  const auto given = r.in.required_text("file");
   return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto file, w.nodes.fill_text(given, w.scope));
     HANSE_TRY(const auto original, hash_file(file));
     const auto hash = to_hex(original.hash.view());
     HANSE_TRY(const auto sender, w.nodes.identity_of(from, w.scope));
     HANSE_TRY(const auto receiver, w.nodes.identity_of(to, w.scope));
-    HANSE_TRY(const auto there, w.nodes.send_file(file, from.node));
+    HANSE_TRY(const auto there, w.nodes.send_file(file, from.node, w.scope));
     const auto order = json::array({"send_file", there, receiver});
     HANSE_TRY(const auto sent, app::call(w, {from.node, ""}, sender, "file_sender/1.0", order));
     if (sent.at(0) != hash)
@@ -236,8 +239,8 @@ step_action send_file(step_reader& r) {
       copy = w.nodes.directory() / to.node / stat.at(0).get<std::string>();
       return std::string{};
     }));
-    HANSE_CHECK(w.nodes.fetch_file(copy, to.node));
-    HANSE_TRY(const auto arrived, hash_file(copy));
+    HANSE_TRY(const auto fetched, w.nodes.fetch_file(copy, to.node, w.scope));
+    HANSE_TRY(const auto arrived, hash_file(fetched));
     if (arrived.hash != original.hash)
       return error{errc::bad_checksum, "the file that arrived is another one: " + copy.string()};
     return step_outcome{1, compact(sent.at(2)) + " parts, " + size_text(original.size) + ", hash equal"};
@@ -282,6 +285,32 @@ step_action inject(step_reader& r) {
   };
 }
 
+/// Returns the value at `pointer`. Counters of drops that are 0 are not listed. With `may_lack_item`, an item beyond
+/// the end of a list is null. Error: `not_found`, with what there is instead.
+expected<json> value_at(const json& answer, const json::json_pointer& pointer, bool may_lack_item) {
+  if (answer.contains(pointer)) return answer.at(pointer);
+  auto missing = pointer;
+  while (!answer.contains(missing.parent_pointer())) missing.pop_back();
+  const auto above = missing.parent_pointer();
+  const auto& parent = answer.at(above);
+  const auto& key = missing.back();
+  const auto is_index = !key.empty() && key.find_first_not_of("0123456789") == key.npos;
+  if (parent.is_array() && is_index && may_lack_item) return json{};
+  std::vector<std::string> keys;
+  if (parent.is_object())
+    for (const auto& [name, value] : parent.items()) keys.push_back(name);
+  if (above.to_string() == "/drops" && missing == pointer) {
+    if (key == to_string(errc_of(key))) return json(0);
+    return error{errc::not_found, "no reason for drops is called \"" + key + "\"" + suggestion(key, keys)};
+  }
+  const auto hint = suggestion(key, keys);
+  return error{errc::not_found, missing.to_string() + " does not exist" +
+                                    (!hint.empty()       ? hint
+                                     : parent.is_array() ? "; the list has " + std::to_string(parent.size()) + " items"
+                                     : keys.empty()      ? "; " + above.to_string() + " is " + compact(parent)
+                                                         : "; there are " + joined(keys))};
+}
+
 /// Compares a value that a node reports; `wait_until` repeats that until the comparison holds.
 step_action check_value(step_reader& r) {
   const auto waits = r.step.kind == "wait_until";
@@ -289,33 +318,34 @@ step_action check_value(step_reader& r) {
   const auto of =
       r.in.choice("of", {"status", "peers", "engines", "counters", "domain_status", "topic_list", "block_stat"});
   const auto value = r.in.required_text("value");
-  json::json_pointer pointer;
   try {
-    pointer = json::json_pointer{value};
+    (void)json::json_pointer{value};
   } catch (const json::exception&) {
     r.in.problem("value", "expected a JSON pointer like \"/drops/replayed\", found \"" + value + "\"");
   }
   std::string comparison;
-  json than;
+  json given;
   for (const auto* name : {"equals", "differs", "at_least", "at_most"}) {
     const auto* found = r.in.find(name);
     if (!found) continue;
     if (!comparison.empty()) r.in.problem(name, "one comparison only, \"" + comparison + "\" is there already");
     comparison = name;
-    than = *found;
-    if (comparison.starts_with("at_") && !than.is_number())
-      r.in.problem(name, "expected a number, found " + describe(than));
+    given = *found;
+    if (comparison.starts_with("at_") && !given.is_number())
+      r.in.problem(name, "expected a number, found " + describe(given));
   }
   if (comparison.empty()) r.in.problem("", "expected one of the keys equals, differs, at_least or at_most");
   return [=](step_work& w) -> step_result {
-    const auto place = node + " " + of + " " + value + " is ";
+    HANSE_TRY(const auto path, w.nodes.fill_text(value, w.scope));
+    HANSE_TRY(const auto than, w.nodes.fill(given, w.scope));
+    const auto place = node + " " + of + " " + path + " is ";
     std::string found_text;
     const auto look = [&]() -> expected<std::string> {
       HANSE_TRY(const auto answer, w.nodes.ask(node, {{"command", of}}, w.scope));
-      auto found = answer.contains(pointer) ? answer.at(pointer) : json{};
-      found_text = compact(found);
-      // Counters that are 0 are not listed.
-      if (found.is_null() && than.is_number()) found = 0;
+      const auto there = value_at(answer, json::json_pointer{path}, than.is_null());
+      if (!there) return node + " " + of + ": " + there.error().detail;
+      found_text = compact(*there);
+      const auto found = there->is_null() && than.is_number() ? json(0) : *there; // not measured yet
       const bool holds = comparison == "equals"     ? found == than
                          : comparison == "differs"  ? found != than
                          : !found.is_number()       ? false

@@ -2,6 +2,7 @@
 #include "hanse/apps/cluster/steps/steps.hpp"
 
 #include "hanse/apps/commands/domains/domain_file.hpp"
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
 #include "hanse/crypto/keys/private_file.hpp"
@@ -62,6 +63,7 @@ step_action domain_create(step_reader& r) {
         HANSE_TRY(const auto ticket, w.nodes.ticket_of(node));
         HANSE_TRY(const auto advert, parse_ticket(ticket));
         list.push_back(make_introducer(advert));
+        d.introducers.insert(node);
       }
       count += list.size();
       if (instance.empty())
@@ -72,7 +74,7 @@ step_action domain_create(step_reader& r) {
     HANSE_CHECK(check(config));
     d.identity = to_string(config.domain);
     d.ticket = to_ticket(sign(config, *d.owner));
-    const auto base = (w.nodes.directory() / name).string();
+    const auto base = (w.nodes.directory() / file_name_part(name)).string();
     if (psk && d.key_file.empty()) {
       HANSE_TRY(d.key_file, write_key(base + ".psk", random));
       HANSE_TRY(d.wrong_key_file, write_key(base + ".wrong.psk", random));
@@ -100,7 +102,8 @@ step_action domain_join(step_reader& r) {
     json request{{"command", "domain_enter"}, {"advert", domain.ticket}};
     if (!instance.empty()) request["instance"] = instance;
     if (!domain.key_file.empty()) {
-      HANSE_TRY(request["key_file"], w.nodes.send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node));
+      HANSE_TRY(request["key_file"],
+                w.nodes.send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
     }
     HANSE_CHECK(w.nodes.ask(node, request, w.scope));
     return wait_until(w, [&]() -> expected<std::string> {
@@ -120,14 +123,24 @@ step_action domain_join(step_reader& r) {
   };
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
-    for (const auto& node : nodes) {
+    const auto join_as_expected = [&](const std::string& node) -> expected<unit> {
       const auto joined = join(w, node, domain);
       if (!joined && (expect_error.empty() || to_string(joined.code()) != expect_error)) return joined.error();
-      if (expect_error.empty()) continue;
+      if (expect_error.empty()) return ok();
       if (joined) return error{errc::bad_value, node + " joined; expected the error " + expect_error};
       // The node may still be asking other introducers.
       (void)w.nodes.ask(node, {{"command", "domain_leave"}, {"domain", domain.identity}}, w.scope);
+      return ok();
+    };
+    std::vector<std::string> others;
+    for (const auto& node : nodes) { // introducers that join at the same time would each found an instance
+      if (domain.introducers.contains(node))
+        HANSE_CHECK(join_as_expected(node));
+      else
+        others.push_back(node);
     }
+    HANSE_CHECK(
+        run_in_parallel(others.size(), nodes_at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
     return step_outcome{nodes.size(), joined(nodes) + (expect_error.empty() ? "" : " refused: " + expect_error)};
   };
 }
@@ -142,7 +155,8 @@ step_action domain_do(step_reader& r) {
   if (action == "put") request.update({{"key", r.in.required_text("key")}, {"value", r.in.required_text("value")}});
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
-    auto filled = request;
+    HANSE_TRY(auto filled, w.nodes.fill(request, w.scope));
+    if (filled.value("value", json{}).is_number()) filled["value"] = filled["value"].dump(); // ${number}
     filled["domain"] = domain.identity;
     if (!member.empty()) {
       HANSE_TRY(filled["member"], w.nodes.identity_of({member, ""}, w.scope));

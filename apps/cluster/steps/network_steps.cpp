@@ -75,8 +75,9 @@ step_action partition(step_reader& r) {
   if (!rest.empty()) groups.push_back(std::move(rest));
   if (!seen.empty() && groups.size() < 2) r.in.problem("groups", "expected at least two groups of nodes");
   const auto one_way = r.in.flag("one_way");
-  return on_network([=, all = r.names.nodes](network_control& network, step_work&) -> step_result {
+  return on_network([=, all = r.names.nodes](network_control& network, step_work& w) -> step_result {
     HANSE_CHECK(one_way ? network.partition({all}, groups.front()) : network.partition(groups, {}));
+    w.nodes.faults.add("partition");
     if (one_way) return step_outcome{1, "nobody hears " + joined(groups.front())};
     std::string text;
     for (const auto& group : groups) text += (text.empty() ? "" : " | ") + joined(group);

@@ -1,5 +1,6 @@
 // Turns the rules of a scenario into steps for real nodes, as the simulator does in virtual time. The nodes learn of
 // each other, join the domain and subscribe. Then each action happens at its time. In the end, all must agree.
+// The file's own steps come after all this, or beside the actions.
 #include "hanse/apps/cluster/steps/steps.hpp"
 
 #include <algorithm>
@@ -10,43 +11,72 @@ using nlohmann::json;
 
 namespace {
 
-constexpr std::size_t actions_at_once = 32; // a node accepts 16 clients at its control socket
+constexpr std::size_t actions_at_once = 32; // fewer: calls that wait for a fault to end delay the others
 constexpr milliseconds after_schedule{60'000};
 constexpr const char* domain_name = "domain";
-const std::set<std::string> fault_steps{"kill", "restart", "pause", "resume", "partition", "heal"};
+const std::set<std::string> fault_steps{"kill", "restart", "pause", "resume", "partition"};
+const std::set<std::string> set_up_steps{"add",          "domain_create",   "domain_join", "shape_link",
+                                         "spawn_engine", "topic_subscribe", "topic_create"};
+constexpr const char* schedule_name = "work and faults";
+
+using time_span = std::pair<time_ms, time_ms>; ///< begin and end
+
+/// Joins the spans that overlap, so that the end of one fault does not end another.
+std::vector<time_span> merged(std::vector<time_span> spans) {
+  std::ranges::sort(spans);
+  std::vector<time_span> result;
+  for (const auto& span : spans)
+    if (!result.empty() && span.first < result.back().second)
+      result.back().second = std::max(result.back().second, span.second);
+    else
+      result.push_back(span);
+  return result;
+}
+
+/// Returns whether one of `steps`, or of the steps in them, is of this kind.
+bool has_step(const json& steps, const std::string& kind) {
+  return steps.is_array() && std::ranges::any_of(steps, [&](const json& step) {
+           return step.is_object() && (step.value("do", json{}) == kind || has_step(step.value("steps", json{}), kind));
+         });
+}
 
 struct timed_step {
   milliseconds at;
   scenario_step step;
 };
 
-/// Performs each step at its time. A wrong answer ends the schedule at once. Other failures do so only if there are no
-/// faults that could be the reason.
+/// Performs each step at its time. A wrong answer ends the schedule at once, and so does a fault that fails. Other
+/// failures do so only if there are no faults that could be the reason.
 step_result play(const std::vector<timed_step>& steps, bool has_faults, step_work& w) {
   const auto begin = steady_now();
   std::atomic<std::size_t> next[2] = {0, 0}; // faults have their own task, because work may wait until one ends
   std::mutex mutex;
   std::size_t failed = 0;
+  std::atomic<std::size_t> begun = 0;
   std::optional<error> first, wrong;
   run_tasks(1 + std::min(actions_at_once, steps.size()), [&](std::size_t task) {
     for (auto i = next[task == 0]++; i < steps.size(); i = next[task == 0]++) {
       const auto& [at, step] = steps[i];
       if (fault_steps.contains(step.kind) != (task == 0)) continue;
       if (w.scope.abort.wait_until(std::min(begin + at, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
+      ++begun;
       step_scope scope{std::min(w.scope.deadline, steady_now() + step.timeout), w.scope.abort};
       step_work alone{w.nodes, scope};
       const auto done = perform(step, alone);
-      if (done) continue;
+      if (done || (task == 0 && done.code() == errc::not_found)) continue; // a node that is down has no more faults
       std::lock_guard lock{mutex};
       ++failed;
       const error why{done.code(), step.name + " after " + std::to_string(at.count()) + " ms: " + done.error().detail};
       if (!first) first = why;
-      if (!wrong && (done.code() == errc::bad_value || !has_faults)) wrong = why;
+      if (!wrong && (done.code() == errc::bad_value || !has_faults || task == 0)) wrong = why;
       if (wrong) next[0] = next[1] = steps.size();
     }
   });
   if (w.scope.abort.is_set()) return errc::cancelled;
   if (wrong) return *wrong;
+  if (begun < steps.size())
+    return error{errc::timed_out, "the time is up after " + std::to_string(begun) + " of " +
+                                      std::to_string(steps.size()) + " actions; raise \"timeout_s\""};
   return step_outcome{steps.size() - failed,
                       failed == 0 ? "" : std::to_string(failed) + " failed under faults, first " + to_string(*first)};
 }
@@ -56,12 +86,49 @@ public:
   rule_reader(object_reader& in, scenario_file& f, scenario_names& names)
       : in_(in), file_(f), rules_(f.scenario), names_(names) {}
 
-  void run() {
+  void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
     refuse();
     if (!in_.problems().empty()) return;
     add({{"do", "add"}, {"name", "exchange tickets"}, {"shape", rules_.contacts == 0 ? "mesh" : "ring"}});
     if (rules_.domain) add_domain();
-    add_schedule();
+    const auto schedule = read_schedule();
+    if (!in_.has("timeout_s") && schedule) file_.timeout += schedule->timeout;
+    const auto is_beside = schedule && steps_begin_with_faults();
+    if (is_beside) names_.backgrounds.emplace_back(schedule_name);
+    auto own = read_own_steps();
+    auto rest = own.begin();
+    if (is_beside) {
+      for (; rest != own.end() && set_up_steps.contains(rest->kind); ++rest) file_.steps.push_back(*rest);
+      file_.steps.push_back({schedule_name, "background", 0, schedule->timeout, {}, {*schedule}});
+      for (; rest != own.end(); ++rest) file_.steps.push_back(*rest);
+      for (auto& step : file_.steps) // it waits for the schedule, too
+        if (step.kind == "join") step.timeout += schedule->timeout;
+      file_.steps.push_back({"the faults end", "join", 0, schedule->timeout, {}, {}, false, {schedule_name}});
+    } else if (schedule) {
+      file_.steps.push_back(*schedule);
+    }
+    add_checks();
+    file_.steps.insert(file_.steps.end(), rest, own.end());
+  }
+
+private:
+  /// Faults without work are there for the steps. By default they overlap if one of the steps is a load.
+  bool steps_begin_with_faults() {
+    const auto* found = in_.find("steps");
+    const auto steps = found ? *found : json{};
+    const auto are_idle = has_faults_ && rules_.workload.empty() && !steps.empty() && !in_.has("steps_begin");
+    const auto is_beside = are_idle ? has_step(steps, "load") : in_.text("steps_begin") == "with_faults";
+    if (are_idle && !is_beside)
+      file_.notes.emplace_back(
+          "the faults end before the steps begin; with \"steps_begin\": \"with_faults\" they overlap");
+    if (is_beside && !cuts_.empty() && (has_step(steps, "partition") || has_step(steps, "heal")))
+      in_.problem("faults",
+                  "partitions among the faults and among the steps would end each other; keep one of them, or "
+                  "write \"steps_begin\": \"after_faults\"");
+    return is_beside;
+  }
+
+  void add_checks() {
     const auto timeout_s = 1 + rules_.converge_ms / 1000;
     if (rules_.domain)
       add({{"do", "domain_check"},
@@ -73,10 +140,9 @@ public:
       add({{"do", "topic_check"}, {"topic", t.name}, {"nodes", subscribers_of(t)}, {"timeout_s", timeout_s}});
   }
 
-private:
   void refuse(const std::string& place, std::string_view what) {
-    in_.problem(place,
-                "processes cannot do \"" + std::string{what} + "\" yet; `hanse sim run` can, in a file without steps");
+    in_.problem(place, (names_.is_simulated ? "whole nodes" : "processes") + (" cannot do \"" + std::string{what}) +
+                           "\" yet; `hanse sim run` can, in a file without steps or engines");
   }
 
   void refuse() {
@@ -127,19 +193,52 @@ private:
     }
   }
 
-  void add_schedule() {
+  /// Returns the step that performs all actions, unless there are none.
+  std::optional<scenario_step> read_schedule() {
     const auto schedule = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
     for (const auto& a : schedule) translate(a);
-    for (const auto& [when, part] : parts_) {
-      at(when.first, {{"do", "partition"}, {"groups", json::array({part})}});
-      at(when.second, {{"do", "heal"}});
-    }
+    add_outages(crashes_, "kill", "restart");
+    add_outages(pauses_, "pause", "resume");
+    std::set<time_ms> changes;
+    for (const auto& [span, cut] : cuts_) changes.insert({span.first, span.second});
+    for (const auto when : changes) add_partition(when);
     std::ranges::stable_sort(timed_, {}, &timed_step::at);
-    if (timed_.empty()) return;
+    if (timed_.empty()) return std::nullopt;
     const auto end = timed_.back().at;
-    file_.steps.push_back(
-        {"work and faults", "schedule", 0, end + after_schedule,
-         [steps = std::move(timed_), faults = has_faults_](step_work& w) { return play(steps, faults, w); }});
+    return scenario_step{
+        schedule_name, "schedule", 0, end + after_schedule,
+        [steps = std::move(timed_), faults = has_faults_](step_work& w) { return play(steps, faults, w); }};
+  }
+
+  void add_outages(const std::map<std::string, std::vector<time_span>>& outages, const char* begin, const char* end) {
+    for (const auto& [node, spans] : outages)
+      for (const auto& span : merged(spans)) {
+        at(span.first, {{"do", begin}, {"node", node}});
+        at(span.second, {{"do", end}, {"node", node}});
+      }
+  }
+
+  /// Cuts the network as all partitions of this moment do together. Nodes stay together if each treats them alike.
+  void add_partition(time_ms when) {
+    std::map<std::vector<std::set<std::string>>, std::vector<std::string>> alike;
+    for (const auto& node : names_.nodes) {
+      std::vector<std::set<std::string>> unreachable;
+      for (auto& [span, cut] : cuts_)
+        if (span.first <= when && when < span.second) unreachable.push_back(cut[node]);
+      alike[unreachable].push_back(node);
+    }
+    std::vector<std::vector<std::string>> groups;
+    for (auto& [unreachable, group] : alike) groups.push_back(std::move(group));
+    const auto begin = std::ranges::count_if(cuts_, [when](const auto& cut) { return cut.first.first == when; });
+    scenario_step step{"partition", "partition"};
+    step.run = [groups, begin](step_work& w) -> step_result {
+      auto* network = w.nodes.network();
+      if (!network) return step_outcome{0, "", true};
+      HANSE_CHECK(network->partition(groups, {}));
+      w.nodes.faults.add("partition", static_cast<std::uint64_t>(begin));
+      return step_outcome{1, ""};
+    };
+    timed_.push_back({milliseconds{when}, std::move(step)});
   }
 
   void at(time_ms when, json step) { timed_.push_back({milliseconds{when}, read(std::move(step))}); }
@@ -172,13 +271,11 @@ private:
     case kind::publish:
       return at(a.at, {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}});
     case kind::crash:
-      at(a.at, {{"do", "kill"}, {"node", node}});
-      return at(a.at + a.y, {{"do", "restart"}, {"node", node}});
+      return crashes_[node].push_back({a.at, a.at + a.y});
     case kind::pause:
-      at(a.at, {{"do", "pause"}, {"node", node}});
-      return at(a.y, {{"do", "resume"}, {"node", node}});
+      return pauses_[node].push_back({a.at, a.y});
     case kind::block:
-      if (auto& part = parts_[{a.at, a.y}]; std::ranges::find(part, node) == part.end()) part.push_back(node);
+      cuts_[{a.at, a.y}][node].insert(to);
       if (!a.flag) return;
       break;
     case kind::enter: // all have joined at the start
@@ -195,14 +292,16 @@ private:
   scenario_names& names_;
   std::vector<std::string> members_;
   std::vector<timed_step> timed_;
-  std::map<std::pair<time_ms, time_ms>, std::vector<std::string>> parts_; ///< nodes that are cut off, by begin and end
+  std::map<std::string, std::vector<time_span>> crashes_, pauses_;         ///< by node
+  std::map<time_span, std::map<std::string, std::set<std::string>>> cuts_; ///< the nodes that a node cannot reach
   bool has_faults_ = false;
 };
 
 } // namespace
 
-void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names) {
-  rule_reader{in, f, names}.run();
+void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
+                    const std::function<std::vector<scenario_step>()>& read_own_steps) {
+  rule_reader{in, f, names}.run(read_own_steps);
 }
 
 } // namespace hanse::app

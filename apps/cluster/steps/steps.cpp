@@ -22,8 +22,21 @@ std::vector<scenario_step> read_inner_steps(step_reader& r) {
   return steps;
 }
 
+/// Gives a group without a limit of its own the time that its steps may take.
+void allow_for(step_reader& r, const std::vector<scenario_step>& steps) {
+  if (r.in.has("timeout_s")) return;
+  milliseconds sum{0}, longest{0};
+  for (const auto& step : steps) {
+    sum += step.timeout;
+    longest = std::max(longest, step.timeout);
+  }
+  r.step.timeout = std::max(r.step.timeout, r.step.kind == "parallel" ? longest : sum);
+}
+
 step_action parallel(step_reader& r) {
-  return [steps = read_inner_steps(r)](step_work& w) -> step_result {
+  const auto steps = read_inner_steps(r);
+  allow_for(r, steps);
+  return [steps](step_work& w) -> step_result {
     std::vector<step_result> outcomes(steps.size(), errc::internal);
     run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
     step_outcome all{0, "", !steps.empty()};
@@ -44,6 +57,7 @@ step_action background(step_reader& r) {
   r.names.backgrounds.push_back(r.step.name);
   if (!r.in.has("name")) r.in.problem("", "the key \"name\" is missing; expected a name to join by");
   r.step.steps = read_inner_steps(r);
+  allow_for(r, r.step.steps);
   return {};
 }
 
@@ -53,9 +67,21 @@ step_action join(step_reader& r) {
   return {};
 }
 
+step_action wait_a_while(step_reader& r) {
+  r.in.require("duration_ms", "how long to wait");
+  const milliseconds duration{r.in.number("duration_ms", 1, sim::duration_max_ms, 1)};
+  if (!r.in.has("timeout_s")) r.step.timeout += duration;
+  return [duration](step_work& w) -> step_result {
+    const auto end = steady_now() + duration;
+    if (w.scope.abort.wait_until(std::min(end, w.scope.deadline))) return errc::cancelled;
+    if (end > w.scope.deadline) return error{errc::timed_out, "the time is up before the wait; raise \"timeout_s\""};
+    return step_outcome{1, ""};
+  };
+}
+
 const step_kinds& all_kinds() {
   static const auto kinds = [] {
-    step_kinds all{{"parallel", parallel}, {"background", background}, {"join", join}};
+    step_kinds all{{"parallel", parallel}, {"background", background}, {"join", join}, {"wait", wait_a_while}};
     for (auto more : {call_steps(), node_steps(), domain_steps(), topic_steps(), content_steps(), network_steps()})
       all.merge(more);
     return all;
@@ -66,11 +92,18 @@ const step_kinds& all_kinds() {
 } // namespace
 
 step_result perform(const scenario_step& step, step_work& work) {
-  try {
-    return step.run(work);
-  } catch (const std::exception& e) {
-    return error{errc::bad_value, std::string{"a node answered in an unexpected form: "} + e.what()};
-  }
+  static const std::map<std::string, std::string> checks{{"call", "calls"},
+                                                         {"load", "calls"},
+                                                         {"ping", "calls"},
+                                                         {"send_file", "files"},
+                                                         {"content_get", "files"},
+                                                         {"inject", "forgeries"},
+                                                         {"assert", "assertions"},
+                                                         {"wait_until", "assertions"},
+                                                         {"domain_check", "assertions"}};
+  auto outcome = without_exceptions([&] { return step.run(work); });
+  if (outcome && checks.contains(step.kind)) work.nodes.checked.add(checks.at(step.kind), outcome->count);
+  return outcome;
 }
 
 scenario_step read_step(object_reader& in, scenario_names& names) {
@@ -80,7 +113,7 @@ scenario_step read_step(object_reader& in, scenario_names& names) {
   step.kind = in.required_choice("do", known);
   step.line = in.problems().document().line_of(in.path());
   step.name = in.text("name", step.kind);
-  step.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 30)};
+  step.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 30 * patience_for(names.nodes.size()))};
   if (const auto* kind = in.find("do"); kind && *kind == step.kind) {
     step_reader reader{in, names, step};
     step.run = all_kinds().at(step.kind)(reader);

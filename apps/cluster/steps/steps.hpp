@@ -12,7 +12,8 @@ struct step_work {
   step_scope& scope;
 };
 
-/// Performs a step that has a `run`. Throws nothing. If a node's answer has an unexpected form, the step fails.
+/// Performs a step that has a `run`, and counts what it checked. Throws nothing. If a node's answer has an unexpected
+/// form, the step fails.
 step_result perform(const scenario_step& step, step_work& work);
 
 /// The names that steps may use, to check them while they are read.
@@ -23,7 +24,16 @@ struct scenario_names {
   network_kind network = network_kind::loopback;
   bool shapes_links = false;
   bool is_simulated = false;
+  std::optional<std::string> given_file; ///< the variable "file", if the command line sets it
 };
+
+/// Returns the factor by which default time limits grow in a cluster of this size.
+constexpr std::uint64_t patience_for(std::size_t nodes) {
+  return 1 + nodes / 25;
+}
+
+/// Steps work with this many nodes at once. More: an introducer has more handshakes under way, of which it allows 64.
+inline constexpr std::size_t nodes_at_once = 16;
 
 /// An engine or node of the cluster or, where a step names a domain, any member of the domain.
 struct step_receiver {
@@ -69,8 +79,10 @@ private:
 
 scenario_step read_step(object_reader& in, scenario_names& names);
 
-/// Adds the steps that follow from the work, the faults and the schedule of a scenario.
-void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names);
+/// Adds the steps that follow from the domain, the work, the faults and the schedule of a scenario, and among them
+/// those that `read_own_steps` returns.
+void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
+                    const std::function<std::vector<scenario_step>()>& read_own_steps);
 
 using step_kinds = std::map<std::string, step_action (*)(step_reader&)>;
 step_kinds call_steps();

@@ -103,6 +103,7 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
       p.got.insert(number);
       t.events.delivered(p.index, 0, number, t.nodes.at(e.at("body").at(0).get<std::string>()).index, 0);
     }
+    w.nodes.checked.add("deliveries", answer.at("events").size());
     if (const auto& wrong = t.judge.verdict()) return error{errc::bad_value, wrong->text};
     if (answer.at("events").empty()) return ok();
   }

@@ -1,6 +1,7 @@
 // hanse sim compare: runs variants of a scenario under the same seeds, and shows which figures differ significantly.
 #include "hanse/apps/commands/command.hpp"
 
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/sim/plots.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
@@ -66,7 +67,8 @@ std::string text_of(const estimate& e) {
 expected<nlohmann::json> changed(nlohmann::json scenario, const std::string& variant) {
   if (variant.ends_with(".json")) {
     HANSE_TRY(const auto text, read_text_file(variant, scenario_size_max));
-    scenario.merge_patch(nlohmann::json::parse(text));
+    HANSE_TRY(const auto patch, json_document::parse(text, variant, scenario_size_max));
+    scenario.merge_patch(patch.root());
     return scenario;
   }
   std::istringstream parts{variant};
@@ -80,18 +82,19 @@ expected<nlohmann::json> changed(nlohmann::json scenario, const std::string& var
     std::string path = "/" + part.substr(0, equals);
     std::ranges::replace(path, '.', '/');
     const auto value = part.substr(equals + 1);
-    auto parsed = nlohmann::json::parse(value, nullptr, false);
-    scenario[nlohmann::json::json_pointer{path}] = parsed.is_discarded() ? nlohmann::json(value) : std::move(parsed);
+    auto parsed = parse_json(value);
+    scenario[nlohmann::json::json_pointer{path}] = parsed ? *std::move(parsed) : nlohmann::json(value);
   }
   return scenario;
 }
 
 expected<sim::scenario> scenario_of(const compare_arguments& a, const std::string& variant) {
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
+  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   try {
-    HANSE_TRY(const auto document, changed(nlohmann::json::parse(text), variant));
+    HANSE_TRY(const auto document, changed(original.root(), variant));
     HANSE_TRY(auto file, parse_scenario(document.dump(1), a.scenario, scenario_runner::simulator));
-    if (!file.steps.empty()) return error{errc::bad_config, "a comparison needs a scenario without steps"};
+    if (!file.nodes.empty()) return error{errc::bad_config, "a comparison needs a scenario without steps or engines"};
     return std::move(file.scenario);
   } catch (const nlohmann::json::exception& e) {
     return error{errc::bad_config, variant + ": " + e.what()};
@@ -133,7 +136,7 @@ void compare(command_context& c, const compare_arguments& a) {
   for (std::size_t i = 0; i < results.size(); ++i)
     for (const auto& [name, values] : results[i])
       for (std::size_t seed = 0; seed < values.size(); ++seed)
-        csv += '"' + a.variants[i] + "\"," + std::to_string(a.from_seed + seed) + ',' + name + ',' +
+        csv += csv_field(a.variants[i]) + ',' + std::to_string(a.from_seed + seed) + ',' + name + ',' +
                text_of(values[seed]) + '\n';
 
   std::vector<std::string> headings{"mean of " + std::to_string(a.seeds) + " seeds"};

@@ -2,6 +2,7 @@
 // results with the papers' figures. docs/guide/reproduce.md names the source of each figure.
 #include "hanse/apps/commands/command.hpp"
 
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/sim/plots.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
@@ -265,7 +266,7 @@ void reproduce(command_context& c, reproduce_arguments a) {
     const auto tolerance = f.original ? digits(f.tolerance) : "";
     if (verdict == "differs") c.exit_code = exit_failed;
     table.add({f.name, original, digits(f.ours), tolerance, verdict});
-    csv += '"' + f.name + "\"," + original + ',' + digits(f.ours) + ',' + tolerance + ',' + verdict + '\n';
+    csv += csv_field(f.name) + ',' + original + ',' + digits(f.ours) + ',' + tolerance + ',' + verdict + '\n';
     rows.push_back({{"figure", f.name},
                     {"original", f.original ? nlohmann::json(*f.original) : nlohmann::json(nullptr)},
                     {"ours", f.ours},

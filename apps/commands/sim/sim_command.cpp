@@ -1,5 +1,6 @@
 // hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is hanse/sim.
 #include "hanse/apps/cluster/cluster_run.hpp"
+#include "hanse/apps/commands/quoting.hpp"
 #include "hanse/apps/commands/sim/check_command.hpp"
 #include "hanse/apps/commands/stop_signals.hpp"
 #include "hanse/apps/commands/text_file.hpp"
@@ -51,6 +52,9 @@ nlohmann::json json_of(const sim_report& r) {
                      {"seconds", r.seconds},
                      {"events_per_second", r.events_per_second()},
                      {"virtual_seconds_per_second", r.virtual_per_second()},
+                     {"faults", r.result.faults},
+                     {"checked", r.result.checked},
+                     {"notes", r.file.notes},
                      {"counters", r.result.counters}};
   if (const auto& v = r.result.violation)
     out["violation"] = {
@@ -60,8 +64,9 @@ nlohmann::json json_of(const sim_report& r) {
 
 void print_report(std::ostream& out, const sim_report& r) {
   const auto& result = r.result;
-  out << r.file.scenario.name << ": " << r.file.scenario.node_count() << " nodes, seed " << r.file.seed.value_or(0)
-      << ", " << (result.real_signatures ? "real signatures" : "stand-ins for signatures") << "\n";
+  out << printable(r.file.scenario.name) << ": " << r.file.scenario.node_count() << " nodes, seed "
+      << r.file.seed.value_or(0) << ", " << (result.real_signatures ? "real signatures" : "stand-ins for signatures")
+      << "\n";
   out << "trace hash " << to_hex(result.trace_hash.view()) << "\n";
   out << "simulated " << rounded(static_cast<double>(result.virtual_ms) / 1000) << " s in "
       << duration_text(static_cast<std::uint64_t>(r.seconds * 1e6)) << " (" << rounded(r.virtual_per_second())
@@ -71,6 +76,8 @@ void print_report(std::ostream& out, const sim_report& r) {
   if (!result.violation && !result.interrupted)
     out << "every invariant held; everything had settled " << rounded(static_cast<double>(result.converged_ms) / 1000)
         << " s after the faults ended\n";
+  out << "Faults: " << sim::counts_text(result.faults) << ". Checked: " << sim::counts_text(result.checked) << ".\n";
+  for (const auto& note : r.file.notes) out << "Note: " << note << '\n';
   text_table table{{"counter", ">"}};
   for (const auto& [name, value] : result.counters)
     if (value > 0) table.add({name, std::to_string(value)});
@@ -88,7 +95,7 @@ void print_failure(std::ostream& out, const scenario_file& file, const sim::shru
     out << "  " << sim::describe(small.schedule[i], file.scenario) << "\n";
   if (small.schedule.size() > shown_actions_max)
     out << "  … and " << small.schedule.size() - shown_actions_max << " more\n";
-  if (!written.empty()) out << "Replay it: hanse sim run " << written.string() << " --trace trace.txt\n";
+  if (!written.empty()) out << "Replay it: hanse sim run " << shell_word(written.string()) << " --trace trace.txt\n";
 }
 
 struct run_arguments : cluster_arguments {
@@ -130,7 +137,8 @@ void report_failure(command_context& c, const sim_report& failed, const std::str
   const auto small = sim::shrink(file.scenario, *file.seed, std::move(schedule), options);
   file.schedule = small.schedule;
   const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
-  const auto written = replace_file(path, to_json(file).dump(1) + "\n");
+  const auto written =
+      replace_file(path, to_json(file).dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
   if (small.result.violation) print_failure(c.err, file, small, written ? path : fs::path{});
   if (!written) c.fail("write the failing schedule", written.error());
   c.exit_code = exit_failed;
@@ -143,15 +151,16 @@ void write_trace(command_context& c, const std::string& file, const sim::trace_l
     log.write_chrome(out, names);
   else
     log.write_text(out, names);
-  out.flush();
+  out.close();
   if (!out) c.fail("write the trace", {errc::io_error, file});
 }
 
 void run_command(command_context& c, const run_arguments& a) {
   auto file = read_scenario(c, a, scenario_runner::simulator);
   if (!file) return;
-  if (!file->steps.empty()) {
-    if (a.nodes != 0 || !a.trace.empty()) return c.usage_error("--nodes and --trace need a scenario without steps");
+  if (!file->nodes.empty()) {
+    if (a.nodes != 0 || !a.trace.empty())
+      return c.usage_error("--nodes and --trace need a scenario without steps or engines");
     return run_cluster(c, a, *file, scenario_runner::simulator);
   }
   if (a.nodes != 0) {
@@ -179,7 +188,7 @@ void run_command(command_context& c, const run_arguments& a) {
   const auto report = timed_run(std::move(*file), options);
   c.print(json_of(report), [&] { print_report(c.out, report); });
   if (!a.report.empty())
-    if (auto written = replace_file(a.report, json_of(report).dump(2) + "\n"); !written)
+    if (auto written = replace_file(a.report, to_line(json_of(report), 2) + "\n"); !written)
       c.fail("write the report", written.error());
   if (!a.trace.empty()) write_trace(c, a.trace, log, report.file.scenario);
   if (report.result.interrupted) c.exit_code = exit_failed;

@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+"""A scenario does what it says or is refused, and its report counts what happened. Usage: experiments.py HANSE"""
+import json
+from pathlib import Path
+
+from scenario_kit import ECHO, Case, main
+
+TWO = [{"name": "a"}, {"name": "b", "engines": ECHO}]
+ADD = {"do": "add"}
+
+
+def load(**more):
+    return {"do": "load", "from": ["a"], "to": "b/e", "protocol": "echo/1.0", "body": ["x"], "per_second": 10, "seconds": 4,
+            "failed_max": 1000, "call_timeout_ms": 90, "history": "calls.jsonl", **more}
+
+
+def history():
+    return [json.loads(line) for line in Path("calls.jsonl").read_text().splitlines()]
+
+
+def outage():
+    """Returns the calls that failed, in tenths of a second since the first call."""
+    calls = history()
+    first = min(call["due_us"] for call in calls)
+    return {round((call["due_us"] - first) / 1e5) for call in calls if call["error"]}
+
+
+def protocols(*faults, **more):
+    return {"nodes": [{"name": "n", "count": 3}], "duration_ms": 2000, "signatures": "cheap", "faults": faults, **more}
+
+
+class Faults(Case):
+    def test_a_fault_that_can_never_happen_is_refused(self):
+        for fault, why in [({"do": "crash"}, '"per_minute" or "at_ms"'), ({"do": "crash", "at_ms": [2000]}, '"at_ms"'),
+                           ({"do": "loss", "at_ms": [5]}, '"permille"'),
+                           ({"do": "pause", "at_ms": [5], "length_ms": 0}, '"length_ms"'),
+                           ({"do": "pause", "per_minute": 60, "from_ms": 3000}, '"from_ms"')]:
+            for runner in ("sim", "cluster"):
+                self.assertRegex(self.run_scenario(runner, protocols(fault), status=1)["said"], "never happen.*" + why)
+        self.refused("this work can never happen", protocols(workload=[{"from_ms": 2000}]))
+
+    def test_a_rate_of_zero_turns_a_fault_off_and_the_report_says_so(self):
+        report = self.run_scenario("sim", protocols({"do": "crash", "per_minute": 0}))
+        self.assertEqual(report["faults"], {"crash": 0})
+        self.assertIn("Faults: crash 0.", report["said"])
+
+    def test_the_protocol_simulator_counts_faults_and_checked_messages(self):
+        report = self.run_scenario("sim", protocols(
+            {"do": "crash", "at_ms": [1990]}, {"do": "partition", "at_ms": [100, 700], "length_ms": 200},
+            {"do": "loss", "permille": 300}, workload=[{"per_minute": 300}]))
+        counters = report["counters"]
+        self.assertEqual(report["faults"], {"crash": 1, "partition": 2, "loss": counters["payloads_lost"]})
+        self.assertEqual(counters["starts"], 4)
+        self.assertEqual(report["checked"], {"messages": counters["delivered"]})
+
+    def test_keys_without_effect_are_named(self):
+        report = self.run_scenario("sim", protocols({"do": "pause", "at_ms": [5, 9000], "permille": 5},
+                                                    defaults={"config": {"log": {"level": "debug"}}}))
+        self.assertEqual([note.split()[0] for note in report["notes"]],
+                         ["faults[0].permille", "faults[0].at_ms", "defaults.config"])
+
+    def test_faults_hit_a_load(self):
+        scenario = {"nodes": TWO, "duration_ms": 4000, "steps": [ADD, load()],
+                    "faults": [{"do": "crash", "from": "b", "at_ms": [1000], "length_ms": 1000}]}
+        report = self.run_scenario("sim", scenario)
+        self.assertLessEqual(set(range(11, 19)), outage())
+        self.assertFalse(set(range(9)) & outage())
+        self.assertEqual((report["faults"], report["checked"]), ({"crash": 1}, {"calls": 40 - len(outage())}))
+        Path("calls.jsonl").unlink()
+        self.run_scenario("sim", {**scenario, "steps_begin": "after_faults", "steps": [ADD, load(failed_max=0)]})
+
+    def test_steps_follow_a_workload_unless_the_file_says_otherwise(self):
+        scenario = {"nodes": TWO, "duration_ms": 2000, "workload": [{}], "steps": [load(seconds=2)],
+                    "faults": [{"do": "pause", "from": "b", "at_ms": [500], "length_ms": 500}]}
+        self.run_scenario("sim", scenario)
+        self.assertFalse(outage())
+        Path("calls.jsonl").unlink()
+        self.run_scenario("sim", {**scenario, "steps_begin": "with_faults"})
+        self.assertIn(7, outage())
+
+    def test_the_end_of_one_fault_does_not_end_another(self):
+        for kind, count in (("partition", 2), ("crash", 1), ("pause", 1)):
+            Path("calls.jsonl").unlink(missing_ok=True)
+            report = self.run_scenario("sim", {"nodes": TWO, "steps": [ADD, load()], "faults": [
+                {"do": kind, "from": "b", "at_ms": [500], "length_ms": 2500},
+                {"do": kind, "from": "b", "at_ms": [1000], "length_ms": 500}]})
+            self.assertLessEqual(set(range(6, 29)), outage(), kind)
+            self.assertEqual(report["faults"], {kind: count})
+
+    def test_a_schedule_that_is_cut_short_fails(self):
+        self.refused("the time is up after", {"nodes": TWO, "timeout_s": 1, "faults": [{"do": "crash", "at_ms": [5000]}]})
+
+    def test_a_link_that_loses_everything_delivers_nothing(self):
+        report = self.run_scenario("sim", {"nodes": TWO, "steps": [
+            ADD, {"do": "shape_link", "loss_permille": 1000}, load(seconds=1, call_timeout_ms=5000)]})
+        self.assertEqual(report["checked"], {"calls": 0})
+
+
+class Engines(Case):
+    def test_engines_and_plugins_run_without_steps(self):
+        faults = [{"do": "crash", "at_ms": [100], "length_ms": 100}]
+        self.refused("no_such_type", {"nodes": [{"name": "n", "engines": [{"name": "e", "type": "no_such_type"}]}],
+                                      "faults": faults})
+        self.refused("missing.so", {"nodes": [{"name": "n"}], "defaults": {"config": {"plugins": ["missing.so"]}},
+                                    "faults": faults})
+        self.assertEqual(sum(node["starts"] for node in self.run_scenario("sim", {"nodes": TWO, "faults": faults})["nodes"]), 3)
+
+    def test_parameters_get_the_identities_of_nodes_and_engines(self):
+        journal = {"name": "j", "type": "journal", "parameters": {"file": f"{self.work}/${{identity:a}}+${{identity:b/e}}"}}
+        for runner in ("sim", "cluster"):
+            report = self.run_scenario(runner, {"nodes": [{"name": "a", "engines": [journal]}, TWO[1]], "steps": [
+                {"do": "call", "from": "a", "to": "a/j", "protocol": "journal/1.0", "body": ["append", 1]},
+                {"do": "assert", "node": "b", "of": "engines", "value": "/engines/0/identity", "equals": "${identity:b/e}"}]})
+            (file,) = self.work.glob(report["nodes"][0]["identity"] + "+hk1*")
+            self.assertIn(file.name.split("+")[1], report["said"])
+
+    def test_a_domain_beside_steps_is_joined(self):
+        self.run_scenario("sim", {"nodes": TWO, "domain": {"introducers": 1}, "steps": [
+            {"do": "assert", "node": "b", "of": "domain_status", "value": "/domains/0/members", "equals": 2}]})
+
+
+class Steps(Case):
+    def test_a_path_that_does_not_exist_fails(self):
+        def check(of, value, kind="assert", **comparison):
+            return {"nodes": [{"name": "a"}], "steps": [{"do": kind, "node": "a", "of": of, "value": value, "timeout_s": 1,
+                                                         **comparison}]}
+        self.refused('/linkz does not exist; did you mean "links"?', check("status", "/linkz", at_most=0))
+        self.refused("/linkz does not exist", check("status", "/linkz", "wait_until", differs=5))
+        self.refused('no reason for drops is called "bad_signatur"', check("counters", "/drops/bad_signatur", equals=0))
+        self.refused("the list has 0 items", check("peers", "/peers/0/queued", equals=0))
+        self.run_scenario("sim", check("peers", "/peers/0", equals=None))
+        report = self.run_scenario("sim", check("counters", "/drops/bad_signature", equals=0))
+        self.assertEqual(report["checked"], {"assertions": 1})
+
+    def test_variables_without_a_value_are_refused(self):
+        for text, step in [('no node is called "c"', load(body=["${identity:c}"])),
+                           ('no engine is called "f"', load(body=["${identity:b/f}"])),
+                           ('no domain is called "d"', load(body=["${domain:d}"])),
+                           ("cannot use other variables", load(body=["${outer}"])),
+                           ("this key is read before", {"do": "domain_create", "domain": "${number}", "introducers": ["a"]})]:
+            self.refused(text, {"set": {"outer": "${inner}"}, "nodes": TWO, "steps": [step]})
+        self.refused("no domain exists when the nodes start", {"steps": [ADD], "nodes": [
+            {"name": "a", "engines": [{**ECHO[0], "parameters": {"in": "${domain:d}"}}]}]})
+
+    def test_a_step_waits(self):
+        report = self.run_scenario("sim", {"nodes": [{"name": "a"}], "steps": [{"do": "wait", "duration_ms": 45000}]})
+        self.assertEqual(report["steps"][1]["elapsed_us"], 45_000_000)
+
+    def test_the_history_gives_the_latencies_of_the_report(self):
+        report = self.run_scenario("sim", {"nodes": TWO, "links": [{"latency_ms": 100}], "steps": [
+            ADD, load(seconds=1, at_once=1, call_timeout_ms=5000)]})
+        waited = max(call["at_us"] + call["took_us"] - call["due_us"] for call in history())
+        self.assertAlmostEqual(waited, report["steps"][2]["figures"]["max_us"], delta=1)
+        self.assertGreater(waited, 4 * max(call["took_us"] for call in history()))
+
+    def test_a_command_ends_at_its_timeout(self):
+        self.refused("did not end in time", {"nodes": [{"name": "a"}], "steps": [
+            {"do": "run", "command": "sleep 600", "timeout_s": 1}]}, "cluster")
+
+
+main()
