@@ -220,7 +220,7 @@ expected<unit> restore(const fs::path& backup, const fs::path& directory) {
   HANSE_CHECK(make_private_directory(directory));
   HANSE_CHECK(make_private_directory(config.data_dir));
   for (const auto& [name, place] : files)
-    if (fs::copy(backup / name, place, failed); failed)
+    if (fs::copy(backup / name, place, fs::copy_options::recursive, failed); failed)
       return error{errc::io_error, place.string() + ": " + failed.message()};
   return ok();
 }

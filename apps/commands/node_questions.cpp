@@ -3,6 +3,7 @@
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
+#include "hanse/apps/control/body_text.hpp"
 #include "hanse/apps/watch/observer.hpp"
 
 #include <cmath>
@@ -190,10 +191,7 @@ void add_send(CLI::App& program, command_context& context) {
         "An identity, or the name of an engine, node, domain or topic known there, or NODE/ENGINE")
       ->required();
   s.add("--protocol", "protocol", "NAME/VERSION")->required();
-  s.add_json("--body", "body", json::value_t::array,
-             "a JSON list with the handler's arguments, such as '[\"add\", 3, 4]'",
-             "A JSON list with the handler's arguments; @FILE or - reads it")
-      ->required();
+  s.add_body();
   s.add("--from", "from", "A local engine to send from; by default the node itself");
   auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
   s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
@@ -212,6 +210,14 @@ void add_inject(CLI::App& program, command_context& context) {
   i.add<std::uint32_t>("--count", "count", "How many to send; by default one")->check(CLI::Range(1, 100'000));
 }
 
+/// Returns the value of an option, or for "@FILE" and "-" the text of that file.
+std::string text_of_option(const std::string& option, const std::string& given) {
+  if (given != "-" && !given.starts_with('@')) return given;
+  auto content = read_text_file(given == "-" ? "-" : given.substr(1), control_line_max);
+  if (!content) throw CLI::ValidationError{option + ": " + to_string(content.error())};
+  return *std::move(content);
+}
+
 } // namespace
 
 void print_members(command_context& c, const json& answer) {
@@ -225,18 +231,29 @@ void print_members(command_context& c, const json& answer) {
   }
 }
 
+void request_command::add_body() {
+  auto* handler = app_->add_option("--handler", "The handler that the message is for, if several fit")->expected(1);
+  const auto take = [r = request_, handler](const std::string& given) {
+    const auto body =
+        body_from_text(text_of_option("--body", given), handler->empty() ? "" : handler->results().back());
+    if (!body)
+      throw CLI::ValidationError{"--body is a JSON list with the handler's arguments, such as '[\"add\", 3, 4]': " +
+                                 body.error().detail};
+    (*r)["msgpack"] = to_hex(*body);
+  };
+  app_->add_option_function<std::string>(
+          "--body", take,
+          "A JSON list with the handler's arguments; bytes are {\"$bytes\": \"01ff\"}; @FILE or - reads it")
+      ->required();
+}
+
 CLI::Option* request_command::add_json(const std::string& option, const std::string& key, json::value_t type,
                                        const std::string& what, const std::string& about) {
   const auto take = [r = request_, option, key, type, what](const std::string& given) {
-    auto text = given;
-    if (given == "-" || given.starts_with('@')) {
-      const auto content = read_text_file(given == "-" ? "-" : given.substr(1), control_line_max);
-      if (!content) throw CLI::ValidationError{option + ": " + to_string(content.error())};
-      text = *content;
-    }
-    auto value = json::parse(text, nullptr, false);
-    if (value.type() != type) throw CLI::ValidationError{option + " is " + what};
-    (*r)[key] = std::move(value);
+    auto value = parse_json(text_of_option(option, given));
+    if (!value) throw CLI::ValidationError{option + " is " + what + ": " + to_string(value.error())};
+    if (value->type() != type) throw CLI::ValidationError{option + " is " + what};
+    (*r)[key] = *std::move(value);
   };
   return app_->add_option_function<std::string>(option, take, about);
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/apps/commands/command.hpp"
+#include "hanse/apps/control/body_text.hpp"
 
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
@@ -45,7 +46,10 @@ public:
       : app_(parent.add_subcommand(name, about)), request_(std::make_shared<nlohmann::json>(std::move(request))) {
     app_->footer("Example:\n  " + example);
     app_->callback([&c, doing, r = request_, show = std::move(show)] {
-      if (const auto answer = c.ask(doing, *r, std::chrono::seconds{15})) c.print(*answer, [&] { show(c, *answer); });
+      auto answer = c.ask(doing, *r, std::chrono::seconds{15});
+      if (!answer) return;
+      if (r->contains("msgpack")) spell_out_body(*answer, "reply");
+      c.print(*answer, [&] { show(c, *answer); });
     });
   }
 
@@ -64,6 +68,8 @@ public:
   /// An option that takes JSON of this type. `what` names the type in an error message.
   CLI::Option* add_json(const std::string& option, const std::string& key, nlohmann::json::value_t type,
                         const std::string& what, const std::string& about);
+  /// The options --body and --handler, which become the member "msgpack".
+  void add_body();
 
   CLI::App* operator->() const noexcept { return app_; }
 

@@ -13,12 +13,13 @@ expected<unit> control_request::check() {
 }
 
 control_result control_backend::answer(std::string_view line, int file, std::function<bool(nlohmann::json)> progress,
-                                       line_channel* program) {
+                                       bool is_program, request_input input) {
   const auto document = json_document::parse(line, "", control_line_max);
   if (!document) return error{errc::bad_value, document.error().detail};
   problem_list problems{*document};
   object_reader in{problems, document->root(), ""};
   const auto name = in.required_text("command");
+  if (in.has("channel")) in.number("channel", 1, INT64_MAX, 0); // the connection has dealt with it
   if (!problems.empty()) return error{errc::bad_value, problems.to_error().detail};
   const auto found = commands.find(name);
   if (found == commands.end()) {
@@ -26,11 +27,11 @@ control_result control_backend::answer(std::string_view line, int file, std::fun
     for (const auto& [known, command] : commands) names.push_back(known);
     return error{errc::bad_value, "unknown command \"" + name + "\"" + suggestion(name, names)};
   }
-  if (program && !found->second.for_programs)
+  if (is_program && !found->second.for_programs)
     return error{errc::permission_denied, "\"" + name + "\" is for the node's owner, at its control socket"};
   control_request request{in, file};
   if (progress) request.progress = [name, progress](const json& line) { return progress(with_old_keys(name, line)); };
-  request.program = program;
+  request.input = std::move(input);
   try {
     HANSE_TRY(auto answer, found->second.answer(request));
     return with_old_keys(name, std::move(answer));
@@ -52,9 +53,14 @@ errc errc_of(std::string_view name) noexcept {
   return errc::internal;
 }
 
-std::string encode_reply(const control_result& result) {
-  if (!result) return to_line({{"done", true}, {"ok", false}, {"error", to_json(result.error())}});
-  return to_line({{"done", true}, {"ok", true}, {"result", *result}});
+std::string encode_reply(const control_result& result, std::uint64_t channel) {
+  json line{{"done", true}, {"ok", result.has_value()}};
+  if (result)
+    line["result"] = *result;
+  else
+    line["error"] = to_json(result.error());
+  if (channel != 0) line["channel"] = channel;
+  return to_line(line);
 }
 
 std::optional<control_result> decode_reply(const std::string& line) {

@@ -1,6 +1,8 @@
 // See control_client.hpp. The deadline covers connecting, writing and waiting together.
 #include "hanse/apps/control/control_client.hpp"
 
+#include "hanse/apps/control/body_text.hpp"
+
 #include <cstdlib>
 
 namespace hanse::app {
@@ -11,6 +13,15 @@ namespace fs = std::filesystem;
 std::string environment(const char* name) {
   auto* value = std::getenv(name);
   return value ? value : "";
+}
+
+/// Rewrites a request with the key "msgpack" for a node of version 0.2, which takes bodies only as plain JSON.
+control_result with_json_body(nlohmann::json request) {
+  if (request["msgpack"].is_string()) spell_out_body(request, "body");
+  request.erase("msgpack");
+  if (to_line(request).find(R"({"$)") == std::string::npos) return request;
+  return error{errc::unsupported_version,
+               R"(a node of version 0.2 knows neither --handler nor spellings such as "$bytes"; upgrade the node)"};
 }
 
 } // namespace
@@ -31,6 +42,14 @@ expected<control_session> control_session::open(const fs::path& place, const sto
 
 control_result control_session::ask(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                                     const progress_watch& on_progress) {
+  auto result = exchange(request, timeout, file, on_progress);
+  if (result || result.error().detail.find("msgpack: unknown key") == std::string::npos) return result;
+  HANSE_TRY(const auto older, with_json_body(request));
+  return exchange(older, timeout, file, on_progress);
+}
+
+control_result control_session::exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
+                                         const progress_watch& on_progress) {
   auto deadline = steady_now() + timeout;
   if (!node_.empty() && file != -1)
     return error{errc::bad_value, "content needs the node's own control socket; log in to its machine"};
@@ -40,7 +59,9 @@ control_result control_session::ask(const nlohmann::json& request, std::chrono::
                                              {"node", node_},
                                              {"request", request},
                                              {"timeout_ms", std::max<std::int64_t>(1, timeout.count() * 9 / 10)}});
-  if (line.size() > control_line_max) return error{errc::too_long, "the request is over 2 MiB"};
+  if (line.size() > control_line_max)
+    return error{errc::too_long,
+                 "the request is over " + std::to_string(control_line_max >> 20) + " MiB; send larger data as content"};
   // A node with too many clients answers before it reads the request. Then the write fails, but the answer is there.
   auto written = channel_.write_line(std::move(line), deadline, file);
   if (!written && written.error() != errc::link_closed) return written.error();

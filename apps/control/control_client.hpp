@@ -26,6 +26,9 @@ public:
 private:
   control_session(line_channel channel, std::string node) : channel_(std::move(channel)), node_(std::move(node)) {}
 
+  control_result exchange(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
+                          const progress_watch& on_progress);
+
   line_channel channel_;
   std::string node_; ///< the node that the one at the socket asks; empty: the one at the socket answers
 };

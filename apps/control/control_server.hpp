@@ -2,24 +2,33 @@
 // waits does not hold up others. Clients, line lengths and idle time are bounded.
 #pragma once
 
-#include "hanse/apps/control/control_backend.hpp"
-#include "hanse/apps/control/line_channel.hpp"
+#include "hanse/apps/control/control_connection.hpp"
 
 #include <list>
 #include <thread>
+#include <vector>
 
 namespace hanse::app {
+
+/// Returns `control_clients_max`, or less if so many clients could use up the descriptors of this process.
+std::size_t control_clients_allowed();
 
 /// Threads run from `start` to the destructor.
 class control_server {
 public:
   /// Listens at `socket`. `backend` must outlive the server. With `for_programs`, clients may use only the commands for
-  /// programs. Errors: those of `listen_local`.
+  /// programs. Otherwise, `control_reserve_max` clients beyond `clients_max` get one request answered each, so that
+  /// subscribers cannot lock the operator out. Errors: those of `listen_local`.
   static expected<std::unique_ptr<control_server>> start(const std::filesystem::path& socket, control_backend& backend,
-                                                         bool for_programs = false);
+                                                         bool for_programs = false,
+                                                         std::size_t clients_max = control_clients_allowed());
+
+  /// Makes the socket appear in `directory`, too. A container that mounts that directory also sees the socket of the
+  /// node's next run. Errors: `bad_permissions`, `io_error`.
+  expected<unit> link_into(const std::filesystem::path& directory);
 
   /// Stops taking requests, without waiting. Requests under way are still answered.
-  void stop() noexcept { stop_.set(); }
+  void stop() noexcept { service_.stop.set(); }
 
   /// Stops, waits for the requests under way and removes the socket.
   ~control_server();
@@ -28,20 +37,19 @@ private:
   struct client {
     std::thread thread;
     std::atomic<bool> finished = false;
+    bool is_in_reserve = false;
   };
 
-  control_server(std::filesystem::path socket, control_backend& backend, bool for_programs)
-      : path_(std::move(socket)), backend_(backend), for_programs_(for_programs) {}
+  control_server(control_backend& backend, bool for_programs, std::size_t clients_max)
+      : service_{backend, for_programs, clients_max} {}
 
   void accept_clients();
   void accept_one();
-  void serve(unique_fd socket);
+  void serve(unique_fd socket, bool is_in_reserve);
 
-  std::filesystem::path path_;
-  control_backend& backend_;
-  const bool for_programs_;
+  control_service service_;
+  std::vector<std::filesystem::path> paths_; ///< the socket, and links to it
   unique_fd listener_;
-  stop_event stop_;
   std::list<client> clients_; ///< touched by the accepting thread only
   std::thread acceptor_;
 };

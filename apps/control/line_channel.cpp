@@ -91,7 +91,7 @@ expected<unique_fd> listen_local(const fs::path& path) {
   HANSE_TRY(auto fd, new_socket(path));
   if (::bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
     return io_failure(path, errno);
-  if (::chmod(path.c_str(), 0600) != 0 || ::listen(fd.get(), 64) != 0) return io_failure(path, errno);
+  if (::chmod(path.c_str(), 0600) != 0 || ::listen(fd.get(), SOMAXCONN) != 0) return io_failure(path, errno);
   return fd;
 }
 
@@ -149,6 +149,8 @@ expected<std::string> line_channel::read_line(steady_time deadline) {
       auto line = buffer_.substr(0, end);
       buffer_.erase(0, end + 1);
       scanned_ = 0;
+      auto file = files_ahead_.extract(lines_read_++);
+      file_ = file ? std::move(file.mapped()) : unique_fd{};
       return line;
     }
     scanned_ = buffer_.size();
@@ -171,9 +173,15 @@ ssize_t line_channel::read_some(char* into, std::size_t size) {
   if (c && c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS) {
     int fd = -1;
     std::memcpy(&fd, CMSG_DATA(c), sizeof fd);
-    file_ = unique_fd{fd};
+    // A read ends with the bytes that brought a file, so the file belongs to the line of the last byte (unix(7)).
+    const auto lines_before = std::count(into, into + std::max<ssize_t>(n, 1) - 1, '\n');
+    files_ahead_[lines_read_ + static_cast<std::uint64_t>(lines_before)] = unique_fd{fd};
   }
   return n;
+}
+
+void line_channel::shut_down() noexcept {
+  ::shutdown(socket_.get(), SHUT_RDWR);
 }
 
 expected<unit> line_channel::write_line(std::string line, steady_time deadline, int file) {

@@ -6,6 +6,7 @@
 #include "hanse/crypto/error.hpp"
 
 #include <filesystem>
+#include <map>
 #include <optional>
 
 namespace hanse::app {
@@ -45,7 +46,7 @@ private:
   std::atomic<bool> set_ = false; ///< orders memory accesses, which a file descriptor alone does not
 };
 
-/// Reads and writes lines on a socket. Use it in one thread at a time.
+/// Reads and writes lines on a socket. One thread may read while another one writes.
 class line_channel {
 public:
   /// `stop` may be null; it must outlive the channel.
@@ -58,7 +59,11 @@ public:
   /// (SCM_RIGHTS). Errors: `timed_out`, `link_closed`, `cancelled`, `io_error`.
   expected<unit> write_line(std::string line, steady_time deadline, int file = -1);
 
-  /// From now on keeps the latest file that came with a line, for take_file(). Otherwise the kernel closes such files.
+  /// Ends the connection for both sides. Thread-safe.
+  void shut_down() noexcept;
+
+  /// From now on keeps the file that came with the line that was read last, for take_file(). Otherwise the kernel
+  /// closes such files.
   void accept_files() noexcept { accepts_files_ = true; }
   unique_fd take_file() noexcept { return std::move(file_); }
 
@@ -71,6 +76,8 @@ private:
   const stop_event* stop_;
   std::string buffer_;
   std::size_t scanned_ = 0;
+  std::uint64_t lines_read_ = 0;
+  std::map<std::uint64_t, unique_fd> files_ahead_; ///< by the number of their line, which is still in the buffer
   unique_fd file_;
   bool accepts_files_ = false;
 };

@@ -28,22 +28,13 @@ bool write(msgpack_writer& out, const json& value, std::size_t depth) {
     out.array(value.size());
     for (const auto& [key, item] : value.items()) {
       out.array(2);
-      out.text(key);
+      write_json_scalar(out, key);
       if (!write(out, item, depth + 2)) return false;
     }
-  } else if (value.is_string()) {
-    const auto& text = value.get_ref<const std::string&>();
-    is_hex(text) ? out.blob(*from_hex(std::string_view{text}.substr(2))) : out.text(text);
-  } else if (value.is_boolean()) {
-    out.boolean(value.get<bool>());
-  } else if (value.is_number_unsigned()) {
-    out.unsigned_integer(value.get<std::uint64_t>());
-  } else if (value.is_number_integer()) {
-    out.integer(value.get<std::int64_t>());
-  } else if (value.is_number()) {
-    out.real(value.get<double>());
+  } else if (const auto* text = value.get_ptr<const std::string*>(); text && is_hex(*text)) {
+    out.blob(*from_hex(std::string_view{*text}.substr(2)));
   } else {
-    out.nil();
+    write_json_scalar(out, value);
   }
   return true;
 }
@@ -67,9 +58,9 @@ json read(msgpack_reader& in, std::size_t depth) {
   case token_kind::real:
     return in.real();
   case token_kind::text:
-    return std::string{in.text(codec_size_max)};
+    return std::string{in.text(SIZE_MAX)};
   case token_kind::blob: {
-    auto data = in.blob(codec_size_max);
+    auto data = in.blob(SIZE_MAX);
     if (data.size() == identity::size_bytes)
       if (auto id = identity::decode(data)) return to_string(*id);
     return "0x" + to_hex(data);
@@ -91,22 +82,55 @@ json read(msgpack_reader& in, std::size_t depth) {
   return nullptr;
 }
 
-} // namespace
-
 expected<bytes> encode_json_body(const json& list) {
   if (!list.is_array())
     return error{errc::bad_value, "a body is a JSON array of the handler's arguments, such as [\"add\", 3, 4]"};
   msgpack_writer out;
   if (!write(out, list, 1)) return errc::too_deep;
-  if (out.size() > body_size_max) return error{errc::too_long, "the body is larger than a message may be"};
   return std::move(out).take();
 }
 
 expected<json> decode_json_body(byte_view body) {
-  msgpack_reader in{body};
+  msgpack_reader in{body, body.size()};
   auto value = read(in, 1);
   HANSE_CHECK(in.finish());
   return value;
+}
+
+} // namespace
+
+expected<bytes> body_in(const json& item, std::size_t size_max) {
+  const auto exact = item.find("msgpack"), plain = item.find("body");
+  if ((exact == item.end()) == (plain == item.end()) || (exact != item.end() && !exact->is_string()))
+    return error{errc::bad_value, R"(expected either "msgpack", in hexadecimal, or "body", a list)"};
+  HANSE_TRY(auto body, plain == item.end() ? from_hex(exact->get_ref<const std::string&>()) : encode_json_body(*plain));
+  HANSE_CHECK(check_body(body, size_max));
+  return body;
+}
+
+json read_body_keys(object_reader& in) {
+  if (in.has("msgpack")) return json{{"msgpack", in.text("msgpack")}};
+  return json{{"body", in.required_list("body")}};
+}
+
+expected<unit> add_body(json& item, const char* key, byte_view body, bool as_msgpack) {
+  if (as_msgpack) {
+    item["msgpack"] = to_hex(body);
+    return ok();
+  }
+  HANSE_TRY(auto plain, decode_json_body(body));
+  item[key] = std::move(plain);
+  return ok();
+}
+
+std::optional<bytes> body_for_older_engine(byte_view body, const error& refusal) {
+  if (refusal != errc::schema_mismatch || !refusal.detail.starts_with("the body fits no handler of the engine") ||
+      arguments_of(body).size() != body.size())
+    return std::nullopt;
+  const auto plain = decode_json_body(body);
+  auto older = plain ? encode_json_body(*plain) : plain.error();
+  if (!older || std::ranges::equal(*older, body) || !check_body(*older, body_size_max)) return std::nullopt;
+  return *std::move(older);
 }
 
 } // namespace hanse::app

@@ -142,6 +142,8 @@ expected<unit> runtime_backend::start() {
     parts.node->services().log(log_level::warning, "no_client_socket", {{"reason", server.error().detail}});
   else
     return server.error();
+  if (const auto linked = programs ? programs->link_into(config.data_dir / "clients") : ok(); !linked)
+    parts.node->services().log(log_level::warning, "no_client_folder", {{"reason", linked.error().detail}});
   HANSE_TRY(lan, config.lan.empty() ? lan : find_lan_nodes(*parts.node, config.lan));
   ready = true;
   return ok();

@@ -2,6 +2,7 @@
 // which go to the socket as lines.
 // docs/reference/clients.md describes the lines.
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/runtime/json_body.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
@@ -18,8 +19,8 @@ namespace {
 
 constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls in each direction; more are refused
 constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
-constexpr auto client_write_max = 10s;                ///< a program that does not read is disconnected
 constexpr auto client_poll_interval = 1s;             ///< between checks for a stopped engine and for expired calls
+constexpr std::string_view event_protocol = "event";  ///< a call with it is for a topic, and may be larger
 
 /// Whether only nodes may speak `p`.
 bool is_node_protocol(const protocol_id& p) {
@@ -41,8 +42,9 @@ using client_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), c
 /// and another one runs the engine's actor. Any function may block while the program's socket is full.
 class client_engine {
 public:
-  client_engine(const node_core& core, const identity& id, line_channel& program)
-      : core_(core), id_(id), program_(program) {}
+  client_engine(const node_core& core, node_topics& topics, const identity& id, const control_request& program,
+                bool as_msgpack)
+      : core_(core), topics_(topics), id_(id), program_(program), as_msgpack_(as_msgpack) {}
 
   /// Starts the engine's actor, which has a thread of its own. It must end before this object does.
   client_actor spawn() {
@@ -75,17 +77,17 @@ public:
     const std::lock_guard lock{mutex_};
     json line{{"identity", to_string(id_)}};
     if (address) line["address"] = *address;
-    write(std::move(line));
+    program_.progress(std::move(line));
   }
 
   /// Passes the program's lines on until it disconnects, writes nonsense or reads nothing, or the engine is stopped.
   error pass_lines() {
     while (true) {
-      const auto line = program_.read_line(steady_now() + client_poll_interval);
+      const auto line = program_.input(steady_now() + client_poll_interval);
       if (!line && line.error() != errc::timed_out) return line.error();
       const std::lock_guard lock{mutex_};
       if (has_ended_) return {errc::cancelled, "the engine was stopped"};
-      if (!line) forget_late();
+      forget_late();
       const auto taken = line ? take(*line) : ok();
       write_and_send();
       if (!taken) return taken.error();
@@ -101,7 +103,8 @@ private:
 
   void add_call(inbound in) {
     auto& m = in.message;
-    auto body = decode_json_body(m.body.view());
+    json call{{"from", to_string(m.source)}, {"protocol", to_string(m.protocol)}};
+    const auto body = add_checked_body(call, arguments_of(m.body.view()));
     written_ += m.body.size();
     m.body = {};
     const auto wants_answer = m.kind == message_kind::ask || in.delivery;
@@ -109,8 +112,6 @@ private:
     if (!body) return settle(c, fault_of(body.error()));
     if (wants_answer && open_.size() >= client_calls_max)
       return settle(c, fault_of({errc::queue_full, "the engine has too many calls to answer"}));
-    json call{
-        {"from", to_string(c.request.source)}, {"protocol", to_string(c.request.protocol)}, {"body", *std::move(body)}};
     if (wants_answer) {
       call["id"] = ++last_id_;
       open_.emplace(last_id_, std::move(c));
@@ -119,15 +120,27 @@ private:
   }
 
   void add_answer(const answer& a) {
+    if (auto asked = asked_.extract(a.token); asked && a.fault) {
+      auto& body = asked.mapped().message.body;
+      if (auto older = body_for_older_engine(body.view(), error_of(*a.fault))) {
+        body = shared_bytes{*std::move(older)};
+        posts_.push_back(asked.mapped());
+        asked_.insert(std::move(asked));
+        return;
+      }
+    }
     json result = json::object();
-    if (a.token != 0) result["id"] = a.token, --asked_;
+    if (a.token != 0) result["id"] = a.token;
     written_ += a.body.size();
-    auto body = a.fault ? expected<json>{error_of(*a.fault)} : decode_json_body(a.body.view());
-    if (body)
-      result["body"] = *std::move(body);
-    else
-      result["error"] = to_json(body.error());
+    const auto body = a.fault ? expected<unit>{error_of(*a.fault)} : add_checked_body(result, a.body.view());
+    if (!body) result["error"] = to_json(body.error());
     add("answers", std::move(result));
+  }
+
+  /// Programs need not expect anything but a list in canonical msgpack from other nodes.
+  expected<unit> add_checked_body(json& item, byte_view body) const {
+    if (as_msgpack_) HANSE_CHECK(check_body(body, body_size_max));
+    return add_body(item, "body", body, as_msgpack_);
   }
 
   void add(const char* key, json item) {
@@ -136,14 +149,9 @@ private:
   }
 
   void write_and_send() {
-    if (!line_.empty()) write(std::exchange(line_, json::object()));
+    if (!line_.empty()) program_.progress(std::exchange(line_, json::object())); // a failure also ends the input
     written_ = 0;
     send();
-  }
-
-  void write(json line) {
-    line["done"] = false;
-    if (!has_ended_ && !program_.write_line(to_line(line), steady_now() + client_write_max)) has_ended_ = true;
   }
 
   void send() {
@@ -159,8 +167,7 @@ private:
     send();
   }
 
-  expected<unit> take(const std::string& line) {
-    const auto message = json::parse(line, nullptr, false);
+  expected<unit> take(const json& message) {
     if (!message.is_object()) return error{errc::bad_value, "expected an object with \"calls\" and \"answers\""};
     try {
       HANSE_CHECK(check_keys(message, {"calls", "answers"}));
@@ -175,7 +182,7 @@ private:
   }
 
   expected<unit> take_answer(const json& item) {
-    HANSE_CHECK(check_keys(item, {"id", "body", "error"}));
+    HANSE_CHECK(check_keys(item, {"id", "body", "msgpack", "error"}));
     auto found = open_.extract(item.at("id").get<std::uint64_t>());
     if (!found) return ok(); // it came too late
     const auto& c = found.mapped();
@@ -183,7 +190,7 @@ private:
       settle(c, fault_from(errc_of(why->at("code").get<std::string>()), why->at("detail").get<std::string>()));
       return ok();
     }
-    auto body = encode_json_body(item.at("body"));
+    auto body = body_in(item);
     if (body)
       settle(c, {errc::none, {}, 0, {}}, shared_bytes{*std::move(body)});
     else
@@ -199,19 +206,37 @@ private:
 
   /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
   expected<unit> take_call(const json& item) {
-    HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "timeout_ms", "reliable"}));
+    HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable"}));
     const auto id = item.value("id", std::uint64_t{0});
-    if (id != 0) ++asked_;
+    if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
     auto made = make_post(item, id);
-    if (made)
-      posts_.push_back(*std::move(made));
-    else
+    if (!made) {
       add_answer(failed(id, fault_of(made.error())));
+    } else if (made->message.body.size() > body_size_max) {
+      publish_large(made->message, id);
+    } else {
+      if (id != 0) asked_.emplace(id, *made);
+      posts_.push_back(*std::move(made));
+    }
     return ok();
   }
 
+  /// Publishes an event that is too large for the router.
+  void publish_large(const envelope& m, std::uint64_t id) {
+    send();
+    const auto published = topics_.publish(m.destination, m.body, id_);
+    if (!published) return add_answer(failed(id, fault_of(published.error())));
+    if (id == 0) return;
+    msgpack_writer nothing;
+    nothing.array(0);
+    answer done;
+    done.token = id;
+    done.body = shared_bytes{std::move(nothing).take()};
+    add_answer(done);
+  }
+
   expected<post> make_post(const json& item, std::uint64_t id) {
-    if (asked_ > client_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
+    if (asked_.size() >= client_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
     post p;
     auto& m = p.message;
     m.source = id_;
@@ -219,7 +244,7 @@ private:
     HANSE_TRY(m.protocol, parse_protocol_id(item.at("protocol").get<std::string>()));
     if (is_node_protocol(m.protocol))
       return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
-    HANSE_TRY(auto body, encode_json_body(item.at("body")));
+    HANSE_TRY(auto body, body_in(item, m.protocol.name == event_protocol ? event_content_max : body_size_max));
     m.body = shared_bytes{std::move(body)};
     m.ttl_ms = std::clamp<std::uint32_t>(item.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
     p.reliable = item.value("reliable", false);
@@ -244,6 +269,8 @@ private:
 
   void forget_late() {
     const auto now = core_.services->now_ms();
+    if (now < next_sweep_ms_) return;
+    next_sweep_ms_ = now + static_cast<time_ms>(client_poll_interval / 1ms);
     std::erase_if(open_, [&](const auto& entry) {
       const auto& c = entry.second;
       if (c.request.expires_ms() > now) return false;
@@ -253,23 +280,34 @@ private:
   }
 
   const node_core& core_;
+  node_topics& topics_;
   const identity id_;
-  line_channel& program_;
+  const control_request& program_;
+  const bool as_msgpack_; ///< the form of the bodies that the program gets
   caf::strong_actor_ptr actor_;
   std::mutex mutex_; ///< for what follows, and for writing to the program
   bool has_ended_ = false;
   std::uint64_t last_id_ = 0;
   std::unordered_map<std::uint64_t, open_call> open_;
-  std::size_t asked_ = 0; ///< calls of the program without an answer
+  time_ms next_sweep_ms_ = 0;
+  std::unordered_map<std::uint64_t, post> asked_; ///< calls of the program without an answer
   json line_ = json::object();
   std::size_t written_ = 0; ///< bytes of the bodies in line_
   std::vector<post> posts_;
   std::vector<handled> handled_;
 };
 
-/// Returns the key of a program's engine, which is always the same for a name. These keys are apart from those of the
-/// node's own engines, so no program can take the identity of one.
-expected<key_pair> program_key(runtime_backend& n, const std::string& name) {
+/// Returns the key of a program's engine, which is always the same for a name or a seed. Keys of names are apart from
+/// those of the node's own engines, so no program can take the identity of one.
+expected<key_pair> program_key(runtime_backend& n, const std::string& name, byte_view seed) {
+  if (!seed.empty()) {
+    auto key = key_pair::from_seed(seed.first<32>());
+    const auto& core = *n.parts.node->core();
+    if (key.identity() == n.parts.node->id() ||
+        internal::ask<engine_entry>(core, core.router, load_atom_v, key.identity()))
+      return error{errc::already_exists, "an engine with this seed runs on this node"};
+    return key;
+  }
   if (name.empty()) {
     system_random random;
     return key_pair::generate(random);
@@ -302,15 +340,19 @@ control_result host_engine(runtime_backend& n, control_request& r) {
     else
       e.protocols.push_back(*std::move(p));
   }
-  if (!r.program) r.in.problem("command", "only programs at the client socket, client.sock, can host an engine");
+  const auto as_msgpack = r.in.flag("msgpack");
+  const auto seed = from_hex(r.in.text("seed"));
+  if (!seed || (!seed->empty() && (seed->size() != 32 || !e.name.empty())))
+    r.in.problem("seed", "expected 64 hexadecimal digits, for an engine without a name");
+  if (!r.input) r.in.problem("command", "an engine needs a connection that lasts; use the client socket, client.sock");
   HANSE_CHECK(r.check());
   std::unique_lock one_at_a_time{n.programs_mutex};
-  HANSE_TRY(e.key, program_key(n, e.name));
+  HANSE_TRY(e.key, program_key(n, e.name, *seed));
   e.id = e.key->identity();
   HANSE_CHECK(check(engine_advert{e.id, n.parts.node->id(), 1, e.protocols, e.name}));
   const auto& core = *n.parts.node->core();
   const auto id = e.id;
-  client_engine engine{core, id, *r.program};
+  client_engine engine{core, *n.parts.topics, id, r, as_msgpack};
   const auto actor = engine.spawn();
   e.gateway = e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
   const auto done = internal::ask<unit>(core, core.router, register_atom_v, std::move(e));

@@ -178,7 +178,7 @@ control_result send(runtime_backend& n, control_request& r) {
   post p;
   auto& m = p.message;
   const auto to = r.in.required_text("destination"), from = r.in.text("from"), protocol = r.in.protocol("protocol");
-  const auto list = r.in.required_list("body");
+  const auto given = read_body_keys(r.in);
   const auto expect_reply = r.in.flag("expect_reply");
   const auto timeout = read_timeout(r.in, 10'000);
   auto wishes = read_constraints(r.in);
@@ -190,7 +190,7 @@ control_result send(runtime_backend& n, control_request& r) {
   HANSE_TRY(const auto sender, from.empty() ? engine_entry{} : n.local_engine(from));
   m.source = sender.id;
   HANSE_TRY(m.protocol, parse_protocol_id(protocol));
-  HANSE_TRY(auto body, encode_json_body(list));
+  HANSE_TRY(auto body, body_in(given));
   m.body = shared_bytes{std::move(body)};
   m.kind = expect_reply ? message_kind::ask : message_kind::tell;
   HANSE_CHECK(resolve_scope(n, wishes));
@@ -203,13 +203,16 @@ control_result send(runtime_backend& n, control_request& r) {
   json result = HANSE_MEMBERS(m, trace, destination);
   const auto reliable = p.reliable;
   const auto began = steady_now();
-  HANSE_TRY(const auto a, wait_for(n, std::move(p), timeout));
+  auto outcome = wait_for(n, p, timeout);
+  if (auto older = outcome ? std::nullopt : body_for_older_engine(m.body.view(), outcome.error())) {
+    m.body = shared_bytes{*std::move(older)};
+    outcome = wait_for(n, p, timeout);
+  }
+  HANSE_TRY(const auto a, std::move(outcome));
   result["elapsed_us"] = since_us(began);
   result["id"] = std::to_string(a.id);
   if (reliable) result["acknowledged"] = a.acknowledged || expect_reply;
-  if (expect_reply) {
-    HANSE_TRY(result["reply"], decode_json_body(a.body.view()));
-  }
+  if (expect_reply) HANSE_CHECK(add_body(result, "reply", a.body.view(), given.contains("msgpack")));
   return result;
 }
 

@@ -1,4 +1,5 @@
 // The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
+#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/apps/runtime/json_body.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
 #include "hanse/crypto/bytes.hpp"
@@ -18,11 +19,10 @@ json json_of(const topic_report& r) {
   return j;
 }
 
-json json_of(const topic_delivery& e) {
+json json_of(const topic_delivery& e, bool as_msgpack) {
   auto j = HANSE_MEMBERS(e, topic, publisher, epoch, seq, published_ms);
   j["causal"] = e.is_causal;
-  auto body = decode_json_body(e.body.view());
-  j["body"] = body ? *std::move(body) : json("0x" + to_hex(e.body.view()));
+  if (!add_body(j, "body", arguments_of(e.body.view()), as_msgpack)) j["body"] = "0x" + to_hex(e.body.view());
   return j;
 }
 
@@ -64,11 +64,11 @@ control_result topic_keep(runtime_backend& n, control_request& r) {
 }
 
 control_result topic_publish(runtime_backend& n, control_request& r) {
-  const auto list = r.in.required_list("body");
+  const auto given = read_body_keys(r.in);
   const auto from = r.in.text("from");
   const auto mode = r.in.flag("unreliable") ? event_mode::unreliable : event_mode::causal;
   HANSE_TRY(const auto topic, read_topic(n, r));
-  HANSE_TRY(auto body, encode_json_body(list));
+  HANSE_TRY(auto body, body_in(given, event_content_max));
   HANSE_TRY(const auto source, from.empty() ? engine_entry{} : n.local_engine(from));
   HANSE_CHECK(n.parts.topics->publish(topic, shared_bytes{std::move(body)}, source.id, mode));
   return json{{"topic", topic}, {"done", "publish"}};
@@ -93,10 +93,11 @@ control_result topic_subscribe(runtime_backend& n, control_request& r) {
 control_result topic_events(runtime_backend& n, control_request& r) {
   const auto subscription = r.in.count("subscription", 1, UINT32_MAX, 1);
   const auto count = r.in.count("count", 1, 256, 256), wait_ms = r.in.count("wait_ms", 0, 5000, 0);
+  const auto as_msgpack = r.in.flag("msgpack");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto fetched, n.parts.topics->fetch(subscription, count, wait_ms));
   auto list = json::array();
-  for (const auto& e : fetched.events) list.push_back(json_of(e));
+  for (const auto& e : fetched.events) list.push_back(json_of(e, as_msgpack));
   return json{{"events", list}, {"missed", fetched.missed}};
 }
 

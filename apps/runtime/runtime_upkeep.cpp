@@ -54,7 +54,7 @@ control_result backup(runtime_backend& n, control_request& r) {
   for (const auto& [name, place] : files_to_back_up(n.config)) {
     if (name == "node.db")
       HANSE_CHECK(internal::ask<unit>(core, core.store, write_atom_v, (directory / name).string()));
-    else if (fs::copy(place, directory / name, failed); failed)
+    else if (fs::copy(place, directory / name, fs::copy_options::recursive, failed); failed)
       return error{errc::io_error, place.string() + ": " + failed.message()};
   }
   return json{{"directory", directory.string()}};

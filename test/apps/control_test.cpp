@@ -1,5 +1,6 @@
 // The control socket, server and client together, with a scripted backend.
 #include "apps/captured_run.hpp"
+#include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/control_client.hpp"
 #include "hanse/apps/control/control_server.hpp"
 #include "kit/temporary_directory.hpp"
@@ -7,6 +8,7 @@
 #include <condition_variable>
 #include <doctest/doctest.h>
 #include <future>
+#include <list>
 #include <sys/stat.h>
 
 namespace control_test {
@@ -39,6 +41,16 @@ struct scripted_backend final : control_backend {
       HANSE_CHECK(r.check());
       return all;
     }};
+    commands["repeat"] = {[](control_request& r) -> control_result {
+      while (true) {
+        HANSE_TRY(auto line, r.input(steady_now() + 30s));
+        r.progress(std::move(line));
+      }
+    }};
+    commands["read"] = {[](control_request& r) -> control_result {
+      HANSE_TRY(const auto text, read_rest(r.file, 100, "file"));
+      return json{{"text", text}};
+    }};
     commands["wait"] = {[this](control_request&) -> control_result {
       std::unique_lock lock{mutex};
       ++waiting;
@@ -70,8 +82,8 @@ struct served {
   scripted_backend backend;
   std::unique_ptr<control_server> server;
 
-  served() {
-    auto s = control_server::start(socket, backend);
+  explicit served(bool for_programs = false, std::size_t clients_max = 16) {
+    auto s = control_server::start(socket, backend, for_programs, clients_max);
     REQUIRE_MESSAGE(s, to_string(s.error()));
     server = *std::move(s);
   }
@@ -91,6 +103,23 @@ std::string raw(const std::filesystem::path& socket, const std::string& text) {
   auto line = channel.read_line(deadline);
   return line ? *line : to_string(line.error());
 }
+
+/// A connection that stays open.
+struct lasting_client {
+  line_channel lines;
+
+  explicit lasting_client(const served& s) : lines(connect_local(s.socket).value(), control_line_max, nullptr) {}
+  void say(const json& line, int file = -1) { REQUIRE(lines.write_line(line.dump(), steady_now() + 30s, file)); }
+  json hear() {
+    const auto line = lines.read_line(steady_now() + 30s);
+    REQUIRE(line);
+    return json::parse(*line);
+  }
+  json ask(const json& request) {
+    say(request);
+    return hear();
+  }
+};
 
 } // namespace
 
@@ -163,19 +192,81 @@ TEST_CASE("a request that takes long does not block other clients") {
   CHECK(waiting.get());
 }
 
-TEST_CASE("the number of clients is limited, and one that leaves makes room for another") {
-  served s;
-  std::vector<std::future<control_result>> waiting;
-  for (std::size_t i = 0; i < control_clients_max; ++i)
-    waiting.push_back(std::async(std::launch::async, [&] { return s.ask(wait); }));
-  s.backend.await_waiting(control_clients_max);
+TEST_CASE("the number of programs is limited, and one that leaves makes room for another") {
+  served s{true, 3};
+  std::list<lasting_client> clients;
+  for (int i = 0; i < 3; ++i) CHECK(clients.emplace_back(s).ask({{"command", "status"}})["ok"] == true);
   CHECK(s.ask({{"command", "status"}}).error() == errc::table_full);
-  s.backend.release();
-  for (auto& w : waiting) CHECK(w.get());
+  clients.pop_back();
   auto deadline = std::chrono::steady_clock::now() + 30s;
   auto answer = s.ask({{"command", "status"}});
   while (!answer && std::chrono::steady_clock::now() < deadline) answer = s.ask({{"command", "status"}});
   CHECK(answer);
+}
+
+TEST_CASE("when all places are taken, the operator still gets answers, but no client can stay") {
+  served s{false, 3};
+  std::list<lasting_client> clients;
+  for (int i = 0; i < 3; ++i) CHECK(clients.emplace_back(s).ask({{"command", "status"}})["ok"] == true);
+  for (std::size_t i = 0; i < 2 * control_reserve_max; ++i) {
+    lasting_client late{s};
+    CHECK(late.ask({{"command", "status"}})["ok"] == true);
+    CHECK(late.ask({{"command", "status"}})["error"]["code"] == "table_full");
+  }
+  CHECK(lasting_client{s}.ask({{"command", "repeat"}, {"channel", 1}})["error"]["code"] == "table_full");
+  CHECK(clients.front().ask({{"command", "status"}})["ok"] == true);
+}
+
+TEST_CASE("requests on the channels of one connection run at once, take input and can be cancelled") {
+  served s;
+  lasting_client client{s};
+  client.say({{"command", "wait"}, {"channel", 1}});
+  client.say({{"command", "repeat"}, {"channel", 2}});
+  CHECK(client.ask({{"command", "status"}, {"channel", 3}})["channel"] == 3);
+  CHECK(client.ask({{"command", "status"}, {"channel", 3}})["ok"] == true);
+  CHECK(client.ask({{"command", "status"}, {"channel", 1}})["error"]["code"] == "already_exists");
+  CHECK(client.ask({{"channel", 2}, {"word", "hi"}}) == json{{"channel", 2}, {"done", false}, {"word", "hi"}});
+  CHECK(client.ask({{"channel", 2}, {"cancel", true}})["error"]["code"] == "cancelled");
+  s.backend.release();
+  CHECK(client.hear()["channel"] == 1);
+}
+
+TEST_CASE("the channels of all clients are limited together") {
+  served s{false, 2};
+  lasting_client first{s}, second{s};
+  for (int i = 1; i <= 8; ++i) first.say({{"command", "wait"}, {"channel", i}});
+  s.backend.await_waiting(8);
+  CHECK(second.ask({{"command", "status"}, {"channel", 1}})["error"]["code"] == "table_full");
+  CHECK(s.ask({{"command", "status"}}));
+  s.backend.release();
+}
+
+TEST_CASE("a file goes to the request that it came with, also if several lines are read at once") {
+  served s;
+  lasting_client client{s};
+  client.say(wait); // the lines below pile up behind it
+  for (int i = 1; i <= 8; ++i) {
+    const auto path = s.dir / std::to_string(i);
+    REQUIRE(write_new_file(path, std::to_string(i)));
+    client.say({{"command", "read"}, {"channel", i}}, i % 2 == 0 ? open_file(path)->get() : -1);
+  }
+  s.backend.release();
+  client.hear();
+  for (int i = 0; i < 8; ++i) {
+    auto reply = client.hear();
+    const int channel = reply["channel"];
+    CHECK(reply["result"]["text"] == (channel % 2 == 0 ? json(std::to_string(channel)) : json{}));
+  }
+}
+
+TEST_CASE("a folder with a link to the socket leads to the next server, too") {
+  served s;
+  for (int run = 0; run < 2; ++run) {
+    REQUIRE(s.server->link_into(s.dir / "mounted"));
+    CHECK(ask_node(s.dir / "mounted/control.sock", {{"command", "status"}}, 30s));
+    s.server = nullptr;
+    s.server = control_server::start(s.socket, s.backend).value();
+  }
 }
 
 TEST_CASE("stopping the server disconnects idle clients and lets running requests finish") {
@@ -227,9 +318,8 @@ TEST_CASE("a request with an unknown, missing or wrong argument is refused") {
 
 TEST_CASE("programs may use only the commands that are meant for them") {
   scripted_backend backend;
-  line_channel program{unique_fd{}, 1, nullptr};
-  CHECK(backend.answer(R"({"command": "status"})", -1, {}, &program));
-  CHECK(backend.answer(R"({"command": "large"})", -1, {}, &program).code() == errc::permission_denied);
+  CHECK(backend.answer(R"({"command": "status"})", -1, {}, true));
+  CHECK(backend.answer(R"({"command": "large"})", -1, {}, true).code() == errc::permission_denied);
 }
 
 TEST_CASE("any line from a node decodes to a result, an error or a progress line") {

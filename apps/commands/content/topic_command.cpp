@@ -3,7 +3,8 @@
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/commands/text_table.hpp"
-#include "hanse/apps/control/control_backend.hpp"
+#include "hanse/apps/control/body_text.hpp"
+#include "hanse/apps/control/control_client.hpp"
 #include "hanse/apps/control/json_document.hpp"
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/domains/history/topic_archive.hpp"
@@ -63,17 +64,17 @@ void print_topics(command_context& c, const json& answer) {
 }
 
 struct publish_options {
-  std::string topic, body, from;
+  std::string topic, body, handler, from;
   bool lines = false;
 };
 
 bool publish_event(command_context& c, const publish_options& o, const std::string& text) {
-  auto body = json::parse(text, nullptr, false);
-  if (!body.is_array()) {
-    c.usage_error("an event is a JSON list, such as '[\"hello\"]'");
+  const auto body = body_from_text(text, o.handler);
+  if (!body) {
+    c.usage_error("an event is a JSON list, such as '[\"hello\"]': " + body.error().detail);
     return false;
   }
-  json request{{"command", "topic_publish"}, {"topic", o.topic}, {"body", std::move(body)}};
+  json request{{"command", "topic_publish"}, {"topic", o.topic}, {"msgpack", to_hex(*body)}};
   if (!o.from.empty()) request["from"] = o.from;
   return c.ask("publish", request).has_value();
 }
@@ -104,18 +105,24 @@ void subscribe(command_context& c, const subscribe_options& o) {
     request["topic"] = o.topic;
   else
     request.update({{"domain", o.domain}, {"tag", o.tag}});
-  auto opened = c.ask("subscribe", request);
-  if (!opened) return;
+  if (!c.ask("subscribe", {{"command", "status"}})) return; // waits for a node that is starting
+  auto session = control_session::open(c.socket());         // holds its place among the node's clients
+  if (!session) return c.fail_to_ask("subscribe", session.error());
+  const auto opened = session->ask(request, std::chrono::seconds{10});
+  if (!opened) return c.fail("subscribe", opened.error());
   for (auto left = o.count; c.out && (o.count == 0 || left > 0);) {
-    auto answer = c.ask("get events", {{"command", "topic_events"},
-                                       {"subscription", opened->at("subscription")},
-                                       {"wait_ms", wait_ms},
-                                       {"count", o.count == 0 ? fetch_max : std::min(left, fetch_max)}});
-    if (!answer) return;
+    auto answer = session->ask({{"command", "topic_events"},
+                                {"msgpack", true},
+                                {"subscription", opened->at("subscription")},
+                                {"wait_ms", wait_ms},
+                                {"count", o.count == 0 ? fetch_max : std::min(left, fetch_max)}},
+                               std::chrono::seconds{10});
+    if (!answer) return c.fail("get events", answer.error());
     if (answer->value("missed", 0) != 0)
       c.err << "hanse: missed " << answer->at("missed") << " events, which came too fast\n";
     left -= std::min<std::uint64_t>(left, answer->at("events").size());
-    for (const auto& e : answer->at("events")) {
+    for (auto& e : answer->at("events")) {
+      spell_out_body(e, "body");
       if (c.json)
         c.out << to_line(e) << '\n';
       else
@@ -157,7 +164,8 @@ void add_topic_commands(CLI::App& program, command_context& context) {
   auto [pub, event] = add_command(program, context, "pub", "Publish events to a topic", publish,
                                   "Example:\n  hanse pub news --body '[\"hello\"]'");
   pub.add_option("TOPIC", event.topic, topic_help)->required();
-  pub.add_option("--body", event.body, "A JSON list");
+  pub.add_option("--body", event.body, "A JSON list; bytes are {\"$bytes\": \"01ff\"}");
+  pub.add_option("--handler", event.handler, "The handler of subscribers that it is for, if several fit");
   pub.add_flag("--stdin", event.lines, "Publish each line of the input as an event");
   pub.add_option("--from", event.from, "A local engine to publish as; by default the node itself");
 
