@@ -55,7 +55,7 @@ add_test(NAME cluster_upgrade
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade.sh $<TARGET_FILE:hanse_program> ${HANSE_PREVIOUS_PROGRAM})
 set_tests_properties(cluster_upgrade PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
 
-# With python3; skipped elsewhere.
+# With python3-msgpack; skipped elsewhere.
 add_test(NAME cluster_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_python PROPERTIES LABELS cluster TIMEOUT 180 SKIP_RETURN_CODE 77)
 

@@ -1,21 +1,20 @@
 #!/usr/bin/env bash
 # The package hanse for Python, against two real nodes. Usage: python.sh HANSE
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { echo "SKIPPED: there is no python3 from 3.11 on"; exit 77; }
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+. "$here/python/python.bash"
 . "$here/nodes.bash"
 new_nodes '' a b
 joined_lab a b
 "$hanse" id new --no-passphrase --out news.key >/dev/null
 on a topic create --key news.key --domain lab --name news >/dev/null
 for n in a b; do until_says news on $n topic list; done
-export PYTHONPATH=$here/../../apps/python PYTHONDONTWRITEBYTECODE=1
-python3 "$here/python_client.py" a/data/client.sock b/data/client.sock || fail "a Python program failed"
+"$python" "$here/python_client.py" a/data/client.sock b/data/client.sock || fail "a Python program failed"
 
 "$hanse" new engine --python novice >/dev/null
-(cd novice && HANSE_CLIENT_SOCKET=../a/data/client.sock python3 test_novice.py) || fail "a new project fails its test"
+(cd novice && HANSE_CLIENT_SOCKET=../a/data/client.sock "$python" test_novice.py) || fail "a new project fails its test"
 
 # The shell calls an engine in Python, too, and may stop it.
-python3 - <<'P' & nodes+=($!)
+"$python" - <<'P' & nodes+=($!)
 import asyncio, hanse, sys
 async def main():
     async with hanse.connect("a/data/client.sock") as node:

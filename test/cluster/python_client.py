@@ -51,7 +51,7 @@ class Everything:
         raise ValueError("not today")
 
     def senseless(self, caller, what: int):
-        return [float("nan"), object(), "\ud800", b"x" * 2_000_000][what]
+        return [2**64, object(), "\ud800", b"x" * 2_000_000][what]
 
     def confuse(self, caller):
         return 1 + "one"
@@ -84,7 +84,7 @@ class PythonPrograms(unittest.IsolatedAsyncioTestCase):
         self.assertTrue(caller.startswith("hk1"))
         self.assertNotIn(caller, (engine.identity, (await self.there.status())["identity"]))
         self.assertEqual(two, 2)
-        self.assertEqual(await remote.twice(b"\x01\xff"), "0x01ff01ff")
+        self.assertEqual(await remote.twice(b"\x01\xff"), b"\x01\xff\x01\xff")
         self.assertIsNone(await remote.nothing())
         self.assertEqual(await remote(1, 2, 3), 3)
         self.assertEqual(await remote("_hidden"), 1)
@@ -142,10 +142,8 @@ class PythonPrograms(unittest.IsolatedAsyncioTestCase):
             break
 
     async def test_a_program_has_not_the_rights_of_the_owner(self):
-        from hanse.lines import ask
-
         for command in ("shutdown", "send", "topic_publish", "spawn_engine", "trust"):
-            self.assertEqual((await self.error_of(ask(self.here._socket, command))).code, "permission_denied")
+            self.assertEqual((await self.error_of(self.here._link.ask(command))).code, "permission_denied")
 
 
 if __name__ == "__main__":

@@ -8,10 +8,15 @@
 
         print(await node.remote(Calculator).add(3, 4))
 
-A node of the same user has to run on this machine: `hanse node run`.
+`connect` needs a node of the same user on this machine: `hanse node run`. `start` runs a node of the program's own.
 """
 
-from .lines import Error
-from .node import Engine, Event, Node, Remote, connect
+from .domains import Domain
+from .engines import Engine, Remote
+from .errors import Error
+from .node import Node, connect
+from .process import OwnNode, start
+from .topics import Event, Events, Topic
+from .values import Identity
 
-__all__ = ["Engine", "Error", "Event", "Node", "Remote", "connect"]
+__all__ = ["Domain", "Engine", "Error", "Event", "Events", "Identity", "Node", "OwnNode", "Remote", "Topic", "connect", "start"]

@@ -1,0 +1,264 @@
+"""A program's connection to its node. Each request and each engine has a channel of it; docs/reference/clients.md describes
+the lines."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import itertools
+import json
+import os
+import socket
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from .errors import BadType, BadValue, Error, NoNode, NoSocket
+from .values import utf8
+
+Line = dict[str, Any]
+
+LINE_BYTES_MAX = 16 << 20  # the node refuses longer lines
+REQUESTS_MAX = 32  # under way at once, because each takes a thread of the node; others wait here
+RETRY_SECONDS = 0.1  # between attempts to connect
+
+_encoder = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+
+
+def encode(line: Line) -> bytes:
+    """Returns JSON that the node can read, or raises `Error`."""
+    try:
+        text = _encoder.encode(line)
+    except (TypeError, ValueError) as e:
+        raise BadType("bad_type", f"an argument cannot be sent to the node: {e}") from None
+    data = utf8(text)
+    if len(data) >= LINE_BYTES_MAX:
+        raise BadValue("too_long", f"a request may have {LINE_BYTES_MAX >> 20} MiB; store larger data with put()")
+    return data
+
+
+def error_in(line: Line) -> Error:
+    """Returns the error of a reply or an answer."""
+    why = line["error"]
+    if (why["code"], why["detail"]) == ("cancelled", "the node is stopping"):
+        return Error("link_closed", why["detail"])
+    return Error(why["code"], why["detail"])
+
+
+class Channel(NamedTuple):
+    """A request under way."""
+
+    number: int
+    ended: asyncio.Future[Line | Error]  # the result, or why there is none
+    progress: Callable[[Line], None]
+
+
+class Connection:
+    """One connected socket. It does its own I/O, because asyncio's transports cannot pass files."""
+
+    def __init__(self, path: Path):
+        self._loop = asyncio.get_running_loop()
+        self._socket = _connect(path)
+        self._input = bytearray()
+        self._output: collections.deque[tuple[memoryview, int | None]] = collections.deque()
+        self._channels: dict[int, Channel] = {}
+        self._numbers = itertools.count(1)
+        self.failure: Error | None = None  # why it is closed
+        self._loop.add_reader(self._socket, self._read)
+
+    def open(self, request: Line, progress: Callable[[Line], None] = lambda _: None, file: int | None = None) -> Channel:
+        """Sends a request, with a copy of the descriptor `file`."""
+        if self.failure:
+            raise self.failure
+        channel = Channel(next(self._numbers), self._loop.create_future(), progress)
+        line = encode({**request, "channel": channel.number})
+        try:
+            copy = None if file is None else os.dup(file)
+        except OSError as e:
+            raise Error("io_error", f"cannot pass a file to the node: {e.strerror}") from e
+        self._channels[channel.number] = channel
+        self.write(line, copy)
+        return channel
+
+    def cancel(self, channel: Channel) -> None:
+        """Asks the node to end a request. `channel.ended` says when it has."""
+        if not channel.ended.done():
+            self.write(encode({"channel": channel.number, "cancel": True}))
+
+    def write(self, line: bytes, file: int | None = None) -> None:
+        """Sends a line, and closes `file` when that is sent."""
+        if self.failure:
+            return
+        self._output.append((memoryview(line + b"\n"), file))
+        if len(self._output) == 1:
+            self._flush()
+            if self._output:
+                self._loop.add_writer(self._socket, self._continue_writing)
+
+    def close(self, why: Error) -> None:
+        """Ends all requests with `why`."""
+        if self.failure:
+            return
+        self.failure = why
+        self._drop_output()
+        if not self._loop.is_closed():
+            self._loop.remove_reader(self._socket)
+            self._loop.remove_writer(self._socket)
+            for channel in self._channels.values():
+                channel.ended.set_result(why)
+        self._channels.clear()
+        self._socket.close()
+
+    def _continue_writing(self) -> None:
+        self._flush()
+        if not self._output:
+            self._loop.remove_writer(self._socket)
+
+    def _flush(self) -> None:
+        while self._output:
+            data, file = self._output[0]
+            try:
+                if file is None:
+                    sent = self._socket.send(data, socket.MSG_NOSIGNAL)
+                else:
+                    sent = socket.send_fds(self._socket, [data], [file])
+                    os.close(file)
+            except BlockingIOError:
+                return
+            except OSError:
+                self._drop_output()
+                self._socket.shutdown(socket.SHUT_WR)  # `_read` gets the node's last words, and then the end
+                return
+            self._output.popleft()
+            if sent < len(data):
+                self._output.appendleft((data[sent:], None))
+
+    def _drop_output(self) -> None:
+        for _, file in self._output:
+            if file is not None:
+                os.close(file)
+        self._output.clear()
+
+    def _read(self) -> None:
+        try:
+            data = self._socket.recv(1 << 16)
+        except BlockingIOError:
+            return
+        except OSError:
+            data = b""
+        if not data:
+            self.close(Error("link_closed", "the node has closed the connection"))
+            return
+        self._input += data
+        if b"\n" not in data:
+            return
+        *lines, self._input = self._input.split(b"\n")
+        for line in lines:
+            try:
+                parsed = json.loads(line)
+            except ValueError:
+                self.close(Error("bad_value", "the program at the socket is no node; name a node's client.sock"))
+                return
+            self._take(parsed)
+
+    def _take(self, line: Line) -> None:
+        if "channel" not in line:
+            why = error_in(line)
+            if "channel: unknown key" in why.detail:
+                why = Error("unsupported_version", "the node is older than this package; upgrade and restart the node")
+            self.close(why)
+        elif self.failure:
+            return
+        elif line["done"]:
+            self._channels.pop(line["channel"]).ended.set_result(line["result"] if line["ok"] else error_in(line))
+        else:
+            self._channels[line["channel"]].progress(line)
+
+
+def _connect(path: Path) -> socket.socket:
+    connected = None
+    try:
+        connected = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+        connected.connect(os.fspath(path))
+        return connected
+    except (OSError, ValueError) as e:
+        if connected:
+            connected.close()
+        kind = NoSocket if isinstance(e, FileNotFoundError) else NoNode
+        raise kind("unreachable", f"no node answers at {path} ({getattr(e, 'strerror', None) or e}); "
+                                  "start one with `hanse node run` or hanse.start()") from None
+
+
+class Link:
+    """Keeps one connection to a node, in one event loop. After losing it, tries for `patience` seconds to connect again."""
+
+    def __init__(self, path: Path, patience: float):
+        self.loop = asyncio.get_running_loop()
+        self.patience = patience
+        self.current: Connection | None = None
+        self._path = path
+        self._requests = asyncio.Semaphore(REQUESTS_MAX)
+        self._is_closed = False
+
+    async def connection(self) -> Connection:
+        """Returns an open connection. Fails at once if there has never been one."""
+        deadline = self.loop.time() + self.patience
+        while not self.current or self.current.failure:
+            if self._is_closed:
+                raise Error("cancelled", "the program has left the node's `async with` block")
+            try:
+                self.current = Connection(self._path)
+            except Error as e:
+                if not self.current:
+                    raise
+                if self.loop.time() >= deadline:
+                    raise Error("link_closed", f"the node has not come back within {self.patience:g} s: {e.detail}") from None
+                await asyncio.sleep(RETRY_SECONDS)
+        return self.current
+
+    async def ask(self, command: str, /, **arguments: Any) -> Line:
+        """Sends a request that changes something. Raises "link_closed" if the connection ends before the answer."""
+        async with self._requests:
+            return await self.exchange({"command": command, **arguments})
+
+    async def look(self, command: str, /, **arguments: Any) -> Line:
+        """Like `ask`, for a request that can be repeated when the node is back."""
+        deadline = self.loop.time() + self.patience
+        while True:
+            try:
+                return await self.ask(command, **arguments)
+            except Error as e:
+                if e.code != "link_closed" or self.loop.time() >= deadline:
+                    raise
+            await asyncio.sleep(RETRY_SECONDS)
+
+    async def list_all(self, command: str, key: str) -> list[Line]:
+        """Returns the list at `key` of an answer that may come in pages."""
+        page = await self.look(command)
+        items = list(page[key])
+        while "continue_after" in page:
+            page = await self.look(command, after=page["continue_after"])
+            items += page[key]
+        return items
+
+    async def exchange(self, request: Line, file: int | None = None) -> Line:
+        """Like `ask`, for a request that waits. It does not hold up others."""
+        connection = await self.connection()
+        channel = connection.open(request, file=file)
+        try:
+            return await result_of(channel)
+        finally:
+            connection.cancel(channel)
+
+    def close(self) -> None:
+        self._is_closed = True
+        if self.current:
+            self.current.close(Error("cancelled", "the program has left the node's `async with` block"))
+
+
+async def result_of(channel: Channel) -> Line:
+    """Waits for the end of a request. Cancelling the caller leaves the channel as it is."""
+    outcome = await asyncio.shield(channel.ended)
+    if isinstance(outcome, Error):
+        raise outcome
+    return outcome

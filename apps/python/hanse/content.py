@@ -1,0 +1,113 @@
+"""Passes content between a program's files and its node."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import os
+import secrets
+import socket
+import tempfile
+from pathlib import Path
+from typing import IO, Any
+
+from .connection import Line, Link, result_of
+from .errors import BadType, Error, FileFailed
+from .values import utf8
+
+PART_BYTES = 1 << 20  # read at once
+
+Content = bytes | bytearray | memoryview | IO[bytes] | IO[str]
+
+
+async def put(link: Link, content: Content, options: Line) -> str:
+    """Streams what `content` reads to the node. A file's descriptor would not do: the file object may have read ahead, or
+    decompress."""
+    try:
+        file = _binary_file(content)
+        ours, theirs = socket.socketpair()
+    except (OSError, ValueError) as e:
+        raise FileFailed("io_error", f"cannot read the content: {e}") from e
+    with ours:
+        with theirs:
+            connection = await link.connection()
+            channel = connection.open({"command": "content_put", **options}, file=theirs.fileno())
+        ours.setblocking(False)
+        try:
+            await _feed(link.loop, file, ours)
+            ours.shutdown(socket.SHUT_WR)
+            return str((await result_of(channel))["content"])
+        finally:
+            if not channel.ended.done():  # the node would take the end of the stream for the end of the content
+                held = ours.dup()
+                channel.ended.add_done_callback(lambda _: held.close())
+                connection.cancel(channel)
+
+
+def _binary_file(content: Content) -> IO[Any]:
+    if isinstance(content, (bytes, bytearray, memoryview)):
+        return io.BytesIO(bytes(content))
+    if isinstance(content, io.TextIOWrapper):  # its bytes, without translated line ends
+        if content.seekable():
+            content.seek(content.tell())  # gives back what it has read ahead
+        else:
+            content.reconfigure(encoding=content.encoding)  # fails if it has read ahead
+        return content.buffer
+    if not hasattr(content, "read"):
+        raise BadType("bad_type", f"put() takes bytes or a file object, not {type(content).__name__}; "
+                                  "encode text, or use put_file() for a path")
+    return content
+
+
+async def _feed(loop: asyncio.AbstractEventLoop, file: IO[Any], stream: socket.socket) -> None:
+    while True:
+        try:
+            part = await asyncio.to_thread(file.read, PART_BYTES)
+        except Exception as e:  # decompressors have exceptions of their own
+            raise FileFailed("io_error", f"cannot read the content: {type(e).__name__}: {e}") from e
+        if part is None:
+            raise FileFailed("io_error", "the file does not block, so its end is unknown; use os.set_blocking()")
+        if not part:
+            return
+        try:
+            await loop.sock_sendall(stream, utf8(part) if isinstance(part, str) else part)
+        except ConnectionError:
+            return  # the node's answer says why it has stopped reading
+
+
+async def put_file(link: Link, path: str | os.PathLike[str], options: Line) -> str:
+    try:
+        file = open(path, "rb")
+    except (OSError, ValueError) as e:
+        raise FileFailed("io_error", f"cannot read the content: {e}") from e
+    with file:
+        return await put(link, file, options)
+
+
+async def get(link: Link, options: Line) -> bytes:
+    try:
+        with tempfile.TemporaryFile() as copy:
+            await link.exchange({"command": "content_get", **options}, copy.fileno())
+            copy.seek(0)
+            return copy.read()
+    except OSError as e:
+        raise _write_failure(e)
+
+
+async def get_file(link: Link, path: str | os.PathLike[str], options: Line) -> None:
+    """Replaces the file at `path` only when all of the content is there."""
+    part = Path(path).parent / f".hanse-{secrets.token_hex(8)}.part"
+    try:
+        with open(part, "xb") as file:
+            try:
+                await link.exchange({"command": "content_get", **options}, file.fileno())
+                await asyncio.to_thread(os.fsync, file.fileno())
+                os.replace(part, path)
+            finally:
+                part.unlink(missing_ok=True)
+    except OSError as e:
+        raise _write_failure(e)
+
+
+def _write_failure(e: OSError) -> Exception:
+    return e if isinstance(e, Error) else FileFailed("io_error", f"cannot write the content: {e}")

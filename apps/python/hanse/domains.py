@@ -1,0 +1,125 @@
+"""A domain as one of its members sees it: values, topics and content."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING, Any
+
+from . import content
+from .connection import RETRY_SECONDS, Line
+from .errors import BadType, Error
+from .topics import WAIT_MS, Topic
+
+if TYPE_CHECKING:
+    from .node import Node
+
+
+class Domain:
+    """A domain that the node is in. `Node.create_domain`, `Node.join` and `Node.domain` return it."""
+
+    def __init__(self, node: Node, status: Line):
+        self._node = node
+        self.identity: str = status["domain"]
+        self.name: str = status["name"]
+        self.ticket: str = status["ticket"]  # what other nodes need to join, beside the key
+
+    async def topic(self, name: str) -> Topic:
+        """Returns the topic of this name, and creates it if it is new. It is the same topic for all members."""
+        made = await self._node._link.look("topic_create", domain=self.identity, name=name)
+        return Topic(self._node, made["topic"], name)
+
+    async def members(self) -> list[dict[str, Any]]:
+        """Returns identity, name, level and presence of each member."""
+        return list((await self._node._link.look("domain_members", domain=self.identity))["members"])
+
+    async def set(self, key: str, value: str | bytes) -> None:
+        """Sets a value that all members see. Values are bytes, as in C++; text is stored as UTF-8."""
+        if not isinstance(value, (str, bytes, bytearray)):
+            raise BadType("bad_type", f"a domain's value is str or bytes, not {type(value).__name__}; use json.dumps()")
+        given = {"value": value} if isinstance(value, str) else {"hex": value.hex()}
+        await self._node._link.ask("domain_set", domain=self.identity, key=key, **given)
+
+    async def get(self, key: str) -> str | None:
+        """Returns a value as text, or None if the key has none."""
+        return _text_of(key, await self.get_bytes(key))
+
+    async def get_bytes(self, key: str) -> bytes | None:
+        """Returns a value as bytes, or None if the key has none."""
+        try:
+            return _bytes_in(await self._node._link.look("domain_get", domain=self.identity, key=key))
+        except Error as e:
+            if e.code != "not_found":
+                raise
+        await self.members()  # raises if it is the domain that was not found
+        return None
+
+    async def keys(self, prefix: str = "") -> list[str]:
+        """Returns the keys that begin with `prefix`, in ascending order."""
+        keys: list[str] = []
+        while True:
+            after = {"after": keys[-1]} if keys else {}
+            page = await self._node._link.look("domain_keys", domain=self.identity, prefix=prefix, **after)
+            keys += page["keys"]
+            if not page["more"]:
+                return keys
+
+    async def erase(self, key: str) -> None:
+        """Removes a value."""
+        await self._node._link.ask("domain_erase", domain=self.identity, key=key)
+
+    async def watch(self, prefix: str = "") -> AsyncIterator[tuple[str, str | None]]:
+        """Yields key and text of each present value, and then of each change. None means that it was erased."""
+        async for key, value in self.watch_bytes(prefix):
+            yield key, _text_of(key, value)
+
+    async def watch_bytes(self, prefix: str = "") -> AsyncIterator[tuple[str, bytes | None]]:
+        """Like `watch`, with the values as bytes. After a restart of the node, it yields what has changed meanwhile."""
+        link = self._node._link
+        known: dict[str, bytes] = {}
+        cursor: Line = {}
+        while True:
+            changes: list[tuple[str, bytes | None]] = []
+            if not cursor and known:
+                changes += [(key, None) for key in sorted(known.keys() - await self.keys(prefix))]
+            try:
+                page = await link.exchange(
+                    {"command": "domain_watch", "domain": self.identity, "prefix": prefix, "wait_ms": WAIT_MS, **cursor})
+            except Error as e:
+                if e.code not in ("stale", "link_closed"):
+                    raise
+                await asyncio.sleep(RETRY_SECONDS)
+                await link.look("status")  # raises if the node stays away
+                cursor = {}
+                continue
+            cursor = {"since": page["next"]}
+            for key, value in changes + [(change["key"], _bytes_in(change)) for change in page["changes"]]:
+                if known.get(key) == value:
+                    continue
+                if value is None:
+                    del known[key]
+                else:
+                    known[key] = value
+                yield key, value
+
+    async def put_file(self, path: str | os.PathLike[str], *, replicas: int = 0) -> str:
+        """Stores a file, with copies at `replicas` other members. Returns its capability."""
+        return await content.put_file(self._node._link, path, {"domain": self.identity, "replicas": replicas})
+
+    async def get_file(self, capability: str, path: str | os.PathLike[str]) -> None:
+        """Fetches content from the members, and creates or replaces the file at `path`."""
+        await content.get_file(self._node._link, path, {"domain": self.identity, "content": capability})
+
+
+def _bytes_in(item: Line) -> bytes | None:
+    if "hex" in item:
+        return bytes.fromhex(item["hex"])
+    return None if item["value"] is None else str(item["value"]).encode()
+
+
+def _text_of(key: str, value: bytes | None) -> str | None:
+    try:
+        return None if value is None else value.decode()
+    except UnicodeDecodeError:
+        raise Error("bad_value", f"the value of {key!r} is no UTF-8; use get_bytes() or watch_bytes()") from None

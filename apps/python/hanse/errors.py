@@ -1,0 +1,35 @@
+"""The one exception of this package."""
+
+from __future__ import annotations
+
+
+class Error(Exception):
+    """An error of a node, an engine or this package. `code` is a name such as "no_route"."""
+
+    def __init__(self, code: str, detail: str = ""):
+        super().__init__(f"{code}: {detail}" if detail else code)
+        self.code = code
+        self.detail = detail
+
+
+# These are also the built-in exceptions that Python programs expect for the same cause.
+
+
+class BadValue(Error, ValueError):
+    """A value cannot be sent unchanged."""
+
+
+class BadType(Error, TypeError):
+    """Values of this type cannot be sent."""
+
+
+class NoSocket(Error, FileNotFoundError):
+    """The node's socket does not exist."""
+
+
+class NoNode(Error, ConnectionRefusedError):
+    """No node answers at the socket."""
+
+
+class FileFailed(Error, OSError):
+    """A file of the program cannot be read or written."""

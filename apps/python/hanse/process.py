@@ -1,0 +1,129 @@
+"""A node that belongs to this program."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from collections.abc import Generator
+from pathlib import Path
+from typing import Any
+
+from .errors import Error
+from .node import Node
+
+STOP_SECONDS = 30.0  # a node that has not stopped by then is killed
+
+# Runs the node beside a shell that stops it when standard input ends. So the node ends even if this program is killed.
+_UNTIL_INPUT_ENDS = 'exec 3<&0; { read -r _ <&3; kill 0; } >/dev/null 2>&1 & exec "$@" </dev/null 3<&-'
+
+
+def start(name: str = "python", *, directory: str | os.PathLike[str] | None = None,
+          program: str | os.PathLike[str] | None = None, **settings: Any) -> OwnNode:
+    """Returns a node of this program's own, which runs in `async with`, or from `await` until `stop()`.
+
+    With a `directory`, the node keeps its identity, domains and content there; otherwise they end with it. `settings` are
+    members of its configuration, such as listen=["tls://0.0.0.0:7480"]. `program` is the path of the program hanse."""
+    return OwnNode(name, directory, program, settings)
+
+
+class OwnNode(Node):
+    """A node in a child process. The program has the rights of its owner."""
+
+    def __init__(self, name: str, directory: str | os.PathLike[str] | None, program: str | os.PathLike[str] | None,
+                 settings: dict[str, Any]):
+        super().__init__(Path(), reconnect=0)
+        self._name = name
+        self._directory = directory
+        self._program = program
+        self._settings = settings
+        self._temporary: str | None = None
+        self._process: subprocess.Popen[bytes] | None = None
+
+    def __await__(self) -> Generator[Any, None, OwnNode]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> OwnNode:
+        if self._process:
+            return self
+        try:
+            try:
+                await self._launch()
+            except (OSError, TypeError, ValueError) as e:
+                raise Error("bad_config", f"cannot start a node: {e}") from e
+            await self.status()
+        except BaseException:
+            await self.stop()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
+
+    async def stop(self) -> None:
+        """Ends the program's engines, stops the node and waits until it has ended."""
+        process, self._process = self._process, None
+        try:
+            await super().__aexit__()
+        finally:
+            temporary, self._temporary = self._temporary, None
+            await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, _end, process, temporary))
+
+    async def _launch(self) -> None:
+        program = os.fspath(self._program or _find_program())
+        if self._directory is None:
+            self._temporary = tempfile.mkdtemp(prefix="hanse-")
+        directory = Path(self._temporary or self._directory or ".").expanduser().absolute()
+        config = directory / "config.json"
+        if not config.exists():
+            await _run(program, "node", "init", str(directory), "--no-passphrase", f"--name={self._name}")
+        settings = json.loads(config.read_bytes()) | self._settings
+        if all(str(address).startswith("tls://127.") for address in settings.get("listen") or [""]):
+            settings["allow_private"] = self._settings.get("allow_private", True)  # its peers are on loopback, too
+        config = config.with_name("python.json")  # config.json stays as the user wrote it
+        config.write_text(json.dumps(settings, default=os.fspath))
+        with open(directory / "log", "ab+") as log:
+            begin = log.tell()
+            self._process = subprocess.Popen(
+                ["/bin/sh", "-c", _UNTIL_INPUT_ENDS, "sh", program, "--json", "node", "run", str(config)],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
+            assert self._process.stdout
+            ready = await asyncio.to_thread(self._process.stdout.readline)
+            if b'"ready"' not in ready:
+                await asyncio.to_thread(self._process.wait)
+                log.seek(begin)
+                raise Error("bad_config", "the node does not start: " + log.read().decode(errors="replace").strip())
+        self._socket = Path(json.loads(ready)["control_socket"])
+
+
+def _find_program() -> str:
+    installed = Path(__file__).parent / "../../../../bin/hanse"  # from lib/python3/dist-packages/hanse
+    found = os.environ.get("HANSE_PROGRAM") or shutil.which(str(installed)) or shutil.which("hanse")
+    if not found:
+        raise Error("not_found", "the program hanse is not in PATH; install Hanse, or name the program in HANSE_PROGRAM")
+    return found
+
+
+async def _run(*command: str) -> None:
+    done = await asyncio.to_thread(lambda: subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True))
+    if done.returncode != 0:
+        raise Error("bad_config", done.stderr.decode(errors="replace").strip())
+
+
+def _end(process: subprocess.Popen[bytes] | None, temporary: str | None) -> None:
+    if process:
+        assert process.stdin and process.stdout
+        process.send_signal(signal.SIGTERM)
+        try:
+            process.wait(STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            process.wait()
+        process.stdin.close()
+        process.stdout.close()
+    if temporary:
+        shutil.rmtree(temporary, ignore_errors=True)

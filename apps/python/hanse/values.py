@@ -1,0 +1,207 @@
+"""Converts between Python's values and the bodies of messages, which are canonical msgpack. A value arrives equal, or its
+sender gets an error. docs/reference/values.md lists the types."""
+
+from __future__ import annotations
+
+import math
+import types
+import typing
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from .errors import BadType, BadValue, Error
+
+try:
+    import msgpack
+except ImportError:
+    try:
+        from pip._vendor import msgpack  # for programs that were set up when this package needed no other
+    except ImportError:
+        raise ImportError("hanse needs msgpack: `apt install python3-msgpack` or `pip install msgpack`") from None
+
+DEPTH_MAX = 16  # levels of lists and dicts, with the list of arguments
+MESSAGE_BYTES_MAX = 960 << 10
+EVENT_BYTES_MAX = 4 << 20
+
+_HANDLER_MARK = b"h:"  # begins the name of a handler in a body
+_IDENTITY_PREFIXES = {1: "hk", 2: "hg"}  # by the first of an identity's 33 bytes
+_IDENTITY_HEAD = b"\xc4\x21"  # msgpack: 33 bytes follow
+
+
+class Identity(bytes):
+    """33 bytes that can be an identity. C++ sends an identity as such bytes, and nothing tells it from other bytes. So they
+    stay bytes, but `str()` gives the identity's text, "hk1…", and they are equal to that text, too."""
+
+    def __str__(self) -> str:
+        return _bech32m(_IDENTITY_PREFIXES[self[0]], self[1:])
+
+    def __eq__(self, other: object) -> bool:
+        return str(self) == other if isinstance(other, str) else bytes.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = bytes.__hash__
+
+
+def _bech32m(prefix: str, data: bytes) -> str:
+    """Returns the text of 32 bytes, as BIP 350 defines it."""
+    number = int.from_bytes(data) << 4
+    groups = [number >> shift & 31 for shift in range(255, -1, -5)]
+    check = 1
+    for group in [ord(c) >> 5 for c in prefix] + [0] + [ord(c) & 31 for c in prefix] + groups + [0] * 6:
+        top, check = check >> 25, (check & 0x1FFFFFF) << 5 ^ group
+        for bit, generator in enumerate((0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)):
+            check ^= generator * (top >> bit & 1)
+    groups += [(check ^ 0x2BC830A3) >> shift & 31 for shift in range(25, -1, -5)]
+    return prefix + "1" + "".join("qpzry9x8gf2tvdw0s3jn54khce6mua7l"[group] for group in groups)
+
+
+def pack(values: Sequence[Any], handler: str | None = None, size_max: int = MESSAGE_BYTES_MAX) -> bytes:
+    """Returns the body with these arguments. `handler` names the handler that it is for."""
+    if handler is None and _looks_named(values):
+        handler = ""  # so that the receiver does not unwrap the arguments
+    return pack_results(values if handler is None else (_HANDLER_MARK + utf8(handler), values), size_max)
+
+
+def pack_results(values: Sequence[Any], size_max: int = MESSAGE_BYTES_MAX) -> bytes:
+    """Returns the body of an answer, which never names a handler."""
+    parts: list[bytes] = []
+    try:
+        _write(values, msgpack.Packer(), parts, 1)
+    except UnicodeEncodeError as e:
+        raise _no_text(e) from None
+    body = b"".join(parts)
+    if len(body) > size_max:
+        limit = f"{size_max >> 10} KiB" if size_max % (1 << 20) else f"{size_max >> 20} MiB"
+        raise BadValue("too_long", f"the body has {len(body)} bytes and may have {limit}; store larger data with put()")
+    return body
+
+
+def utf8(text: str) -> bytes:
+    """Encodes text, or raises `Error`."""
+    try:
+        return text.encode()
+    except UnicodeEncodeError as e:
+        raise _no_text(e) from None
+
+
+def _no_text(e: UnicodeEncodeError) -> Error:
+    return BadValue("bad_value", f"the text has the surrogate {e.object[e.start]!r}, which UTF-8 lacks; send bytes")
+
+
+def _looks_named(values: Sequence[Any]) -> bool:
+    return (len(values) == 2 and isinstance(values[0], (bytes, bytearray, memoryview))
+            and bytes(values[0]).startswith(_HANDLER_MARK) and isinstance(values[1], (list, tuple)))
+
+
+def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
+    """The library writes each value. This function adds what makes msgpack canonical: sorted keys and a single NaN."""
+    if isinstance(value, int) and not -(1 << 63) <= value < 1 << 64:
+        raise BadValue("bad_value", f"a whole number needs {value.bit_length()} bits and may have 64; send it as text or bytes")
+    if value is None or isinstance(value, (int, str, bytes, bytearray)):
+        parts.append(packer.pack(value))
+    elif isinstance(value, float):
+        parts.append(packer.pack(math.nan if math.isnan(value) else value))
+    elif isinstance(value, memoryview):
+        parts.append(packer.pack(value.tobytes()))
+    elif not isinstance(value, (list, tuple, Mapping)):
+        raise BadType("bad_type", f"{type(value).__name__} cannot be sent; convert it to None, bool, int, float, str, bytes, "
+                                  "list or dict")
+    elif depth > DEPTH_MAX:
+        raise BadValue("too_deep", f"a body has at most {DEPTH_MAX} levels of lists and dicts")
+    elif isinstance(value, Mapping):
+        _write_map(value, packer, parts, depth)
+    else:
+        parts.append(packer.pack_array_header(len(value)))
+        for item in value:
+            _write(item, packer, parts, depth + 1)
+
+
+def _write_map(value: Mapping[Any, Any], packer: Any, parts: list[bytes], depth: int) -> None:
+    entries = {}
+    for key, item in value.items():
+        encoded: list[bytes] = []
+        _write(key, packer, encoded, depth + 1)
+        entries[b"".join(encoded)] = item
+    if len(entries) != len(value):
+        raise BadValue("bad_value", "two keys of a dict would arrive as one; choose other keys")
+    parts.append(packer.pack_map_header(len(entries)))
+    for key in sorted(entries):
+        parts.append(key)
+        _write(entries[key], packer, parts, depth + 1)
+
+
+def unpack(body: bytes) -> Any:
+    """Returns the value of a body. Raises `Error` if it is no msgpack, or if Python has no such value."""
+    try:
+        value = msgpack.unpackb(body, strict_map_key=False, object_pairs_hook=_dict_of)
+        return _with_identities(value) if _IDENTITY_HEAD in body else value
+    except (TypeError, ValueError, RecursionError, msgpack.UnpackException) as e:
+        raise Error("schema_mismatch", f"the body has no value in Python: {e}") from None
+
+
+def _dict_of(pairs: Any) -> dict[Any, Any]:
+    pairs = list(pairs)
+    result = {_key_of(key): value for key, value in pairs}
+    if len(result) != len(pairs):
+        raise ValueError("a map has keys that are equal in Python, such as 1 and 1.0")
+    return result
+
+
+def _key_of(key: Any) -> Any:
+    return tuple(map(_key_of, key)) if isinstance(key, list) else key
+
+
+def _with_identities(value: Any) -> Any:
+    if isinstance(value, bytes) and len(value) == 33 and value[0] in _IDENTITY_PREFIXES:
+        return Identity(value)
+    if isinstance(value, list):
+        return [_with_identities(item) for item in value]
+    if isinstance(value, dict):
+        return {_with_identities(key): _with_identities(item) for key, item in value.items()}
+    return value
+
+
+def reader_for(declared: Any) -> Callable[[Any], Any]:
+    """Returns a function that converts an argument to the type that its handler declares, where other languages spell that
+    type differently. The function raises ValueError or TypeError if the argument does not fit."""
+    kind, inner = typing.get_origin(declared) or declared, typing.get_args(declared)
+    if kind is bytes:
+        return _as_bytes
+    if kind is str:
+        return _as_text
+    if kind is list and inner:
+        item = reader_for(inner[0])
+        return lambda value: [item(v) for v in value] if isinstance(value, list) else value
+    if kind is tuple:
+        return lambda value: tuple(value) if isinstance(value, list) else value
+    if kind is dict:  # C++ sends a map as a list of pairs
+        key, item = map(reader_for, inner or (Any, Any))
+        return lambda value: _dict_of((key(k), item(v)) for k, v in _pairs_of(value))
+    if kind in (typing.Union, types.UnionType) and len(inner) == 2 and type(None) in inner:
+        present = reader_for(inner[inner[0] is type(None)])
+        return lambda value: None if value is None else present(value)
+    return lambda value: value
+
+
+def _pairs_of(value: Any) -> Any:
+    if isinstance(value, dict):
+        return value.items()
+    if isinstance(value, list) and all(isinstance(pair, list) for pair in value):
+        return value
+    raise TypeError(f"expected a dict, found {type(value).__name__}")
+
+
+def _as_bytes(value: Any) -> bytes:
+    if isinstance(value, str):
+        return bytes.fromhex(value.removeprefix("0x"))
+    if not isinstance(value, bytes):
+        raise TypeError(f"expected bytes, found {type(value).__name__}")
+    return bytes(value)
+
+
+def _as_text(value: Any) -> Any:
+    if isinstance(value, Identity):
+        return str(value)
+    return "0x" + value.hex() if isinstance(value, bytes) else value

@@ -1,0 +1,45 @@
+"""What the tests of the package hanse share: real nodes, the shell, and waiting."""
+
+import asyncio
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+import hanse
+
+PROGRAM = os.environ["HANSE_PROGRAM"]
+
+
+class NodeTest(unittest.IsolatedAsyncioTestCase):
+    """Fails, too, if the event loop reports an exception that nobody has seen."""
+
+    async def asyncSetUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        unseen = []
+        loop = asyncio.get_running_loop()
+        loop.set_debug(False)
+        loop.set_exception_handler(lambda _, context: unseen.append(context))
+        self.addCleanup(lambda: self.assertEqual(unseen, []))
+
+    async def start(self, name="a", **settings):
+        return await self.enterAsyncContext(hanse.start(name, directory=self.folder / name, **settings))
+
+    async def connect(self, name="a", **options):
+        return await self.enterAsyncContext(hanse.connect(self.folder / name / "data/client.sock", **options))
+
+    def command(self, *words, at="a"):
+        return [PROGRAM, "--socket", str(self.folder / at / "data/control.sock"), *map(str, words)]
+
+    async def shell(self, *words, at="a", given="", fails=False):
+        """Returns the output of a command of the program, or its error message if it is meant to fail."""
+        done = await asyncio.to_thread(subprocess.run, self.command(*words, at=at), input=given, capture_output=True,
+                                       encoding="utf-8")
+        self.assertEqual(done.returncode != 0, fails, done.stderr)
+        return done.stderr if fails else done.stdout
+
+    async def error_of(self, call):
+        with self.assertRaises(hanse.Error) as caught:
+            await call
+        return caught.exception

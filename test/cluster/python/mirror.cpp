@@ -1,0 +1,97 @@
+// A plug-in for values_test.py: a C++ engine that returns typed values, or passes them on to another engine first.
+#include "hanse/actors/base/caf_compat.hpp"
+#include "hanse/actors/node.hpp"
+#include "hanse/actors/plugin.hpp"
+
+#include <caf/typed_response_promise.hpp>
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace mirroring {
+
+struct sample {
+  std::string text;
+  caf::byte_buffer data;
+  std::int64_t number = 0;
+  std::uint64_t count = 0;
+  double real = 0;
+  bool flag = false;
+  std::vector<std::string> words;
+  std::map<std::string, double> table;
+};
+
+template <class Inspector>
+bool inspect(Inspector& f, sample& x) {
+  return f.object(x).fields(f.field("text", x.text), f.field("data", x.data), f.field("number", x.number),
+                            f.field("count", x.count), f.field("real", x.real), f.field("flag", x.flag),
+                            f.field("words", x.words), f.field("table", x.table));
+}
+
+/// These two look the same in a body.
+struct celsius {
+  double degrees = 0;
+};
+struct kelvin {
+  double degrees = 0;
+};
+
+template <class Inspector, class Temperature>
+requires std::is_same_v<Temperature, celsius> || std::is_same_v<Temperature, kelvin>
+bool inspect(Inspector& f, Temperature& x) {
+  return f.object(x).fields(f.field("degrees", x.degrees));
+}
+
+} // namespace mirroring
+
+CAF_BEGIN_TYPE_ID_BLOCK(mirror_types, caf::first_custom_type_id + 3000)
+CAF_ADD_ATOM(mirror_types, mirroring, reflect_atom)
+CAF_ADD_ATOM(mirror_types, mirroring, relay_atom)
+CAF_ADD_ATOM(mirror_types, mirroring, who_atom)
+CAF_ADD_TYPE_ID(mirror_types, (mirroring::celsius))
+CAF_ADD_TYPE_ID(mirror_types, (mirroring::kelvin))
+CAF_ADD_TYPE_ID(mirror_types, (mirroring::sample))
+CAF_END_TYPE_ID_BLOCK(mirror_types)
+
+namespace mirroring {
+
+using mirror_actor = caf::typed_actor<caf::result<sample>(reflect_atom, sample),
+                                      caf::result<sample>(relay_atom, hanse::identity, sample),
+                                      caf::result<hanse::identity>(who_atom, hanse::identity),
+                                      caf::result<std::string>(celsius), caf::result<std::string>(kelvin)>;
+
+} // namespace mirroring
+
+HANSE_PROTOCOL(mirroring::mirror_actor, "mirror/1.0")
+
+namespace mirroring {
+
+struct mirror_engine {
+  mirror_engine(mirror_actor::pointer self, hanse::engine_context context) : self(self), context(std::move(context)) {}
+
+  mirror_actor::behavior_type make_behavior() {
+    return {
+        [](reflect_atom, const sample& x) { return x; },
+        [this](relay_atom, const hanse::identity& next, const sample& x) -> caf::result<sample> {
+          auto promise = self->make_response_promise<sample>();
+          hanse::compat::request(self, context.remote<mirror_actor>(next), std::chrono::seconds{30}, reflect_atom_v, x)
+              .then([promise](const sample& back) mutable { promise.deliver(back); },
+                    [promise](const caf::error& why) mutable { promise.deliver(why); });
+          return promise;
+        },
+        [](who_atom, const hanse::identity& who) { return who; },
+        [](celsius) { return std::string{"warm"}; },
+        [](kelvin) { return std::string{"cold"}; },
+    };
+  }
+
+  mirror_actor::pointer self;
+  hanse::engine_context context;
+};
+
+} // namespace mirroring
+
+HANSE_PLUGIN(caf::id_block::mirror_types, [](hanse::engine_registry& registry) {
+  return registry.add<mirroring::mirror_actor, mirroring::mirror_engine>("mirror");
+})

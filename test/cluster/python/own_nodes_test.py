@@ -1,0 +1,106 @@
+"""Nodes that a program starts itself, and their domains. Usage: run.sh HANSE own_nodes_test.py"""
+
+import asyncio
+import contextlib
+import io
+import os
+import pathlib
+import secrets
+import select
+import subprocess
+import sys
+import unittest
+
+import hanse
+from kit import NodeTest
+
+
+# [three]
+async def main():
+    key = secrets.token_hex(32)
+    async with hanse.start("a") as a, hanse.start("b") as b, hanse.start("c") as c:
+        lab = await a.create_domain("lab", psk=key)
+        at_b, at_c = await b.join(lab.ticket, key), await c.join(lab.ticket, key)
+        news = await (await at_c.topic("news")).subscribe(history=1)
+        await (await at_b.topic("news")).publish("file", await at_b.put_file("data.bin"))
+        _, capability = (await anext(news)).body
+        await at_c.get_file(capability, "copy.bin")
+# [three]
+
+
+# [values]
+async def show_colours(lab):
+    await lab.set("colour/sky", "blue")
+    print(await lab.get("colour/sky"), await lab.keys("colour/"))
+    async for key, value in lab.watch("colour/"):  # the present values, then each change
+        if value is None:
+            break
+        await lab.erase(key)
+# [values]
+
+
+class OwnNodes(NodeTest):
+    async def test_three_nodes_share_a_domain_with_a_key_a_topic_and_a_file(self):
+        data = os.urandom(100_000)
+        with contextlib.chdir(self.folder):
+            pathlib.Path("data.bin").write_bytes(data)
+            await main()
+            self.assertEqual(pathlib.Path("copy.bin").read_bytes(), data)
+
+    async def test_members_read_list_and_watch_values(self):
+        key = secrets.token_hex(32)
+        lab = await (await self.start("a")).create_domain("lab", psk=key)
+        b = await self.start("b")
+        self.assertEqual((await self.error_of(b.join(lab.ticket, key[::-1]))).code, "bad_proof")
+        there = await b.join(lab.ticket, key)
+        self.assertEqual((there.name, there.identity, len(await there.members())), ("lab", lab.identity, 2))
+        with contextlib.redirect_stdout(io.StringIO()) as printed:
+            await show_colours(lab)
+        self.assertEqual(printed.getvalue(), "blue ['colour/sky']\n")
+        changes = there.watch_bytes("raw/")
+        for value in (b"\xff\0", b"", b"0x00"):
+            await lab.set("raw/größe", value)
+            self.assertEqual(await anext(changes), ("raw/größe", value))
+            self.assertEqual(await there.get_bytes("raw/größe"), value)
+        self.assertEqual(await self.shell("domain", "get", "lab", "raw/größe", at="b"), "0x00\n")
+        await lab.set("binary", b"\xff")
+        self.assertIn("get_bytes", (await self.error_of(lab.get("binary"))).detail)
+        self.assertEqual((await self.error_of(lab.set("number", 7))).code, "bad_type")
+        self.assertIsNone(await lab.get("missing"))
+        program = await (await self.connect("a")).domain("lab")
+        self.assertEqual(await program.keys(), ["binary", "raw/größe"])
+        self.assertEqual((await self.error_of(program.set("a", "b"))).code, "permission_denied")
+
+    async def test_a_node_with_a_directory_keeps_its_identity_and_others_leave_nothing(self):
+        identities = set()
+        for _ in range(2):
+            node = await hanse.start(directory=self.folder / "my node")
+            identities.add((await node.status())["identity"])
+            await node.stop()
+        self.assertEqual(len(identities), 1)
+        async with hanse.start() as node:
+            status = await node.status()
+        self.assertFalse(os.path.exists(status["data_dir"]) or os.path.exists(f"/proc/{status['pid']}"))
+
+    async def test_a_node_that_cannot_start_says_why(self):
+        self.assertIn('did you mean "listen"', (await self.error_of(hanse.start(lisen=[]))).detail)
+        self.assertIn("nowhere", (await self.error_of(hanse.start(program="/nowhere/hanse"))).detail)
+
+    async def test_a_node_ends_when_its_program_is_killed(self):
+        script = ("import asyncio, hanse, sys\n"
+                  "async def main():\n"
+                  "    node = await hanse.start(directory=sys.argv[1])\n"
+                  "    print((await node.status())['pid'], flush=True)\n"
+                  "    await asyncio.Event().wait()\n"
+                  "asyncio.run(main())")
+        with subprocess.Popen([sys.executable, "-c", script, self.folder / "n"], stdout=subprocess.PIPE) as program:
+            try:
+                node = os.pidfd_open(int(program.stdout.readline()))
+            finally:
+                program.kill()
+        self.addCleanup(os.close, node)
+        self.assertEqual((await asyncio.to_thread(select.select, [node], [], [], 60))[0], [node])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
