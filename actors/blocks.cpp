@@ -25,11 +25,12 @@ constexpr auto disk_timeout = std::chrono::minutes{2}; // for a disk that is ver
 /// Makes the requests of one thread during one call.
 class block_asker {
 public:
-  block_asker(const node_core& core, const block_actor& actor) : core_(core), actor_(actor), self_(core.system) {}
+  block_asker(const node_core& core, const block_actor& actor, std::chrono::minutes timeout = disk_timeout)
+      : core_(core), actor_(actor), timeout_(timeout), self_(core.system) {}
 
   template <class... Ts>
   auto request(Ts&&... xs) {
-    return compat::request(self_.ptr(), actor_, disk_timeout, std::forward<Ts>(xs)...);
+    return compat::request(self_.ptr(), actor_, timeout_, std::forward<Ts>(xs)...);
   }
 
   template <class Result, class Response>
@@ -45,6 +46,7 @@ public:
 private:
   const node_core& core_;
   const block_actor& actor_;
+  std::chrono::minutes timeout_;
   caf::scoped_actor self_;
 };
 
@@ -272,7 +274,7 @@ expected<content_kept> node_blocks::put(const put_request& wish, const content_s
 }
 
 expected<std::uint64_t> node_blocks::remove(const identity& domain, const eris_capability& content, bool force) {
-  block_asker to{*core_, actor_};
+  block_asker to{*core_, actor_, std::chrono::hours{1}}; // the time grows with the content
   return to.call<std::uint64_t>(remove_atom_v, get_request{domain, content}, force);
 }
 

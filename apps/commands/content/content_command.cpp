@@ -252,7 +252,7 @@ void remove_content(command_context& c, const remove_options& o) {
   std::uint64_t blocks = 0;
   for (const auto& part : *parts) {
     const json request{{"command", "content_remove"}, {"domain", o.domain}, {"content", part}, {"force", o.force}};
-    auto answer = ask_node(t.client.socket, request, std::chrono::minutes{2}, t.client.cancel);
+    auto answer = ask_node(t.client.socket, request, std::chrono::hours{1}, t.client.cancel);
     if (!answer && answer.error().detail.starts_with("this node has no record"))
       answer = error{errc::not_found, answer.error().detail +
                                           "; a file in a directory goes with the directory, and "
