@@ -35,6 +35,13 @@ std::string instance_of(const domain_config& config, const identity& node) {
   return {};
 }
 
+expected<unit> check_value_key(const std::string& key) {
+  if (key.size() > map_text_max)
+    return error{errc::too_long, "a key has at most 256 bytes; this one has " + std::to_string(key.size())};
+  if (key.empty() || !is_utf8(key)) return error{errc::bad_value, "a key is UTF-8 text, and not empty"};
+  return ok();
+}
+
 } // namespace
 
 domain_node::domain_node(const key_pair& own, random_source& random, domain_protocols protocols,
@@ -340,7 +347,19 @@ expected<unit> domain_node::put(const identity& domain, std::string key, bytes v
                                 domain_effects& out) {
   auto* e = find_active(domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_CHECK(check_value_key(key));
+  if (value.size() > map_value_max)
+    return error{errc::too_long, "a value has at most 16 KiB; this one has " + std::to_string(value.size()) +
+                                     " bytes. Store it as content, and set its capability"};
   return e->membership->put(std::move(key), std::move(value), now, taking<membership_effects>{*this, now, out, e});
+}
+
+expected<unit> domain_node::erase(const identity& domain, const std::string& key, time_ms now, domain_effects& out) {
+  auto* e = find_active(domain);
+  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_CHECK(check_value_key(key));
+  if (!e->membership->value_of(key)) return ok();
+  return e->membership->erase(key, now, taking<membership_effects>{*this, now, out, e});
 }
 
 expected<checkpoint_proposal> domain_node::propose_checkpoint(const identity& domain) const {

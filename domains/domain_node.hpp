@@ -76,12 +76,13 @@ public:
   /// Errors: `stale`, `already_exists`, `table_full`, and those of the protocol stack.
   expected<unit> publish(signed_domain_advert advert, time_ms now, domain_effects& out);
 
-  /// The next three write to the membership map. Errors: `not_found` (not in that domain, or no such member),
+  /// The next four write to the membership map. Errors: `not_found` (not in that domain, or no such member),
   /// `permission_denied`, `in_doubt` (other members have not confirmed this node's newest block yet), `too_long`.
   expected<unit> expel(const identity& domain, const identity& member, time_ms now, domain_effects& out);
   expected<unit> promote(const identity& domain, const identity& member, member_level level, time_ms now,
                          domain_effects& out);
   expected<unit> put(const identity& domain, std::string key, bytes value, time_ms now, domain_effects& out);
+  expected<unit> erase(const identity& domain, const std::string& key, time_ms now, domain_effects& out);
 
   /// Returns what the owner should sign for a checkpoint, and what its archive would contain.
   /// Errors: `not_found`, `in_doubt`, `unsupported_protocol`.
@@ -124,10 +125,13 @@ public:
 
   std::vector<domain_report> reports() const; ///< of all known domains, ascending
   expected<domain_report> report(const identity& domain) const;
+  /// Like `reports`, but of the membership's status only with `expelled`. The rest takes longer with each value.
+  std::vector<domain_report> summaries() const;
   std::vector<domain_member> members(const identity& domain) const;
   const signed_domain_advert* advert(const identity& domain) const noexcept { return adverts_.find(domain); }
   const membership_protocol* membership(const identity& domain) const noexcept; ///< null if this node is not in it
   std::string key_file(const identity& domain) const;
+  psk_list keys(const identity& domain) const;
   expected<eris_key> convergence(const identity& domain) const; ///< Errors: `not_found` (not in that domain)
   const identity& self() const noexcept { return self_; }
 
@@ -140,6 +144,8 @@ private:
   };
   using entries = std::map<identity, std::unique_ptr<entry>>;
 
+  expected<domain_report> summary(const identity& domain) const;
+  void add_status(domain_report& r) const;
   entry* find_entry(const identity& domain) const;
   entry* find_active(const identity& domain) const;
   expected<entry*> make_entry(const identity& domain);

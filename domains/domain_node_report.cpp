@@ -101,13 +101,18 @@ std::string domain_node::key_file(const identity& domain) const {
   return e ? e->key_file : std::string{};
 }
 
+psk_list domain_node::keys(const identity& domain) const {
+  const auto* e = find_entry(domain);
+  return e ? e->keys : psk_list{};
+}
+
 expected<eris_key> domain_node::convergence(const identity& domain) const {
   const auto* e = find_entry(domain);
   if (!e || !e->is_active()) return error{errc::not_found, "this node is not in that domain"};
   return convergence_secret(domain, e->keys);
 }
 
-expected<domain_report> domain_node::report(const identity& domain) const {
+expected<domain_report> domain_node::summary(const identity& domain) const {
   domain_report r;
   r.domain = domain;
   const auto* a = adverts_.find(domain);
@@ -129,21 +134,38 @@ expected<domain_report> domain_node::report(const identity& domain) const {
   for (auto& j : requester_.reports())
     if (j.domain == domain) r.join = std::move(j);
   if (!e->membership || !e->started) return r;
-  static_cast<membership_status&>(r) = e->membership->status();
+  r.expelled = e->membership->expelled();
   r.level = e->membership->level_of(self_);
   r.may_write = e->membership->may_write();
   r.members = e->membership->member_count();
   return r;
 }
 
+void domain_node::add_status(domain_report& r) const {
+  if (const auto* e = find_entry(r.domain); e && e->membership && e->started)
+    static_cast<membership_status&>(r) = e->membership->status();
+}
+
+expected<domain_report> domain_node::report(const identity& domain) const {
+  HANSE_TRY(auto r, summary(domain));
+  add_status(r);
+  return r;
+}
+
 std::vector<domain_report> domain_node::reports() const {
+  auto all = summaries();
+  for (auto& r : all) add_status(r);
+  return all;
+}
+
+std::vector<domain_report> domain_node::summaries() const {
   auto all = adverts_.domains();
   for (const auto& [domain, e] : entries_) all.push_back(domain);
   std::ranges::sort(all);
   all.erase(std::unique(all.begin(), all.end()), all.end());
   std::vector<domain_report> out;
   for (const auto& d : all)
-    if (auto r = report(d)) out.push_back(*std::move(r));
+    if (auto r = summary(d)) out.push_back(*std::move(r));
   return out;
 }
 

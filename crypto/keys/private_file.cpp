@@ -51,14 +51,6 @@ expected<unit> write_all(int fd, byte_view data) {
   return ok();
 }
 
-/// Syncs the folder of `path`, so that a new name in it survives a crash.
-expected<unit> sync_folder(const std::filesystem::path& path) {
-  auto folder = path.parent_path();
-  const descriptor dir{::open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
-  if (dir.get() < 0 || ::fsync(dir.get()) != 0) return error{errc::io_error, system_error("fsync").detail};
-  return ok();
-}
-
 /// Writes `content` to a temporary file beside `path`. `publish` then turns that file into `path`.
 template <class Publish>
 expected<unit> write_by_way_of(const std::filesystem::path& path, byte_view content, random_source& random,
@@ -101,6 +93,15 @@ expected<secret_bytes> read_file(int fd, std::size_t size_max) {
 }
 
 } // namespace
+
+expected<unit> sync_folder(const std::filesystem::path& path) {
+  auto folder = path.parent_path();
+  const descriptor dir{::open(folder.empty() ? "." : folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+  if (dir.get() < 0 && errno == EACCES) return ok(); // one may write into a folder that one may not read
+  if (dir.get() < 0 || (::fsync(dir.get()) != 0 && errno != EINVAL))
+    return error{errc::io_error, system_error("fsync").detail};
+  return ok();
+}
 
 expected<secret_bytes> read_private_file(const std::filesystem::path& path, std::size_t size_max) {
   // Non-blocking, so that a pipe in the file's place is refused instead of waited for.

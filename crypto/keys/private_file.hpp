@@ -31,4 +31,7 @@ expected<unit> write_private_file(const std::filesystem::path& path, byte_view c
 /// Error: `io_error` (also when the folder does not exist).
 expected<unit> replace_private_file(const std::filesystem::path& path, byte_view content, random_source& random);
 
+/// Syncs the folder that contains `path`, so that a new name in it survives a crash. Error: `io_error`.
+expected<unit> sync_folder(const std::filesystem::path& path);
+
 } // namespace hanse

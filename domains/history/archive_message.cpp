@@ -16,16 +16,22 @@ constexpr auto archive_entry_fields = [](auto& e, const auto& f) {
   f(internal::field(e.events, archive_segment_events_max), internal::field(e.content, decode_eris_capability));
 };
 
+constexpr auto lost_mark_fields = [](auto& m, const auto& f) { f(m.chain.publisher, m.chain.epoch, m.seq); };
+
 constexpr auto archive_message_fields = overloaded{
     [](is<archive_ask> auto& m, const auto& f) { f(internal::field(m.count, topic_history_max)); },
     [](is<archive_answer> auto& m, const auto& f) {
       f(internal::list_of(m.entries, archive_segments_max, archive_entry_fields),
         internal::field(m.tail_events, archive_segment_events_max), internal::field(m.tail, archive_segment_max));
     },
+    [](is<archive_loss> auto& m, const auto& f) {
+      f(internal::list_of(m.last, archive_lost_chains_max, lost_mark_fields));
+    },
 };
 
 constexpr auto check_archive_message = overloaded{
     [](const archive_ask&) { return errc::none; },
+    [](const archive_loss&) { return errc::none; },
     [](const archive_answer& m) {
       const bool is_good = std::ranges::count(m.entries, 0U, &archive_entry::events) == 0;
       return is_good && m.tail.empty() == (m.tail_events == 0) ? errc::none : errc::bad_value;

@@ -37,6 +37,29 @@ void archive_reader::offer(const identity& from, archive_answer answer) {
   begin();
 }
 
+void archive_reader::note(const archive_loss& loss) {
+  for (const auto& m : loss.last)
+    if (lost_ends_.size() < archive_lost_chains_max || lost_ends_.contains(m.chain))
+      lost_ends_[m.chain] = std::max(lost_ends_[m.chain], m.seq);
+}
+
+/// The end of a chain's history is its mark or, without one, its last event that is known to exist.
+std::uint64_t archive_reader::missed() const {
+  auto count = holes_;
+  for (const auto& [chain, mark] : marks_)
+    if (const auto read = read_.find(chain); read != read_.end() && read->second < mark) count += mark - read->second;
+  for (const auto& [chain, lost] : lost_ends_) {
+    const auto read = read_.find(chain);
+    const auto mark = marks_.find(chain);
+    if (read == read_.end()) {
+      if (offered() + have_ < wanted_) count += mark == marks_.end() ? lost : std::min(lost, mark->second);
+    } else if (mark == marks_.end() && !anyway_from_.contains(chain) && read->second < lost) {
+      count += lost - read->second;
+    }
+  }
+  return std::max(count, stats_.lost); // a segment that was not fetched may be one of the holes
+}
+
 /// Skips segments that are not needed, since the answer may be for another subscriber here that wants more events.
 void archive_reader::begin() {
   const auto& [from, answer] = offers_.back();
@@ -111,6 +134,9 @@ void archive_reader::read_run(const event_parcel& parcel, const archive_run& run
     }
     auto& read = read_[e->chain];
     if (e->seq <= read) continue;
+    const auto mark = marks_.find(e->chain);
+    const auto skipped_to = mark == marks_.end() ? e->seq - 1 : std::min(e->seq - 1, mark->second);
+    if (read != 0 && read < skipped_to && !anyway_from_.contains(e->chain)) holes_ += skipped_to - read;
     read = e->seq;
     if (comes_before(*e) && e->mode != event_mode::join) events.push_back(*std::move(e));
   }

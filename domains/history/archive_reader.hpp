@@ -36,6 +36,9 @@ public:
   void offer(const identity& from, archive_answer answer);
   std::uint64_t offered() const noexcept { return offers_.empty() ? 0 : offers_.back().second.events(); }
 
+  /// Notes events that an archive knows of but does not have, for `missed`.
+  void note(const archive_loss& loss);
+
   /// The node whose archive is read. Precondition: an answer with events was offered.
   const identity& source() const noexcept { return offers_.back().first; }
 
@@ -56,6 +59,9 @@ public:
   /// Events that were returned and may also come by multicast: for each chain, all up to this number.
   const std::map<chain_key, std::uint64_t>& given() const noexcept { return given_; }
 
+  /// How many events the subscriber lacks between those that were returned and those that come by multicast.
+  std::uint64_t missed() const;
+
   const archive_reader_stats& stats() const noexcept { return stats_; }
 
 private:
@@ -74,6 +80,8 @@ private:
   std::map<chain_key, std::uint64_t> given_;       ///< of chains without a mark: returned up to here
   std::map<chain_key, std::uint64_t> read_; ///< up to here; after a restart, an archive may contain an event twice
   std::vector<std::pair<identity, archive_answer>> offers_; ///< ascending by events; the last one is read
+  std::map<chain_key, std::uint64_t> lost_ends_;            ///< these events exist, but an archive has lost them
+  std::uint64_t holes_ = 0;                                 ///< events that the chains in `read_` have skipped
   std::size_t at_ = 0;
   std::deque<topic_event> latest_; ///< if few events are wanted: the latest ones so far
   archive_reader_stats stats_;

@@ -11,7 +11,9 @@ namespace {
 constexpr std::uint64_t record_version = 1;
 constexpr std::size_t number_bytes = 8;
 constexpr std::uint64_t share_ms = 3'600'000;
-constexpr std::uint64_t event_bytes_min = 1024;
+constexpr std::uint64_t event_bytes_min = 256; ///< so small events fill no more segments than large ones
+constexpr std::uint64_t loss_number = 0;       ///< of the record with the archive_loss; segments count from 1
+constexpr time_ms loss_write_ms = 1000;        ///< how long losses are collected before they are written
 constexpr auto archived_mark_fields = [](auto& m, const auto& f) { f(m.chain.publisher, m.chain.epoch, m.seq); };
 
 } // namespace
@@ -31,6 +33,13 @@ expected<unit> topic_archive::restore(byte_view key, byte_view value) {
   if (key.size() != identity::size_bytes + number_bytes) return errc::bad_value;
   std::uint64_t number = 0;
   for (const auto b : key.subspan(identity::size_bytes)) number = number << 8 | std::to_integer<std::uint64_t>(b);
+  if (number == loss_number) {
+    HANSE_TRY(const auto message, decode_archive_message(value));
+    const auto* loss = std::get_if<archive_loss>(&message);
+    if (!loss) return errc::bad_value;
+    for (const auto& m : loss->last) lost_ends_[m.chain] = m.seq;
+    return ok();
+  }
   msgpack_reader in{value};
   kept_segment s;
   in.array_exactly(6);
@@ -56,6 +65,29 @@ void topic_archive::remember(const chain_key& chain, std::uint64_t seq) {
   mark = std::max(mark, seq);
 }
 
+// --- losses ---
+
+void topic_archive::lose(const std::map<chain_key, std::uint64_t>& last, std::uint64_t events, time_ms now) {
+  lost_ += events;
+  for (const auto& [chain, seq] : last) {
+    if (lost_ends_.size() >= archive_lost_chains_max && !lost_ends_.contains(chain))
+      lost_ends_.erase(std::ranges::min_element(lost_ends_, {}, [](const auto& m) { return m.first.epoch; }));
+    lost_ends_[chain] = std::max(lost_ends_[chain], seq);
+  }
+  if (!loss_due_) loss_due_ = now + loss_write_ms;
+}
+
+archive_loss topic_archive::loss() const {
+  archive_loss all;
+  for (const auto& [chain, seq] : lost_ends_) all.last.push_back({chain, seq});
+  return all;
+}
+
+void topic_archive::write_loss(archive_effects& out) {
+  if (!std::exchange(loss_due_, std::nullopt)) return;
+  out.emplace_back(archive_write{key_of(loss_number), lost_ends_.empty() ? bytes{} : encode(archive_message{loss()})});
+}
+
 // --- events ---
 
 /// Charges an event to its publisher's share of this hour. Returns false if the share is used up. Without shares, one
@@ -73,10 +105,8 @@ bool topic_archive::take_share(const identity& publisher, std::uint64_t bytes, t
 void topic_archive::add(const topic_event& event, const parcel_place& where, time_ms now, archive_effects& out) {
   if (!where.parcel) return; // unreliable events have no place in the order
   if (const auto m = marks_.find(event.chain); m != marks_.end() && event.seq <= m->second) return;
-  if (!take_share(event.chain.publisher, where.parcel->events[where.index].size(), now)) {
-    ++lost_;
-    return;
-  }
+  if (!take_share(event.chain.publisher, where.parcel->events[where.index].size(), now))
+    return lose({{event.chain, event.seq}}, 1, now);
   const auto find_parcel = [&] {
     return std::ranges::find(open_.parcels.rbegin(), open_.parcels.rend(), where.parcel);
   };
@@ -113,16 +143,14 @@ bytes topic_archive::encoded(const open_segment& s) const {
 void topic_archive::close(time_ms now, archive_effects& out) {
   if (open_.events == 0) return;
   auto full = std::exchange(open_, {});
-  if (sealed_.size() >= config_.unsealed_max) {
-    lost_ += full.events;
-    return;
-  }
+  if (sealed_.size() >= config_.unsealed_max) return lose(full.marks, full.events, now);
   sealed_.push_back(std::move(full));
   if (sealed_.size() == 1) store_next(now, out);
 }
 
 void topic_archive::seal(time_ms now, archive_effects& out) {
   close(now, out);
+  write_loss(out);
 }
 
 // --- the store ---
@@ -146,6 +174,11 @@ void topic_archive::stored(const eris_capability& content, time_ms now, archive_
   kept_events_ += s.events;
   kept_bytes_ += stored_bytes_;
   out.emplace_back(archive_write{key_of(last_number_), std::move(value).take()});
+  for (const auto& [chain, seq] : s.marks)
+    if (const auto end = lost_ends_.find(chain); end != lost_ends_.end() && end->second <= seq) {
+      lost_ends_.erase(end);
+      loss_due_ = now;
+    }
   while (kept_.size() > archive_segments_max || kept_.begin()->second.until <= now) drop_oldest(out);
   sealed_.pop_front();
   if (!sealed_.empty()) return store_next(now, out);
@@ -154,7 +187,8 @@ void topic_archive::stored(const eris_capability& content, time_ms now, archive_
 
 void topic_archive::refused(time_ms now, archive_effects& out) {
   if (sealed_.empty()) return;
-  lost_ += sealed_.front().events;
+  lose(sealed_.front().marks, sealed_.front().events, now);
+  write_loss(out); // at once, because the node may be stopping
   sealed_.pop_front();
   if (!sealed_.empty()) return store_next(now, out);
   answer_all(now, out);
@@ -171,6 +205,7 @@ void topic_archive::drop_oldest(archive_effects& out) {
 
 void topic_archive::forget(archive_effects& out) {
   while (!kept_.empty()) drop_oldest(out);
+  if (!lost_ends_.empty() || loss_due_) out.emplace_back(archive_write{key_of(loss_number), {}});
 }
 
 // --- requests ---
@@ -209,18 +244,20 @@ void topic_archive::answer_all(time_ms now, archive_effects& out) {
     std::ranges::reverse(answer.entries);
     a.waits = false;
     a.answered = now;
+    if (!lost_ends_.empty()) out.emplace_back(archive_reply{from, encode(archive_message{loss()})});
     out.emplace_back(archive_reply{from, encode(archive_message{std::move(answer)})});
   }
 }
 
 void topic_archive::tick(time_ms now, archive_effects& out) {
   if (open_.events > 0 && open_.since + config_.seal_ms <= now) close(now, out);
+  if (loss_due_ && *loss_due_ <= now) write_loss(out);
   answer_all(now, out);
 }
 
 std::optional<time_ms> topic_archive::next_timer() const {
-  std::optional<time_ms> next;
-  if (open_.events > 0) next = open_.since + config_.seal_ms;
+  auto next = loss_due_;
+  if (open_.events > 0) next = std::min(next.value_or(UINT64_MAX), open_.since + config_.seal_ms);
   if (!settled()) return next;
   for (const auto& [from, a] : askers_)
     if (a.waits) next = std::min(next.value_or(UINT64_MAX), a.answered + config_.answer_every_ms);

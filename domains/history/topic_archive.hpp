@@ -16,6 +16,7 @@ namespace hanse {
 inline constexpr std::size_t archive_segment_max = 700 * 1024; ///< bytes: one parcel of the largest size, and its frame
 inline constexpr std::size_t archive_segments_max = 2048;      ///< per topic and node; the oldest are dropped
 inline constexpr std::size_t archive_segment_events_max = 1024;
+inline constexpr std::size_t archive_lost_chains_max = 1024;  ///< whose lost end is remembered; the oldest is dropped
 inline constexpr std::uint32_t topic_history_max = 1'000'000; ///< events that a subscriber may ask for
 
 /// Limits and timers.
@@ -26,7 +27,7 @@ struct topic_archive_config {
   std::uint64_t keep_ms = 400ull * 24 * 3600 * 1000; ///< the longest lease of a block (block_store.hpp)
   std::size_t unsealed_max = 32;                     ///< segments that wait for the store; above this, events are lost
   std::size_t marks_max = 8192;                      ///< chains for which the last archived event is remembered
-  std::uint64_t publisher_bytes = 64 * 1024 * 1024;  ///< bytes per publisher and hour; an event counts at least 1 KiB
+  std::uint64_t publisher_bytes = 64 * 1024 * 1024;  ///< bytes per publisher and hour; an event counts at least 256
   std::uint32_t answer_every_ms = 250;               ///< between two answers to one node
   std::size_t asking_max = 256;                      ///< nodes that wait for an answer, or just got one
 };
@@ -69,7 +70,12 @@ struct archive_answer {
   std::uint64_t events() const noexcept;
 };
 
-using archive_message = std::variant<archive_ask, archive_answer>;
+/// Comes before an answer if the archive has lost the latest events of chains. Other losses show as holes in a chain.
+struct archive_loss {
+  std::vector<chain_mark> last; ///< the last event that was lost, of at most archive_lost_chains_max chains
+};
+
+using archive_message = std::variant<archive_ask, archive_answer, archive_loss>;
 bytes encode(const archive_message& message);
 /// Errors: those of msgpack_reader and decode_eris_capability, `bad_version`, `bad_type` (an unknown kind),
 /// `bad_value`.
@@ -163,6 +169,9 @@ private:
   void answer_all(time_ms now, archive_effects& out);
   void drop_oldest(archive_effects& out);
   void remember(const chain_key& chain, std::uint64_t seq);
+  void lose(const std::map<chain_key, std::uint64_t>& last, std::uint64_t events, time_ms now);
+  archive_loss loss() const;
+  void write_loss(archive_effects& out);
   bool take_share(const identity& publisher, std::uint64_t bytes, time_ms now);
 
   identity topic_;
@@ -177,6 +186,8 @@ private:
   std::map<chain_key, std::uint64_t> marks_; ///< archived up to here
   std::map<identity, share> shares_;         ///< of this hour, by publisher
   std::map<identity, asker> askers_;
+  std::map<chain_key, std::uint64_t> lost_ends_; ///< the last lost event of chains that have no later one in the store
+  std::optional<time_ms> loss_due_;              ///< when to make a change of `lost_ends_` durable
 };
 
 } // namespace hanse

@@ -57,6 +57,9 @@ public:
   expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override {
     return write(put_op(std::move(key), std::move(value), now), now, out);
   }
+  expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override {
+    return write(remove_op(key, now), now, out);
+  }
   void assume_current(time_ms now, membership_effects& out) override;
 
   /// The archive has all blocks, without the payloads that the checkpoint makes superfluous. All members drop these
@@ -77,6 +80,7 @@ public:
   std::uint64_t advert_version() const override { return map_.terms().version; }
   bool may_write() const override { return lace_.may_write(); }
   membership_status status() const override;
+  std::vector<identity> expelled() const override { return map_.expelled(); }
   lace_drawing drawing(std::size_t blocks_max) const override;
 
   const membership_map& map() const noexcept { return map_; }

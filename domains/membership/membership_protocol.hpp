@@ -145,6 +145,11 @@ public:
   virtual expected<unit> expel(const identity& member, time_ms now, membership_effects& out) = 0;
   /// Sets a register that all members see.
   virtual expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) = 0;
+  /// Removes a register. Optional; error: `unsupported_protocol`.
+  virtual expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) {
+    (void)key, (void)now, (void)out;
+    return error{errc::unsupported_protocol, "the domain's membership protocol cannot erase values"};
+  }
 
   /// The operator confirms that everything that this node has ever written is here.
   virtual void assume_current(time_ms now, membership_effects& out) = 0;
@@ -179,6 +184,8 @@ public:
   virtual std::uint64_t advert_version() const = 0; ///< of the newest DomainAdvert in the view; 0: none
   virtual bool may_write() const = 0;               ///< false: operations fail with `in_doubt` for now
   virtual membership_status status() const = 0;
+  /// The same as in `status`. Override it if `status` takes longer with each value.
+  virtual std::vector<identity> expelled() const { return status().expelled; }
 
   /// The history for `hanse domain graph`; empty if the protocol has none that can be drawn.
   virtual lace_drawing drawing(std::size_t blocks_max) const {

@@ -148,8 +148,9 @@ std::vector<member_view> membership_map::members() const {
   std::vector<member_view> out;
   for (const auto& [name, k] : key_by_name_) {
     const auto* who = std::get_if<identity>(&name);
+    if (!who) break; // members come before all texts
     const auto& shown = keys_[k].shown;
-    if (!who || shown.level == level_none) continue;
+    if (shown.level == level_none) continue;
     const auto since = shown.value != no_block ? shown.value : shown.source;
     out.push_back({*who, shown.level, records_[since].at_ms, value_at(*lace_, shown.value)});
   }
@@ -158,8 +159,11 @@ std::vector<member_view> membership_map::members() const {
 
 std::vector<identity> membership_map::member_ids() const {
   std::vector<identity> out;
-  for (const auto& [name, k] : key_by_name_)
-    if (const auto* who = std::get_if<identity>(&name); who && keys_[k].shown.level != level_none) out.push_back(*who);
+  for (const auto& [name, k] : key_by_name_) {
+    const auto* who = std::get_if<identity>(&name);
+    if (!who) break;
+    if (keys_[k].shown.level != level_none) out.push_back(*who);
+  }
   return out;
 }
 
@@ -296,16 +300,22 @@ bool membership_map::is_expelled(const identity& who) const noexcept {
 
 std::vector<identity> membership_map::expelled() const {
   std::vector<identity> out;
-  for (const auto& k : keys_)
-    if (const auto* who = std::get_if<identity>(&k.key); who && is_expelled(*who)) out.push_back(*who);
+  for (const auto& [name, k] : key_by_name_) {
+    const auto* who = std::get_if<identity>(&name);
+    if (!who) break;
+    if (is_expelled(*who)) out.push_back(*who);
+  }
   return out;
 }
 
 std::vector<member_view> membership_map::retired_introducers() const {
   std::vector<member_view> out;
-  for (const auto& k : keys_)
-    if (k.is_named && k.shown.power < k.shown.level && k.shown.level != level_none)
-      out.push_back({std::get<identity>(k.key), k.shown.level, 0, value_at(*lace_, k.shown.value)});
+  for (const auto& [name, index] : key_by_name_) {
+    const auto* who = std::get_if<identity>(&name);
+    if (!who) break;
+    if (const auto& k = keys_[index]; k.is_named && k.shown.power < k.shown.level && k.shown.level != level_none)
+      out.push_back({*who, k.shown.level, 0, value_at(*lace_, k.shown.value)});
+  }
   return out;
 }
 

@@ -191,6 +191,7 @@ void impl::send_digests(time_ms now, multicast_effects& out) {
   const bool idle = digests_.rounds_left == 0;
   if (!idle) --digests_.rounds_left;
   digests_.at = now + (digests_.rounds_left > 0 ? config_.digest_ms : config_.idle_digest_ms);
+  if (idle && joined_ && members_.empty()) digests_.at.reset(); // until a member comes
   if (!joined_ || members_.empty()) return;
   auto marks = digest_marks(idle, now);
   if (marks.empty()) return;

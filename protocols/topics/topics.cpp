@@ -2,6 +2,7 @@
 #include "hanse/protocols/topics/topics.hpp"
 
 #include "hanse/protocols/topics/internal/topics_state.hpp"
+#include "hanse/protocols/topics/named_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -47,8 +48,22 @@ void topics::impl::close_if_unused(const identity& topic, time_ms now, topics_ef
   const auto it = instances_.find(topic);
   if (it == instances_.end() || !it->second->subscribers->empty() || !it->second->publishers.empty()) return;
   const auto domain = it->second->domain;
-  instances_.erase(it);
+  remove(topic);
   roster_changed(domain, now, out);
+}
+
+void topics::impl::remove(const identity& topic) {
+  const auto gone = instances_.extract(topic);
+  if (!gone) return;
+  touched_.erase(gone.key());
+  timers_.erase({gone.mapped()->due, gone.key()});
+}
+
+std::optional<time_ms> topics::impl::next_timer(const instance& i) {
+  auto next = i.started ? std::nullopt : std::optional{i.start_by};
+  for (const auto when : {i.spread->next_timer(), i.multicast.next_timer()})
+    if (when && (!next || *when < *next)) next = when;
+  return next;
 }
 
 void topics::impl::refresh_members(instance& i, time_ms now, topics_effects& out) {
@@ -64,6 +79,7 @@ void topics::impl::start_if_ready(instance& i, time_ms now) {
   if (i.started) return;
   if (now < i.start_by && !heard_all(domains_.at(i.domain))) return;
   i.started = true;
+  touched_.insert(i.topic);
   i.multicast.start(i.history, now);
 }
 
@@ -76,6 +92,7 @@ void topics::impl::wrap(const identity& to, const identity& topic, topics_channe
 
 // Performs the effects of the two machines of a topic.
 void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
+  touched_.insert(i.topic);
   auto effects = std::move(i.effects);
   i.effects.clear();
   if (effects.size() > out.capacity()) out.reserve(out.size() + effects.size() + i.spread_effects.size() + 1);
@@ -185,14 +202,14 @@ void topics::domain_left(const identity& domain, time_ms, topics_effects&) {
   for (const auto& [topic, i] : impl_->instances_)
     if (i->domain == domain)
       for (const auto token : *i->subscribers) impl_->waiting_[topic].emplace(token, 0);
-  std::erase_if(impl_->instances_, [&](const auto& i) { return i.second->domain == domain; });
+  for (const auto& topic : topics_of(domain)) impl_->remove(topic);
   std::erase_if(impl_->tags_, [&](const auto& t) { return t.domain == domain; });
   impl_->domains_.erase(domain);
 }
 
 expected<unit> topics::add_advert(byte_view wire, time_ms now, topics_effects& out) {
   HANSE_TRY(auto advert, decode_topic_advert(wire));
-  if (const auto* known = find(advert.value.topic); known && known->value.version >= advert.value.version) {
+  if (const auto* known = find(advert.value.topic); known && !replaces(advert.value, known->value)) {
     if (known->wire == advert.wire) return ok();
     return errc::stale;
   }
@@ -297,6 +314,7 @@ expected<unit> topics::add_publisher(const identity& topic, std::shared_ptr<even
   const auto publisher = signer->publisher();
   HANSE_CHECK(i->multicast.add_publisher(std::move(signer), epoch));
   i->publishers.insert(publisher);
+  impl_->touched_.insert(topic);
   return ok();
 }
 
@@ -304,6 +322,7 @@ expected<unit> topics::publish(const identity& topic, const identity& publisher,
                                time_ms now) {
   const auto it = impl_->instances_.find(topic);
   if (it == impl_->instances_.end()) return error{errc::not_found, "no publisher of the topic here"};
+  impl_->touched_.insert(topic);
   return it->second->multicast.publish(publisher, std::move(body), mode, now);
 }
 
@@ -342,18 +361,26 @@ void topics::peer_down(const identity& peer, time_ms now, topics_effects& out) {
   }
 }
 
+// Only topics with input or a due timer cost time, however many there are.
 void topics::flush(time_ms now, topics_effects& out) {
-  for (auto& [topic, i] : impl_->instances_) {
+  for (const auto& topic : impl_->touched_) {
+    const auto& i = impl_->instances_.at(topic);
     i->multicast.flush(now, i->effects);
     impl_->perform(*i, now, out);
     i->spread->flush(now, i->spread_effects);
     impl_->perform(*i, now, out);
+    impl_->timers_.erase({i->due, topic});
+    if (const auto due = impl::next_timer(*i)) impl_->timers_.emplace(i->due = *due, topic);
   }
+  impl_->touched_.clear();
 }
 
 void topics::tick(time_ms now, topics_effects& out) {
   impl_->send_rosters(now, out);
-  for (auto& [topic, i] : impl_->instances_) {
+  for (auto t = impl_->timers_.begin(); t != impl_->timers_.end() && t->first <= now; ++t)
+    impl_->touched_.insert(t->second);
+  for (const auto& topic : impl_->touched_) {
+    const auto& i = impl_->instances_.at(topic);
     impl_->start_if_ready(*i, now);
     const auto before = i->spread->neighbours();
     i->spread->tick(now, i->spread_effects);
@@ -372,11 +399,10 @@ std::optional<time_ms> topics::next_timer() const {
   };
   for (const auto& [domain, d] : impl_->domains_)
     if (!d.members.empty()) sooner(d.due);
-  for (const auto& [topic, i] : impl_->instances_) {
-    if (!i->started) sooner(i->start_by);
-    sooner(i->spread->next_timer());
-    sooner(i->multicast.next_timer());
-  }
+  for (const auto& topic : impl_->touched_) sooner(impl::next_timer(*impl_->instances_.at(topic)));
+  const auto is_current = [&](const auto& timer) { return !impl_->touched_.contains(timer.second); };
+  if (const auto first = std::ranges::find_if(impl_->timers_, is_current); first != impl_->timers_.end())
+    sooner(first->first);
   return next;
 }
 

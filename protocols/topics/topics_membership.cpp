@@ -7,6 +7,7 @@
 //   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1) or archives (2)
 // A catalogue is a hash of all adverts of a domain that the sender knows. Different hashes show that adverts differ.
 #include "hanse/protocols/topics/internal/topics_state.hpp"
+#include "hanse/protocols/topics/named_topic.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -210,7 +211,7 @@ bool topics::impl::take_advert(signed_topic_advert advert, const std::optional<i
   const auto known = adverts_.find(topic);
   if (known == adverts_.end() && !told_.take(from.value_or(identity{}))) return false;
   // the topic moved to another domain
-  if (known != adverts_.end() && known->second.value.domain != domain) instances_.erase(topic);
+  if (known != adverts_.end() && known->second.value.domain != domain) remove(topic);
   adverts_[topic] = advert;
   out.emplace_back(topic_known{advert});
   const auto d = domains_.find(domain);
@@ -242,7 +243,7 @@ expected<unit> topics::impl::receive_adverts(const identity& from, msgpack_reade
     if (!domain_with(advert->value.domain, from)) continue;        // of a domain that we do not share
     if (advert->value.version > now + clock_skew_max_ms) continue; // no honest version could ever replace it
     const auto known = adverts_.find(advert->value.topic);
-    if (known == adverts_.end() || known->second.value.version < advert->value.version)
+    if (known == adverts_.end() || replaces(advert->value, known->second.value))
       take_advert(*std::move(advert), from, now, out);
   }
   return ok();

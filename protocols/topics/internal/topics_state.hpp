@@ -31,6 +31,7 @@ struct topic_instance final : payload_sink {
   bool started = false;
   std::uint32_t history = 0;
   time_ms start_by = 0;
+  time_ms due = 0;           ///< its place in `timers_`
   multicast_effects effects; ///< collected during a call
   dissemination_effects spread_effects;
 };
@@ -48,7 +49,7 @@ struct roster_entry {
   std::uint32_t retry_ms = 0;
 };
 
-struct domain_state {
+struct roster_domain {
   topic_domain view;
   std::map<identity, roster_entry> members; ///< without this node
   std::uint64_t version = 0;                ///< of our roster
@@ -78,7 +79,7 @@ public:
         told_(config.adverts_max) {}
 
   using instance = internal::topic_instance;
-  using domain_state = internal::domain_state;
+  using domain_state = internal::roster_domain;
 
   // topics.cpp
   expected<instance*> open(const identity& topic, std::uint32_t history, time_ms now, topics_effects& out);
@@ -91,6 +92,8 @@ public:
   bool may_publish(const identity& topic, const identity& publisher) const;
   void refresh_members(instance& i, time_ms now, topics_effects& out);
   void start_if_ready(instance& i, time_ms now);
+  static std::optional<time_ms> next_timer(const instance& i);
+  void remove(const identity& topic);
   expected<unit> receive_inner(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
 
   // topics_membership.cpp
@@ -121,6 +124,8 @@ public:
   std::map<identity, signed_topic_advert> adverts_;
   quota<> told_; ///< places in adverts_, charged to the member that told of them first
   std::map<identity, std::unique_ptr<instance>> instances_;
+  std::set<identity> touched_;                    ///< instances that had input since the last flush
+  std::set<std::pair<time_ms, identity>> timers_; ///< of the instances, as of the last flush
   std::map<identity, std::map<subscriber_token, std::uint32_t>> waiting_; ///< by topic without an advert; history
   std::vector<internal::tag_subscription> tags_;
 };

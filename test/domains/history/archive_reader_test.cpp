@@ -102,6 +102,26 @@ TEST_CASE("archive_reader: a subscriber gets the latest events, in order, withou
   CHECK(rest.given().empty());
 }
 
+TEST_CASE("archive_reader: events that the archive lacks are counted, in the middle of a chain and at its end") {
+  ten_events t;
+  const auto chain = t.events[0].event.chain;
+  const auto missed = [&](const std::vector<chain_mark>& marks, const archive_loss& loss) {
+    auto reader = t.reader(topic_history_max, 0, marks);
+    reader.note(loss);
+    read_all(reader, t.store);
+    return reader.missed();
+  };
+  CHECK(missed({}, {}) == 0);
+  CHECK(missed({{chain, 7}}, {}) == 0);
+  CHECK(missed({{chain, 14}}, {}) == 4);
+  CHECK(missed({}, {{{chain, 15}}}) == 5);
+  CHECK(missed({{chain, 12}}, {{{chain, 15}}}) == 2); // the others come by multicast
+  t.events.erase(t.events.begin() + 3, t.events.begin() + 6);
+  t.answer = answer_of(t.events, 3, t.store);
+  CHECK(missed({}, {}) == 3);
+  CHECK(missed({{chain, 4}}, {}) == 1);
+}
+
 TEST_CASE("archive_reader: events above a mark, and events that depend on them, are left to the multicast") {
   ten_events t;
   archived_chain later{2}, free{3};

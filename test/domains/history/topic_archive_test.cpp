@@ -214,7 +214,7 @@ TEST_CASE("topic_archive: events that the store refuses, or is too slow for, are
 }
 
 TEST_CASE("topic_archive: a publisher can fill only its share of each hour, which leaves room for others") {
-  archive_world w{{.publisher_bytes = 5 * 1024}};
+  archive_world w{{.publisher_bytes = 5 * 256}};
   w.add(20);
   archived_chain modest{2};
   const auto e = modest.next();
@@ -224,6 +224,25 @@ TEST_CASE("topic_archive: a publisher can fill only its share of each hour, whic
   w.now += 3'600'000;
   w.add(1);
   CHECK(w.archive.stats().unsealed == 7);
+}
+
+TEST_CASE("topic_archive: the last event that was lost is remembered over a restart, until a later one is stored") {
+  archive_world w{{.publisher_bytes = 5 * 256}};
+  w.add(8);
+  w.archive.seal(w.now, w.out);
+  w.store_all();
+  const auto told = [&](topic_archive& archive) {
+    REQUIRE(archive.ask(fake_identity(7), {100}, w.now, w.out));
+    return *decode_archive_message(w.take<archive_reply>().at(0).body);
+  };
+  topic_archive restarted{archived_topic, w.config};
+  for (const auto& [key, value] : w.records) REQUIRE(restarted.restore(key, value));
+  CHECK(std::get<archive_loss>(told(restarted)).last.at(0).seq == 8);
+  w.now += 3'600'000;
+  w.add(1);
+  w.archive.seal(w.now, w.out);
+  w.store_all();
+  CHECK(std::holds_alternative<archive_answer>(told(w.archive)));
 }
 
 TEST_CASE("topic_archive: the oldest segments are removed if there are too many, or if their lease has ended") {
