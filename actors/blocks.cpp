@@ -199,11 +199,11 @@ std::vector<protocol_id> block_node_protocols(const storage_registry& storage) {
 expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains& domains, block_options options) {
   const auto core = n.core();
   auto disk = std::make_shared<block_disk>();
-  const auto durable = !options.directory.empty();
+  const auto durable = !options.directory.empty() && !options.table;
   if (durable) {
     HANSE_TRY(disk->table, block_database::open(options.directory / "blocks.db", options.vfs));
   } else {
-    disk->table = std::make_unique<memory_block_table>();
+    disk->table = options.table ? options.table : std::make_shared<memory_block_table>();
   }
   core->services->random().fill(options.store.scrub_start.bytes);
   HANSE_TRY(disk->store, block_store::open(*disk->table, options.store));

@@ -1,9 +1,13 @@
-// The blocks of a running node, for programs: store content in a domain, and fetch it from any of its members. Start
-// here. docs/reference/blocks.md has the guarantees.
+// The blocks of a running node, behind `put` and `get` of a domain_handle: streams, progress, reports and upkeep.
+// docs/reference/blocks.md has the guarantees.
 //
-//   auto b = hanse::node_blocks::start(*n, *domains, {.directory = "data"});
-//   auto kept = b->put({.domain = lab, .replicas = 3}, read);       // durable here and at three others
-//   b->get({.domain = lab, .content = kept->content}, write);      // from as many members as have it
+// from: test/actors/domain_handle_test.cpp blocks
+//  HANSE_TRY(const auto parts, n.parts());
+//  HANSE_TRY(const auto kept, parts.blocks->put({.domain = lab.id(), .replicas = 1}, to_bytes("a film")));
+//  HANSE_CHECK(parts.blocks->get({.domain = lab.id(), .content = kept.content}, [&size](byte_view piece) {
+//    size += piece.size();
+//    return ok();
+//  }));
 #pragma once
 
 #include "hanse/actors/domains.hpp"
@@ -17,7 +21,8 @@ struct block_options {
   storage_registry storage = storage_registry::builtin(); ///< what a domain may use
   std::map<identity, std::uint64_t> quotas = {};          ///< bytes, by domain
   block_store_config store = {};
-  const char* vfs = nullptr; ///< for tests: an SQLite VFS that injects faults
+  const char* vfs = nullptr;               ///< for tests: an SQLite VFS that injects faults
+  std::shared_ptr<block_table> table = {}; ///< for the test kit: used instead of the one in `directory`
 };
 
 /// Add these to `node_options::speaks` of a node with blocks.
@@ -95,6 +100,7 @@ public:
   expected<verify_result> verify(const std::function<bool(const verify_result&)>& watch = {});
 
 private:
+  friend struct member_node;
   node_blocks(std::shared_ptr<node_core> core, domain_actor domains, block_actor actor)
       : actor_owner(std::move(core), std::move(actor)), domains_(std::move(domains)) {}
   expected<eris_key> secret_of(const put_request& wish);

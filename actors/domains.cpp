@@ -3,6 +3,8 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
+#include "hanse/actors/domains/internal/kept_keys.hpp"
+#include "hanse/actors/parts/internal/part_owner.hpp"
 
 namespace hanse {
 
@@ -12,8 +14,19 @@ std::vector<protocol_id> domain_node_protocols() {
   return {join_protocol(), domain_advert_protocol(), domain_protocol()};
 }
 
+std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) {
+  auto near = e.advert.value.introducers;
+  const auto* instance = find_instance(e.advert.value, e.instance);
+  if (instance) near.insert(near.end(), instance->introducers.begin(), instance->introducers.end());
+  std::vector<bytes> adverts;
+  for (auto& i : near)
+    if (i.node != self) adverts.push_back(std::move(i.advert));
+  return adverts;
+}
+
 expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_options options) {
   const auto core = n.core();
+  internal::parts_of(*core)->note_domains();
   auto machine = std::make_shared<domain_node>(*core->key, core->services->random(), std::move(options.protocols),
                                                options.machine);
   const auto complain = [&](std::string_view event, const error& why) {
@@ -24,15 +37,7 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
     for (auto& r : records)
       if (auto done = machine->restore(table, r.key, r.value); !done) complain("domain_not_restored", done.error());
   }
-  for (auto& r : machine->reports()) {
-    const auto file = machine->key_file(r.domain);
-    if (file.empty()) continue;
-    auto keys = load_psk_file(file);
-    if (keys)
-      (void)machine->set_keys(r.domain, *std::move(keys));
-    else
-      complain("psk_file_unreadable", {keys.error().code, file + ": " + to_string(keys.error())});
-  }
+  HANSE_CHECK(internal::restore_keys(*core, *machine));
   auto actor = caf::actor_cast<domain_actor>(
       n.system().spawn<domain_actor::stateful_impl<domain_shell>>(core, std::move(machine)));
   const auto service = caf::actor_cast<service_actor>(actor);
@@ -44,13 +49,7 @@ expected<unit> node_domains::enter(enrolment e) {
   if (!e.key_file.empty() && e.keys.empty()) {
     HANSE_TRY(e.keys, load_psk_file(e.key_file));
   }
-  // The operator gave this advert, so its addresses count like those of a ticket, except those of other instances.
-  auto near = e.advert.value.introducers;
-  const auto* instance = find_instance(e.advert.value, e.instance);
-  if (instance) near.insert(near.end(), instance->introducers.begin(), instance->introducers.end());
-  std::vector<bytes> adverts;
-  for (auto& i : near)
-    if (i.node != core_->services->self) adverts.push_back(std::move(i.advert));
+  auto adverts = introducer_adverts(e, core_->services->self);
   if (!adverts.empty())
     HANSE_CHECK(ask<std::uint64_t>(*core_, core_->router, learn_atom_v, identity{}, std::move(adverts)));
   return ask<unit>(*core_, actor_, enter_atom_v, std::move(e));
@@ -76,6 +75,23 @@ expected<unit> node_domains::put(const identity& domain, std::string key, bytes 
   return ask<unit>(*core_, actor_, put_atom_v, domain, std::move(key), std::vector<bytes>{std::move(value)});
 }
 
+expected<unit> node_domains::write(const identity& domain, value_change change, std::uint32_t wait_ms) {
+  return ask<unit>(*core_, actor_, write_atom_v, domain, std::move(change), std::min<std::uint32_t>(wait_ms, 20'000));
+}
+
+expected<std::string> node_domains::get(const identity& domain, std::string key) {
+  return ask<std::string>(*core_, actor_, load_atom_v, domain, std::move(key));
+}
+
+expected<key_page> node_domains::keys(key_query query) {
+  return ask<key_page>(*core_, actor_, list_atom_v, std::move(query));
+}
+
+expected<change_page> node_domains::changes(change_query query) {
+  query.wait_ms = std::min<std::uint32_t>(query.wait_ms, 20'000);
+  return ask<change_page>(*core_, actor_, watch_atom_v, std::move(query));
+}
+
 expected<unit> node_domains::assume_current(const identity& domain) {
   return ask<unit>(*core_, actor_, assume_atom_v, domain);
 }
@@ -90,6 +106,12 @@ expected<unit> node_domains::checkpoint(const identity& domain, const checkpoint
                    replicas);
 }
 
+expected<signed_domain_advert> node_domains::advert(const identity& domain) {
+  HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, adverts_atom_v, domain));
+  if (wires.empty()) return errc::not_found;
+  return decode_domain_advert(wires.front());
+}
+
 expected<signed_domain_advert> node_domains::find(const identity& domain) {
   HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, find_atom_v, domain));
   if (wires.empty()) return errc::not_found;
@@ -98,6 +120,10 @@ expected<signed_domain_advert> node_domains::find(const identity& domain) {
 
 expected<std::vector<domain_report>> node_domains::reports() {
   return ask<std::vector<domain_report>>(*core_, actor_, list_atom_v);
+}
+
+expected<std::vector<domain_report>> node_domains::summaries() {
+  return ask<std::vector<domain_report>>(*core_, actor_, resolve_atom_v);
 }
 
 expected<domain_report> node_domains::report(const identity& domain) {

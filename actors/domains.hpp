@@ -1,9 +1,9 @@
-// The domains of a running node, for programs: enter and leave, list members, watch changes. Start here. To send to a
-// domain, use node::send and node::remote.
+// The domains of a running node, behind its domain_handle: adverts that you sign yourself, permissions, checkpoints and
+// reports. To send to a domain, use node::send and node::remote.
 //
-//   auto d = hanse::node_domains::start(*n, {});
-//   d->enter({.advert = *parse_domain_ticket(text), .key_file = "lab.psk"});
-//   d->await_members(domain, 1);   // this node is one
+// from: test/actors/domain_handle_test.cpp domains
+//  HANSE_TRY(const auto parts, n.parts());
+//  HANSE_CHECK(parts.domains->promote(lab.id(), member, 5));
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
@@ -21,11 +21,15 @@ struct domain_options {
 /// Add these to `node_options::speaks` of a node with domains.
 std::vector<protocol_id> domain_node_protocols();
 
-/// Destroy it before the node. Thread-safe. Calls wait for the node's actors, so actors must not make them.
+/// Returns the adverts of the introducers that a newcomer asks first. The operator gave them, so their addresses count
+/// like those of a ticket.
+std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self);
+
+/// Thread-safe. Calls wait for the node's actors, so actors must not make them.
 class node_domains {
 public:
-  /// Continues in the domains that the node was in before. Reads their key files again. If one is unreadable, this is
-  /// logged, and joins that need it fail. Errors: those of node::register_service; `io_error`.
+  /// node::parts calls this for you. Continues in the domains that the node was in before, and reads their key files
+  /// again (domains/internal/kept_keys.hpp). Errors: those of node::register_service; `io_error`.
   static expected<std::unique_ptr<node_domains>> start(node& n, domain_options options);
 
   /// Enters a domain. Reads `key_file` if it is set and `keys` is empty. Returns when the request is durable; `reports`
@@ -40,6 +44,13 @@ public:
   expected<unit> put(const identity& domain, std::string key, bytes value);
   expected<unit> assume_current(const identity& domain);
 
+  /// The values of a domain, a page at a time. `write` waits up to `wait_ms` until this node may write, and returns
+  /// when the change is durable. Errors: `not_found`, and those of domain_node::put and value_index::changes.
+  expected<unit> write(const identity& domain, value_change change, std::uint32_t wait_ms);
+  expected<std::string> get(const identity& domain, std::string key);
+  expected<key_page> keys(key_query query);
+  expected<change_page> changes(change_query query);
+
   /// To make a checkpoint, propose it. If there is an archive, put it into the domain's blocks for `archive_lease_ms`,
   /// and its capability into the request. Let the owner sign checkpoint_statement of the request, and pass both to
   /// `checkpoint`. `replicas` other members also get the archive; the call does not wait for them.
@@ -47,10 +58,14 @@ public:
   expected<unit> checkpoint(const identity& domain, const checkpoint_request& request,
                             const message_signature& signature, std::uint32_t replicas);
 
+  /// Returns the latest advert that this node has. Error: `not_found`.
+  expected<signed_domain_advert> advert(const identity& domain);
+
   /// Asks known nodes for the domain's advert, for up to 10 s. Errors: `not_found`.
   expected<signed_domain_advert> find(const identity& domain);
 
   expected<std::vector<domain_report>> reports();
+  expected<std::vector<domain_report>> summaries();       ///< see domain_node::summaries
   expected<domain_report> report(const identity& domain); ///< Errors: `not_found`
   expected<std::vector<domain_member>> members(const identity& domain);
   expected<lace_drawing> drawing(const identity& domain, std::size_t blocks_max);

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/store_shell.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
@@ -171,6 +172,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto core = std::make_shared<node_core>(system);
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
+  HANSE_CHECK(internal::open_data_dir(options, tuning));
+  HANSE_TRY(auto parts, internal::part_owner::make(core, options, tuning));
   core->key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
   auto self = core->key->identity();
   if (!options.sink) options.sink = make_logfmt_sink(stderr);
@@ -231,6 +234,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
                                                                          core->posts, core->transport, core->store);
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
+  result->parts_ = std::move(parts);
 
   node_advert advert{self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol()}, options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
@@ -260,17 +264,21 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   for (auto& p : known)
     if (p.pinned) compat::anon_send(core->router, dial_atom_v, p.id, std::string{});
   compat::anon_send(core->router, start_notices(self, std::move(known)));
+  HANSE_CHECK(result->parts_->start(*result));
   return result;
 }
 
 node::~node() {
   stop();
+  parts_->release();
 }
 
 void node::stop() {
   if (std::exchange(stopped_, true)) return;
+  parts_->stop_topics();
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->router));
   core_->end_owned(); // also those that the router does not know of
+  parts_->stop_others();
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->transport));
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->store));
 }

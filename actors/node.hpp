@@ -1,13 +1,25 @@
-// A node inside a CAF program: start one in your actor_system, host engines, and call remote ones. Start here.
+// A node inside a CAF program. It hosts engines, calls remote ones, and takes part in domains. This header is enough
+// for engines; for domains, topics and content, include <hanse/hanse.hpp>.
 //
-//   auto n = hanse::node::start(system, {.key = key, .listen = {"tls://127.0.0.1:0"}});
-//   auto mine = n->spawn_engine<calculator_actor, calculator_engine>({.name = "calculator"});
-//   auto theirs = n->remote<calculator_actor>(identity);   // the same typed handle: request(…).then(…)
+// from: apps/examples/first_engine.cpp use
+//  auto here = hanse::node::start(system, {.name = "here", .listen = {"tls://127.0.0.1:0"}});
+//  auto there = hanse::node::start(system, {.name = "there", .listen = {"tls://127.0.0.1:0"}});
+//  if (!here || !there) return 1;
+//  auto engine = (*there)->spawn_engine<greeter_actor, greeter_engine>({.name = "greeter"});
+//  auto known = (*here)->add((*there)->ticket());
+//  if (!engine || !known) return 1;
+//
+//  auto greeter = (*here)->remote<greeter_actor>(engine->id); // a typed handle to another node
+//  caf::scoped_actor self{system};
+//  self->request(greeter, std::chrono::seconds{10}, greeting::greet_atom_v, "world")
+//      .receive([](const std::string& text) { std::cout << text << std::endl; },
+//               [](const caf::error& why) { std::cout << to_string(why) << std::endl; });
 #pragma once
 
-#include "hanse/actors/base/log.hpp"
 #include "hanse/actors/base/service_actors.hpp"
+#include "hanse/actors/domain_options.hpp"
 #include "hanse/actors/engine/interface.hpp"
+#include "hanse/actors/node_options.hpp"
 #include "hanse/crypto/keys.hpp"
 #include "hanse/crypto/signatures/composite.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
@@ -19,14 +31,13 @@
 namespace hanse {
 
 // These types are defined in actors/base/node_core.hpp and actors/base/messages.hpp. Include them where you use one.
-class mem_network;
 class node_services;
 struct answer_future;
 struct engine_entry;
 struct engine_info;
 struct node_advert;
 struct node_core;
-struct node_tuning;
+struct node_parts;
 struct peer_info;
 struct post;
 struct route_explanation;
@@ -37,25 +48,6 @@ void init_global_meta_objects();
 
 /// Makes a network in memory. Nodes that share it in `node_options::memory` reach each other by mem:// addresses.
 std::shared_ptr<mem_network> make_mem_network();
-
-struct node_options {
-  std::optional<key_pair> key = {};            ///< the node's identity; none: a fresh one
-  std::string name = {};                       ///< for people, at most 64 bytes
-  std::string data_dir = {};                   ///< for durable state; empty: it ends with the process
-  std::vector<std::string> listen = {};        ///< "tls://127.0.0.1:0", "unix:///path", "mem://name"
-  std::vector<std::string> advertise = {};     ///< empty: the addresses in `listen`
-  std::vector<std::string> advertise_too = {}; ///< more ways to this node, such as "relay://hk1…"
-  std::optional<bool> allow_private = {}; ///< dial private and loopback addresses that others advertised; none: only if
-                                          ///< this node has no other addresses
-  std::map<identity, std::uint8_t> trust = {};
-  composite_table groups = {};
-  std::vector<protocol_id> speaks = {};     ///< protocols of services that will be registered, for the node's advert
-  std::shared_ptr<mem_network> memory = {}; ///< for mem://
-  log_level log = log_level::warning;
-  log_sink sink = {};                              ///< empty: logfmt to standard error
-  std::function<void(const error&)> on_fatal = {}; ///< the store failed: stop the node; called from any thread
-  std::shared_ptr<const node_tuning> tuning = {};  ///< rarely needed settings: see base/node_core.hpp
-};
 
 struct engine_options {
   std::string name = {};                   ///< for people and commands, at most 64 bytes
@@ -105,6 +97,7 @@ struct caller_info {
 };
 
 namespace internal {
+class part_owner;
 caf::actor_system& system_of(const node_core& core) noexcept;
 void own(const node_core& core, const caf::strong_actor_ptr& engine);
 key_pair new_key(const node_core& core);
@@ -189,13 +182,21 @@ public:
     return internal::discover(*core_, protocol, domain, caf::actor_cast<caf::strong_actor_ptr>(self), std::move(tell));
   }
 
+  /// These do the same as those of the node, but return at once. The result continues in the actor `self`, and so do
+  /// the operations of the domain and its topics. They need <hanse/hanse.hpp>.
+  pending<async_domain> create_domain(caf::local_actor* self, const std::string& name,
+                                      const create_options& options = {}) const;
+  pending<async_domain> join(caf::local_actor* self, const std::string& ticket, const join_options& options = {}) const;
+  pending<async_domain> domain(caf::local_actor* self, const std::string& name) const;
+
 private:
   std::shared_ptr<node_core> core_;
   identity self_;
 };
 
-/// A running node. It owns its actors and stops them. Thread-safe. The functions below wait for answers, so actors must
-/// not call them, except `remote`, `id` and `system`, which never wait.
+/// A running node. It owns its engines, links, domains, topics and content, and stops them in the right order.
+/// Thread-safe. The functions below wait for answers, so actors must not call them, except `remote`, `id` and `system`,
+/// which never wait. An engine uses its engine_context.
 class node {
 public:
   /// Starts a node. Returns when it listens. Errors: `bad_config`, `already_exists` (address in use), `io_error`.
@@ -220,6 +221,27 @@ public:
 
   /// Adds a node by its ticket, keeps a link to it, and returns its identity. Errors: those of parse_ticket.
   expected<identity> add(std::string_view ticket);
+
+  /// Creates a domain that this node owns and introduces newcomers to. The same node and name give the same domain, so
+  /// a program can call this at every start; it then also publishes the node's new addresses.
+  /// Errors: `bad_value`, `too_long` (the name has at most 64 bytes), `table_full`.
+  expected<domain_handle> create_domain(const std::string& name, const create_options& options = {});
+
+  /// Joins a domain, and returns when this node is a member. With a `data_dir`, it stays one after a restart. It is no
+  /// error to join again. Errors: `bad_proof` (the key), `permission_denied`, `timed_out`, those of
+  /// parse_domain_ticket.
+  expected<domain_handle> join(const std::string& ticket, const join_options& options = {});
+
+  /// Returns a domain that this node is in, by its name or its identity as text.
+  /// Errors: `not_found`, `bad_value` (several have this name).
+  expected<domain_handle> domain(const std::string& name);
+
+  /// The key that owns the domain of `create_domain(name)`, for signing its checkpoints and other configurations. It
+  /// is derived from the node's key.
+  key_pair owner_key(const std::string& name) const;
+
+  /// Returns the parts behind the handles (node_parts.hpp), and starts them if necessary. Errors: `io_error`.
+  expected<node_parts> parts();
 
   /// Spawns `State` as a typed actor and hosts it. Its constructor takes (pointer self, args…), or (pointer self,
   /// engine_context, args…).
@@ -320,6 +342,7 @@ private:
   explicit node(std::shared_ptr<node_core> core) : core_(std::move(core)) {}
 
   std::shared_ptr<node_core> core_;
+  std::shared_ptr<internal::part_owner> parts_;
   bool stopped_ = false;
 };
 

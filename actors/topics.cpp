@@ -130,9 +130,8 @@ expected<std::vector<topic_report>> node_topics::reports() {
 }
 
 expected<topic_report> node_topics::report(const identity& topic) {
-  HANSE_TRY(auto all, reports());
-  for (auto& r : all)
-    if (r.info.advert.value.topic == topic) return std::move(r);
+  HANSE_TRY(auto found, ask<std::vector<topic_report>>(*core_, actor_, list_atom_v, topic));
+  if (!found.empty()) return std::move(found.front());
   return error{errc::not_found, "no topic of that identity is known here"};
 }
 

@@ -1,9 +1,10 @@
-// The topics of a running node, for programs: create topics, publish, and subscribe with a typed handler. Start here.
-// docs/reference/topics.md has the guarantees.
+// The topics of a running node, behind its topic_handle: adverts that you sign yourself, tags, events as bytes, and
+// reports. docs/reference/topics.md has the guarantees.
 //
-//   auto t = hanse::node_topics::start(*n, *domains, {});
-//   t->subscribe<calculator_actor>(topic, handle);              // events are typed messages to an actor
-//   anon_send(n->remote<calculator_actor>(topic), …);           // publishing is a plain send to the topic
+// from: test/actors/domain_handle_test.cpp topics
+//  HANSE_TRY(const auto parts, n.parts());
+//  const topic_advert weather{key.identity(), 1, lab.id(), "weather", {"outdoors"}, {member}};
+//  HANSE_CHECK(parts.topics->add(sign(weather, key))); // only `member` may publish
 #pragma once
 
 #include "hanse/actors/blocks.hpp"
@@ -29,7 +30,8 @@ class node_topics : public actor_owner<topic_actor> {
 public:
   using actor_owner::actor_owner;
 
-  /// Restores known adverts and kept topics. Errors: those of node::register_service; `io_error`.
+  /// node::parts calls this for you. Restores known adverts and kept topics. Errors: those of node::register_service;
+  /// `io_error`.
   static expected<std::unique_ptr<node_topics>> start(node& n, node_domains& domains, topic_options options);
 
   /// Adds a topic by its advert, and tells the members of its domain. From then on, messages to the topic from engines

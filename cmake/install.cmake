@@ -53,8 +53,8 @@ foreach(layer IN LISTS HANSE_INSTALLED_LAYERS)
   install(DIRECTORY ${folder}/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/${layer}
     COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN internal EXCLUDE)
 endforeach()
-install(FILES ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse
-  COMPONENT development)
+install(FILES ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp ${HANSE_INCLUDE_DIR}/hanse/hanse.hpp
+  DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse COMPONENT development)
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/released/middleman.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/released
   COMPONENT development)
 install(CODE "set(destination \"${CMAKE_INSTALL_INCLUDEDIR}/hanse\")

@@ -7,6 +7,7 @@ file(MAKE_DIRECTORY ${HANSE_INCLUDE_DIR}/hanse)
 foreach(layer IN LISTS HANSE_LAYERS)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${layer} ${HANSE_INCLUDE_DIR}/hanse/${layer} SYMBOLIC)
 endforeach()
+file(CONFIGURE OUTPUT ${HANSE_INCLUDE_DIR}/hanse/hanse.hpp CONTENT "#include \"hanse/actors/hanse.hpp\"\n")
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/sim ${HANSE_INCLUDE_DIR}/hanse/sim SYMBOLIC)
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/test_kit ${HANSE_INCLUDE_DIR}/hanse/test SYMBOLIC)
 

@@ -154,9 +154,15 @@ using domain_actor =
                      caf::result<std::vector<bytes>>(find_atom, identity),                   // its signed DomainAdvert
                      caf::result<std::vector<domain_report>>(list_atom),                     //
                      caf::result<std::vector<domain_member>>(list_atom, identity),           //
-                     caf::result<lace_drawing>(draw_atom, identity, uint64_t),               // domain, newest blocks
-                     caf::result<void>(watch_atom, caf::strong_actor_ptr),                   // a domain_listener_actor
-                     caf::result<void>(retry_atom, identity), caf::result<void>(tick_atom),  //
+                     caf::result<std::vector<domain_report>>(resolve_atom),                  // domain_node::summaries
+                     caf::result<std::vector<bytes>>(adverts_atom, identity), // its advert, if it is here
+                     // values; a write waits that many ms until the node may write, and is durable when answered
+                     caf::result<void>(write_atom, identity, value_change, uint32_t),
+                     caf::result<std::string>(load_atom, identity, std::string),
+                     caf::result<key_page>(list_atom, key_query), caf::result<change_page>(watch_atom, change_query),
+                     caf::result<lace_drawing>(draw_atom, identity, uint64_t),              // domain, newest blocks
+                     caf::result<void>(watch_atom, caf::strong_actor_ptr),                  // a domain_listener_actor
+                     caf::result<void>(retry_atom, identity), caf::result<void>(tick_atom), //
                      caf::result<checkpoint_proposal>(draw_atom, identity),
                      // an encoded checkpoint_request and its signature; how many other members also get the archive
                      caf::result<void>(keep_atom, identity, std::vector<bytes>, uint32_t),
@@ -178,6 +184,8 @@ using topic_actor = caf::typed_actor<
     caf::result<topic_fetch>(find_atom, uint64_t, uint32_t, uint32_t), // of it: events at most, ms to wait
     caf::result<void>(keep_atom, identity, bool),                      //
     caf::result<std::vector<topic_report>>(list_atom),                 //
+    caf::result<std::vector<topic_report>>(list_atom, identity),       // that topic, if it is known
+    caf::result<uint64_t>(resolve_atom, identity),                     // how many members of that domain it knows
     caf::result<void>(changed_atom),                                   // ask for the domains again
     caf::result<void>(trees_atom),                                     //
     caf::result<void>(retry_atom, uint64_t, uint64_t),                 // a fetch has waited long enough

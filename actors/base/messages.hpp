@@ -7,6 +7,7 @@
 #include "hanse/domains/domain_node.hpp"
 #include "hanse/domains/history/topic_archive.hpp"
 #include "hanse/domains/membership/membership_protocol.hpp"
+#include "hanse/domains/membership/value_index.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/transport/router/directory.hpp"
 
@@ -54,9 +55,11 @@ struct subscribe_request {
   std::string tag = {};
   std::uint32_t history = 0; ///< how many earlier events are wanted, at most topic_history_max
   caf::strong_actor_ptr listener = {};
+  /// Tells a listener how many events it will never get. It runs in the topics' actor, so it may only send a message.
+  std::function<void(std::uint64_t missed)> on_gap = {};
 };
 
-/// Events that were fetched. `missed`: how many were dropped because they were not fetched in time.
+/// Events that were fetched. `missed`: how many were not fetched in time, or are at no node any more.
 struct topic_fetch {
   std::vector<topic_delivery> events;
   std::uint64_t missed = 0;
@@ -90,6 +93,11 @@ struct topic_report {
   X(hanse::lace_drawing)                                                                                               \
   X(std::vector<hanse::domain_report>)                                                                                 \
   X(std::vector<hanse::domain_member>)                                                                                 \
+  X(hanse::value_change)                                                                                               \
+  X(hanse::key_query)                                                                                                  \
+  X(hanse::key_page)                                                                                                   \
+  X(hanse::change_query)                                                                                               \
+  X(hanse::change_page)                                                                                                \
   X(hanse::topic_publication)                                                                                          \
   X(hanse::subscribe_request)                                                                                          \
   X(hanse::topic_fetch)                                                                                                \

@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/interfaces.hpp"
+#include "hanse/actors/base/node_limits.hpp"
 #include "hanse/actors/base/services.hpp"
 #include "hanse/actors/node.hpp"
 #include "hanse/actors/transport/transport_shell.hpp"
@@ -30,7 +31,7 @@ struct answer_future : std::future<answer> {
 struct node_tuning {
   std::set<std::string, std::less<>> schemes = {"tls", "unix", "relay", "spool"}; ///< ways that may be used; also mem
   bool share_adverts = true;                                                      ///< pass adverts of others on
-  pool_config pool = {};
+  pool_config pool = default_node_limits();
   link_config link = {};
   node_environment environment = {};
   std::shared_ptr<database> store = {}; ///< used instead of the one in `data_dir`; must outlive the node
@@ -43,6 +44,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   explicit node_core(caf::actor_system& s) : system(s) {}
   caf::actor_system& system;
   services_ptr services;
+  std::weak_ptr<internal::part_owner> parts;
   std::optional<key_pair> key;
   store_actor store;
   router_actor router;

@@ -1,6 +1,7 @@
 #include "hanse/actors/blocks/block_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/domains/internal/member_domains.hpp"
 
 #include <algorithm>
 
@@ -37,7 +38,9 @@ block_actor::behavior_type block_shell::make_behavior() {
         }
       },
       [this](stop_atom) { stop(); },
-      [this](const domain_change&) { domains_changed(); },
+      [this](const domain_change& change) {
+        if (!internal::is_about_value(change)) domains_changed();
+      },
       [this](const domain_role_changed&) { domains_changed(); },
       [this](put_atom, put_request& wish, std::vector<bytes>& content) -> caf::result<content_kept> {
         if (content.size() != 1) return to_caf(error{errc::bad_value, "one content"});

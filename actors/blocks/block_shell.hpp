@@ -32,7 +32,7 @@ inline constexpr std::size_t block_commits_max = 4096;             ///< requests
 
 /// The store and its table. Made before the actor starts, and then used by it alone.
 struct block_disk {
-  std::unique_ptr<block_table> table;
+  std::shared_ptr<block_table> table;
   std::optional<block_store> store;
   std::optional<own_content> own;
 };

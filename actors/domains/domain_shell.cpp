@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/domains/domain_message.hpp"
 
 namespace hanse {
@@ -31,7 +32,11 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](link_down_atom, const identity& peer) { node().link_down(peer, now()); },
       [this](stop_atom) { self_->quit(); },
       [this](enter_atom, enrolment& e) {
-        return act([&](auto& out) { return node().enter(std::move(e), now(), out); });
+        return act([&, domain = e.advert.value.domain](auto& out) {
+          auto entered = node().enter(std::move(e), now(), out);
+          if (entered) keep_keys(domain, true);
+          return entered;
+        });
       },
       [this](leave_atom, const identity& domain) {
         return act([&](auto& out) { return node().leave(domain, now(), out); });
@@ -68,6 +73,17 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](find_atom, const identity& domain) { return find(domain); },
       [this](list_atom) { return node().reports(); },
       [this](list_atom, const identity& domain) { return node().members(domain); },
+      [this](resolve_atom) { return node().summaries(); },
+      [this](adverts_atom, const identity& domain) {
+        const auto* advert = node().advert(domain);
+        return advert ? std::vector<bytes>{advert->wire} : std::vector<bytes>{};
+      },
+      [this](write_atom, const identity& domain, value_change& change, std::uint32_t wait_ms) {
+        return write_value(domain, std::move(change), wait_ms);
+      },
+      [this](load_atom, const identity& domain, const std::string& key) { return get_value(domain, key); },
+      [this](list_atom, const key_query& query) { return list_keys(query); },
+      [this](watch_atom, change_query& query) { return watch_values(std::move(query)); },
       [this](draw_atom, const identity& domain, std::uint64_t blocks) -> caf::result<lace_drawing> {
         const auto* membership = node().membership(domain);
         if (!membership) return to_caf(error{errc::not_found, "this node is not in that domain"});
@@ -161,6 +177,11 @@ void domain_shell::write(domain_write w) {
           [](const caf::error&) {}); // the store stops the node
 }
 
+void domain_shell::keep_keys(const identity& domain, bool is_inside) {
+  compat::anon_send(core_->store, write_atom_v,
+                    std::vector<record>{internal::kept_keys_record(*core_, node(), domain, is_inside)});
+}
+
 void domain_shell::perform(domain_effects effects) {
   std::vector<post> posts;
   for (auto& effect : effects) {
@@ -179,12 +200,15 @@ void domain_shell::perform(domain_effects effects) {
       core_->set_levels(v->members.domain, std::move(levels));
       compat::anon_send(core_->router, domain_atom_v, std::move(v->members));
     } else if (auto* c = std::get_if<domain_change>(&effect)) {
+      note_value(*c);
       tell([&](const auto& l) { compat::send(self_, l, *c); });
     } else if (auto* role = std::get_if<domain_role_changed>(&effect)) {
       core_->services->log(log_level::info, "domain_role",
                            {{"domain", to_short_string(role->domain)},
                             {"role", std::string{to_string(role->role)}},
                             {"why", role->why.code == errc::none ? "" : to_string(role->why)}});
+      if (role->role == domain_role::joining || role->role == domain_role::outside) // also for a successor
+        keep_keys(role->domain, role->role == domain_role::joining);
       tell([&](const auto& l) { compat::send(self_, l, *role); });
     } else if (auto* f = std::get_if<domain_found>(&effect)) {
       found(f->domain);
@@ -195,6 +219,7 @@ void domain_shell::perform(domain_effects effects) {
     }
   }
   if (!posts.empty()) compat::send(self_, core_->router, std::move(posts));
+  serve_values();
   schedule();
 }
 

@@ -13,6 +13,7 @@ namespace hanse {
 inline constexpr std::uint32_t domain_ttl_ms = 15'000;  ///< of messages between members
 inline constexpr std::uint32_t domain_find_ms = 10'000; ///< after this time, a find has failed
 inline constexpr std::size_t domain_listeners_max = 1024;
+inline constexpr std::size_t domain_waiting_max = 16'384; ///< writes, and watches, that wait in one domain
 
 // How often, and how many times, the archive of a checkpoint is requested. Blocks start a moment after joining.
 inline constexpr std::uint32_t archive_again_ms = 500;
@@ -42,6 +43,34 @@ private:
   void log(const domain_event& e);
   void found(const identity& domain);
   void schedule();
+  void keep_keys(const identity& domain, bool is_inside);
+
+  // domain_values.cpp
+  struct waiting_write {
+    value_change change;
+    caf::typed_response_promise<void> promise;
+  };
+  struct waiting_watch {
+    change_query query;
+    caf::typed_response_promise<change_page> promise;
+    caf::disposable timer;
+  };
+  struct domain_values {
+    value_index index;
+    std::map<std::uint64_t, waiting_write> writes = {}; ///< in the order of their requests
+    std::map<std::uint64_t, waiting_watch> watches = {};
+    bool has_changed = false; ///< since the watches were last answered
+  };
+  domain_values& values_of(const identity& domain);
+  expected<const membership_protocol*> readable(const identity& domain);
+  caf::result<std::string> get_value(const identity& domain, const std::string& key);
+  caf::result<key_page> list_keys(const key_query& query);
+  caf::result<void> write_value(const identity& domain, value_change change, std::uint32_t wait_ms);
+  void write_now(const identity& domain, waiting_write w);
+  caf::result<change_page> watch_values(change_query query);
+  expected<change_page> changes(const change_query& query);
+  void note_value(const domain_change& change);
+  void serve_values();
 
   // domain_archives.cpp
   struct archive_fetch {
@@ -67,6 +96,9 @@ private:
   caf::weak_actor_ptr blocks_; ///< a block_actor; null: this node has none
   std::map<identity, archive_fetch> archives_;
   std::uint64_t last_archive_ = 0;
+  std::map<identity, domain_values> values_;
+  std::uint64_t last_waiting_ = 0;
+  bool serves_values_ = false;
   std::map<identity, std::vector<caf::typed_response_promise<std::vector<bytes>>>> finds_;
 };
 

@@ -1,16 +1,12 @@
-// A node with its domains, blocks and topics, for programs that take part in domains. Others use node.hpp.
-//
-//   auto m = hanse::member_node::start(system, {.name = "alice", .listen = {"tls://127.0.0.1:0"}});
-//   m->domains->enter({advert, {}, "", ""});
-//   m->domains->await_members(advert.value.domain, 1);
+// A node together with its domains, blocks and topics, as programs for Hanse 0.2 use it. It forwards to hanse::node,
+// which has all of these itself; new programs include <hanse/hanse.hpp>.
 #pragma once
 
-#include "hanse/actors/blocks.hpp"
-#include "hanse/actors/topics.hpp"
+#include "hanse/actors/node_parts.hpp"
 
 namespace hanse {
 
-/// The parts are destroyed in reverse order, because each needs those before it. The node's destructor stops it.
+/// Destroying `topics` or `blocks` ends that part of the node.
 struct member_node {
   std::unique_ptr<hanse::node> node;
   std::unique_ptr<node_domains> domains;
@@ -27,23 +23,20 @@ struct member_node {
     return *this;
   }
 
-  /// Blocks are stored in the node's data directory, unless `b` names another one. `host` is called as soon as the node
-  /// listens. Start engines there that others call at once. Errors: those of `host`, and of `start` of the parts.
+  operator hanse::node&() const noexcept { return *node; } // NOLINT: implicit, so that it stands in for its node
+
+  /// Starts a node with `d`, `t` and `b` as its node_options::parts, and `host` as its `on_start`.
   static expected<member_node> start(caf::actor_system& system, node_options options, domain_options d = {},
                                      topic_options t = {}, block_options b = {},
                                      const std::function<expected<unit>(hanse::node&)>& host = {}) {
-    for (auto& protocols : {domain_node_protocols(), topic_node_protocols(), block_node_protocols(b.storage)})
-      options.speaks.insert(options.speaks.end(), protocols.begin(), protocols.end());
-    d.protocols.storage = b.storage;
-    d.protocols.dissemination = t.dissemination;
-    if (b.directory.empty()) b.directory = options.data_dir;
+    options.parts = std::make_shared<part_options>(part_options{std::move(d), std::move(t), std::move(b)});
+    if (host) options.on_start = host;
     member_node m;
     HANSE_TRY(m.node, hanse::node::start(system, std::move(options)));
-    if (host) HANSE_CHECK(host(*m.node));
-    HANSE_TRY(m.domains, node_domains::start(*m.node, std::move(d)));
-    HANSE_TRY(m.blocks, node_blocks::start(*m.node, *m.domains, std::move(b)));
-    if (!t.blocks) t.blocks = m.blocks.get();
-    HANSE_TRY(m.topics, node_topics::start(*m.node, *m.domains, std::move(t)));
+    HANSE_TRY(const auto parts, m.node->parts());
+    m.domains = std::make_unique<node_domains>(*parts.domains);
+    m.blocks.reset(new node_blocks{m.node->core(), parts.domains->handle(), parts.blocks->handle()});
+    m.topics = std::make_unique<node_topics>(m.node->core(), parts.topics->handle());
     return m;
   }
 };

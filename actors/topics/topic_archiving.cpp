@@ -3,6 +3,8 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 
+#include <bit>
+
 namespace hanse {
 
 void topic_shell::restore_archives(std::vector<record> records) {
@@ -20,7 +22,13 @@ void topic_shell::archive(const topic_event& event, const parcel_place& where) {
   const auto a = archives_.find(event.topic);
   if (a == archives_.end()) return;
   archive_effects out;
+  const auto lost = a->second.stats().lost;
   a->second.add(event, where, now(), out);
+  if (const auto more = a->second.stats().lost; std::bit_width(more) > std::bit_width(lost)) // each time it doubles
+    core_->services->log(log_level::warning, "topic_not_archived",
+                         {{"topic", to_short_string(event.topic)},
+                          {"events", std::to_string(more)},
+                          {"reason", "they come faster than the publisher's share or the disk allows"}});
   perform(event.topic, std::move(out));
 }
 
@@ -33,7 +41,7 @@ void topic_shell::perform(const identity& topic, archive_effects effects) {
     } else if (const auto& reply = std::get<archive_reply>(effect); reply.to != core_->services->self) {
       run([&](auto& out) { machine().tell_archive(reply.to, topic, reply.body, out); });
     } else if (const auto own = decode_archive_message(reply.body)) {
-      archive_told(topic, reply.to, std::get<archive_answer>(*own));
+      archive_told(topic, reply.to, *own);
     }
   }
 }
@@ -80,7 +88,7 @@ void topic_shell::end_archive(const identity& topic) {
 void topic_shell::take_archive_body(const topic_archive_body& body, topics_effects& out) {
   auto message = decode_archive_message(body.body);
   if (!message) return refuse("archive_body_refused", body.from, message.error());
-  if (const auto* answer = std::get_if<archive_answer>(&*message)) return archive_told(body.topic, body.from, *answer);
+  if (!std::holds_alternative<archive_ask>(*message)) return archive_told(body.topic, body.from, *message);
   const auto a = archives_.find(body.topic);
   if (a == archives_.end())
     return machine().tell_archive(body.from, body.topic, encode(archive_message{archive_answer{}}), out);

@@ -93,7 +93,7 @@ void topic_shell::contents::deliver_arrived(const identity& topic) {
     queue.arrivals.pop_front();
     queue.bytes -= std::min(queue.bytes, a.event.event.body.size());
     if (a.lost)
-      ++shell_.notes_[topic].lost;
+      shell_.lose_events(topic, 1);
     else
       shell_.deliver_now(a.event);
   }

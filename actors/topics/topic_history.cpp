@@ -80,13 +80,18 @@ void topic_shell::ask_archives(std::uint64_t token, replay& r) {
   perform(std::move(out));
 }
 
-void topic_shell::archive_told(const identity& topic, const identity& from, const archive_answer& answer) {
+void topic_shell::archive_told(const identity& topic, const identity& from, const archive_message& told) {
   std::vector<std::uint64_t> complete;
   bool was_asked = false;
   for (auto& [token, r] : replays_) {
-    if (r.topic != topic || r.asked.erase(from) == 0) continue;
+    if (r.topic != topic || !r.asked.contains(from)) continue;
     was_asked = true;
-    r.reader->offer(from, answer);
+    if (const auto* loss = std::get_if<archive_loss>(&told)) {
+      r.reader->note(*loss);
+      continue;
+    }
+    r.asked.erase(from);
+    r.reader->offer(from, std::get<archive_answer>(told));
     if (r.asked.empty()) complete.push_back(token);
   }
   if (!was_asked) refuse("archive_answer_refused", from, {errc::permission_denied, "nobody here waits for it"});
@@ -188,12 +193,13 @@ bool topic_shell::send_history(std::uint64_t token, replay& r) {
 void topic_shell::get_body(std::uint64_t token, replay& r) {
   const auto content = decode_event_content(r.events.front().body.view());
   get_bytes(token, r, content ? *content : eris_capability{}, event_content_max,
-            [this](replay& at, std::vector<bytes>& data) {
+            [this, token](replay& at, std::vector<bytes>& data) {
               if (data.size() == 1 && !is_event_content(data.front())) {
                 at.events.front().body = shared_bytes{std::move(data.front())};
               } else {
                 at.events.pop_front();
                 ++notes_[at.topic].lost;
+                tell_gap(token, subscriptions_.at(token), 1);
               }
             });
 }
@@ -204,9 +210,13 @@ void topic_shell::end_replay(std::uint64_t token) {
   auto& r = node.mapped();
   auto& s = subscriptions_.at(token);
   if (r.reader) {
-    const auto& read = r.reader->stats();
-    notes_[r.topic].lost += read.lost;
-    core_->services->counters.drop(errc::permission_denied, read.refused);
+    if (const auto missed = r.reader->missed() + r.events.size(); missed > 0) {
+      notes_[r.topic].lost += missed;
+      core_->services->log(log_level::warning, "topic_gap",
+                           {{"topic", to_short_string(r.topic)}, {"events", std::to_string(missed)}});
+      tell_gap(token, s, missed);
+    }
+    core_->services->counters.drop(errc::permission_denied, r.reader->stats().refused);
     s.given = r.reader->given();
   }
   for (auto& event : r.held) hand(token, s, std::move(event));

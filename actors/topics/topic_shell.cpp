@@ -48,7 +48,9 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         finish_burst();
       },
       [this](stop_atom) { stop(); },
-      [this](const domain_change&) { domains_changed(); },
+      [this](const domain_change& change) {
+        if (!internal::is_about_value(change)) domains_changed();
+      },
       [this](const domain_role_changed&) { domains_changed(); },
       [this](learn_atom, const std::vector<bytes>& adverts) { return learn(adverts); },
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
@@ -71,7 +73,12 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         return fetch(token, count, wait_ms);
       },
       [this](keep_atom, const identity& topic, bool wanted) { return keep(topic, wanted); },
-      [this](list_atom) { return reports(); },
+      [this](list_atom) { return reports(machine().all_topics()); },
+      [this](list_atom, const identity& topic) { return reports({topic}); },
+      [this](resolve_atom, const identity& domain) -> std::uint64_t {
+        const auto known = settings_.find(domain);
+        return known == settings_.end() ? 0 : known->second.members;
+      },
       [this](changed_atom) { look_at_domains(); },
       [this](trees_atom) { tell_trees(); },
       [this](retry_atom, std::uint64_t token, std::uint64_t round) {
@@ -144,7 +151,7 @@ void topic_shell::perform(topics_effects effects) {
       joined.push_back(j->topic);
       core_->changes->raise();
     } else if (auto* g = std::get_if<topic_gap>(&effect)) {
-      notes_[g->topic].lost += g->lost.last - g->lost.first + 1;
+      lose_events(g->topic, g->lost.last - g->lost.first + 1);
       core_->services->log(log_level::warning, "topic_gap",
                            {{"topic", to_short_string(g->topic)},
                             {"publisher", to_short_string(g->lost.chain.publisher)},
@@ -197,11 +204,13 @@ void topic_shell::schedule() {
 
 /// Adds up dropped events. The machines count them by topic, the node's counters by reason.
 void topic_shell::count_drops() {
-  if (now() < counted_ms_ + topic_count_ms) return;
+  if (now() < counted_ms_ + std::max<time_ms>(topic_count_ms, survey_ms_)) return;
   counted_ms_ = now();
+  survey_ms_ = 0;
   auto& counters = core_->services->counters;
   for (const auto& domain : in_)
     for (const auto& topic : machine().topics_of(domain)) {
+      survey_ms_ += topic_survey_ms;
       const auto info = machine().info(topic);
       if (!info || !info->here) {
         if (const auto n = notes_.find(topic); n != notes_.end()) n->second.counted = {};
@@ -223,7 +232,8 @@ void topic_shell::count_drops() {
 
 void topic_shell::look_at_trees_later() {
   if (blocks_ && !std::exchange(trees_scheduled_, true))
-    compat::delayed_send_to_self(self_, std::chrono::milliseconds{topic_trees_ms}, trees_atom_v);
+    compat::delayed_send_to_self(self_, std::chrono::milliseconds{std::max<time_ms>(topic_trees_ms, survey_ms_)},
+                                 trees_atom_v);
 }
 
 /// Passes the trees of topics to the blocks. Searches follow them, because neighbours often have the same blocks.
@@ -271,9 +281,9 @@ caf::result<void> topic_shell::learn(const std::vector<bytes>& adverts) {
   return caf::unit;
 }
 
-std::vector<topic_report> topic_shell::reports() const {
+std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topics) const {
   std::vector<topic_report> all;
-  for (const auto& topic : machine_->node.all_topics()) {
+  for (const auto& topic : topics) {
     auto info = machine_->node.info(topic);
     if (!info) continue;
     topic_report r;
@@ -327,6 +337,7 @@ void topic_shell::look_at_domains() {
 void topic_shell::take_domain(const domain_report& report, const std::vector<domain_member>& members) {
   auto d = topic_view(report, members);
   auto& settings = settings_[report.domain];
+  settings.members = members.size();
   settings.dissemination = d.dissemination;
   topics_effects out;
   auto done = machine().domain_changed(report.domain, std::move(d), now(), out);

@@ -24,6 +24,7 @@ inline constexpr std::string_view topic_life_table = "topic-life"; ///< one valu
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
 inline constexpr std::uint32_t topic_domains_ms = 20;      ///< how long changes of domains are collected
 inline constexpr std::uint32_t topic_count_ms = 250;       ///< how often dropped events are counted
+inline constexpr std::uint32_t topic_survey_ms = 20;       ///< for each topic, between two looks at all of them
 inline constexpr std::uint32_t topic_trees_ms = 1000;      ///< how often the trees are checked, while there is traffic
 inline constexpr std::uint64_t topic_epochs_max = 1 << 20; ///< publishers started between two starts of the node
 inline constexpr std::size_t topic_publishers_here_max = 4096; ///< publishers at this node, over all topics
@@ -83,6 +84,7 @@ private:
   };
   /// A subscription. Without a listener its events wait here.
   struct subscription {
+    subscribe_request request;
     topic_listener_actor listener;
     std::deque<topic_delivery> events;
     std::size_t bytes = 0;
@@ -169,6 +171,7 @@ private:
     std::uint64_t lost = 0;
   };
   struct domain_settings {
+    std::size_t members = 0;
     std::string dissemination;
     error refusal; ///< set if the machine has refused these settings
   };
@@ -202,7 +205,7 @@ private:
   void look_at_domains();
   void take_domain(const domain_report& report, const std::vector<domain_member>& members);
   caf::result<void> learn(const std::vector<bytes>& adverts);
-  std::vector<topic_report> reports() const;
+  std::vector<topic_report> reports(const std::vector<identity>& topics) const;
   expected<unit> available(const identity& topic) const;
 
   // topic_subscribers.cpp
@@ -217,6 +220,8 @@ private:
   topic_fetch take_fetched(subscription& s, std::uint32_t count);
   caf::result<void> keep(const identity& topic, bool wanted);
   void let_idle_go();
+  void lose_events(const identity& topic, std::uint64_t count);
+  void tell_gap(std::uint64_t token, subscription& s, std::uint64_t count);
 
   // topic_archiving.cpp
   void restore_archives(std::vector<record> records);
@@ -235,7 +240,7 @@ private:
   void topic_is_joined(const identity& topic);
   void begin_replay(std::uint64_t token, replay& r);
   void ask_archives(std::uint64_t token, replay& r);
-  void archive_told(const identity& topic, const identity& from, const archive_answer& answer);
+  void archive_told(const identity& topic, const identity& from, const archive_message& told);
   void read_on(std::uint64_t token);
   using bytes_function = std::function<void(replay& r, std::vector<bytes>& data)>;
   void get_bytes(std::uint64_t token, replay& r, const eris_capability& content, std::size_t size_max,
@@ -273,6 +278,7 @@ private:
   std::map<identity, topic_tree> told_trees_; ///< topic -> the tree that the blocks know
   std::map<identity, topic_notes> notes_;
   time_ms counted_ms_ = 0;
+  time_ms survey_ms_ = 0; ///< the least pause between two looks at all topics
   bool flush_sent_ = false;
   tick_timer timer_;
 };

@@ -11,6 +11,7 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   if (wish.topic) HANSE_CHECK(available(wish.topic));
   const auto token = ++last_token_;
   auto& s = subscriptions_[token];
+  s.request = wish;
   s.fetched_ms = now();
   if (wish.listener) s.listener = caf::actor_cast<topic_listener_actor>(wish.listener);
   const auto history = static_cast<std::uint32_t>(std::min<std::size_t>(wish.history, join_history_max));
@@ -92,6 +93,23 @@ void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery even
     s.events.pop_front();
     ++s.missed;
   }
+  if (s.waiting) fetchable_.insert(token);
+}
+
+/// Counts events that no node has any more, and tells the topic's subscribers.
+void topic_shell::lose_events(const identity& topic, std::uint64_t count) {
+  notes_[topic].lost += count;
+  const auto* advert = machine().find(topic);
+  for (auto& [token, s] : subscriptions_) {
+    const bool has_tag = advert && s.request.domain == advert->value.domain &&
+                         std::ranges::binary_search(advert->value.tags, s.request.tag);
+    if (s.request.topic == topic || has_tag) tell_gap(token, s, count);
+  }
+}
+
+void topic_shell::tell_gap(std::uint64_t token, subscription& s, std::uint64_t count) {
+  if (s.request.on_gap) s.request.on_gap(count);
+  s.missed += count;
   if (s.waiting) fetchable_.insert(token);
 }
 

@@ -222,6 +222,7 @@ expected<unit> restore(const fs::path& backup, const fs::path& directory) {
   for (const auto& [name, place] : files)
     if (fs::copy(backup / name, place, fs::copy_options::recursive, failed); failed)
       return error{errc::io_error, place.string() + ": " + failed.message()};
+  for (const auto& [name, place] : files) HANSE_CHECK(sync_tree(place));
   return ok();
 }
 

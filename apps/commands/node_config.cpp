@@ -5,6 +5,7 @@
 #include "hanse/apps/control/old_keys.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/protocols/routing/advert.hpp"
+#include "hanse/transport/carriers/relay.hpp"
 #include "hanse/transport/pool/address.hpp"
 
 #include <algorithm>
@@ -158,34 +159,23 @@ void read_relay(object_reader& in, relay_settings& relay) {
   });
 }
 
-/// Removes the addresses of one scheme from `listen` and returns them.
-std::vector<std::string> take_scheme(std::vector<std::string>& listen, std::string_view scheme) {
-  std::vector<std::string> taken;
-  std::erase_if(listen, [&](const std::string& text) {
-    const auto address = parse_transport_address(text);
-    if (!address || address->scheme != scheme) return false;
-    taken.push_back(text);
-    return true;
-  });
-  return taken;
-}
-
 void read_spool(object_reader& in, node_config& config) {
-  const auto directories = take_scheme(config.listen, "spool");
+  const auto directories = config.listen_at("spool");
   if (directories.size() > 1) in.problem("listen", "a node has one spool:// directory, found another one");
-  if (!directories.empty()) config.spool.directory = parse_transport_address(directories[0])->host;
   in.object("spool", [&](object_reader& s) {
     config.spool.life_s = s.count("life_s", 1, bundle_life_max_ms / 1000, config.spool.life_s);
     config.spool.scan_ms = s.count("scan_ms", 50, 3'600'000, config.spool.scan_ms);
-    if (config.spool.directory.empty()) s.problem("life_s", "no directory: name it in \"listen\", as spool:///PATH");
+    if (directories.empty()) s.problem("life_s", "no directory: name it in \"listen\", as spool:///PATH");
   });
 }
 
 void read_log_and_metrics(object_reader& in, node_config& config, const fs::path& base) {
+  const std::vector<std::string> levels{"quiet", "error", "warning", "info", "debug", "trace"};
+  config.log = log_level::info; // this log is the program's main output
   in.object("log", [&](object_reader& log) {
     if (log.find("level"))
-      config.log.level = log.choice("level", {"quiet", "error", "warning", "info", "debug", "trace"});
-    config.log.file = resolve(log.text("file"), base);
+      config.log = static_cast<log_level>(std::ranges::find(levels, log.choice("level", levels)) - levels.begin());
+    config.log_file = resolve(log.text("file"), base);
   });
   in.object("metrics", [&](object_reader& metrics) {
     config.metrics.port = static_cast<std::uint16_t>(metrics.number("port", 0, 65535, 0));
@@ -193,12 +183,8 @@ void read_log_and_metrics(object_reader& in, node_config& config, const fs::path
   });
 }
 
-/// Reads what an operator may want to change. The defaults suit a node on a laptop.
+/// Reads what an operator may want to change.
 void read_limits(object_reader& in, pool_config& pool, link_config& link) {
-  pool.links_max = 1024;
-  pool.idle_ms = 300'000;
-  pool.queue_messages_max = 4096;
-  pool.queue_bytes_max = 16 << 20;
   in.object("limits", [&](object_reader& l) {
     const auto read = [&](const char* key, std::uint64_t min, std::uint64_t max, auto& value) {
       value = l.number(key, min, max, value);
@@ -214,7 +200,7 @@ void read_limits(object_reader& in, pool_config& pool, link_config& link) {
   link.dead_ms = 3 * link.ping_ms;
 }
 
-void read_blocks(object_reader& in, blocks_config& blocks) {
+void read_blocks(object_reader& in, content_settings& blocks) {
   constexpr std::uint64_t quota_max = 1ull << 50; // 1 PiB
   in.object("blocks", [&](object_reader& b) {
     blocks.quota_bytes = b.number("quota_bytes", 0, quota_max, blocks.quota_bytes);
@@ -226,6 +212,7 @@ void read_paths(object_reader& in, node_config& config, const fs::path& base) {
   config.key_file = resolve(in.required_text("key_file"), base);
   config.passphrase_file = resolve(in.text("passphrase_file"), base);
   config.data_dir = resolve(in.text("data_dir", "data"), base);
+  config.node_options::data_dir = config.data_dir;
   config.control.socket = resolve(in.text("control_socket"), base);
   if (config.control.socket.empty()) config.control.socket = config.data_dir / "control.sock";
 }
@@ -263,7 +250,7 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   config.control.operators = read_identities(in, "operators", "node (hk1…)", true);
   read_relay(in, config.relay);
   read_spool(in, config);
-  config.datagrams = take_scheme(config.listen, "dtls");
+  config.dials_datagrams = std::ranges::find(config.schemes, "dtls") != config.schemes.end();
   read_limits(in, config.pool, config.link);
   read_blocks(in, config.blocks);
   in.finish();

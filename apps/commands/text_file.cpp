@@ -3,6 +3,7 @@
 
 #include "hanse/apps/commands/quoting.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/crypto/keys/private_file.hpp"
 #include "hanse/crypto/random.hpp"
 #include "hanse/crypto/text.hpp"
 
@@ -103,6 +104,7 @@ expected<unit> write_new_file(const fs::path& file, std::string_view content, un
   HANSE_TRY(const auto fd, open_file(file, O_WRONLY | O_CREAT | O_EXCL, mode));
   auto written = write_all(fd.get(), as_byte_view(content), file);
   if (written && ::fsync(fd.get()) != 0) written = io_failure(file, errno);
+  if (written) written = sync_folder(file);
   if (!written) ::unlink(file.c_str());
   return written;
 }
@@ -124,14 +126,26 @@ expected<unit> replace_file(const fs::path& file, std::string_view content, unsi
   const auto temporary = temporary_name_beside(target);
   if (const auto written = write_new_file(temporary, content, mode); !written)
     return error{written.code(), file.string() + written.error().detail.substr(temporary.string().size())};
-  if (::rename(temporary.c_str(), target.c_str()) == 0) return ok();
+  if (::rename(temporary.c_str(), target.c_str()) == 0) return sync_folder(target);
   auto failure = io_failure(file, errno);
   ::unlink(temporary.c_str());
   return failure;
 }
 
+expected<unit> sync_tree(const fs::path& top) {
+  std::error_code failed;
+  if (fs::is_directory(top, failed))
+    for (fs::directory_iterator i{top, failed}; !failed && i != fs::directory_iterator{}; i.increment(failed))
+      HANSE_CHECK(sync_tree(i->path()));
+  if (failed) return io_failure(top, failed.value());
+  HANSE_TRY(const auto fd, open_file(top));
+  if (::fsync(fd.get()) != 0) return io_failure(top, errno);
+  return sync_folder(top);
+}
+
 expected<unit> make_private_directory(const fs::path& directory) {
-  if (::mkdir(directory.c_str(), 0700) == 0) return ok();
+  if (::mkdir(directory.c_str(), 0700) == 0)
+    return sync_folder(directory.has_filename() ? directory : directory.parent_path());
   if (errno != EEXIST) return io_failure(directory, errno);
   struct stat info {};
   if (::stat(directory.c_str(), &info) != 0) return io_failure(directory, errno);

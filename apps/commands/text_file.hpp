@@ -42,6 +42,9 @@ std::filesystem::path temporary_name_beside(const std::filesystem::path& file);
 /// such as /dev/stdout. Error: `io_error`.
 expected<unit> replace_file(const std::filesystem::path& file, std::string_view content, unsigned mode = 0644);
 
+/// Makes a file, or a directory with all that it contains, durable with its name. Error: `io_error`.
+expected<unit> sync_tree(const std::filesystem::path& top);
+
 /// Creates `directory` (not its parents) with mode 0700, or checks that it belongs to this user and is closed to
 /// others. Errors: `bad_permissions`, `io_error`.
 expected<unit> make_private_directory(const std::filesystem::path& directory);

@@ -43,6 +43,17 @@ expected<control_session> control_session::open(const fs::path& place, const sto
 control_result control_session::ask(const nlohmann::json& request, std::chrono::milliseconds timeout, int file,
                                     const progress_watch& on_progress) {
   auto result = exchange(request, timeout, file, on_progress);
+  while (result && result->contains("continue_after")) { // a long list comes in pages
+    auto rest = request;
+    rest["after"] = std::move((*result)["continue_after"]);
+    result->erase("continue_after");
+    HANSE_TRY(auto page, exchange(rest, timeout, file, on_progress));
+    for (auto& [key, value] : page.items())
+      if (auto& list = (*result)[key]; list.is_array() && value.is_array())
+        list.insert(list.end(), value.begin(), value.end());
+      else
+        list = std::move(value);
+  }
   if (result || result.error().detail.find("msgpack: unknown key") == std::string::npos) return result;
   HANSE_TRY(const auto older, with_json_body(request));
   return exchange(older, timeout, file, on_progress);

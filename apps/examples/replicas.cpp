@@ -6,7 +6,7 @@
 //
 // For a log that never changes behind a reader's back, see cordial_miners.cpp. Writers are trusted not to use absurdly
 // high clocks.
-#include <hanse/actors/engine/body.hpp>
+#include <hanse/hanse.hpp>
 #include <hanse/test/world.hpp>
 
 #include <caf/init_global_meta_objects.hpp>
@@ -34,86 +34,77 @@ HANSE_PROTOCOL(map_actor, "map/1.0")
 using entry_actor = caf::typed_actor<caf::result<void>(replica::entry_atom, std::string, std::string, std::uint64_t)>;
 HANSE_PROTOCOL(entry_actor, "replica-entry/1.0")
 
-/// Sorts entries: by the writer's clock, and concurrent ones by publisher, epoch and number.
-using place = std::tuple<std::uint64_t, hanse::identity, std::uint64_t, std::uint64_t>;
+/// Sorts entries: by the writer's clock, and concurrent ones by their publisher.
+using place = std::pair<std::uint64_t, hanse::identity>;
 
 /// Publishes entries with a clock above all that it has seen (Lamport, "Time, clocks, and the ordering of events").
 struct entry_topic {
-  template <class Self>
-  caf::result<void> publish(Self* self, const std::string& key, const std::string& value) {
-    return self->delegate(topic, replica::entry_atom_v, key, value, ++clock);
+  void publish(const std::string& key, const std::string& value) {
+    topic.publish(replica::entry_atom_v, key, value, ++clock);
   }
-  template <class Use>
-  void each(const std::vector<hanse::topic_delivery>& events, Use use) {
-    for (const auto& e : events)
-      if (const auto entry =
-              hanse::decode_body<replica::entry_atom, std::string, std::string, std::uint64_t>(e.body.view())) {
-        const auto& [atom, key, value, time] = *entry;
-        clock = std::max(clock, time);
-        use(place{time, e.publisher, e.epoch, e.seq}, key, value);
-      }
+  place arrived(std::uint64_t time, const hanse::caller_info& publisher) {
+    clock = std::max(clock, time);
+    return {time, publisher.id};
   }
-  entry_actor topic;
+  hanse::async_topic<entry_actor> topic;
   std::uint64_t clock = 0;
 };
 
 struct log_engine {
   using interface = log_actor;
-  using actor = interface::extend<caf::result<void>(std::vector<hanse::topic_delivery>)>; // listens to its topic, too
+  using actor = interface::extend_with<entry_actor>; // it gets the events of its topic, too
 
-  log_engine(actor::pointer self, entry_actor topic) : self(self), topic{std::move(topic)} {}
+  log_engine(actor::pointer self, const hanse::domain_handle& lab, const std::string& topic)
+      : self(self), entries{lab.async(self).topic<entry_actor>(topic)} {}
   actor::behavior_type make_behavior() {
     return {
-        [this](replica::append_atom, const std::string& text) { return topic.publish(self, {}, text); },
+        [this](replica::append_atom, const std::string& text) { entries.publish({}, text); },
         [this](replica::read_atom) {
           std::vector<std::string> all;
           for (const auto& [where, text] : log) all.push_back(text);
           return all;
         },
-        [this](const std::vector<hanse::topic_delivery>& events) {
-          topic.each(events, [this](const place& where, auto&, auto& text) { log.emplace(where, text); });
+        [this](replica::entry_atom, const std::string&, const std::string& text, std::uint64_t time) {
+          log.emplace(entries.arrived(time, hanse::caller(self)), text);
         },
     };
   }
   actor::pointer self;
-  entry_topic topic;
-  std::map<place, std::string> log;
+  entry_topic entries;
+  std::set<std::pair<place, std::string>> log;
 };
 
 struct map_engine {
   using interface = map_actor;
-  using actor = interface::extend<caf::result<void>(std::vector<hanse::topic_delivery>)>;
+  using actor = interface::extend_with<entry_actor>;
 
-  map_engine(actor::pointer self, entry_actor topic) : self(self), topic{std::move(topic)} {}
+  map_engine(actor::pointer self, const hanse::domain_handle& lab, const std::string& topic)
+      : self(self), entries{lab.async(self).topic<entry_actor>(topic)} {}
   actor::behavior_type make_behavior() {
     return {
-        [this](replica::put_atom, const std::string& key, const std::string& value) {
-          return topic.publish(self, key, value);
-        },
+        [this](replica::put_atom, const std::string& key, const std::string& value) { entries.publish(key, value); },
         [this](replica::get_atom, const std::string& key) -> caf::result<std::string> {
           if (const auto found = map.find(key); found != map.end()) return found->second.second;
           return caf::make_error(caf::sec::no_such_key, key);
         },
-        [this](const std::vector<hanse::topic_delivery>& events) {
-          topic.each(events, [this](const place& where, auto& key, auto& value) {
-            map[key] = std::max(map[key], std::pair{where, value});
-          });
+        [this](replica::entry_atom, const std::string& key, const std::string& value, std::uint64_t time) {
+          map[key] = std::max(map[key], std::pair{entries.arrived(time, hanse::caller(self)), value});
         },
     };
   }
   actor::pointer self;
-  entry_topic topic;
+  entry_topic entries;
   std::map<std::string, std::pair<place, std::string>> map;
 };
 
 // [replicate]
-/// Starts a replica at a member of the topic's domain. It gets the latest 1024 entries, and all new ones.
+/// Starts a replica at a member of the domain "lab". It gets the latest 1024 entries, and all new ones.
 template <class Engine>
-hanse::expected<typename Engine::interface> replicate(hanse::member_node& here, const hanse::identity& topic) {
-  const auto replica = here.node->system().spawn<typename Engine::actor::template stateful_impl<Engine>>(
-      here.node->remote<entry_actor>(topic));
-  HANSE_CHECK(here.topics->listen(topic, caf::actor_cast<hanse::topic_listener_actor>(replica), 1024));
-  HANSE_TRY(auto hosted, here.node->host(caf::actor_cast<typename Engine::interface>(replica), {}));
+hanse::expected<typename Engine::interface> replicate(hanse::node& here, const std::string& topic) {
+  HANSE_TRY(const auto lab, here.domain("lab"));
+  const auto replica = here.system().spawn<typename Engine::actor::template stateful_impl<Engine>>(lab, topic);
+  HANSE_CHECK(lab.topic<entry_actor>(topic).subscribe(caf::actor_cast<entry_actor>(replica), {.history = 1024}));
+  HANSE_TRY(auto hosted, here.host(caf::actor_cast<typename Engine::interface>(replica)));
   return hosted.handle;
 }
 // [replicate]
@@ -121,24 +112,21 @@ hanse::expected<typename Engine::interface> replicate(hanse::member_node& here, 
 /// Two nodes write while the network splits. The third one crashes and starts again without its entries.
 void replicas_agree(hanse::test::world& w) {
   const std::vector<std::string> names{"one", "two", "three"};
-  hanse::identity log_topic, map_topic;
   std::map<std::string, log_actor> logs;
   std::map<std::string, map_actor> maps;
-  const auto begin = [&](const std::string& name, hanse::member_node& member) {
-    logs[name] = *replicate<log_engine>(member, log_topic);
-    maps[name] = *replicate<map_engine>(member, map_topic);
+  const auto begin = [&](const std::string& name, hanse::node& node) {
+    const auto log = replicate<log_engine>(node, "log");
+    const auto map = replicate<map_engine>(node, "map");
+    w.expect(log && map, "replicas take part");
+    logs[name] = *log;
+    maps[name] = *map;
   };
   for (const auto& name : names)
-    w.start(name, [&, name](hanse::member_node& member) {
-      if (map_topic) begin(name, member); // again
+    w.start(name, [&, name](hanse::node& node) {
+      if (logs.contains(name)) begin(name, node); // after a restart
     });
-  const auto domain = w.domain("lab", names);
-  log_topic = w.topic(domain, "log", "one");
-  map_topic = w.topic(domain, "map", "one");
-  for (const auto& name : names) begin(name, w.member(name));
-  for (const auto& name : names)
-    for (const auto& topic : {log_topic, map_topic})
-      w.expect(w.member(name).topics->await_joined(topic).has_value(), "replicas take part");
+  w.domain("lab", names);
+  for (const auto& name : names) begin(name, w[name]);
 
   std::map<std::string, std::vector<std::string>> seen; // before each entry, by its writer
   for (int i = 0; i < 20; ++i)

@@ -50,9 +50,9 @@ struct office_engine {
 void a_seat_is_sold_once(hanse::test::world& w) {
   sold_seats sold;
   const auto bank = w.key("bank"), office = w.key("office"); // the same after a restart
-  w.start("bank", [&](hanse::member_node& m) { (void)m.node->spawn_engine<bank_actor, bank_engine>({.key = bank}); });
-  w.start("office", [&](hanse::member_node& m) {
-    (void)m.node->spawn_engine<office_actor, office_engine>({.key = office}, bank.identity(), &sold);
+  w.start("bank", [&](hanse::node& node) { (void)node.spawn_engine<bank_actor, bank_engine>({.key = bank}); });
+  w.start("office", [&](hanse::node& node) {
+    (void)node.spawn_engine<office_actor, office_engine>({.key = office}, bank.identity(), &sold);
   });
   for (std::string buyer : {"alice", "bob"}) {
     w.start(buyer);

@@ -16,20 +16,14 @@ using nlohmann::json;
 
 namespace {
 
-log_level level_of(const std::string& text) {
-  constexpr std::string_view names[] = {"quiet", "error", "warning", "info", "debug", "trace"};
-  return static_cast<log_level>(std::ranges::find(names, text) - std::begin(names)); // the configuration was checked
-}
-
-/// Opens the UDP sockets before the node starts, which advertises their ports. Null if dtls is not allowed.
-expected<std::unique_ptr<datagram_sockets>> open_datagrams(const node_config& config) {
-  if (std::ranges::find(config.schemes, "dtls") == config.schemes.end()) return std::unique_ptr<datagram_sockets>{};
-  for (const auto& text : config.datagrams)
-    if (auto a = parse_transport_address(text);
-        a && classify(*a) == address_range::unusable && config.advertise.empty())
-      return error{errc::bad_config, text + " listens on all addresses, which nobody can dial; say in \"advertise\" "
-                                            "which address others use"};
-  return datagram_sockets::open(config.datagrams);
+/// The top-level keys in which two configurations differ.
+std::set<std::string> changed_keys(const std::string& before, const std::string& after) {
+  std::set<std::string> keys;
+  for (const auto& change : json::diff(json::parse(before), json::parse(after))) {
+    const auto path = change.at("path").get<std::string>().substr(1);
+    keys.insert(path.substr(0, path.find('/')));
+  }
+  return keys;
 }
 
 control_result shut_down(runtime_backend& n) {
@@ -40,20 +34,17 @@ control_result shut_down(runtime_backend& n) {
 /// Reads the configuration again and opens the log file anew, as after a log rotation.
 control_result reload(runtime_backend& n) {
   if (n.log_file) {
-    const unique_fd log{::open(n.config.log.file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
+    const unique_fd log{::open(n.config.log_file.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0666)};
     if (!log || ::dup3(log.get(), ::fileno(n.log_file.get()), O_CLOEXEC) < 0)
-      return io_failure(n.config.log.file, errno);
+      return io_failure(n.config.log_file, errno);
   }
   HANSE_TRY(auto text, read_text_file(n.config.file, json_file_size_max));
   HANSE_TRY(const auto next, parse_node_config(text, n.config.file));
   std::lock_guard guard{n.parameters_mutex};
-  std::set<std::string> applied, restart;
-  const auto changes = json::diff(json::parse(n.config_text), json::parse(text));
-  for (const auto& change : changes) {
-    auto name = change.at("path").get<std::string>().substr(1);
-    name = name.substr(0, name.find('/'));
-    (name == "trust" || name == "peers" ? applied : restart).insert(name);
-  }
+  const auto needs_no_restart = [](const std::string& key) { return key == "trust" || key == "peers"; };
+  auto applied = changed_keys(n.config_text, text), restart = changed_keys(n.started_config_text, text);
+  std::erase_if(applied, std::not_fn(needs_no_restart));
+  std::erase_if(restart, needs_no_restart);
   auto& node = *n.parts.node;
   for (const auto& [who, trust] : n.config.trust)
     if (!next.trust.contains(who)) HANSE_CHECK(node.set_trust(who, trust_default));
@@ -69,7 +60,8 @@ control_result reload(runtime_backend& n) {
 /// does for others.
 constexpr const char* for_programs[] = {"content_get",   "content_put", "dial_engine",     "domain_members",
                                         "domain_status", "engines",     "host_engine",     "status",
-                                        "topic_events",  "topic_list",  "topic_subscribe", "topic_unsubscribe"};
+                                        "topic_events",  "topic_list",  "topic_subscribe", "topic_unsubscribe",
+                                        "domain_get",    "domain_keys", "domain_watch"};
 
 } // namespace
 
@@ -94,13 +86,13 @@ runtime_config::runtime_config() {
 runtime_backend::runtime_backend(node_config c, node_secrets s, end_handler end, caf::actor_system* shared)
     : config(std::move(c)), secrets(std::move(s)), on_end(std::move(end)),
       system(shared ? *shared : own_system.emplace(caf_config)), registry(engines::builtin()) {
-  for (const auto& table :
-       {node_commands(), engine_commands(), domain_commands(), topic_commands(), block_commands(), upkeep_commands(),
-        runtime_commands{{"dial_engine", dial_engine},
-                         {"host_engine", host_engine},
-                         {"reload", plain<reload>},
-                         {"remote", ask_remote},
-                         {"shutdown", plain<shut_down>}}})
+  for (const auto& table : {node_commands(), engine_commands(), domain_commands(), value_commands(), topic_commands(),
+                            block_commands(), upkeep_commands(),
+                            runtime_commands{{"dial_engine", dial_engine},
+                                             {"host_engine", host_engine},
+                                             {"reload", plain<reload>},
+                                             {"remote", ask_remote},
+                                             {"shutdown", plain<shut_down>}}})
     for (const auto& [name, run] : table)
       commands[name].answer = [this, run = run](control_request& request) -> control_result {
         std::shared_lock guard{stopping};
@@ -125,14 +117,12 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
 expected<unit> runtime_backend::start() {
   HANSE_CHECK(add_plugin_engines(registry));
   HANSE_TRY(config_text, read_text_file(config.file, json_file_size_max));
+  started_config_text = config_text;
   HANSE_TRY(health, config.metrics.port == 0 ? health : serve_health(config.metrics, system, ready));
-  HANSE_CHECK(start_parts());
+  HANSE_TRY(auto wanted, options());
+  HANSE_TRY(own_node, node::start(system, std::move(wanted)));
+  HANSE_TRY(parts, own_node->parts());
   HANSE_CHECK(enter_domains());
-  for (auto& ticket : config.peers)
-    if (auto added = parts.node->add(ticket); !added)
-      return error{errc::bad_config, "peers: " + to_string(added.error())};
-  for (auto& peer : config.permanent_links)
-    compat::anon_send(parts.node->core()->router, dial_atom_v, peer, std::string{});
   if (simulate) return ok(); // the rest needs sockets
   HANSE_CHECK(serve_operators(*this));
   auto server = control_server::start(config.data_dir / "client.sock", *this, true);
@@ -149,18 +139,13 @@ expected<unit> runtime_backend::start() {
   return ok();
 }
 
-/// Starts the node with its domains, blocks, topics, relay, datagrams and spool.
-expected<unit> runtime_backend::start_parts() {
-  node_options o;
+expected<node_options> runtime_backend::options() {
+  node_options o = config;
   o.key = secrets.key;
-  o.name = config.name;
-  o.data_dir = config.data_dir;
-  o.listen = config.listen;
-  o.advertise = config.advertise;
-  o.allow_private = config.allow_private || !config.lan.empty(); // a local network has private addresses
-  o.trust = config.trust;
-  o.log = level_of(config.log.level);
+  if (!config.lan.empty()) o.allow_private = true; // a local network has private addresses
   o.on_fatal = on_end;
+  o.parts = std::make_shared<part_options>(); // a node without domains also helps others to find theirs
+  o.on_start = [this](node& n) { return start_engines(n); };
   auto tuning = std::make_shared<node_tuning>();
   tuning->schemes = {config.schemes.begin(), config.schemes.end()};
   tuning->pool = config.pool;
@@ -172,33 +157,13 @@ expected<unit> runtime_backend::start_parts() {
     };
   }
   o.tuning = std::move(tuning);
-  if (!config.log.file.empty()) {
-    log_file.reset(std::fopen(config.log.file.c_str(), "ae"));
-    if (!log_file) return io_failure(config.log.file, errno);
+  if (!config.log_file.empty()) {
+    log_file.reset(std::fopen(config.log_file.c_str(), "ae"));
+    if (!log_file) return io_failure(config.log_file, errno);
     o.sink = make_logfmt_sink(log_file.get());
   }
-  o.speaks = relay_node_protocols();
-  if (!config.spool.directory.empty())
-    for (auto& p : spool_node_protocols()) o.speaks.push_back(std::move(p));
-  o.advertise_too = relay_addresses(config.relay.through);
-  HANSE_TRY(auto udp, open_datagrams(config));
-  if (udp && config.advertise.empty())
-    for (auto& a : udp->addresses()) o.advertise_too.push_back(a);
   if (simulate) simulate(o);
-  block_options blocks;
-  blocks.quotas = config.blocks.quotas;
-  blocks.store.quota_bytes = config.blocks.quota_bytes;
-  HANSE_TRY(parts, member_node::start(system, std::move(o), {}, {}, std::move(blocks),
-                                      [this](node& n) { return start_engines(n); }));
-  HANSE_TRY(relay, node_relay::start(*parts.node, {config.relay, config.relay.through}));
-  if (udp) {
-    HANSE_TRY(datagrams, node_datagrams::start(*parts.node, std::move(udp)));
-  }
-  const auto& s = config.spool;
-  if (!s.directory.empty()) {
-    HANSE_TRY(spool, node_spool::start(*parts.node, {s.directory, 1000ull * s.life_s, s.scan_ms}));
-  }
-  return ok();
+  return o;
 }
 
 expected<unit> runtime_backend::enter_domains() {
@@ -220,8 +185,7 @@ void runtime_backend::stop() {
   lan.reset();
   std::unique_lock guard{stopping};
   if (std::exchange(stopped, true)) return;
-  parts.topics.reset(); // sends the last events before the node stops
-  if (parts.node) parts.node->stop();
+  if (own_node) own_node->stop();
 }
 
 } // namespace hanse::app

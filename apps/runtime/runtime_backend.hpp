@@ -1,11 +1,8 @@
 // The node behind the program. Its commands are in runtime_….cpp, a file for each subject.
 #pragma once
 
-#include "hanse/actors/carriers/relays.hpp"
-#include "hanse/actors/carriers/spools.hpp"
-#include "hanse/actors/domains/member_node.hpp"
 #include "hanse/actors/engine/engine_registry.hpp"
-#include "hanse/actors/transport/datagrams.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/apps/commands/node_runtime.hpp"
 #include "hanse/apps/control/control_server.hpp"
 #include "hanse/apps/control/json_members.hpp"
@@ -25,6 +22,7 @@ using runtime_commands = std::map<std::string, runtime_command>;
 runtime_commands node_commands();
 runtime_commands engine_commands();
 runtime_commands domain_commands();
+runtime_commands value_commands();
 runtime_commands topic_commands();
 runtime_commands block_commands();
 runtime_commands upkeep_commands();
@@ -69,11 +67,12 @@ struct runtime_backend final : control_backend {
   expected<unit> start_engines(node& n);
   std::filesystem::path engines_dir() const { return config.data_dir / "engines"; }
 
-  expected<unit> start_parts();
+  expected<node_options> options();
   expected<unit> enter_domains();
 
   node_config config;
-  std::string config_text; ///< the text that is in effect, for `reload`
+  std::string config_text;         ///< the text that is in effect, for `reload`
+  std::string started_config_text; ///< the same for settings that need a restart
   node_secrets secrets;
   end_handler on_end;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> log_file{nullptr, std::fclose};
@@ -84,10 +83,8 @@ struct runtime_backend final : control_backend {
   engine_registry registry;
   std::atomic<bool> ready = false;
   std::shared_ptr<void> health; ///< null without metrics
-  member_node parts;
-  std::unique_ptr<node_relay> relay;
-  std::unique_ptr<node_spool> spool;
-  std::unique_ptr<node_datagrams> datagrams;
+  std::unique_ptr<node> own_node;
+  node_parts parts;          ///< of `own_node`
   std::shared_ptr<void> lan; ///< null unless `lan` is configured
   std::mutex programs_mutex; ///< one program at a time takes a name for its engine
   std::unique_ptr<control_server> programs;
@@ -110,6 +107,12 @@ control_result plain(runtime_backend& n, control_request& request) {
 /// lists them. Errors: `not_found`, `bad_value` (several have this name).
 expected<identity> find_by_name(const std::string& name, const std::vector<std::pair<std::string, identity>>& known,
                                 const std::string& kind, const std::string& see);
+
+/// Reads the domain that a command is about, and checks all arguments.
+expected<identity> read_domain(runtime_backend& n, control_request& r);
+
+/// Says that a command domain_… has done what its name says.
+nlohmann::json domain_done(control_request& r, const identity& domain);
 
 /// A message that a node answers at once.
 post ping_to(const identity& node, std::uint32_t ttl_ms);

@@ -1,4 +1,5 @@
 // The control commands behind `hanse domain …`.
+#include "hanse/actors/domain_handle.hpp"
 #include "hanse/apps/commands/domains/domain_file.hpp"
 #include "hanse/apps/commands/domains/lace_picture.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
@@ -74,6 +75,34 @@ control_result domain_enter(runtime_backend& n, control_request& r) {
   return domain_status_of(n, domain);
 }
 
+control_result status_with_ticket(runtime_backend& n, const domain_handle& domain) {
+  HANSE_TRY(auto status, domain_status_of(n, domain.id()));
+  status["ticket"] = domain.ticket();
+  return status;
+}
+
+control_result domain_create(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("name"), psk = r.in.text("psk");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto domain, n.parts.node->create_domain(name, {.psk = psk}));
+  return status_with_ticket(n, domain);
+}
+
+/// Waits in short rounds, because a node that stops waits for its commands.
+control_result domain_join(runtime_backend& n, control_request& r) {
+  const auto ticket = r.in.required_text("ticket");
+  join_options options{r.in.text("psk"), r.in.text("instance")};
+  auto left_ms = r.in.count("timeout_ms", 1, 3'600'000, operation_timeout_ms);
+  HANSE_CHECK(r.check());
+  for (;;) {
+    options.timeout_ms = std::min<std::uint32_t>(left_ms, 1000);
+    left_ms -= options.timeout_ms;
+    const auto domain = n.parts.node->join(ticket, options);
+    if (domain) return status_with_ticket(n, *domain);
+    if (domain.code() != errc::timed_out || left_ms == 0 || n.ending) return domain.error();
+  }
+}
+
 /// Publishes a domain's advert. A member writes it to the domain, an introducer that is no member founds an instance,
 /// and other nodes keep it to answer questions about the domain.
 control_result domain_publish(runtime_backend& n, control_request& r) {
@@ -101,16 +130,11 @@ control_result domain_status(runtime_backend& n, control_request& r) {
   auto list = json::array();
   for (const auto& report : all)
     if (!one || report.domain == one) list.push_back(json_of(report));
+  if (one && !list.empty())
+    if (const auto advert = n.parts.domains->advert(one)) list.front()["ticket"] = to_ticket(*advert);
   if (one && list.empty())
     return error{errc::not_found, "that domain is not known here; `hanse domain find` asks other nodes"};
   return json{{"domains", list}};
-}
-
-/// Reads the domain that a command is about, and checks all arguments.
-expected<identity> read_domain(runtime_backend& n, control_request& r) {
-  const auto name = r.in.required_text("domain");
-  HANSE_CHECK(r.check());
-  return n.resolve_domain(name);
 }
 
 control_result domain_members_of(runtime_backend& n, const identity& domain) {
@@ -153,23 +177,11 @@ control_result domain_find(runtime_backend& n, control_request& r) {
               {"ticket", to_ticket(advert)}};
 }
 
-/// Says that the command has done what its name says.
-json domain_done(control_request& r, const identity& domain) {
-  return {{"domain", domain}, {"done", r.in.text("command").substr(std::strlen("domain_"))}};
-}
-
 /// A command that does something to a domain and has no other arguments.
 template <expected<unit> (node_domains::*Change)(const identity&)>
 control_result change_domain(runtime_backend& n, control_request& r) {
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_CHECK((n.parts.domains.get()->*Change)(domain));
-  return domain_done(r, domain);
-}
-
-control_result domain_put(runtime_backend& n, control_request& r) {
-  const auto key = r.in.required_text("key"), value = r.in.required_text("value");
-  HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_CHECK(n.parts.domains->put(domain, key, to_bytes(value)));
+  HANSE_CHECK((n.parts.domains->*Change)(domain));
   return domain_done(r, domain);
 }
 
@@ -238,16 +250,28 @@ control_result domain_checkpoint(runtime_backend& n, control_request& r) {
 
 } // namespace
 
+expected<identity> read_domain(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("domain");
+  HANSE_CHECK(r.check());
+  return n.resolve_domain(name);
+}
+
+json domain_done(control_request& r, const identity& domain) {
+  return {{"domain", domain}, {"done", r.in.text("command").substr(std::strlen("domain_"))}};
+}
+
 expected<identity> runtime_backend::resolve_domain(const std::string& text) {
   if (is_identity_text(text)) return identity::parse(text);
-  HANSE_TRY(const auto all, parts.domains->reports());
+  HANSE_TRY(const auto all, parts.domains->summaries());
   std::vector<std::pair<std::string, identity>> known;
   for (const auto& r : all) known.emplace_back(r.name, r.domain);
   return find_by_name(text, known, "domain", "hanse domain status");
 }
 
 runtime_commands domain_commands() {
-  return {{"domain_enter", domain_enter},
+  return {{"domain_create", domain_create},
+          {"domain_join", domain_join},
+          {"domain_enter", domain_enter},
           {"domain_publish", domain_publish},
           {"domain_status", domain_status},
           {"domain_members", domain_members},
@@ -255,7 +279,6 @@ runtime_commands domain_commands() {
           {"domain_find", domain_find},
           {"domain_leave", change_domain<&node_domains::leave>},
           {"domain_assume_current", change_domain<&node_domains::assume_current>},
-          {"domain_put", domain_put},
           {"domain_expel", domain_expel},
           {"domain_promote", domain_promote},
           {"domain_replace", domain_replace},

@@ -3,6 +3,7 @@
 #include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/apps/runtime/json_body.hpp"
+#include "hanse/apps/runtime/paged_list.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
 #include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
@@ -115,32 +116,41 @@ json json_of(const peer_info& p) {
   return j;
 }
 
-control_result peers(runtime_backend& n) {
+control_result peers(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  HANSE_CHECK(r.check());
   HANSE_TRY(const auto peers, n.parts.node->peers());
-  auto list = json::array();
-  for (const auto& p : peers) list.push_back(json_of(p));
-  return json{{"peers", list}};
+  return paged_list(
+      "peers", peers, after, [](const auto& p) { return to_hex(p.id.wire()); },
+      [](const auto& p) { return json_of(p); });
 }
 
 /// Lists the engines that the node knows, local ones first.
-control_result engines(runtime_backend& n) {
+control_result engines(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  const auto count = r.in.count("count", 1, UINT32_MAX, UINT32_MAX);
+  HANSE_CHECK(r.check());
   HANSE_TRY(auto known, n.parts.node->engines());
+  std::ranges::stable_sort(known, std::greater{}, &engine_info::local);
+  known.resize(std::min<std::size_t>(known.size(), count));
   HANSE_TRY(const auto local, n.parts.node->local_engines());
-  std::ranges::stable_sort(known, [](auto& a, auto& b) { return a.local > b.local; });
-  auto list = json::array();
-  for (const auto& e : known) {
-    const auto here = std::ranges::find(local, e.id, &engine_entry::id);
-    const auto is_here = here != local.end();
+  HANSE_TRY(const auto peers, n.parts.node->peers());
+  std::map<identity, std::string> types, node_names{{n.parts.node->id(), n.config.name}};
+  for (const auto& e : local) types.emplace(e.id, e.type);
+  for (const auto& p : peers) node_names.emplace(p.id, p.name);
+  const auto key_of = [](const engine_info& e) { return (e.local ? "0" : "1") + to_hex(e.id.wire()); };
+  return paged_list("engines", known, after, key_of, [&](const engine_info& e) {
+    const auto type = types.find(e.id);
+    const auto is_here = type != types.end();
     auto j = HANSE_MEMBERS(e, name, node, protocols, version);
     j.update({{"identity", e.id},
-              {"type", is_here ? json(here->type) : json(nullptr)},
-              {"node_name", n.name_of(e.node)},
+              {"type", is_here ? json(type->second) : json(nullptr)},
+              {"node_name", node_names[e.node]},
               {"local", is_here},
               {"state", is_here ? "running" : "advertised"},
               {"present", e.is_present}});
-    list.push_back(std::move(j));
-  }
-  return json{{"engines", list}};
+    return j;
+  });
 }
 
 control_result counters(runtime_backend& n) {
@@ -316,10 +326,12 @@ control_result spool_list(runtime_backend& n, control_request& r) {
   const auto after = r.in.text("after");
   const auto count = r.in.count("count", 1, 1024, 256);
   HANSE_CHECK(r.check());
-  const auto& path = n.config.spool.directory;
-  if (path.empty())
+  const auto spools = n.config.listen_at("spool");
+  if (spools.empty())
     return error{errc::not_found,
                  "this node has no spool; name one in its configuration: \"listen\": [\"spool:///DIR\"]"};
+  HANSE_TRY(const auto address, parse_transport_address(spools.front()));
+  const std::filesystem::path path = address.host;
   HANSE_TRY(const auto directory, spool_directory::open(path));
   HANSE_TRY(const auto names, directory.list(spool_files_max));
   auto files = json::array();
@@ -344,8 +356,8 @@ control_result spool_list(runtime_backend& n, control_request& r) {
 
 runtime_commands node_commands() {
   return {{"status", plain<status>},
-          {"peers", plain<peers>},
-          {"engines", plain<engines>},
+          {"peers", peers},
+          {"engines", engines},
           {"counters", plain<counters>},
           {"add", add},
           {"trust", trust},

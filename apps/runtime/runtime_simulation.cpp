@@ -12,17 +12,18 @@ namespace {
 /// Returns the configuration of a simulated node. Errors: `bad_config` also for settings that need a real machine.
 expected<node_config> simulated_config(const std::string& text, const std::filesystem::path& directory) {
   HANSE_TRY(auto config, parse_node_config(text, directory / "config.json"));
-  const auto* real = config.metrics.port != 0          ? "metrics"
-                     : !config.lan.empty()             ? "lan"
-                     : !config.spool.directory.empty() ? "spool://"
-                     : !config.datagrams.empty()       ? "dtls://"
-                                                       : nullptr;
+  const auto* real = config.metrics.port != 0             ? "metrics"
+                     : !config.lan.empty()                ? "lan"
+                     : !config.listen_at("spool").empty() ? "spool://"
+                     : !config.listen_at("dtls").empty()  ? "dtls://"
+                                                          : nullptr;
   if (real)
     return error{errc::bad_config,
                  directory.filename().string() + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
   std::erase(config.schemes, "dtls");
+  config.dials_datagrams = false;
   config.advertise.clear();
-  config.log.file = directory / "node.log";
+  config.log_file = directory / "node.log";
   for (auto& e : config.engines) { // a process would run in the node's directory
     HANSE_TRY(auto parameters, parse_json(e.parameters));
     if (e.type == "file_receiver") parameters["dir"] = (directory / field(parameters, "dir")).string();

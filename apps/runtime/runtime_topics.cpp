@@ -1,8 +1,10 @@
 // The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
 #include "hanse/actors/topics/event_content.hpp"
 #include "hanse/apps/runtime/json_body.hpp"
+#include "hanse/apps/runtime/paged_list.hpp"
 #include "hanse/apps/runtime/runtime_backend.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/protocols/topics/named_topic.hpp"
 
 namespace hanse::app {
 
@@ -33,21 +35,33 @@ expected<identity> read_topic(runtime_backend& n, control_request& r) {
   return n.resolve_topic(name);
 }
 
-control_result topic_add(runtime_backend& n, control_request& r) {
-  const auto text = r.in.required_text("advert");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto wire, from_hex(text));
-  HANSE_TRY(const auto advert, decode_topic_advert(wire));
+control_result add_topic(runtime_backend& n, const signed_topic_advert& advert) {
   HANSE_CHECK(n.parts.topics->add(advert));
   HANSE_TRY(const auto report, n.parts.topics->report(advert.value.topic));
   return json_of(report);
 }
 
-control_result topic_list(runtime_backend& n) {
+control_result topic_create(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("name");
+  HANSE_TRY(const auto domain, read_domain(n, r));
+  HANSE_TRY(const auto advert, named_topic(domain, name));
+  return add_topic(n, advert);
+}
+
+control_result topic_add(runtime_backend& n, control_request& r) {
+  const auto text = r.in.required_text("advert");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto wire, from_hex(text));
+  HANSE_TRY(const auto advert, decode_topic_advert(wire));
+  return add_topic(n, advert);
+}
+
+control_result topic_list(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  HANSE_CHECK(r.check());
   HANSE_TRY(const auto all, n.parts.topics->reports());
-  auto list = json::array();
-  for (const auto& report : all) list.push_back(json_of(report));
-  return json{{"topics", list}};
+  const auto key_of = [](const topic_report& t) { return to_hex(t.info.advert.value.topic.wire()); };
+  return paged_list("topics", all, after, key_of, [](const auto& t) { return json_of(t); });
 }
 
 control_result topic_show(runtime_backend& n, control_request& r) {
@@ -119,9 +133,10 @@ expected<identity> runtime_backend::resolve_topic(const std::string& text) {
 }
 
 runtime_commands topic_commands() {
-  return {{"topic_add", topic_add},       {"topic_list", plain<topic_list>},       {"topic_show", topic_show},
-          {"topic_keep", topic_keep},     {"topic_publish", topic_publish},        {"topic_subscribe", topic_subscribe},
-          {"topic_events", topic_events}, {"topic_unsubscribe", topic_unsubscribe}};
+  return {
+      {"topic_create", topic_create},       {"topic_add", topic_add},       {"topic_list", topic_list},
+      {"topic_show", topic_show},           {"topic_keep", topic_keep},     {"topic_publish", topic_publish},
+      {"topic_subscribe", topic_subscribe}, {"topic_events", topic_events}, {"topic_unsubscribe", topic_unsubscribe}};
 }
 
 } // namespace hanse::app

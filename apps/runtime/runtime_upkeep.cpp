@@ -57,6 +57,7 @@ control_result backup(runtime_backend& n, control_request& r) {
     else if (fs::copy(place, directory / name, fs::copy_options::recursive, failed); failed)
       return error{errc::io_error, place.string() + ": " + failed.message()};
   }
+  HANSE_CHECK(sync_tree(directory));
   return json{{"directory", directory.string()}};
 }
 

@@ -27,6 +27,7 @@ struct world::host {
   set_up engines;
   node_options options;
   std::shared_ptr<database> disk;
+  std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
   std::uint32_t life = 0;
   time_ms down_until = 0;         ///< when the last of the planned crashes ends
   std::optional<member_node> now; ///< empty while it is down
@@ -117,8 +118,6 @@ void world::boot(const std::string& name, host& h) {
   auto o = h.options;
   o.name = name;
   if (!o.key) o.key = key("node " + name);
-  for (auto& protocols : {domain_node_protocols(), topic_node_protocols()})
-    o.speaks.insert(o.speaks.end(), protocols.begin(), protocols.end());
   if (!o.sink) {
     o.log = log_level::debug;
     o.sink = [this, name](auto, std::string_view event, const log_fields& fields) {
@@ -129,17 +128,11 @@ void world::boot(const std::string& name, host& h) {
   }
   power_on(name, o);
 
-  member_node m;
-  auto node = hanse::node::start(actors(), std::move(o));
+  auto parts = o.parts ? *o.parts : part_options{};
+  parts.blocks.table = h.content;
+  auto node = member_node::start(actors(), std::move(o), parts.domains, parts.topics, parts.blocks);
   expect(node.has_value(), "node " + name + " starts" + (node ? "" : ": " + to_string(node.error())));
-  m.node = std::move(*node);
-  auto domains = node_domains::start(*m.node, {});
-  expect(domains.has_value(), "the domains of " + name + " start");
-  m.domains = std::move(*domains);
-  auto topics = node_topics::start(*m.node, *m.domains, {});
-  expect(topics.has_value(), "the topics of " + name + " start");
-  m.topics = std::move(*topics);
-  h.now.emplace(std::move(m));
+  h.now.emplace(*std::move(node));
   if (h.engines) h.engines(*h.now);
   for (auto& [other, far] : hosts_)
     if (far.now && &far != &h) {
@@ -164,6 +157,7 @@ void world::crash(const std::string& name) {
        {caf::actor_cast<caf::strong_actor_ptr>(core->router), caf::actor_cast<caf::strong_actor_ptr>(core->transport),
         caf::actor_cast<caf::strong_actor_ptr>(core->store),
         caf::actor_cast<caf::strong_actor_ptr>(h.now->domains->handle()),
+        caf::actor_cast<caf::strong_actor_ptr>(h.now->blocks->handle()),
         caf::actor_cast<caf::strong_actor_ptr>(h.now->topics->handle())})
     end_at_once(shell);
   end_crashed_actors();

@@ -2,7 +2,7 @@
 // partitions, crashes and restarts. The same seed gives the same run. docs/guide/testing.md explains it.
 //
 //   void seats_are_sold_once(hanse::test::world& w) {
-//     w.start("office", [&](hanse::member_node& m) { … m.node->spawn_engine<…>({.key = w.key("office")}) … });
+//     w.start("office", [&](hanse::node& n) { … n.spawn_engine<…>({.key = w.key("office")}) … });
 //     w.start("alice");
 //     auto sold = w.ask<void>(w["alice"].remote<office_actor>(w.key("office").identity()), sell_atom_v, 7);
 //     w.expect(sold.has_value(), "a free seat is sold");
@@ -11,6 +11,7 @@
 #pragma once
 
 #include "hanse/actors/domains/member_node.hpp"
+#include "hanse/actors/hanse.hpp"
 #include "hanse/sim/agenda.hpp"
 #include "hanse/sim/sim_network.hpp"
 #include "hanse/test/seeded_system.hpp"
@@ -45,7 +46,7 @@ using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullop
 
 class world {
 public:
-  using set_up = std::function<void(member_node&)>;
+  using set_up = std::function<void(member_node&)>; ///< may also take a hanse::node&
 
   explicit world(std::uint64_t seed, const sim_path& path = usual_path);
   ~world();
@@ -54,8 +55,8 @@ public:
 
   // --- nodes ---
 
-  /// Starts a node with domains and topics, but without content. All nodes know each other. `engines` spawns the node's
-  /// engines, now and after each restart. The name, key and network in `options` are filled in.
+  /// Starts a node. All nodes know each other. `engines` spawns the node's engines,
+  /// now and after each restart. The name, key and network in `options` are filled in.
   member_node& start(const std::string& name, set_up engines = {}, node_options options = {});
 
   /// Stops a node at once: its actors handle nothing more, and what was not durable is lost.

@@ -16,6 +16,8 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 using std::chrono::milliseconds;
 
+constexpr std::uint64_t watched_engines_max = 256; ///< listed for each node; more take too long for one refresh
+
 /// A request to a node, where its answer goes, and the list in the answer that is wanted; "": all of it.
 struct question {
   const char *command, *key, *list;
@@ -58,7 +60,11 @@ control_result query_node(const fs::path& socket, milliseconds wait, const stop_
   HANSE_TRY(auto session, control_session::open(socket, cancel));
   json answers = json::object();
   for (const auto& [command, key, list] : questions) {
-    auto answer = session.ask({{"command", command}}, left());
+    json request{{"command", command}};
+    if (request["command"] == "engines" && number_at(answers["status"], "engines") > watched_engines_max)
+      request["count"] = watched_engines_max;
+    auto answer = session.ask(request, left());
+    if (answer.code() == errc::bad_value && request.erase("count") > 0) answer = session.ask(request, left()); // 0.2
     const auto fatal = !answer && (answer.error() == errc::timed_out || answer.error() == errc::link_closed ||
                                    answer.error() == errc::cancelled || answers.empty());
     if (fatal) return answer.error();
@@ -132,6 +138,7 @@ json describe(node_memory& memory, json answers, double at_s) {
     for (const auto* key : {"published", "delivered", "duplicates", "repaired", "unauthorised", "invalid"})
       topic[key] = count(memory, topic.value("topic", "") + "/" + key, topic.value(key, json()), at_s);
   std::erase_if(answers["engines"].get_ref<json::array_t&>(), [](const json& e) { return !e.value("local", false); });
+  node["engine_count"] = std::max<std::uint64_t>(answers["engines"].size(), number_at(answers["status"], "engines"));
   for (const auto* key : {"links", "engines", "domains", "topics", "blocks"})
     if (answers.contains(key)) node[key] = answers[key];
   memory.at_s = at_s;

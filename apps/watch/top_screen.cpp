@@ -109,7 +109,7 @@ section nodes_of(const json& view, std::size_t width) {
     for (const auto& [reason, counter] : n.at("drops").items()) drops.add(counter);
     if (n.at("drops").empty() && !view.at("interval_ms").is_null()) drops.per_s = 0;
     table.add({name_of(n), duration_text(n.value("uptime_ms", std::uint64_t{0}) * 1000), std::to_string(links),
-               std::to_string(n.at("engines").size()), rate(n.at("messages").at("received")),
+               std::to_string(n.value("engine_count", n.at("engines").size())), rate(n.at("messages").at("received")),
                rate(n.at("messages").at("sent")), byte_rate(n.at("bytes").at("received")),
                byte_rate(n.at("bytes").at("sent")), drops.rate_text()});
   }

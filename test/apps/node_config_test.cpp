@@ -40,7 +40,7 @@ TEST_CASE("the default configuration is valid and has the documented defaults") 
   CHECK(config->control.socket == "/etc/hanse/data/control.sock");
   CHECK(config->listen == std::vector<std::string>{"tls://0.0.0.0:7480"});
   CHECK(config->schemes == std::vector<std::string>{"tls", "unix", "relay", "spool"});
-  CHECK(!config->allow_private);
+  CHECK(config->allow_private == false);
   CHECK(!config->control.testing);
   REQUIRE(config->engines.size() == 1);
   CHECK(config->engines[0].parameters == "{}");
@@ -78,8 +78,8 @@ TEST_CASE("every key of a configuration is read") {
   CHECK(config->plugins == std::vector<std::filesystem::path>{"/etc/hanse/mine.so", "/opt/theirs.so"});
   CHECK(config->permanent_links[0] == some_key(1).identity());
   CHECK(config->trust.at(some_key(1).identity()) == 200);
-  CHECK(config->log.level == "debug");
-  CHECK(config->log.file == "/etc/hanse/n.log");
+  CHECK(config->log == log_level::debug);
+  CHECK(config->log_file == "/etc/hanse/n.log");
   CHECK(config->metrics.port == 9100);
   CHECK(config->pool.links_max == 10);
   CHECK(config->blocks.quota_bytes == 5'000'000'000);

@@ -8,11 +8,17 @@
 
 namespace hanse::internal {
 
+/// Whether only a value has changed, and nothing about members or the configuration.
+inline bool is_about_value(const domain_change& change) {
+  const auto* value = std::get_if<value_changed>(&change.what);
+  return value != nullptr && std::holds_alternative<std::string>(value->key);
+}
+
 /// Calls `take(report, members)` for each domain that the node is a member of, and `gone(domains)` with those of
 /// `known()` that the node has left. Both run later in the actor `self`, but not if the node stops.
 template <class Self, class Known, class Take, class Gone>
 void look_at_member_domains(Self self, const domain_actor& domains, Known known, Take take, Gone gone) {
-  compat::request(self, domains, caf::infinite, list_atom_v)
+  compat::request(self, domains, caf::infinite, resolve_atom_v)
       .then(
           [self, domains, known, take, gone](const std::vector<domain_report>& all) {
             std::set<identity> left = known();

@@ -44,7 +44,15 @@ expected<signed_topic_advert> make_advert(const topic_create_options& o, const s
   return sign(a, key);
 }
 
+void create_by_name(command_context& c, const topic_create_options& o) {
+  if (o.name.empty() || !o.tags.empty() || !o.publishers.empty())
+    return c.usage_error("give --name alone, or --key for a topic with tags or publishers");
+  auto answer = c.ask("create the topic", {{"command", "topic_create"}, {"domain", o.domain}, {"name", o.name}});
+  if (answer) c.print(*answer, [&] { c.out << "topic  " << field(*answer, "topic") << '\n'; });
+}
+
 void create(command_context& c, const topic_create_options& o) {
+  if (o.key.empty()) return create_by_name(c, o);
   auto known = c.ask("find the domain", {{"command", "domain_status"}, {"domain", o.domain}});
   if (!known) return;
   auto advert = make_advert(o, field(known->at("domains").at(0), "domain"));
@@ -119,7 +127,7 @@ void subscribe(command_context& c, const subscribe_options& o) {
                                std::chrono::seconds{10});
     if (!answer) return c.fail("get events", answer.error());
     if (answer->value("missed", 0) != 0)
-      c.err << "hanse: missed " << answer->at("missed") << " events, which came too fast\n";
+      c.err << "hanse: missed " << answer->at("missed") << " events, which came too fast or which no node has kept\n";
     left -= std::min<std::uint64_t>(left, answer->at("events").size());
     for (auto& e : answer->at("events")) {
       spell_out_body(e, "body");
@@ -141,7 +149,7 @@ void add_topic_commands(CLI::App& program, command_context& context) {
   auto [made, o] = add_command(
       t, context, "create", "Create a topic, or publish a new version of it", create,
       "Example:\n  hanse id new --out news.key\n  hanse topic create --key news.key --domain lab --name news");
-  made.add_option("--key", o.key, "The topic's key file; its identity is the topic")->required();
+  made.add_option("--key", o.key, "The topic's key file; without it, the name alone identifies the topic");
   made.add_option("--passphrase-file", o.passphrase_file, passphrase_file_help);
   made.add_option("--domain", o.domain, "The domain that the topic belongs to")->required();
   made.add_option("--name", o.name, "A name for people");

@@ -1,4 +1,4 @@
-// hanse domain publish, join, leave, expel, promote, put, members, status, graph, find, checkpoint: the commands that
+// hanse domain publish, join, leave, expel, promote, members, status, graph, find, checkpoint: the commands that
 // ask a running node. domain_command.cpp has those that work with files.
 #include "hanse/apps/commands/domains/domain_file.hpp"
 #include "hanse/apps/commands/domains/lace_picture.hpp"
@@ -14,6 +14,9 @@
 #include <thread>
 
 namespace hanse::app {
+
+command_adder add_value_commands; // value_command.cpp
+
 namespace {
 
 namespace fs = std::filesystem;
@@ -299,9 +302,6 @@ void add_operations(CLI::App& domain, command_context& context) {
       .add<std::uint32_t>("--level", "level", "1 to 254; a smaller number may do more")
       ->required()
       ->check(CLI::Range(1, 254));
-  auto put = add("put", "Write a value into the domain's shared map", " colour red", "write the value");
-  put.add("KEY", "key", "At most 256 bytes")->required();
-  put.add("VALUE", "value", "At most 16 KiB")->required();
   add("assume-current", "Declare that this node's data is complete, so that it need not wait for other members", "",
       "go on");
 }
@@ -339,6 +339,7 @@ void add_questions(CLI::App& domain, command_context& context) {
 void add_domain_node_commands(CLI::App& domain, command_context& context) {
   add_entrances(domain, context);
   add_operations(domain, context);
+  add_value_commands(domain, context);
   add_questions(domain, context);
   add_checkpoint(domain, context);
 }

@@ -1,0 +1,37 @@
+// What node.hpp needs to know about domains: the options for entering one, and the names of the handles.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace hanse {
+
+inline constexpr std::uint32_t operation_timeout_ms = 20'000; ///< how long operations of handles wait by default
+
+struct create_options {
+  /// The pre-shared key that newcomers need: 16 to 256 printable ASCII characters, which should be random. Empty:
+  /// everybody with the ticket may join.
+  std::string psk = {};
+};
+
+struct join_options {
+  std::string psk = {};      ///< if the domain asks for a pre-shared key
+  std::string instance = {}; ///< the named part of the domain to join; empty: any
+  std::uint32_t timeout_ms = operation_timeout_ms;
+};
+
+// Defined in pending.hpp and domain_handle.hpp, which <hanse/hanse.hpp> includes.
+struct blocking;
+struct non_blocking;
+template <class T>
+class pending;
+template <class Mode>
+class basic_domain;
+
+/// A domain for programs. Its functions wait, and return an `expected`.
+using domain_handle = basic_domain<blocking>;
+
+/// A domain for an actor. Its functions return a `pending` at once, whose `then` continues in that actor.
+using async_domain = basic_domain<non_blocking>;
+
+} // namespace hanse

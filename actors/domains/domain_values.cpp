@@ -1,0 +1,130 @@
+// The values of a node's domains: reads, writes that wait until the node may write, and watches that wait for a change.
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/domains/domain_shell.hpp"
+#include "hanse/actors/domains/internal/member_domains.hpp"
+
+namespace hanse {
+
+namespace {
+
+std::optional<std::string> text_value_of(const membership_protocol& membership, const std::string& key) {
+  const auto value = membership.value_of(key);
+  if (!value) return std::nullopt;
+  return std::string{as_text(*value)};
+}
+
+} // namespace
+
+/// Changes are numbered from the time in microseconds, so cursors from before a restart are recognised.
+domain_shell::domain_values& domain_shell::values_of(const identity& domain) {
+  return values_.try_emplace(domain, domain_values{value_index{core_->services->now_us()}}).first->second;
+}
+
+void domain_shell::note_value(const domain_change& change) {
+  if (!internal::is_about_value(change)) return;
+  const auto& [key, value] = std::get<value_changed>(change.what);
+  auto& values = values_of(change.domain);
+  values.index.changed(std::get<std::string>(key), value.has_value());
+  values.has_changed = true;
+}
+
+expected<const membership_protocol*> domain_shell::readable(const identity& domain) {
+  const auto* membership = node().membership(domain);
+  if (!membership || membership->was_member(node().self()))
+    return error{errc::not_found, "this node is not in that domain"};
+  return membership;
+}
+
+caf::result<std::string> domain_shell::get_value(const identity& domain, const std::string& key) {
+  const auto membership = readable(domain);
+  if (!membership) return to_caf(membership.error());
+  if (auto value = text_value_of(**membership, key)) return *std::move(value);
+  return to_caf(error{errc::not_found, "the domain has no value for the key \"" + key.substr(0, map_text_max) + "\""});
+}
+
+caf::result<key_page> domain_shell::list_keys(const key_query& query) {
+  if (const auto membership = readable(query.domain); !membership) return to_caf(membership.error());
+  return values_of(query.domain).index.keys(query);
+}
+
+caf::result<void> domain_shell::write_value(const identity& domain, value_change change, std::uint32_t wait_ms) {
+  if (const auto membership = readable(domain); !membership) return to_caf(membership.error());
+  auto& writes = values_of(domain).writes;
+  if (writes.size() >= domain_waiting_max)
+    return to_caf(error{errc::queue_full, "too many writes wait in this domain"});
+  auto promise = self_->make_response_promise<void>();
+  const auto number = ++last_waiting_;
+  writes.emplace(number, waiting_write{std::move(change), promise});
+  serve_values();
+  if (writes.contains(number))
+    self_->run_delayed(std::chrono::milliseconds{wait_ms}, [this, domain, number] {
+      if (auto late = values_of(domain).writes.extract(number))
+        late.mapped().promise.deliver(
+            to_caf(error{errc::in_doubt, "other members have not confirmed this node's newest block yet"}));
+    });
+  return promise;
+}
+
+void domain_shell::write_now(const identity& domain, waiting_write w) {
+  domain_effects out;
+  const auto& [key, value] = w.change;
+  const auto done =
+      value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
+  perform(std::move(out));
+  if (!done) return w.promise.deliver(to_caf(done.error()));
+  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{}) // after the value's records
+      .then([promise = w.promise]() mutable { promise.deliver(); },
+            [promise = w.promise](const caf::error& why) mutable { promise.deliver(why); });
+}
+
+expected<change_page> domain_shell::changes(const change_query& query) {
+  HANSE_TRY(const auto* const membership, readable(query.domain));
+  return values_of(query.domain).index.changes(query, [membership](const auto& key) {
+    return text_value_of(*membership, key);
+  });
+}
+
+caf::result<change_page> domain_shell::watch_values(change_query query) {
+  auto page = changes(query);
+  if (!page || !page->changes.empty() || query.wait_ms == 0) return answer_of(std::move(page));
+  auto& watches = values_of(query.domain).watches;
+  if (watches.size() >= domain_waiting_max)
+    return to_caf(error{errc::queue_full, "too many watches wait in this domain"});
+  query.since = page->next;
+  auto promise = self_->make_response_promise<change_page>();
+  const auto number = ++last_waiting_;
+  auto timer = self_->run_delayed(std::chrono::milliseconds{query.wait_ms}, [this, domain = query.domain, number] {
+    if (auto late = values_of(domain).watches.extract(number))
+      late.mapped().promise.deliver(change_page{{}, late.mapped().query.since});
+  });
+  watches.emplace(number, waiting_watch{std::move(query), promise, std::move(timer)});
+  return promise;
+}
+
+/// Performs the writes that have become possible, and answers the watches that have news.
+void domain_shell::serve_values() {
+  if (std::exchange(serves_values_, true)) return; // a write leads here again
+  for (auto& [domain, values] : values_) {
+    while (!values.writes.empty() && node().membership(domain)->may_write())
+      write_now(domain, std::move(values.writes.extract(values.writes.begin()).mapped()));
+    if (!std::exchange(values.has_changed, false)) continue;
+    for (auto i = values.watches.begin(); i != values.watches.end();) {
+      auto& watch = i->second;
+      auto page = changes(watch.query);
+      if (page && page->changes.empty()) {
+        watch.query.since = page->next;
+        ++i;
+        continue;
+      }
+      watch.timer.dispose();
+      if (page)
+        watch.promise.deliver(*std::move(page));
+      else
+        watch.promise.deliver(to_caf(page.error()));
+      i = values.watches.erase(i);
+    }
+  }
+  serves_values_ = false;
+}
+
+} // namespace hanse

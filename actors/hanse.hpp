@@ -1,0 +1,23 @@
+// Everything that a program needs: include <hanse/hanse.hpp>. Start here. An engine that only calls other engines
+// compiles faster with node.hpp alone.
+//
+// from: apps/examples/three_nodes.cpp all
+//  HANSE_TRY(auto alice, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+//  HANSE_TRY(auto bob, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+//  HANSE_TRY(auto carol, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+//  HANSE_TRY(auto lab, alice->create_domain("lab", {.psk = key}));
+//  HANSE_TRY(auto bobs_lab, bob->join(lab.ticket(), {.psk = key}));
+//  HANSE_TRY(auto carols_lab, carol->join(lab.ticket(), {.psk = key}));
+//  HANSE_CHECK(bobs_lab.topic<news_actor>("news").subscribe([&](const std::string& line) { heard.set_value(line); }));
+//  HANSE_CHECK(carols_lab.topic<news_actor>("news").publish("hello"));
+//  std::cout << "bob hears: " << heard.get_future().get() << '\n';
+//  HANSE_TRY(auto capability, lab.put_file(folder / "data.txt"));
+//  HANSE_CHECK(carols_lab.get_file(capability, folder / "copy.txt"));
+#pragma once
+
+#include "hanse/actors/domain_handle.hpp"
+#include "hanse/actors/node.hpp"
+#include "hanse/actors/topic_handle.hpp"
+
+#include <caf/actor_system_config.hpp>
+#include <caf/init_global_meta_objects.hpp>

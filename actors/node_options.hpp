@@ -1,0 +1,80 @@
+// The configuration of a node, for node::start. The program `hanse` reads its config.json into the same type, where
+// the keys have the same names (docs/reference/configuration.md). It does not need CAF.
+#pragma once
+
+#include "hanse/actors/base/log.hpp"
+#include "hanse/crypto/keys.hpp"
+#include "hanse/crypto/signatures/composite.hpp"
+#include "hanse/protocols/wire/protocol_id.hpp"
+
+#include <map>
+#include <optional>
+
+namespace hanse {
+
+class mem_network;
+class node;
+struct node_tuning;
+struct part_options;
+
+/// What a node relays for others, and which nodes relay for it.
+struct relay_settings {
+  bool forwards = false;                          ///< whether it relays messages of others
+  std::size_t bytes_per_minute = 4 * 1024 * 1024; ///< from one neighbour
+  std::size_t bytes_per_minute_in_all = 64 * 1024 * 1024;
+  std::vector<identity> through = {}; ///< the relays of this node, if others cannot dial it
+};
+
+/// For the directory "spool:///…" in `listen`, whose bundles of messages somebody carries from and to other nodes.
+struct spool_settings {
+  std::uint32_t life_s = 604'800; ///< of bundles with one-way messages
+  std::uint32_t scan_ms = 2'000;  ///< between two scans of the directory
+};
+
+/// How much content a node stores for its domains.
+struct content_settings {
+  std::uint64_t quota_bytes = 16ull << 30;       ///< for each domain that is not in `quotas`
+  std::map<identity, std::uint64_t> quotas = {}; ///< by domain, in bytes; 0: store nothing
+};
+
+struct node_options {
+  std::optional<key_pair> key = {}; ///< the node's identity; none: a new one, which is kept in `data_dir`
+  std::string name = {};            ///< for people, at most 64 bytes
+  std::string data_dir = {};        ///< for durable state, created if necessary; empty: state ends with the node
+  /// "tls://127.0.0.1:0", "unix:///path", "dtls://127.0.0.1:0", one "spool:///directory", "mem://name"
+  std::vector<std::string> listen = {};
+  std::vector<std::string> advertise = {};     ///< empty: the addresses in `listen`
+  std::vector<std::string> advertise_too = {}; ///< more ways to this node
+  std::optional<bool> allow_private = {}; ///< dial private and loopback addresses that others advertised; none: only if
+                                          ///< this node has no other addresses
+  std::map<identity, std::uint8_t> trust = {}; ///< from 0 (banned) to 255; others have 128
+  composite_table groups = {};
+  std::vector<protocol_id> speaks = {};     ///< protocols of services that will be registered, for the node's advert
+  std::shared_ptr<mem_network> memory = {}; ///< for mem://
+  log_level log = log_level::warning;
+  log_sink sink = {};                              ///< empty: logfmt to standard error
+  std::function<void(const error&)> on_fatal = {}; ///< the store failed: stop the node; called from any thread
+  std::shared_ptr<const node_tuning> tuning = {};  ///< rarely needed settings: see base/node_core.hpp
+  std::vector<std::string> peers = {};             ///< tickets of nodes to add
+  std::vector<identity> permanent_links = {};      ///< nodes to which a link is always kept
+  relay_settings relay = {};
+  spool_settings spool = {};
+  bool dials_datagrams = false; ///< sends to dtls:// addresses even if `listen` has none
+  content_settings blocks = {};
+  /// Your own protocols for domains, topics and content (node_parts.hpp). If set, these parts start with the node.
+  /// Otherwise they start with its first domain.
+  std::shared_ptr<const part_options> parts = {};
+  /// Called as soon as the node listens, before it reads its spool or continues in its domains. Spawn the engines here
+  /// that others call at once. Its error is that of node::start.
+  std::function<expected<unit>(node&)> on_start = {};
+
+  /// Returns the addresses in `listen` that have this scheme, such as "spool".
+  std::vector<std::string> listen_at(std::string_view scheme) const {
+    std::vector<std::string> found;
+    for (const auto& address : listen)
+      if (address.starts_with(scheme) && address.compare(scheme.size(), 3, "://") == 0) found.push_back(address);
+    return found;
+  }
+};
+
+} // namespace hanse

@@ -1,0 +1,57 @@
+// See internal/content_files.hpp.
+#include "hanse/actors/parts/internal/content_files.hpp"
+
+#include "hanse/crypto/keys/private_file.hpp"
+
+#include <cerrno>
+#include <cstdio>
+#include <system_error>
+#include <unistd.h>
+
+namespace hanse::internal {
+
+namespace {
+
+using content_stream = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
+
+error content_file_error(const std::filesystem::path& file) {
+  const int number = errno;
+  return {errc::io_error, file.string() + ": " + std::generic_category().message(number)};
+}
+
+} // namespace
+
+expected<content_kept> put_file(node_blocks& blocks, const put_request& request, const std::filesystem::path& file) {
+  const content_stream in{std::fopen(file.c_str(), "rbe"), std::fclose};
+  if (!in) return content_file_error(file);
+  return blocks.put(request, [&](std::span<std::byte> into) -> expected<std::size_t> {
+    if (std::feof(in.get()) != 0) return std::size_t{0};
+    const auto size = std::fread(into.data(), 1, into.size(), in.get());
+    if (std::ferror(in.get()) != 0) return content_file_error(file);
+    return size;
+  });
+}
+
+expected<unit> get_file(node_blocks& blocks, const get_request& request, const std::filesystem::path& file,
+                        random_source& random) {
+  std::array<std::byte, 8> suffix{};
+  random.fill(suffix);
+  const auto temporary = file.parent_path() / (".hanse-" + to_hex(suffix) + ".tmp");
+  const content_stream out{std::fopen(temporary.c_str(), "wbxe"), std::fclose};
+  if (!out) return content_file_error(file);
+  const auto write = [&]() -> expected<unit> {
+    HANSE_CHECK(blocks.get(request, [&](byte_view part) -> expected<unit> {
+      if (std::fwrite(part.data(), 1, part.size(), out.get()) != part.size()) return content_file_error(file);
+      return ok();
+    }));
+    if (std::fflush(out.get()) != 0 || ::fsync(::fileno(out.get())) != 0 ||
+        std::rename(temporary.c_str(), file.c_str()) != 0)
+      return content_file_error(file);
+    return sync_folder(file);
+  };
+  auto written = write();
+  if (!written) ::unlink(temporary.c_str());
+  return written;
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,294 @@
+// The operations of a domain's handle. entering.cpp makes the handle.
+#include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/actors/parts/internal/content_files.hpp"
+#include "hanse/actors/parts/internal/operation.hpp"
+
+namespace hanse {
+
+using internal::finish;
+using internal::operation;
+using internal::perform;
+
+namespace {
+
+constexpr std::uint32_t write_wait_ms = 35'000;  ///< a little longer than a restarted node waits for other members
+constexpr std::uint32_t watch_round_ms = 60'000; ///< a watch that was cancelled is forgotten after this time
+constexpr std::uint32_t newcomer_ms = 1'000; ///< how long members may not serve this node because it has just joined
+
+internal::first_step<unit> writing(const identity& domain, value_change change) {
+  return [domain, change = std::move(change)](const operation& op, const finish<unit>& done) {
+    op.ask<void>(op.actors().domains, std::tuple{write_atom_v, domain, change, write_wait_ms}, [done] { done({}); });
+  };
+}
+
+/// Returns an operation that calls `again` for up to `timeout_ms` instead of failing with `not_found`.
+operation unless_missing(const operation& op, std::uint32_t timeout_ms, errc at_last, std::function<void()> again) {
+  auto patient = op;
+  patient.fail = [op, timeout_ms, at_last, again = std::move(again)](const error& why) {
+    if (why.code != errc::not_found) return op.fail(why);
+    op.retry(timeout_ms, {at_last, why.detail}, again);
+  };
+  return patient;
+}
+
+void poll_value(const operation& op, const identity& domain, const std::string& key, std::uint32_t timeout_ms,
+                const finish<std::string>& done) {
+  unless_missing(op, timeout_ms, errc::timed_out, [=] {
+    poll_value(op, domain, key, timeout_ms, done);
+  }).ask<std::string>(op.actors().domains, std::tuple{load_atom_v, domain, key}, done);
+}
+
+void collect_keys(const operation& op, key_query query, const std::shared_ptr<std::vector<std::string>>& all,
+                  const finish<std::vector<std::string>>& done) {
+  if (!all->empty()) query.after = all->back();
+  op.ask<key_page>(op.actors().domains, std::tuple{list_atom_v, query}, [=](key_page& page) {
+    std::ranges::move(page.keys, std::back_inserter(*all));
+    if (page.more) return collect_keys(op, query, all, done);
+    done(std::move(*all));
+  });
+}
+
+struct value_watch {
+  std::shared_ptr<internal::part_owner> parts;
+  change_query query;
+  caf::weak_actor_ptr reader;
+  caf::actor own_reader; ///< keeps the reader alive if it exists only for this watch
+  std::function<void(const value_change&)> tell;
+  std::atomic<bool> is_cancelled = false;
+};
+
+/// Asks for more changes only when the reader has handled the earlier ones, so nothing piles up for a slow reader.
+void continue_watch(const std::shared_ptr<value_watch>& watch) {
+  const auto failed = [services = watch->parts->core().services](const error& why) {
+    if (why.code != errc::cancelled) services->log(log_level::warning, "watch_ended", {{"reason", to_string(why)}});
+  };
+  internal::begin_operation(watch->parts, failed, [watch](const operation& op) {
+    op.ask<change_page>(op.actors().domains, std::tuple{watch_atom_v, watch->query}, [watch](change_page& page) {
+      const auto reader = watch->reader.lock();
+      if (!reader) return;
+      watch->query.since = page.next;
+      internal::run_in(reader, [watch, changes = std::move(page.changes)] {
+        for (const auto& change : changes)
+          if (!watch->is_cancelled) watch->tell(change);
+        if (!watch->is_cancelled) continue_watch(watch);
+      });
+    });
+  });
+}
+
+expected<eris_capability> with_all_replicas(const content_kept& kept, const put_options& options) {
+  const auto have = static_cast<std::size_t>(std::ranges::count_if(kept.replicas, &content_replica::complete));
+  if (have >= options.replicas) return kept.content;
+  return error{errc::threshold_not_met,
+               std::to_string(have) + " of " + std::to_string(options.replicas) + " other members keep the content: " +
+                   (kept.last_refusal.code == errc::none ? "no more are known; see await_members"
+                                                         : to_string(kept.last_refusal))};
+}
+
+put_request request_of(const identity& domain, const put_options& options) {
+  return {domain, options.is_private, options.lease_ms, options.replicas};
+}
+
+void fetch_whole(const operation& op, const get_request& request, const finish<bytes>& done) {
+  unless_missing(op, newcomer_ms, errc::not_found, [=] {
+    fetch_whole(op, request, done);
+  }).ask<std::vector<bytes>>(op.actors().blocks, std::tuple{load_atom_v, request}, [done](std::vector<bytes>& whole) {
+    done(std::move(whole.at(0)));
+  });
+}
+
+/// Lets `work` wait for the disk and the blocks: in the caller's thread, or for an actor in a new one.
+template <class T>
+expected<T> with_blocks(const blocking&, const std::shared_ptr<internal::part_owner>& parts,
+                        const std::function<expected<T>(node_blocks&)>& work) {
+  HANSE_CHECK(parts->run());
+  const auto blocks = parts->blocks();
+  auto result = blocks ? work(*blocks) : errc::cancelled;
+  if (!result && parts->has_stopped()) return error{errc::cancelled, "the node has stopped"};
+  return result;
+}
+
+template <class T>
+pending<T> with_blocks(const non_blocking& mode, const std::shared_ptr<internal::part_owner>& parts,
+                       const std::function<expected<T>(node_blocks&)>& work) {
+  return perform<T>(mode, parts, [work](const operation& op, const finish<T>& done) {
+    if (op.core().services->run_actors([] { return true; }))
+      return op.fail(
+          {errc::permission_denied, "files need a thread, which the test kit does not have; use put and get"});
+    internal::run_in_background(op.core().system, [op, work, done] {
+      auto result = with_blocks<T>(blocking{}, op.parts, work);
+      if (!result) return op.fail(result.error());
+      done(*std::move(result));
+    });
+  });
+}
+
+} // namespace
+
+template <class Mode>
+const identity& basic_domain<Mode>::id() const noexcept {
+  return state_->id;
+}
+
+template <class Mode>
+const std::string& basic_domain<Mode>::name() const noexcept {
+  return state_->name;
+}
+
+template <class Mode>
+const std::string& basic_domain<Mode>::ticket() const noexcept {
+  return state_->ticket;
+}
+
+template <class Mode>
+async_domain basic_domain<Mode>::async(caf::local_actor* self) const {
+  return {state_, non_blocking{self->ctrl()}};
+}
+
+// --- members ---
+
+template <class Mode>
+auto basic_domain<Mode>::members() const -> result<std::vector<domain_member>> {
+  using list = std::vector<domain_member>;
+  return perform<list>(mode_, state_->parts, [domain = id()](const operation& op, const finish<list>& done) {
+    op.ask<list>(op.actors().domains, std::tuple{list_atom_v, domain}, done);
+  });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::await_members(std::size_t count, std::uint32_t timeout_ms) const -> result<unit> {
+  return perform<unit>(mode_, state_->parts, [=, domain = id()](const operation& op, const finish<unit>& done) {
+    internal::await_members(op, domain, count, timeout_ms, [done] { done({}); });
+  });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::leave() const -> result<unit> {
+  return perform<unit>(mode_, state_->parts, [domain = id()](const operation& op, const finish<unit>& done) {
+    op.ask<void>(op.actors().topics, std::tuple{flush_atom_v}, [=] {
+      op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, domain}, [=] {
+        // The domains tell other members once the store has it, and before they answer the next request.
+        op.ask<void>(op.core().store, std::tuple{write_atom_v, std::vector<record>{}}, [=] {
+          op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{adverts_atom_v, domain},
+                                     [done](auto&) { done({}); });
+        });
+      });
+    });
+  });
+}
+
+// --- values ---
+
+template <class Mode>
+auto basic_domain<Mode>::set(std::string key, std::string value) const -> result<unit> {
+  return perform<unit>(mode_, state_->parts, writing(id(), {std::move(key), std::move(value)}));
+}
+
+template <class Mode>
+auto basic_domain<Mode>::erase(std::string key) const -> result<unit> {
+  return perform<unit>(mode_, state_->parts, writing(id(), {std::move(key), std::nullopt}));
+}
+
+template <class Mode>
+auto basic_domain<Mode>::get(std::string key) const -> result<std::string> {
+  return perform<std::string>(
+      mode_, state_->parts,
+      [domain = id(), key = std::move(key)](const operation& op, const finish<std::string>& done) {
+        op.ask<std::string>(op.actors().domains, std::tuple{load_atom_v, domain, key}, done);
+      });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::await_value(std::string key, std::uint32_t timeout_ms) const -> result<std::string> {
+  return perform<std::string>(
+      mode_, state_->parts,
+      [domain = id(), key = std::move(key), timeout_ms](const operation& op, const finish<std::string>& done) {
+        poll_value(op, domain, key, timeout_ms, done);
+      });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::keys(std::string prefix) const -> result<std::vector<std::string>> {
+  using list = std::vector<std::string>;
+  return perform<list>(mode_, state_->parts,
+                       [query = key_query{id(), std::move(prefix)}](const operation& op, const finish<list>& done) {
+                         collect_keys(op, query, std::make_shared<list>(), done);
+                       });
+}
+
+template <class Mode>
+subscription basic_domain<Mode>::watch(std::string prefix, std::function<void(const value_change&)> tell) const {
+  const auto watch = std::make_shared<value_watch>();
+  watch->parts = state_->parts;
+  watch->query = {id(), std::move(prefix), {}, watch_round_ms};
+  watch->tell = std::move(tell);
+  if constexpr (std::is_same_v<Mode, non_blocking>) {
+    watch->reader = mode_.self;
+  } else {
+    watch->own_reader = internal::spawn_runner(state_->parts->core());
+    watch->reader = caf::actor_cast<caf::weak_actor_ptr>(watch->own_reader);
+  }
+  continue_watch(watch);
+  return subscription{[weak = std::weak_ptr{watch}] {
+    if (const auto alive = weak.lock()) alive->is_cancelled = true;
+  }};
+}
+
+// --- content ---
+
+template <class Mode>
+auto basic_domain<Mode>::put(bytes content, const put_options& options) const -> result<eris_capability> {
+  const auto whole = std::make_shared<std::vector<bytes>>(1);
+  whole->front() = std::move(content);
+  return perform<eris_capability>(
+      mode_, state_->parts, [=, domain = id()](const operation& op, const finish<eris_capability>& done) {
+        if (whole->front().size() > content_whole_max)
+          return op.fail({errc::too_long, "put takes 16 MiB; use put_file"});
+        op.ask<content_kept>(op.actors().blocks, std::tuple{put_atom_v, request_of(domain, options), std::move(*whole)},
+                             [op, options, done](const content_kept& kept) {
+                               const auto capability = with_all_replicas(kept, options);
+                               if (!capability) return op.fail(capability.error());
+                               done(*capability);
+                             });
+      });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::get(const eris_capability& content) const -> result<bytes> {
+  return perform<bytes>(mode_, state_->parts,
+                        [request = get_request{id(), content}](const operation& op, const finish<bytes>& done) {
+                          fetch_whole(op, request, done);
+                        });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::put_file(std::filesystem::path file, const put_options& options) const
+    -> result<eris_capability> {
+  return with_blocks<eris_capability>(
+      mode_, state_->parts,
+      [domain = id(), file = std::move(file), options](node_blocks& blocks) -> expected<eris_capability> {
+        HANSE_TRY(const auto kept, internal::put_file(blocks, request_of(domain, options), file));
+        return with_all_replicas(kept, options);
+      });
+}
+
+template <class Mode>
+auto basic_domain<Mode>::get_file(const eris_capability& content, std::filesystem::path file) const -> result<unit> {
+  return with_blocks<unit>(
+      mode_, state_->parts,
+      [parts = state_->parts, request = get_request{id(), content}, file = std::move(file)](node_blocks& blocks) {
+        auto& services = *parts->core().services;
+        const auto until = services.now_ms() + newcomer_ms;
+        for (;;) {
+          auto got = internal::get_file(blocks, request, file, services.random());
+          if (got.code() != errc::not_found || services.now_ms() >= until) return got;
+          (void)parts->core().changes->wait(services, newcomer_ms / 10, [] { return false; });
+        }
+      });
+}
+
+template class basic_domain<blocking>;
+template class basic_domain<non_blocking>;
+
+} // namespace hanse

@@ -1,0 +1,229 @@
+// Creates, joins and opens domains, for a node and for an engine's context.
+#include "hanse/actors/parts/internal/operation.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+namespace internal {
+
+void begin_operation(const std::shared_ptr<part_owner>& parts, std::function<void(const error&)> fail,
+                     std::function<void(const operation&)> step) {
+  const auto explain = [parts, fail = std::move(fail)](const error& why) {
+    fail(parts->has_stopped() ? error{errc::cancelled, "the node has stopped"} : why);
+  };
+  parts->when_running([parts, explain, step = std::move(step)](const expected<unit>& running) {
+    if (!running) return explain(running.error());
+    const auto& runner = parts->actors().operations;
+    const operation op{caf::actor_cast<caf::event_based_actor*>(runner), parts, explain,
+                       parts->core().services->now_ms()};
+    run_in(caf::actor_cast<caf::strong_actor_ptr>(runner), [op, step] { step(op); });
+  });
+}
+
+void operation::retry(std::uint32_t timeout_ms, const error& why, std::function<void()> again) const {
+  const auto waited_ms = core().services->now_ms() - began_ms;
+  if (waited_ms >= timeout_ms) return fail(why);
+  self->run_delayed(std::chrono::milliseconds{std::clamp<time_ms>(waited_ms / 8, 5, 100)}, std::move(again));
+}
+
+void await_members(const operation& op, const identity& domain, std::size_t members, std::uint32_t timeout_ms,
+                   const std::function<void()>& then) {
+  const auto wait = [op, domain, members, timeout_ms, then](const std::string& state) {
+    op.retry(timeout_ms, {errc::timed_out, state}, [=] { await_members(op, domain, members, timeout_ms, then); });
+  };
+  const auto check_blocks = [=](std::size_t known) {
+    op.ask<block_report>(op.actors().blocks, std::tuple{list_atom_v}, [=](const block_report& all) {
+      const auto d = std::ranges::find(all.domains, domain, &block_domain_report::domain);
+      if (d != all.domains.end() && (d->members >= known || d->why.code != errc::none)) return then();
+      wait("the node's blocks do not know all members yet");
+    });
+  };
+  op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{resolve_atom_v}, [=](const auto& all) {
+    const auto r = std::ranges::find(all, domain, &domain_report::domain);
+    if (r == all.end() || (r->role != domain_role::member && r->role != domain_role::joining))
+      return op.fail(r != all.end() && r->why.code != errc::none
+                         ? r->why
+                         : error{errc::not_found, "this node is not in that domain"});
+    if (r->role == domain_role::joining) return wait("no introducer has admitted this node yet; it keeps asking");
+    if (r->level == level_none || r->members < members)
+      return wait("this node knows " + std::to_string(r->members) + " of " + std::to_string(members) + " members");
+    op.ask<std::uint64_t>(op.actors().topics, std::tuple{resolve_atom_v, domain}, [=, known = r->members](auto seen) {
+      if (seen < known) return wait("the node's topics do not know all members yet");
+      check_blocks(known);
+    });
+  });
+}
+
+} // namespace internal
+
+namespace {
+
+using internal::operation;
+using opened_domain = std::function<void(std::shared_ptr<const internal::domain_state>)>;
+using entrance = std::function<void(const operation&, const opened_domain&)>;
+
+/// Continues with the role of this node in a domain, and the advert if it has one.
+void look_up_domain(const operation& op, const identity& domain,
+                    const std::function<void(domain_role, const signed_domain_advert*)>& then) {
+  op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{resolve_atom_v}, [=](const auto& all) {
+    const auto r = std::ranges::find(all, domain, &domain_report::domain);
+    const auto role = r == all.end() ? domain_role::outside : r->role;
+    op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{adverts_atom_v, domain}, [=](const auto& wires) {
+      if (wires.empty()) return then(role, nullptr);
+      const auto advert = decode_domain_advert(wires.front());
+      if (!advert) return op.fail(advert.error());
+      then(role, &*advert);
+    });
+  });
+}
+
+void open_when_ready(const operation& op, const identity& domain, std::uint32_t timeout_ms, const opened_domain& done) {
+  internal::await_members(op, domain, 1, timeout_ms, [=] {
+    look_up_domain(op, domain, [=](domain_role, const signed_domain_advert* advert) {
+      if (!advert) return op.fail({errc::not_found, "this node is not in that domain"});
+      done(std::make_shared<internal::domain_state>(
+          internal::domain_state{op.parts, domain, advert->value.name, to_ticket(*advert)}));
+    });
+  });
+}
+
+void enter_and_open(const operation& op, const signed_domain_advert& advert, const join_options& options,
+                    const opened_domain& done) {
+  enrolment wanted{advert, {}, {}, options.instance};
+  if (!options.psk.empty()) {
+    const auto is_printable = [](char c) { return c >= '!' && c <= '~'; };
+    auto keys = parse_psk_text(as_byte_view(options.psk));
+    if (!keys || !std::ranges::all_of(options.psk, is_printable))
+      return op.fail({errc::bad_value, "a pre-shared key has 16 to 256 printable ASCII characters, no blanks, and no # "
+                                       "at its start; `hanse domain psk` makes one"});
+    wanted.keys = *std::move(keys);
+  } else if (advert.value.auth == auth_mechanism::psk) {
+    return op.fail({errc::bad_proof, "the domain asks for a pre-shared key: give it as `psk`"});
+  }
+  auto adverts = introducer_adverts(wanted, op.core().services->self);
+  op.ask<std::uint64_t>(op.core().router, std::tuple{learn_atom_v, identity{}, std::move(adverts)}, [=](auto) {
+    op.ask<void>(op.actors().domains, std::tuple{enter_atom_v, wanted}, [=] {
+      op.ask<void>(op.core().store, std::tuple{write_atom_v, std::vector<record>{}}, // waits until that is durable
+                   [=] { open_when_ready(op, wanted.advert.value.domain, options.timeout_ms, done); });
+    });
+  });
+}
+
+key_pair owner_key_of(const node_core& core, const std::string& name) {
+  const auto secret = core.key->with_seed([](auto seed) { return mac_key::derive("hanse-domain-owner-v1", seed); });
+  return key_pair::from_seed(mac(secret, {as_byte_view(name)}));
+}
+
+/// Whether `config` names this node as an introducer at other addresses than it has now.
+bool has_moved(const domain_config& config, const signed_node_advert& self) {
+  const auto named = std::ranges::find(config.introducers, self.value.node, &introducer::node);
+  if (named == config.introducers.end()) return false;
+  const auto then = decode_node_advert(named->advert);
+  return !then || then->value.addresses != self.value.addresses;
+}
+
+entrance creating(std::string name, create_options options) {
+  return [name = std::move(name), options = std::move(options)](const operation& op, const opened_domain& done) {
+    const auto owner = owner_key_of(op.core(), name);
+    look_up_domain(op, owner.identity(), [=](domain_role role, const signed_domain_advert* known) {
+      const auto& self = op.core().advert;
+      auto config = known ? known->value : domain_config{};
+      config.domain = owner.identity();
+      if (!known) config.name = name;
+      if (!known) config.introducers = {make_introducer(self)};
+      if (has_moved(config, self))
+        *std::ranges::find(config.introducers, self.value.node, &introducer::node) = make_introducer(self);
+      if (!options.psk.empty()) config.auth = auth_mechanism::psk;
+      const bool is_new_version = !known || config != known->value;
+      if (is_new_version) config.version = std::max(config.version + 1, op.core().services->now_ms());
+      if (auto fine = check(config); !fine) return op.fail({fine.code(), "the domain's " + fine.error().detail});
+      const auto advert = is_new_version ? sign(config, owner) : *known;
+      if (role != domain_role::member || !options.psk.empty()) return enter_and_open(op, advert, {options.psk}, done);
+      const auto open = [=] { open_when_ready(op, owner.identity(), operation_timeout_ms, done); };
+      if (!is_new_version) return open();
+      op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{advert.wire}}, open);
+    });
+  };
+}
+
+entrance joining(std::string ticket, join_options options) {
+  return [ticket = std::move(ticket), options = std::move(options)](const operation& op, const opened_domain& done) {
+    const auto given = parse_domain_ticket(ticket);
+    if (!given) return op.fail(given.error());
+    look_up_domain(op, given->value.domain, [=](domain_role role, const signed_domain_advert* known) {
+      const bool has_news = !known || known->value.version < given->value.version;
+      const auto open = [=] { open_when_ready(op, given->value.domain, options.timeout_ms, done); };
+      const auto enter = [=, advert = has_news ? *given : *known] { enter_and_open(op, advert, options, done); };
+      if (role == domain_role::joining && has_news) // begin again, because the introducers may have moved
+        return op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, given->value.domain}, enter);
+      if (role == domain_role::joining) return open();
+      if (role != domain_role::member || !options.psk.empty()) return enter();
+      if (!has_news) return open();
+      op.ask<void>(op.actors().domains, std::tuple{publish_atom_v, std::vector<bytes>{given->wire}}, open);
+    });
+  };
+}
+
+entrance opening(std::string name) {
+  return [name = std::move(name)](const operation& op, const opened_domain& done) {
+    op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{resolve_atom_v}, [=](const auto& all) {
+      std::vector<identity> found;
+      for (const auto& r : all)
+        if ((r.role == domain_role::member || r.role == domain_role::joining) &&
+            (r.name == name || to_string(r.domain) == name))
+          found.push_back(r.domain);
+      if (found.empty())
+        return op.fail({errc::not_found, "this node is in no domain called " + name + "; create or join it"});
+      if (found.size() > 1)
+        return op.fail({errc::bad_value, "several domains are called " + name + "; give the identity"});
+      open_when_ready(op, found.front(), operation_timeout_ms, done);
+    });
+  };
+}
+
+template <class Mode>
+auto enter_domain(const Mode& mode, const node_core& core, const entrance& how) {
+  return internal::perform<basic_domain<Mode>>(
+      mode, internal::parts_of(core), [mode, how](const operation& op, const auto& done) {
+        how(op, [mode, done](auto state) { done(basic_domain<Mode>{std::move(state), mode}); });
+      });
+}
+
+} // namespace
+
+expected<domain_handle> node::create_domain(const std::string& name, const create_options& options) {
+  return enter_domain(blocking{}, *core_, creating(name, options));
+}
+
+expected<domain_handle> node::join(const std::string& ticket, const join_options& options) {
+  return enter_domain(blocking{}, *core_, joining(ticket, options));
+}
+
+expected<domain_handle> node::domain(const std::string& name) {
+  return enter_domain(blocking{}, *core_, opening(name));
+}
+
+key_pair node::owner_key(const std::string& name) const {
+  return owner_key_of(*core_, name);
+}
+
+expected<node_parts> node::parts() {
+  return parts_->run();
+}
+
+pending<async_domain> engine_context::create_domain(caf::local_actor* self, const std::string& name,
+                                                    const create_options& options) const {
+  return enter_domain(non_blocking{self->ctrl()}, *core_, creating(name, options));
+}
+
+pending<async_domain> engine_context::join(caf::local_actor* self, const std::string& ticket,
+                                           const join_options& options) const {
+  return enter_domain(non_blocking{self->ctrl()}, *core_, joining(ticket, options));
+}
+
+pending<async_domain> engine_context::domain(caf::local_actor* self, const std::string& name) const {
+  return enter_domain(non_blocking{self->ctrl()}, *core_, opening(name));
+}
+
+} // namespace hanse

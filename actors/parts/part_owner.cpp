@@ -1,0 +1,224 @@
+// See internal/part_owner.hpp.
+#include "hanse/actors/parts/internal/part_owner.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/crypto/keys/private_file.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+/// Has a record if the node has started its domains on demand. It then continues in them after a restart. Programs that
+/// call node_domains::start leave no such record, so they can call it again.
+const std::string parts_table = "node-parts";
+
+expected<unit> make_data_dir(const std::filesystem::path& directory) {
+  std::error_code failed;
+  if (std::filesystem::is_directory(directory, failed)) return ok();
+  const auto place = std::filesystem::absolute(directory / "", failed).lexically_normal().parent_path();
+  if (place != place.parent_path()) HANSE_CHECK(make_data_dir(place.parent_path()));
+  if (std::filesystem::create_directory(place, failed))
+    std::filesystem::permissions(place, std::filesystem::perms::owner_all, failed);
+  if (failed)
+    return error{errc::io_error, "cannot create the data directory " + place.string() + ": " + failed.message()};
+  return sync_folder(place);
+}
+
+void add_protocols(std::vector<protocol_id>& speaks, const std::vector<protocol_id>& more) {
+  for (const auto& p : more)
+    if (std::ranges::find(speaks, p) == speaks.end()) speaks.push_back(p);
+}
+
+template <class Part>
+void end_part(const node_core& core, const Part& part) {
+  if (part) end(core, caf::actor_cast<caf::strong_actor_ptr>(part->handle()));
+}
+
+} // namespace
+
+expected<unit> open_data_dir(node_options& options, const node_tuning& tuning) {
+  if (options.data_dir.empty() || tuning.store) return ok();
+  HANSE_CHECK(make_data_dir(options.data_dir));
+  if (options.key) return ok();
+  const auto file = std::filesystem::path{options.data_dir} / "node.key";
+  auto key = load_key_file(file);
+  if (key.code() == errc::not_found) {
+    key = key_pair::generate(*tuning.environment.random);
+    if (auto written = write_key_file(file, *key, {}, *tuning.environment.random); !written) key = written.error();
+  }
+  if (!key) return error{key.code(), file.string() + ": " + key.error().detail};
+  options.key = *std::move(key);
+  return ok();
+}
+
+caf::actor spawn_runner(const node_core& core) {
+  auto runner = core.system.spawn([](caf::event_based_actor* self) -> caf::behavior {
+    compat::ignore_stray_errors(self);
+    return {[](tick_atom) {}}; // an actor without handlers would end
+  });
+  core.own(caf::actor_cast<caf::strong_actor_ptr>(runner));
+  return runner;
+}
+
+expected<std::shared_ptr<part_owner>> part_owner::make(std::shared_ptr<node_core> core, node_options& options,
+                                                       node_tuning& tuning) {
+  auto owner = std::make_shared<part_owner>();
+  core->parts = owner;
+  owner->core_ = std::move(core);
+  owner->options_ = options;
+  const auto spools = options.listen_at("spool");
+  if (spools.size() > 1) return error{errc::bad_config, "a node has one spool:// directory, but \"listen\" has more"};
+  if (!spools.empty()) add_protocols(options.speaks, spool_node_protocols());
+  std::erase_if(options.listen, [](const auto& a) { return a.starts_with("spool://") || a.starts_with("dtls://"); });
+
+  owner->has_relay_ = tuning.schemes.contains("relay") || options.relay.forwards || !options.relay.through.empty();
+  if (owner->has_relay_) add_protocols(options.speaks, relay_node_protocols());
+  for (auto& address : relay_addresses(options.relay.through)) options.advertise_too.push_back(std::move(address));
+
+  if (const auto udp = owner->options_.listen_at("dtls"); !udp.empty() || options.dials_datagrams) {
+    for (const auto& text : udp)
+      if (auto a = parse_transport_address(text);
+          a && classify(*a) == address_range::unusable && options.advertise.empty())
+        return error{errc::bad_config, text + " listens on all addresses, which nobody can dial; say in \"advertise\" "
+                                              "which address others use"};
+    HANSE_TRY(owner->sockets_, datagram_sockets::open(udp)); // now, because the node advertises their ports
+    tuning.schemes.insert("dtls");
+    if (options.advertise.empty())
+      for (const auto& address : owner->sockets_->addresses()) options.advertise_too.push_back(address);
+  }
+  if (options.parts)
+    for (const auto& more :
+         {domain_node_protocols(), topic_node_protocols(), block_node_protocols(options.parts->blocks.storage)})
+      add_protocols(options.speaks, more);
+  return owner;
+}
+
+std::shared_ptr<part_owner> parts_of(const node_core& core) {
+  if (auto parts = core.parts.lock()) return parts;
+  auto stopped = std::make_shared<part_owner>();
+  stopped->core_ = core.shared_from_this();
+  stopped->has_stopped_ = true;
+  return stopped;
+}
+
+expected<unit> part_owner::start(node& n) {
+  node_ = &n;
+  if (const auto on_start = std::exchange(options_.on_start, {})) HANSE_CHECK(on_start(n));
+  HANSE_TRY(const auto used, ask<std::vector<record>>(*core_, core_->store, load_atom_v, parts_table));
+  std::unique_lock lock{mutex_};
+  will_run_ = options_.parts || !used.empty() || !waiting_.empty();
+  const bool runs_now = will_run_;
+  lock.unlock();
+  if (runs_now) HANSE_CHECK(run());
+  HANSE_CHECK(start_carriers());
+  for (const auto& ticket : options_.peers)
+    if (auto added = n.add(ticket); !added) return error{errc::bad_config, "peers: " + to_string(added.error())};
+  for (const auto& peer : options_.permanent_links) compat::anon_send(core_->router, dial_atom_v, peer, std::string{});
+  return ok();
+}
+
+expected<unit> part_owner::start_carriers() {
+  if (const auto& r = options_.relay; has_relay_) {
+    HANSE_TRY(relay_,
+              node_relay::start(*node_, {{r.forwards, r.bytes_per_minute, r.bytes_per_minute_in_all}, r.through}));
+  }
+  if (sockets_) {
+    HANSE_TRY(datagrams_, node_datagrams::start(*node_, std::move(sockets_)));
+  }
+  for (const auto& text : options_.listen_at("spool")) {
+    HANSE_TRY(const auto address, parse_transport_address(text));
+    HANSE_TRY(spool_,
+              node_spool::start(*node_, {address.host, 1000ull * options_.spool.life_s, options_.spool.scan_ms}));
+  }
+  return ok();
+}
+
+expected<unit> part_owner::start_parts() {
+  if (has_domains_)
+    return error{errc::already_exists, "this program has called node_domains::start for this node; use the object "
+                                       "that it returned, or leave that call out"};
+  auto o = options_.parts ? *options_.parts : part_options{};
+  o.domains.protocols.storage = o.blocks.storage;
+  o.domains.protocols.dissemination = o.topics.dissemination;
+  if (o.blocks.directory.empty()) o.blocks.directory = options_.data_dir;
+  if (options_.blocks.quota_bytes != content_settings{}.quota_bytes)
+    o.blocks.store.quota_bytes = options_.blocks.quota_bytes;
+  o.blocks.quotas.insert(options_.blocks.quotas.begin(), options_.blocks.quotas.end());
+  HANSE_TRY(domains_, node_domains::start(*node_, std::move(o.domains)));
+  HANSE_TRY(std::shared_ptr<node_blocks> blocks, node_blocks::start(*node_, *domains_, std::move(o.blocks)));
+  if (!o.topics.blocks) o.topics.blocks = blocks.get();
+  HANSE_TRY(topics_, node_topics::start(*node_, *domains_, std::move(o.topics)));
+  if (!options_.parts)
+    HANSE_CHECK(ask<unit>(*core_, core_->store, write_atom_v,
+                          std::vector<record>{{parts_table, to_bytes("domains"), {std::byte{1}}}}));
+  actors_ = {domains_->handle(), blocks->handle(), topics_->handle(), spawn_runner(*core_)};
+  std::lock_guard guard{mutex_};
+  blocks_ = std::move(blocks);
+  is_running_ = true;
+  return ok();
+}
+
+expected<node_parts> part_owner::run() {
+  HANSE_CHECK(check_may_wait());
+  std::lock_guard starting{start_mutex_};
+  if (has_stopped_) started_ = error{errc::cancelled, "the node has stopped"};
+  if (!started_) started_ = start_parts();
+  std::unique_lock lock{mutex_};
+  const auto waiting = std::exchange(waiting_, {});
+  const node_parts parts{node_, domains_.get(), blocks_.get(), topics_.get()};
+  will_run_ = false;
+  lock.unlock();
+  for (const auto& then : waiting) then(*started_);
+  if (!*started_) return started_->error();
+  return parts;
+}
+
+void part_owner::when_running(std::function<void(const expected<unit>&)> then) {
+  if (has_stopped_) return then(error{errc::cancelled, "the node has stopped"});
+  std::unique_lock lock{mutex_};
+  if (is_running_) {
+    lock.unlock();
+    return then(ok());
+  }
+  waiting_.push_back(std::move(then));
+  if (std::exchange(will_run_, true)) return;
+  lock.unlock();
+  run_in_background(core_->system, [self = shared_from_this()] { (void)self->run(); }); // `then` gets the error
+}
+
+std::shared_ptr<node_blocks> part_owner::blocks() const {
+  std::lock_guard guard{mutex_};
+  return blocks_;
+}
+
+void part_owner::stop_topics() {
+  {
+    std::lock_guard starting{start_mutex_};
+    has_stopped_ = true;
+  }
+  end_part(*core_, topics_);
+}
+
+void part_owner::stop_others() {
+  end_part(*core_, blocks());
+  end_part(*core_, domains_);
+  end_part(*core_, spool_);
+  end_part(*core_, datagrams_);
+  end_part(*core_, relay_);
+}
+
+void part_owner::release() {
+  std::unique_lock lock{mutex_};
+  const auto blocks = std::move(blocks_);
+  const auto never_run = std::exchange(waiting_, {});
+  lock.unlock();
+  std::unique_lock starting{start_mutex_};
+  const auto parts =
+      std::tuple{std::move(topics_), std::move(domains_), std::move(spool_), std::move(datagrams_), std::move(relay_)};
+  starting.unlock();
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,125 @@
+// The operations of a topic's handle.
+#include "hanse/actors/parts/internal/operation.hpp"
+#include "hanse/protocols/topics/named_topic.hpp"
+
+namespace hanse::internal {
+
+struct topic_state {
+  std::shared_ptr<part_owner> parts;
+  identity id;
+  error refusal;                           ///< why there is no such topic
+  std::atomic<bool> has_published = false; ///< since then the node takes part, as long as it is in the domain
+};
+
+namespace {
+
+/// Continues when this node takes part in the topic: it gets the events of other nodes, and they get its own.
+void await_joined(const operation& op, const identity& topic, const std::function<void()>& then) {
+  op.ask<std::vector<topic_report>>(op.actors().topics, std::tuple{list_atom_v, topic}, [=](const auto& found) {
+    if (!found.empty() && found.front().why.code != errc::none) return op.fail(found.front().why);
+    if (!found.empty() && found.front().info.joined) return then();
+    const auto* missing = found.empty()              ? "no member has told this node of the topic"
+                          : !found.front().in_domain ? "this node is no member of the topic's domain"
+                                                     : "no node of the topic has answered";
+    op.retry(operation_timeout_ms, {errc::timed_out, missing}, [=] { await_joined(op, topic, then); });
+  });
+}
+
+template <class T, class Mode>
+auto perform_on_topic(const Mode& mode, const std::shared_ptr<topic_state>& topic, first_step<T> step) {
+  return perform<T>(mode, topic->parts, [topic, step = std::move(step)](const operation& op, const finish<T>& done) {
+    if (topic->refusal.code != errc::none) return op.fail(topic->refusal);
+    step(op, done);
+  });
+}
+
+} // namespace
+
+std::shared_ptr<topic_state> open_topic(const domain_state& domain, const identity& id) {
+  auto topic = std::make_shared<topic_state>();
+  topic->parts = domain.parts;
+  topic->id = id;
+  return topic;
+}
+
+std::shared_ptr<topic_state> open_topic(const domain_state& domain, const std::string& name) {
+  const auto advert = named_topic(domain.id, name);
+  auto topic = open_topic(domain, advert ? advert->value.topic : identity{});
+  if (advert)
+    compat::anon_send(domain.parts->actors().topics, learn_atom_v, std::vector<bytes>{advert->wire});
+  else
+    topic->refusal = advert.error();
+  return topic;
+}
+
+template <class Mode>
+const identity& untyped_topic<Mode>::id() const noexcept {
+  return state_->id;
+}
+
+template <class Mode>
+caf::actor_system& untyped_topic<Mode>::system() const noexcept {
+  return state_->parts->core().system;
+}
+
+template <class Mode>
+auto untyped_topic<Mode>::keep(bool wanted) const -> result<unit> {
+  return perform_on_topic<unit>(mode_, state_, [topic = id(), wanted](const operation& op, const finish<unit>& done) {
+    op.ask<void>(op.actors().topics, std::tuple{keep_atom_v, topic, wanted}, [=] {
+      if (!wanted) return done({});
+      await_joined(op, topic, [done] { done({}); });
+    });
+  });
+}
+
+template <class Mode>
+auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<unit> {
+  topic_publication event{id(), {}, body ? shared_bytes{std::move(*body)} : shared_bytes{}};
+  if constexpr (std::is_same_v<Mode, non_blocking>) event.source = caller_of(mode_.self.lock(), mode_.self.lock()).id;
+  const auto refusal = body ? error{} : body.error();
+  return perform_on_topic<unit>(
+      mode_, state_, [topic = state_, event, refusal](const operation& op, const finish<unit>& done) {
+        if (refusal.code != errc::none) return op.fail(refusal);
+        op.ask<void>(op.actors().topics, std::tuple{publish_atom_v, event}, [op, topic, done] {
+          if (topic->has_published) return done({});
+          await_joined(op, topic->id, [topic, done] {
+            topic->has_published = true;
+            done({});
+          });
+        });
+      });
+}
+
+template <class Mode>
+auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscriber,
+                                          std::span<const handler_types> handlers, subscribe_options options) const
+    -> result<subscription> {
+  subscribe_request request{.topic = id(), .history = options.history};
+  if (options.on_gap)
+    request.on_gap = [subscriber, on_gap = std::move(options.on_gap)](std::uint64_t missed) {
+      run_in(subscriber, [on_gap, missed] { on_gap(missed); });
+    };
+  return perform_on_topic<subscription>(
+      mode_, state_, [=](const operation& op, const finish<subscription>& done) mutable {
+        if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
+        request.listener = make_event_gateway(op.core(), subscriber, handlers);
+        op.ask<std::uint64_t>(op.actors().topics, std::tuple{watch_atom_v, request},
+                              [op, subscriber, done, topic = request.topic](auto token) {
+                                const subscription made{[topics = op.actors().topics, token] {
+                                  compat::anon_send(topics, remove_atom_v, token);
+                                }};
+                                compat::on_termination(subscriber, [made](const caf::error&) { made.cancel(); });
+                                auto joining = op;
+                                joining.fail = [op, made](const error& why) {
+                                  made.cancel();
+                                  op.fail(why);
+                                };
+                                await_joined(joining, topic, [done, made] { done(made); });
+                              });
+      });
+}
+
+template class untyped_topic<blocking>;
+template class untyped_topic<non_blocking>;
+
+} // namespace hanse::internal

@@ -1,0 +1,106 @@
+// A topic of a domain: publish typed messages, and subscribe an actor or functions to them. The domain's `topic`
+// returns this handle. docs/reference/topics.md has the guarantees.
+//
+// from: apps/examples/group_chat.cpp room
+//  const auto room = domain.topic<chat_actor>("room");
+//  HANSE_CHECK(room.subscribe(system.spawn(window), {.history = 20}));
+//  HANSE_CHECK(room.publish(name, ticket.empty() ? "opened the room" : "joined"));
+#pragma once
+
+#include "hanse/actors/node.hpp"
+#include "hanse/actors/pending.hpp"
+
+namespace hanse {
+
+struct subscribe_options {
+  std::uint32_t history = 0; ///< how many earlier events come first, at most 1,000,000
+  /// Called in the subscriber with the number of events that it will never get, because no node has them any more.
+  std::function<void(std::uint64_t missed)> on_gap = {};
+};
+
+namespace internal {
+struct domain_state;
+struct topic_state;
+std::shared_ptr<topic_state> open_topic(const domain_state& domain, const std::string& name);
+std::shared_ptr<topic_state> open_topic(const domain_state& domain, const identity& id);
+
+/// The part of a topic's handle that does not depend on its interface.
+template <class Mode>
+class untyped_topic {
+public:
+  template <class T>
+  using result = typename Mode::template result<T>;
+
+  untyped_topic(std::shared_ptr<topic_state> state, Mode mode) : state_(std::move(state)), mode_(std::move(mode)) {}
+
+  const identity& id() const noexcept;
+
+  /// Archives the topic's events at this node for later subscribers, also after a restart. Error: `table_full`.
+  result<unit> keep(bool wanted = true) const;
+
+protected:
+  result<unit> publish_body(expected<bytes> body) const;
+  result<subscription> subscribe_actor(const caf::strong_actor_ptr& subscriber, std::span<const handler_types> handlers,
+                                       subscribe_options options) const;
+  caf::actor_system& system() const noexcept;
+
+private:
+  std::shared_ptr<topic_state> state_;
+  Mode mode_;
+};
+
+extern template class untyped_topic<blocking>;
+extern template class untyped_topic<non_blocking>;
+
+/// Has an `encode` for each message of an interface, so that arguments convert as in a call of the handler.
+template <class Signature>
+struct event_encoder;
+template <class Result, class... Args>
+struct event_encoder<Result(Args...)> {
+  static expected<bytes> encode(const Args&... args) { return encode_body(args...); }
+};
+template <class... Signatures>
+struct event_encoder<caf::typed_actor<Signatures...>> : event_encoder<Signatures>... {
+  using event_encoder<Signatures>::encode...;
+};
+} // namespace internal
+
+/// Use it as `topic_handle<Interface>` or `async_topic<Interface>`. Cheap to copy.
+template <class Interface, class Mode>
+class basic_topic : public internal::untyped_topic<Mode> {
+public:
+  template <class T>
+  using result = typename Mode::template result<T>;
+  using internal::untyped_topic<Mode>::untyped_topic;
+
+  /// Publishes a message of `Interface`, and returns when it is on its way. The publisher is the calling engine if the
+  /// topic's advert lists it, and otherwise the node. Errors: `permission_denied`, `too_long`, `queue_full`.
+  template <class... Args>
+  result<unit> publish(const Args&... args) const {
+    return this->publish_body(internal::event_encoder<Interface>::encode(args...));
+  }
+
+  /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That
+  /// takes a second if no other node takes part. hanse::caller names an event's publisher.
+  /// Errors: `table_full`, `timed_out`.
+  result<subscription> subscribe(const Interface& subscriber, subscribe_options options = {}) const {
+    return this->subscribe_actor(caf::actor_cast<caf::strong_actor_ptr>(subscriber), handlers_of<Interface>(),
+                                 std::move(options));
+  }
+
+  /// Subscribes a new actor that has this function as its handler, if `Interface` has one message. It must not wait.
+  template <class Handler, class = decltype(&Handler::operator())>
+  result<subscription> subscribe(Handler handler, subscribe_options options = {}) const {
+    static_assert(std::is_same_v<Mode, blocking>, "an actor subscribes itself: subscribe(self)");
+    using behavior = typename Interface::behavior_type;
+    const auto reader = this->system().spawn([handler]() -> behavior { return {handler}; });
+    return subscribe(caf::actor_cast<Interface>(reader), std::move(options));
+  }
+};
+
+template <class Interface>
+using topic_handle = basic_topic<Interface, blocking>;
+template <class Interface>
+using async_topic = basic_topic<Interface, non_blocking>;
+
+} // namespace hanse

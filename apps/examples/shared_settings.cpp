@@ -1,0 +1,50 @@
+// Settings that all members of a domain see. A program writes them, and an engine at another node follows them without
+// ever waiting.
+#include <hanse/hanse.hpp>
+
+#include <iostream>
+
+using lamp_actor = caf::typed_actor<caf::result<std::string>(caf::get_atom)>;
+HANSE_PROTOCOL(lamp_actor, "lamp/1.0")
+
+// [engine]
+/// Joins a domain, takes its colour from there, and reports what it shows.
+struct lamp_engine {
+  lamp_engine(lamp_actor::pointer self, const hanse::engine_context& context, const std::string& ticket) {
+    context.join(self, ticket).then([this](const hanse::async_domain& lab) {
+      lab.watch("lamp/colour", [this, lab](const hanse::value_change& change) {
+        colour = change.value.value_or("off");
+        lab.set("lamp/shows", colour);
+      });
+    });
+  }
+  lamp_actor::behavior_type make_behavior() {
+    return {[this](caf::get_atom) { return colour; }};
+  }
+  std::string colour = "off";
+};
+// [engine]
+
+hanse::expected<hanse::unit> run(caf::actor_system& system) {
+  HANSE_TRY(auto desk, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+  HANSE_TRY(auto hall, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
+  // [values]
+  HANSE_TRY(auto lab, desk->create_domain("lab"));
+  HANSE_CHECK(lab.set("lamp/colour", "red"));
+  HANSE_CHECK((hall->spawn_engine<lamp_actor, lamp_engine>({}, lab.ticket())));
+  HANSE_TRY(auto shown, lab.await_value("lamp/shows"));
+  HANSE_TRY(auto keys, lab.keys("lamp/"));
+  // [values]
+  std::cout << "the lamp shows " << shown << '\n';
+  for (const auto& key : keys) std::cout << key << '\n';
+  return hanse::ok();
+}
+
+int main() {
+  hanse::init_global_meta_objects();
+  caf::actor_system_config config;
+  caf::actor_system system{config};
+  const auto done = run(system);
+  if (!done) std::cerr << to_string(done.error()) << '\n';
+  return done ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,292 @@
+// One node with everything: domains, values, topics and content through their handles, for programs and for engines.
+#include "actors/two_nodes.hpp"
+
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/hanse.hpp"
+#include "hanse/protocols/topics/named_topic.hpp"
+#include "hanse/test/world.hpp"
+
+#include <fstream>
+
+using diary_actor = caf::typed_actor<caf::result<void>(std::string)>;
+HANSE_PROTOCOL(diary_actor, "diary/1.0")
+
+namespace domain_handle_test {
+
+using namespace hanse;
+namespace fs = std::filesystem;
+
+namespace {
+
+const std::string secret = "sixteen-characters-or-more";
+
+template <class T>
+T must(expected<T> result) {
+  REQUIRE_MESSAGE(result, (result ? "" : to_string(result.error())));
+  return *std::move(result);
+}
+
+/// Nodes a, b and c in a simulated network. The first two are in a domain with a key.
+struct small_lab {
+  small_lab() {
+    for (const auto* name : {"a", "b", "c"}) w.start(name);
+    a.emplace(must(w["a"].create_domain("lab", {.psk = secret})));
+    b.emplace(must(w["b"].join(a->ticket(), {.psk = secret})));
+  }
+  domain_handle restarted(const std::string& name) {
+    w.crash(name);
+    w.restart(name);
+    return must(w[name].domain("lab"));
+  }
+  std::vector<std::string> heard;
+  std::vector<value_change> changes;
+  test::world w{7};
+  std::optional<domain_handle> a, b;
+};
+
+/// Stores each line that it hears as content, and sets the capability under the line as key.
+struct diary_engine {
+  diary_engine(diary_actor::pointer self, const engine_context& context, std::vector<std::string>* notes)
+      : notes(notes) {
+    context.domain(self, "none")
+        .then([](auto) {}, [notes](const error& why) { notes->emplace_back(to_string(why.code)); });
+    context.domain(self, "lab").then([this, self](const async_domain& found) {
+      lab = found;
+      lab->topic<diary_actor>("lines").subscribe(diary_actor{self}).then([this](auto) {
+        this->notes->emplace_back("listens");
+      });
+    });
+  }
+  diary_actor::behavior_type make_behavior() {
+    return {[this](const std::string& line) {
+      lab->put(to_bytes(line)).then([this, line](const eris_capability& content) {
+        lab->set(line, std::string{as_text(encode(content))});
+        for (const auto* word : {"one", "two", "three"}) lab->topic<diary_actor>("echo").publish(word);
+      });
+    }};
+  }
+  std::vector<std::string>* notes;
+  std::optional<async_domain> lab;
+};
+
+expected<unit> use_parts(node& n, const domain_handle& lab, const identity& member, const key_pair& key) {
+  {
+    // [domains]
+    HANSE_TRY(const auto parts, n.parts());
+    HANSE_CHECK(parts.domains->promote(lab.id(), member, 5));
+    // [domains]
+  }
+  {
+    // [topics]
+    HANSE_TRY(const auto parts, n.parts());
+    const topic_advert weather{key.identity(), 1, lab.id(), "weather", {"outdoors"}, {member}};
+    HANSE_CHECK(parts.topics->add(sign(weather, key))); // only `member` may publish
+    // [topics]
+  }
+  std::size_t size = 0;
+  // [blocks]
+  HANSE_TRY(const auto parts, n.parts());
+  HANSE_TRY(const auto kept, parts.blocks->put({.domain = lab.id(), .replicas = 1}, to_bytes("a film")));
+  HANSE_CHECK(parts.blocks->get({.domain = lab.id(), .content = kept.content}, [&size](byte_view piece) {
+    size += piece.size();
+    return ok();
+  }));
+  // [blocks]
+  return size == 6 ? ok() : errc::truncated;
+}
+
+} // namespace
+
+TEST_CASE_FIXTURE(small_lab, "one node: joining needs the right key, and creating or joining again changes nothing") {
+  CHECK(w["c"].join(a->ticket()).code() == errc::bad_proof);
+  CHECK(w["c"].join(a->ticket(), {.psk = "short"}).code() == errc::bad_value);
+  CHECK(w["c"].join(a->ticket(), {.psk = secret + "?"}).code() == errc::bad_proof);
+  CHECK(w["c"].domain("lab").code() == errc::not_found);
+  CHECK(!w["c"].join("hdomain1"));
+  CHECK(must(w["a"].create_domain("lab")).ticket() == a->ticket()); // it still needs its key
+  CHECK(must(w["b"].join(a->ticket())).id() == w["a"].owner_key("lab").identity());
+  CHECK(must(w["b"].create_domain("lab")).id() != a->id());
+  CHECK(w["b"].domain("lab").code() == errc::bad_value);
+  CHECK(must(w["b"].domain(to_string(a->id()))).name() == "lab");
+  CHECK(a->await_members(3, 1000).code() == errc::timed_out);
+  const auto c = must(w["c"].join(a->ticket(), {.psk = secret}));
+  must(b->await_members(3));
+  must(c.leave());
+  w.run_for(2000);
+  CHECK(must(a->members()).size() == 2);
+  CHECK(c.get("colour").code() == errc::not_found);
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: values are set, read, listed, erased and watched at all members") {
+  const std::string binary{"\0\xff\n", 3};
+  must(a->set("lamp/colour", "red"));
+  must(a->set("lamp/gone", "soon"));
+  must(a->erase("lamp/gone"));
+  must(a->set("lamp/empty", ""));
+  must(a->set("other", binary));
+  CHECK(must(b->await_value("other")) == binary);
+  CHECK(must(b->get("lamp/empty")).empty());
+  CHECK(b->get("lamp/gone").code() == errc::not_found);
+  CHECK(b->await_value("never", 500).code() == errc::timed_out);
+  CHECK(must(b->keys("lamp/")) == std::vector<std::string>{"lamp/colour", "lamp/empty"});
+
+  const auto watch = b->watch("lamp/", [this](const value_change& change) { changes.push_back(change); });
+  w.run_for(1000);
+  must(a->erase("lamp/colour"));
+  must(a->set("other", "not watched"));
+  w.run_for(200'000);
+  must(b->set("lamp/empty", "full"));
+  w.run_for(1000);
+  watch.cancel();
+  must(b->set("lamp/late", "not watched"));
+  w.run_for(1000);
+  CHECK(changes ==
+        std::vector<value_change>{
+            {"lamp/colour", "red"}, {"lamp/empty", ""}, {"lamp/colour", std::nullopt}, {"lamp/empty", "full"}});
+
+  CHECK(a->set(std::string(257, 'k'), "v").code() == errc::too_long);
+  CHECK(a->set("k", std::string(16'385, 'v')).code() == errc::too_long);
+  CHECK(a->set("", "v").code() == errc::bad_value);
+  CHECK(a->set("\xff", "v").code() == errc::bad_value);
+  must(a->set(std::string(256, 'k'), std::string(16'384, 'v')));
+}
+
+TEST_CASE_FIXTURE(
+    small_lab,
+    "one node: values, content and the pre-shared key survive a crash, and old handles say that it stopped") {
+  must(a->set("colour", "red"));
+  const auto film = must(a->put(to_bytes("a film")));
+  CHECK(a->put(to_bytes("more"), {.replicas = 2}).code() == errc::threshold_not_met);
+  w.crash("b");
+  const auto again = restarted("a");
+  CHECK(a->get("colour").code() == errc::cancelled);
+  CHECK(a->topic<diary_actor>("lines").publish("x").code() == errc::cancelled);
+  CHECK(must(again.get("colour")) == "red");
+  must(again.set("colour", "blue")); // waits until it is clear that b does not answer
+  const auto c = must(w["c"].join(again.ticket(), {.psk = secret}));
+  CHECK(must(c.get(film)) == to_bytes("a film"));
+  CHECK(must(c.await_value("colour")) == "blue");
+}
+
+TEST_CASE_FIXTURE(small_lab,
+                  "one node: a topic is the same for all who give its name, and no member can take it over") {
+  const auto at_a = a->topic<diary_actor>("lines"), at_b = b->topic<diary_actor>("lines");
+  CHECK(at_a.id() == at_b.id());
+  CHECK(at_a.id() != a->topic<diary_actor>("other").id());
+  CHECK(a->topic<diary_actor>(std::string(65, 'n')).publish("x").code() == errc::too_long);
+  must(at_a.keep());
+  must(at_a.publish("early"));
+  const auto reading = must(at_b.subscribe([this](const std::string& line) { heard.push_back(line); }, {.history = 5}));
+  must(at_a.publish("late"));
+  CHECK(w.run_until([&] { return heard.size() == 2; }));
+  reading.cancel();
+  must(at_a.publish("unheard"));
+  w.run_for(5000);
+  CHECK(heard == std::vector<std::string>{"early", "late"});
+
+  const auto key = key_pair::from_seed(
+      blake2b_256({as_byte_view("hanse-named-topic-v1"), a->id().wire(), as_byte_view("taken")}).bytes);
+  const auto grab = sign(topic_advert{key.identity(), 9, a->id(), "taken", {}, {w["b"].id()}}, key);
+  must(w.member("b").topics->add(grab));
+  w.run_for(5000);
+  must(a->topic<diary_actor>("taken").publish("mine too"));
+  CHECK(w.member("a").topics->add(grab).code() == errc::stale);
+}
+
+TEST_CASE_FIXTURE(
+    small_lab,
+    "one node: an engine uses topics, content and values through its context, in order and without waiting") {
+  std::vector<std::string> notes;
+  must(w["b"].spawn_engine<diary_actor, diary_engine>({}, &notes));
+  REQUIRE(w.run_until([&] { return notes.size() == 2; }));
+  CHECK(notes == std::vector<std::string>{"not_found", "listens"});
+  must(a->topic<diary_actor>("echo").subscribe([this](const std::string& line) { heard.push_back(line); }));
+  must(a->topic<diary_actor>("lines").publish("dear diary"));
+  const auto content = must(decode_eris_capability(as_byte_view(must(a->await_value("dear diary")))));
+  CHECK(must(a->get(content)) == to_bytes("dear diary"));
+  CHECK(w.run_until([&] { return heard.size() == 3; }));
+  CHECK(heard == std::vector<std::string>{"one", "two", "three"});
+}
+
+TEST_CASE("one node: a subscriber is told of the events that an archive could not keep, also after a restart") {
+  std::size_t heard = 0;
+  std::uint64_t missed = 0;
+  test::world w{3};
+  w.start("a", {}, {.blocks = {.quota_bytes = 0}});
+  const auto lines = must(w["a"].create_domain("lab")).topic<diary_actor>("lines");
+  must(lines.keep());
+  for (int i = 0; i < 10; ++i) must(lines.publish("line"));
+  w["a"].stop();
+  w.crash("a");
+  w.restart("a");
+  must(must(w["a"].domain("lab"))
+           .topic<diary_actor>("lines")
+           .subscribe([&](const std::string&) { ++heard; },
+                      {.history = 100, .on_gap = [&](auto count) { missed += count; }}));
+  w.run_for(10'000);
+  CHECK(heard == 0);
+  CHECK(missed == 10);
+}
+
+TEST_CASE_FIXTURE(small_lab, "one node: the parts offer what the handles do not") {
+  must(use_parts(w["a"], *a, w["b"].id(), w.key("weather")));
+  const auto members = must(a->members());
+  CHECK(std::ranges::count(members, 5, [](const auto& m) { return m.view.level; }) == 1);
+  CHECK(a->topic<diary_actor>(w.key("weather").identity()).publish("rain").code() == errc::permission_denied);
+}
+
+TEST_CASE_FIXTURE(
+    node_fixture,
+    "one node: a node makes its directory and key, pays for content only once it has a domain, and continues there") {
+  const test::temporary_directory files;
+  const auto data = files / "not" / "there";
+  auto n = start("tls://127.0.0.1:0", {.data_dir = data});
+  const auto id = n->id();
+  CHECK(fs::status(data).permissions() == fs::perms::owner_all);
+  CHECK(!fs::exists(data / "blocks.db"));
+  std::ofstream{files / "in"} << "a film";
+  const auto lab = must(n->create_domain("lab", {.psk = secret}));
+  const auto film = must(lab.put_file(files / "in"));
+  CHECK(lab.put_file(files / "none").code() == errc::io_error);
+  n.reset();
+  CHECK(lab.get_file(film, files / "out").code() == errc::cancelled);
+
+  fs::rename(data, files / "moved");
+  n = start("tls://127.0.0.1:0", {.data_dir = files / "moved"});
+  CHECK(n->id() == id);
+  const auto ticket = must(n->create_domain("lab")).ticket(); // with the new port
+  const auto other = start("tls://127.0.0.1:0");
+  const auto joined = must(other->join(ticket, {.psk = secret}));
+  CHECK(joined.id() == lab.id());
+
+  std::promise<error> fetched; // the form for actors
+  system.spawn([&](caf::event_based_actor* self) -> caf::behavior {
+    joined.async(self)
+        .get_file(film, files / "out")
+        .then([&] { fetched.set_value({}); }, [&](const error& why) { fetched.set_value(why); });
+    return {[](tick_atom) {}};
+  });
+  CHECK(fetched.get_future().get() == errc::none);
+  auto wrong = film;
+  wrong.root.key[0] ^= std::byte{1};
+  CHECK(!joined.get_file(wrong, files / "out"));
+  CHECK(fs::file_size(files / "out") == 6);
+}
+
+TEST_CASE_FIXTURE(node_fixture, "one node: a program may still start the domains itself, at every start") {
+  const test::temporary_directory files;
+  for (int life = 0; life < 2; ++life) {
+    const auto n = start("mem://own-parts", {.data_dir = files.path});
+    const auto domains = must(node_domains::start(*n, {}));
+    domain_config config;
+    config.domain = key_of(5).identity();
+    config.version = 1;
+    config.introducers = {make_introducer(n->core()->advert)};
+    if (life == 0) must(domains->enter({sign(config, key_of(5))}));
+    must(domains->await_members(config.domain, 1));
+    CHECK(n->create_domain("lab").code() == errc::already_exists);
+    CHECK(!fs::exists(files / "blocks.db"));
+  }
+}
+
+} // namespace domain_handle_test
