@@ -2,6 +2,7 @@
 #include "hanse/apps/cluster/cluster.hpp"
 
 #include "hanse/apps/cluster/socket_relay.hpp"
+#include "hanse/apps/commands/node_config.hpp"
 #include "hanse/apps/commands/text_file.hpp"
 #include "hanse/apps/control/control_client.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
@@ -160,34 +161,29 @@ expected<unit> cluster::prepare(step_scope& scope) {
   for (std::uint32_t i = 0; i < nodes_.size() && network() && network_facts_.note.empty(); ++i)
     for (const auto& link : plan_.scenario.links)
       if (sim::in_group(plan_.scenario, i, link.to)) HANSE_CHECK(network()->shape(nodes_[i]->name, link.path));
-  for (auto& n : nodes_) HANSE_CHECK(make_keys(*n, scope));
+  for (auto& n : nodes_) HANSE_CHECK(make_keys(*n));
   for (auto& n : nodes_) HANSE_CHECK(write_config(*n, scope));
   return hosts_ ? hosts_->copy_cluster(options_.program, starter_, scope.limit()) : ok();
 }
 
 /// Makes the node's directory and key. Also makes the keys of the engines that a configuration names, because their
 /// identities are needed before they start.
-expected<unit> cluster::make_keys(node& n, step_scope& scope) {
+expected<unit> cluster::make_keys(node& n) {
   HANSE_CHECK(make_private_directory(n.directory));
-  const auto path_at = [&](const json& object, const char* key, const fs::path& otherwise) -> expected<fs::path> {
-    HANSE_TRY(const auto text, fill_text(object.value(key, otherwise.string()), scope));
-    return n.directory / text;
-  };
-  HANSE_TRY(const auto key_file, path_at(*n.config, "key_file", "node.key"));
+  HANSE_TRY(const auto config, parse_node_config(provisional_config(*n.config, directory()), n.config_file()));
   if (options_.simulation) {
     identities_.put(n.name, to_string(options_.simulation->identity_of(n.name)));
-  } else if (plan_.named_at_start.contains(n.name) || !fs::exists(key_file)) {
-    HANSE_TRY(const auto identity, provide_key(key_file, random_));
+  } else if (plan_.named_at_start.contains(n.name) || !fs::exists(config.key_file)) {
+    HANSE_TRY(const auto identity, provide_key(config.key_file, random_));
     identities_.put(n.name, identity);
   }
-  for (const auto& engine : n.config->value("engines", json::array())) {
-    const auto name = engine.value("name", "");
-    if (!plan_.named_at_start.contains(n.name + "/" + name)) continue;
-    HANSE_TRY(const auto data, path_at(*n.config, "data_dir", "data"));
-    HANSE_CHECK(make_private_directory(data));
-    HANSE_TRY(const auto file, path_at(engine, "key_file", data / "engines" / (name + ".key")));
-    HANSE_TRY(const auto identity, provide_key(file, random()));
-    identities_.put(n.name + "/" + name, identity);
+  for (const auto& engine : config.engines) {
+    const auto place = endpoint{n.name, engine.name}.text();
+    if (!plan_.named_at_start.contains(place)) continue;
+    HANSE_CHECK(make_private_directory(config.data_dir));
+    const auto usual_file = config.data_dir / "engines" / (engine.name + ".key");
+    HANSE_TRY(const auto identity, provide_key(engine.key_file.empty() ? usual_file : engine.key_file, random()));
+    identities_.put(place, identity);
   }
   return ok();
 }

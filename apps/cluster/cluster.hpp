@@ -226,7 +226,7 @@ private:
 
   node& find(const std::string& name) const;
   expected<unit> make_network(step_scope& scope);
-  expected<unit> make_keys(node& n, step_scope& scope);
+  expected<unit> make_keys(node& n);
   expected<unit> write_config(node& n, step_scope& scope);
   expected<unit> launch(node& n);
   control_result read_ready_line(node& n, step_scope& scope);

@@ -144,7 +144,7 @@ private:
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
                                                           const std::filesystem::path& directory) {
   for (const auto& n : plan.nodes) { // plug-ins are loaded before the actor system is made
-    HANSE_TRY(const auto config, simulated_config(to_line(n.config), directory / n.name));
+    HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
     HANSE_CHECK(register_types(config));
   }
   return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory)};

@@ -267,7 +267,7 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
       config.merge_patch(defaults.first);
       config.merge_patch(overrides);
       if (!engines.empty()) config["engines"] = engines;
-      if (auto checked = parse_node_config(to_line(config), "config"); !checked)
+      if (auto checked = parse_node_config(provisional_config(config, "/cluster"), "config"); !checked)
         n.problem("config", "this makes no configuration for " + *name + ": " + checked.error().detail);
       for (const auto& e : config.value("engines", json::array()))
         if (e.is_object() && e.contains("name") && e["name"].is_string()) names.engines.push_back(e["name"]);
@@ -356,6 +356,17 @@ void fill_variables(json& value, const variable_lookup& look_up, const std::stri
     at = end + 1;
   }
   value = out + text.substr(at);
+}
+
+std::string provisional_config(json config, const std::filesystem::path& directory) {
+  std::map<std::string, std::string> stand_ins{{"$", "$"}, {"dir", directory.string()}};
+  seeded_random random{1};
+  fill_variables(config, [&](const std::string& name, const std::string&) -> std::optional<json> {
+    if (name.starts_with("identity:") && !stand_ins.contains(name))
+      stand_ins[name] = to_string(key_pair::generate(random).identity());
+    return stand_ins.contains(name) ? std::optional<json>{stand_ins[name]} : std::nullopt;
+  });
+  return to_line(config);
 }
 
 json read_object(object_reader& in, const std::string& key) {

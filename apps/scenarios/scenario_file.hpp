@@ -91,6 +91,10 @@ nlohmann::ordered_json to_json(const scenario_file& file);
 /// Precondition: nodes >= s.groups.size().
 sim::scenario with_nodes(sim::scenario s, std::uint32_t nodes);
 
+/// Returns a node's configuration as text that can be parsed before the identities in it are known. `directory` is the
+/// cluster's.
+std::string provisional_config(nlohmann::json config, const std::filesystem::path& directory);
+
 /// Reads an object with any keys, which is empty if `key` is missing.
 nlohmann::json read_object(object_reader& in, const std::string& key);
 

@@ -107,8 +107,9 @@ class Engines(Case):
 
     def test_parameters_get_the_identities_of_nodes_and_engines(self):
         journal = {"name": "j", "type": "journal", "parameters": {"file": f"{self.work}/${{identity:a}}+${{identity:b/e}}"}}
+        operated = {**TWO[1], "config": {"operators": ["${identity:a}"]}}
         for runner in ("sim", "cluster"):
-            report = self.run_scenario(runner, {"nodes": [{"name": "a", "engines": [journal]}, TWO[1]], "steps": [
+            report = self.run_scenario(runner, {"nodes": [{"name": "a", "engines": [journal]}, operated], "steps": [
                 {"do": "call", "from": "a", "to": "a/j", "protocol": "journal/1.0", "body": ["append", 1]},
                 {"do": "assert", "node": "b", "of": "engines", "value": "/engines/0/identity", "equals": "${identity:b/e}"}]})
             (file,) = self.work.glob(report["nodes"][0]["identity"] + "+hk1*")

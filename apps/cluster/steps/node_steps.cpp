@@ -169,7 +169,7 @@ step_action run_command(step_reader& r) {
     r.in.problem("command", std::string{"expected "} + form + ", found " + describe(command));
   const auto may_end = r.in.has("may_end") ? r.node("may_end") : "";
   const auto patience = r.step.timeout; // for the node to end
-  if (!r.in.has("timeout_s")) r.step.timeout = milliseconds{sim::duration_max_ms};
+  if (!r.in.has("timeout_s") || !may_end.empty()) r.step.timeout = milliseconds{sim::duration_max_ms};
   return [=, file = r.names.given_file.value_or("")](step_work& w) -> step_result {
     step_scope ending{std::min(w.scope.deadline, steady_now() + patience), w.scope.abort};
     HANSE_TRY(const auto arguments, arguments_of(command, file, w));
