@@ -8,19 +8,19 @@
 
 namespace hanse {
 
-/// Runs at the pace of the steady clock. If the system's clock is ahead, this one jumps there, which a node cannot tell
-/// from a pause. If the system's clock is far behind, this one runs at half its pace until the two are close.
-/// Thread-safe.
+/// Runs at the pace of the steady clock while the system's clock is near. Otherwise it runs at half or one and a half
+/// times that pace until the two are near again. It jumps ahead only if peers would soon refuse its messages, because a
+/// jump makes the calls under way expire. Thread-safe.
 class node_clock {
 public:
   using duration = std::chrono::nanoseconds;
 
   /// The system's clock is read this often.
   static constexpr duration look_every = std::chrono::milliseconds{100};
-  /// A smaller lag is left as it is, because the two clocks are never read at the same moment.
-  static constexpr duration lag_max = std::chrono::seconds{1};
-  /// Peers allow for a lead of twice as much, and a steady pace lets them measure it exactly.
-  static constexpr duration lead_max = std::chrono::seconds{60};
+  /// Peers allow for twice this difference, and a steady pace lets them measure it exactly.
+  static constexpr duration near = std::chrono::seconds{60};
+  /// A larger lag ends with a jump. Peers refuse a node from two minutes on.
+  static constexpr duration lag_max = std::chrono::seconds{110};
 
   /// Returns the microseconds since the Unix epoch.
   std::uint64_t now_us() {
@@ -39,12 +39,12 @@ public:
     }
     const auto passed = std::max(steady - steady_, duration::zero()); // another thread may have read it later
     steady_ += passed;
-    now_ += is_slow_ ? passed / 2 : passed;
+    now_ += passed + hurry_ * passed / 2;
     if (steady_ - looked_ < look_every) return now_;
     looked_ = steady_;
     const duration wall = read_wall();
     if (wall > now_ + lag_max) now_ = wall;
-    is_slow_ = now_ > wall + lead_max;
+    hurry_ = static_cast<std::int8_t>((wall > now_ + near) - (now_ > wall + near));
     return now_;
   }
 
@@ -52,7 +52,7 @@ private:
   std::mutex mutex_; ///< guards everything below
   duration now_{0};
   duration steady_ = duration::min(), looked_{0}; ///< readings of the steady clock
-  bool is_slow_ = false;
+  std::int8_t hurry_ = 0;                         ///< 1: it is catching up; -1: it is falling back
 };
 
 } // namespace hanse

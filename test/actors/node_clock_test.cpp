@@ -36,11 +36,21 @@ TEST_CASE("a node's clock jumps ahead with the system's") {
   CHECK((m.lead_after(1s) == 0s));
 }
 
-TEST_CASE("a node's clock keeps its pace when the system's is set back a little") {
+TEST_CASE("a node's clock keeps its pace when the system's is set a little") {
+  for (const auto step : {-50s, 50s}) {
+    machine m;
+    m.lead_after(1s);
+    m.wall += step;
+    CHECK((m.lead_after(60s) == -step));
+  }
+}
+
+TEST_CASE("a node's clock catches up without a jump while peers still accept it") {
   machine m;
   m.lead_after(1s);
-  m.wall -= 30s;
-  CHECK((m.lead_after(60s) == 30s));
+  m.wall += 100s;
+  CHECK((m.lead_after(1s) < -99s));
+  CHECK((m.lead_after(100s) == -60s));
 }
 
 TEST_CASE("a node's clock never goes back, and slows down until it is near the system's") {
