@@ -154,6 +154,13 @@ class Steps(Case):
         self.assertAlmostEqual(waited, report["steps"][2]["figures"]["max_us"], delta=1)
         self.assertGreater(waited, 4 * max(call["took_us"] for call in history()))
 
+    def test_sixty_four_calls_are_under_way_at_once(self):
+        self.run_scenario("cluster", {"nodes": TWO, "steps": [
+            ADD, {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "body": ["x"]}, {"do": "pause", "node": "b"},
+            {"do": "background", "name": "calls", "steps": [load(per_second=64, seconds=1, at_once=64, failed_max=0,
+                                                                 call_timeout_ms=30000)]},
+            {"do": "wait", "duration_ms": 1200}, {"do": "resume", "node": "b"}]})
+
     def test_a_command_ends_at_its_timeout(self):
         self.refused("did not end in time", {"nodes": [{"name": "a"}], "steps": [
             {"do": "run", "command": "sleep 600", "timeout_s": 1}]}, "cluster")
