@@ -4,6 +4,9 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
+#include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
@@ -101,6 +104,7 @@ void node_core::own(const caf::strong_actor_ptr& actor) const {
 }
 
 void node_core::end_owned() {
+  if (handles) handles->close();
   std::unique_lock guard{mutex_};
   const auto all = std::exchange(owned_, {});
   guard.unlock();
@@ -136,30 +140,6 @@ key_pair internal::new_key(const node_core& core) {
   return key_pair::generate(core.services->random());
 }
 
-caf::strong_actor_ptr internal::remote_handle(const node_core& core, const engine_interface& interface,
-                                              const identity& source, const identity& destination,
-                                              const remote_options& options) {
-  if (options == remote_options{})
-    if (auto handle = core.local(destination)) return handle;
-  post p;
-  auto& m = p.message;
-  m.source = source;
-  m.destination = destination;
-  if (options.protocol)
-    m.protocol = *options.protocol;
-  else if (auto parsed = parse_protocol_id(interface.protocol))
-    m.protocol = *parsed;
-  m.ttl_ms = options.ttl_ms;
-  m.in_reply_to = options.idempotency_key;
-  m.routing = options.routing;
-  m.transport = options.transport;
-  p.reliable = options.reliable;
-  p.traced = options.traced;
-  auto proxy = make_proxy(core, interface, std::move(p));
-  compat::anon_send(core.router, watch_atom_v, destination, caf::actor_cast<caf::weak_actor_ptr>(proxy));
-  return proxy;
-}
-
 std::uint8_t engine_context::level_of(const caller_info& who, const identity& domain) const {
   return core_->level_of(domain, who.node ? who.node : who.id);
 }
@@ -169,6 +149,9 @@ const identity& engine_context::node() const noexcept {
 }
 
 expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_options options) {
+  if (!internal::functions_of(caf::type_id_v<tick_atom>))
+    return error{errc::bad_config, "Hanse's type ids are not registered; call hanse::init_global_meta_objects() before "
+                                   "the actor_system is made, or write CAF_MAIN(hanse::caf_module)"};
   auto core = std::make_shared<node_core>(system);
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
@@ -235,8 +218,10 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
   result->parts_ = std::move(parts);
+  HANSE_CHECK(internal::start_handles(*core));
 
-  node_advert advert{self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol()}, options.name};
+  node_advert advert{
+      self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), actors_protocol()}, options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   for (auto& address : options.listen) {
     if (options.advertise.empty()) {
@@ -360,16 +345,21 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   engine_advert advert{id, core.services->self, 1, options.protocols, options.name};
   if (auto fine = check(advert); !fine)
     return error{errc::bad_config, "the engine's advert: " + to_string(fine.error())};
-  engine_entry e{id,
-                 options.name,
-                 options.type,
-                 *options.key,
-                 std::move(options.protocols),
-                 make_gateway(core, engine, interface.handlers, id),
-                 engine,
-                 options.advert_version,
-                 std::move(options.serves)};
+  HANSE_TRY(const auto unsafe, internal::check_types(interface.handlers));
+  if (!unsafe.empty()) // the engine may have handlers that only local actors use
+    core.services->log(log_level::warning, "types_cannot_travel", {{"engine", options.name}, {"types", unsafe}});
+  engine_entry e{
+      id,
+      options.name,
+      options.type,
+      *options.key,
+      std::move(options.protocols),
+      make_gateway(core, engine, interface.handlers, id, {std::move(options.supervisors), how == hosting::leased}),
+      engine,
+      options.advert_version,
+      std::move(options.serves)};
   e.is_leased = how == hosting::leased;
+  e.reads_call_headers = true;
   if (again)
     e.restart = [core = std::weak_ptr{shared}, id, gateway = e.gateway, again = std::move(again)]() -> receiver {
       const auto alive = core.lock();

@@ -56,6 +56,7 @@ struct engine_options {
   std::string type = {};                   ///< its type in an engine_registry
   std::uint64_t advert_version = 0;        ///< of an engine that moved here: its last version
   std::vector<identity> serves = {};       ///< domains whose messages it takes
+  std::vector<identity> supervisors = {};  ///< engines or nodes that may end it, by `send_exit`, a link or an error
 };
 
 /// The answer of one member of a group.
@@ -87,6 +88,9 @@ struct remote_options {
   routing_preferences routing = {};
   transport_preferences transport = {};
   bool traced = false;
+  /// The sender of a one-way message that fails gets the caf::error, which ends a CAF actor that does not handle it.
+  /// Otherwise the node logs a warning.
+  bool reports_failures = false;
   friend bool operator==(const remote_options&, const remote_options&) = default;
 };
 
@@ -113,6 +117,8 @@ expected<unit> discover(const node_core& core, std::string_view protocol, const 
 
 /// Runs `work` in the actor `self`, like a message handler. Thread-safe.
 void run_in(const caf::strong_actor_ptr& self, std::function<void()> work);
+void when_handled(const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
+                  std::function<void(const caf::error&)> then);
 void run_in_background(caf::actor_system& system, std::function<void()> work);
 
 enum class hosting {
@@ -146,6 +152,14 @@ void in_background(Self* self, Call call, Then then) {
     auto result = std::make_shared<decltype(call())>(call());
     internal::run_in(to, [result, then]() mutable { then(std::move(*result)); });
   });
+}
+
+/// Slows down a fast sender without blocking it. Runs `then` in the event-based actor `self` when `receiver` has
+/// handled all that `self` has sent through this handle so far. The error is empty, or says why that is unknown.
+template <class Self, class Handle>
+void when_handled(Self* self, const Handle& receiver, std::function<void(const caf::error&)> then) {
+  internal::when_handled(caf::actor_cast<caf::strong_actor_ptr>(self), caf::actor_cast<caf::strong_actor_ptr>(receiver),
+                         std::move(then));
 }
 
 /// The optional second constructor argument of an engine's state: the engine's identity, and handles in its name.

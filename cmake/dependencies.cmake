@@ -2,7 +2,9 @@
 set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON) # so that projects that include this one can link to them
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3.0 REQUIRED)
-find_package(CAF COMPONENTS core REQUIRED)
+if(NOT TARGET CAF::core) # a project that includes this one may bundle CAF
+  find_package(CAF COMPONENTS core REQUIRED)
+endif()
 find_package(SQLite3 REQUIRED)
 # Debian 12 installs msgpack-cxx 4 as folder msgpackc-cxx with msgpack-config.cmake; upstream calls it msgpack-cxx.
 find_package(msgpack NAMES msgpack-cxx msgpackc-cxx msgpack REQUIRED)

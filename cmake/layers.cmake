@@ -32,7 +32,7 @@ endforeach()
 add_library(hanse_build_options INTERFACE)
 target_compile_features(hanse_build_options INTERFACE cxx_std_20)
 target_compile_options(hanse_build_options INTERFACE -Wall -Wextra -Wpedantic)
-if(CAF_VERSION VERSION_GREATER_EQUAL 1)
+if(NOT CAF_VERSION VERSION_LESS 1 OR NOT CAF_VERSION) # a bundled CAF may not tell its version
   target_compile_options(hanse_build_options INTERFACE -Wno-deprecated-declarations) # 0.18 has only what 1.x deprecates
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)

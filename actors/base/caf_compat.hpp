@@ -3,9 +3,12 @@
 #pragma once
 
 #include <caf/actor_cast.hpp>
+#include <caf/actor_config.hpp>
 #include <caf/actor_proxy.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/byte_buffer.hpp>
+#include <caf/default_attachable.hpp>
+#include <caf/make_actor.hpp>
 #include <caf/scheduled_actor.hpp>
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
@@ -15,6 +18,8 @@
 
 #include <chrono>
 #include <cstddef>
+#include <mutex>
+#include <optional>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -22,6 +27,9 @@
 #if __has_include(<caf/anon_mail.hpp>)
 #include <caf/anon_mail.hpp>
 #define HANSE_HAS_ANON_MAIL
+#define HANSE_CAF_LOAD_PARAMETERS caf::version::abi_token // of actor_system_config::load
+#else
+#define HANSE_CAF_LOAD_PARAMETERS
 #endif
 
 // Where CAF has its mail API it deprecates send and request; brokers have no mail API in 1.1, so both are used below.
@@ -136,6 +144,27 @@ class proxy : public caf::actor_proxy {
 public:
   using caf::actor_proxy::actor_proxy;
 
+  /// The number of its monitors, links and other attachments. None if another thread is changing them.
+  std::optional<std::size_t> attachments() const {
+    const std::unique_lock guard{mtx_, std::try_to_lock};
+    if (!guard) return std::nullopt;
+    std::size_t count = 0;
+    for (const auto* a = attachables_head_.get(); a; a = a->next.get()) ++count;
+    return count;
+  }
+
+protected:
+  /// Removes the link to `other` on this side only. Returns whether there was one.
+  bool forget_link(const caf::actor_addr& other) {
+    return detach(caf::default_attachable::observe_token{other, caf::default_attachable::link}) > 0;
+  }
+
+#ifdef HANSE_HAS_ANON_MAIL
+  using linkable = caf::abstract_actor;
+#else
+  using linkable = caf::monitorable_actor;
+#endif
+
 private:
 #ifdef HANSE_HAS_ANON_MAIL
   void force_close_mailbox() override {}
@@ -146,6 +175,31 @@ private:
   }
 #endif
 };
+
+/// Makes a `proxy`. Handles with the same `id` are equal.
+template <class Proxy, class... Ts>
+caf::strong_actor_ptr make_proxy(caf::actor_system& system, caf::actor_id id, Ts&&... xs) {
+  caf::actor_config config;
+  return caf::make_actor<Proxy, caf::strong_actor_ptr>(id, system.node(), &system, config, std::forward<Ts>(xs)...);
+}
+
+inline bool has_ended(const caf::strong_actor_ptr& actor) {
+  return actor->get()->getf(caf::abstract_actor::is_terminated_flag);
+}
+
+/// Whether the actor has a thread that calls `receive`. Such an actor does not run a caf::action.
+inline bool is_blocking(const caf::strong_actor_ptr& actor) {
+  return actor->get()->getf(caf::abstract_actor::is_blocking_flag);
+}
+
+/// What a serializer needs to find the actors of a system.
+inline auto* inspector_context(caf::actor_system& system) {
+#ifdef HANSE_HAS_ANON_MAIL
+  return &system;
+#else
+  return system.dummy_execution_unit();
+#endif
+}
 
 /// Calls `f(const caf::error& reason)` once when the actor behind `handle` terminates, or at once if it has. `f` runs
 /// in the thread that terminates the actor, so it must only send a message.

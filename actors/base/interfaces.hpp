@@ -102,17 +102,21 @@ using router_actor = caf::typed_actor<
     // engines and services of this node
     caf::result<void>(register_atom, engine_entry),          // answers when it is advertised
     caf::result<engine_entry>(remove_atom, identity, error), // engine_down, or none: it moves away
-    caf::result<void>(leave_atom),                           // advertises that all engines here end
+    caf::result<void>(remove_atom, identity, error,
+                      std::vector<bytes>), // its actor has ended, with that encoded reason
+    caf::result<void>(leave_atom),         // advertises that all engines here end
     // messages to this node with that protocol name go to this service_actor; null: ends that
     caf::result<void>(register_atom, std::string, caf::strong_actor_ptr),
     // messages to that identity with that protocol name ("": any) go to this service_actor; null: ends that
     caf::result<void>(claim_atom, identity, std::string, caf::strong_actor_ptr),
     // messages that travel by that scheme go to this carrier_actor; null: ends that
     caf::result<void>(listen_atom, std::string, caf::strong_actor_ptr),
-    caf::result<void>(remove_atom, caf::actor_addr),              // a service or carrier has ended
-    caf::result<void>(watch_atom, identity, caf::weak_actor_ptr), // destination, proxy
-    caf::result<void>(remove_atom, identity),                     // the last proxy for that destination may be gone
-    caf::result<void>(keep_atom, identity),                       // a handle to that engine of this node was sent
+    caf::result<void>(remove_atom, caf::actor_addr), // a service or carrier has ended
+    // The service for actors_protocol gets (watch_atom, identity) if that engine or node is within reach now, and
+    // (remove_atom, identity, error, {exit reason}) when it is gone.
+    caf::result<void>(watch_atom, identity),
+    caf::result<void>(remove_atom, identity),             // no handle needs that watch any more
+    caf::result<void>(keep_atom, identity),               // a handle to that engine of this node was sent
     caf::result<void>(watch_atom, caf::strong_actor_ptr), // is sent changed_atom when engines may have come or gone
     caf::result<engine_entry>(load_atom, identity),       // a local engine
     caf::result<std::vector<engine_entry>>(load_atom),

@@ -20,7 +20,8 @@ class database;
 
 namespace internal {
 class change_signal;
-}
+class handle_table;
+} // namespace internal
 
 /// The outcome of a post that a program has sent itself.
 struct answer_future : std::future<answer> {
@@ -48,7 +49,8 @@ struct node_core : std::enable_shared_from_this<node_core> {
   std::optional<key_pair> key;
   store_actor store;
   router_actor router;
-  std::shared_ptr<post_queue> posts; ///< from engines to the router
+  std::shared_ptr<post_queue> posts;               ///< from engines to the router
+  std::shared_ptr<internal::handle_table> handles; ///< of remote actors, and of local ones that other nodes know
   transport_actor transport;
   signed_node_advert advert;
   bool allow_private = false;                       ///< as node_options

@@ -1,6 +1,7 @@
 // Message bodies of typed actors: a canonical msgpack array of the handler's arguments, with atoms as their short name
 // ("add" for add_atom). Every type with an `inspect` for CAF can be sent. Objects, tuples and sequences are arrays,
-// maps are arrays of pairs, bytes are binary, absent optionals are nil, and variants are [type name, value].
+// maps are arrays of pairs, bytes are binary, absent optionals are nil, and variants are [type name, value]. The guide
+// docs/guide/engines.md has the whole format.
 #pragma once
 
 #include "hanse/actors/base/type_ids.hpp"
@@ -21,18 +22,20 @@ namespace hanse {
 struct handler_types {
   caf::type_id_list arguments;
   caf::type_id_list results; ///< empty for result<void>
+  std::uint64_t name = 0;    ///< internal::handler_name of the arguments
+  bool has_lookalike = true; ///< false: no body fits both this handler and another one of its interface
 };
 
 /// Encodes the content of a message. `buffer` is reused as memory. Errors: `schema_mismatch` for a type that cannot be
-/// sent, `too_long` over body_size_max.
+/// sent, `too_long` over message_size_max, `too_deep` over arguments_depth_max.
 expected<bytes> encode_message(const caf::message& content, bytes buffer = {});
 
 /// Decodes exactly these types. `fitting` gets the number of arguments that were read. Errors: those of msgpack_reader,
 /// `schema_mismatch`, and `bad_value` if the `inspect` of a type refuses the value. The detail names the argument.
 expected<caf::message> decode_message(caf::type_id_list types, byte_view body, std::size_t* fitting = nullptr);
 
-/// Decodes the arguments of the first handler that fits. Two handlers that differ only in the width of an integer
-/// cannot be told apart. Errors: `schema_mismatch`; the detail says why the handler that fits best does not.
+/// Decodes the arguments of the handler that the body names, or else of the only one that fits. Errors:
+/// `schema_mismatch`; the detail lists the handlers that fit, or says why the closest one does not.
 expected<caf::message> decode_message(std::span<const handler_types> handlers, byte_view body);
 
 namespace internal {
@@ -48,6 +51,13 @@ expected<unit> read_body(byte_view body, std::size_t arguments,
 
 /// Reads the 33 bytes of an identity, or its text, which people write in JSON.
 bool read_identity(msgpack_reader& in, identity& x);
+
+/// Reads binary data, a list of bytes, or text such as "0x00ff", which people write in JSON. The result may be a view
+/// of `buffer`.
+byte_view read_bytes(msgpack_reader& in, bytes& buffer);
+
+/// Fills in the names and lookalikes of the handlers of one interface.
+void describe(std::span<handler_types> handlers);
 
 template <class T>
 inline constexpr bool is_byte_v =
@@ -101,7 +111,8 @@ requires(hanse::internal::is_byte_v<Byte>) struct caf::inspector_access<std::vec
         return out->blob({reinterpret_cast<const std::byte*>(xs.data()), xs.size()}), true;
     } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
       if (auto* in = hanse::internal::reader_of(f)) {
-        auto data = in->blob(hanse::codec_size_max);
+        hanse::bytes buffer;
+        const auto data = hanse::internal::read_bytes(*in, buffer);
         auto* first = reinterpret_cast<const Byte*>(data.data());
         xs.assign(first, first + data.size());
         return in->good();

@@ -62,19 +62,10 @@ inline constexpr bool is_typed_actor_v = false;
 template <class... Signatures>
 inline constexpr bool is_typed_actor_v<caf::typed_actor<Signatures...>> = true;
 
-/// The form of an argument in a body. All numbers look the same, whatever their width.
-template <class T>
-using form_of_t = std::conditional_t<std::is_arithmetic_v<T> && !std::is_same_v<T, bool>, double, T>;
-
-template <class...>
-inline constexpr bool all_differ = true;
-template <class First, class... Others>
-inline constexpr bool all_differ<First, Others...> = (!std::is_same_v<First, Others> && ...) && all_differ<Others...>;
-
 /// What HANSE_PROTOCOL checks about an interface.
 template <class>
 struct interface_check {
-  static constexpr bool is_typed = false, has_ids = true, can_travel = true, can_be_told_apart = true;
+  static constexpr bool is_typed = false, has_ids = true, can_travel = true;
 };
 template <class Signature>
 struct signature_check;
@@ -88,15 +79,17 @@ struct signature_check<caf::result<Rs...>(As...)> {
   static constexpr bool is_nothing = std::is_void_v<T> || std::is_same_v<T, caf::unit_t>;
   static constexpr bool has_ids = (caf::has_type_id_v<As> && ...) && ((is_nothing<Rs> || caf::has_type_id_v<Rs>)&&...);
   static constexpr bool can_travel = (travels<As> && ...);
-  using forms = void(form_of_t<As>...);
 };
-template <class... Signatures>
-struct interface_check<caf::typed_actor<Signatures...>> {
+template <class SignatureList>
+struct signatures_check;
+template <template <class...> class List, class... Signatures>
+struct signatures_check<List<Signatures...>> {
   static constexpr bool is_typed = true;
   static constexpr bool has_ids = (signature_check<Signatures>::has_ids && ...);
   static constexpr bool can_travel = (signature_check<Signatures>::can_travel && ...);
-  static constexpr bool can_be_told_apart = all_differ<typename signature_check<Signatures>::forms...>;
 };
+template <class... Ts> // signatures, or a trait that lists them
+struct interface_check<caf::typed_actor<Ts...>> : signatures_check<typename caf::typed_actor<Ts...>::signatures> {};
 
 template <class... Ts>
 caf::type_id_list ids_of() {
@@ -132,7 +125,9 @@ handler_types types_of(caf::result<Rs...> (*)(As...)) {
 
 template <template <class...> class List, class... Signatures>
 std::array<handler_types, sizeof...(Signatures)> types_of(List<Signatures...>) {
-  return {types_of(static_cast<Signatures*>(nullptr))...};
+  std::array<handler_types, sizeof...(Signatures)> handlers{types_of(static_cast<Signatures*>(nullptr))...};
+  describe(handlers);
+  return handlers;
 }
 
 } // namespace internal
@@ -166,15 +161,25 @@ engine_interface interface_of() {
 
 namespace internal {
 
-/// Writes the identity of the engine behind a handle. Hosts the actor as an engine if it is none. See proxies.cpp.
-bool write_handle(caf::serializer& f, msgpack_writer& out, const caf::strong_actor_ptr& x,
-                  const engine_interface& interface);
-bool read_handle(msgpack_reader& in, caf::strong_actor_ptr& x, const engine_interface& interface);
+/// Writes or reads the address of the actor behind a handle. `interface` is null if it has no protocol.
+bool write_handle(caf::serializer& f, const caf::strong_actor_ptr& x, const engine_interface* interface);
+bool read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const engine_interface* interface);
+
+template <class Handle>
+const engine_interface* interface_if_known() {
+  if constexpr (has_protocol_v<Handle>) {
+    static const auto interface = interface_of<Handle>();
+    return &interface;
+  } else {
+    return nullptr;
+  }
+}
 
 } // namespace internal
 } // namespace hanse
 
-/// Typed handles can be sent in messages if their interface has a protocol.
+/// Tells the node the interface of a typed handle in a message. It needs that only for engines that are not C++ actors
+/// or run on Hanse 0.2. Handles travel without this, too.
 template <class... Signatures>
 struct caf::inspector_access<caf::typed_actor<Signatures...>>
     : caf::inspector_access_base<caf::typed_actor<Signatures...>> {
@@ -182,18 +187,16 @@ struct caf::inspector_access<caf::typed_actor<Signatures...>>
 
   template <class Inspector>
   static bool apply(Inspector& f, handle& x) {
-    if constexpr (hanse::internal::has_protocol_v<handle>) {
-      if constexpr (std::is_same_v<Inspector, caf::serializer>) {
-        if (auto* out = hanse::internal::writer_of(f))
-          return hanse::internal::write_handle(f, *out, caf::actor_cast<caf::strong_actor_ptr>(x),
-                                               hanse::interface_of<handle>());
-      } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
-        if (auto* in = hanse::internal::reader_of(f)) {
-          caf::strong_actor_ptr read;
-          if (!hanse::internal::read_handle(*in, read, hanse::interface_of<handle>())) return false;
-          x = caf::actor_cast<handle>(std::move(read));
-          return true;
-        }
+    if constexpr (std::is_same_v<Inspector, caf::serializer>) {
+      if (hanse::internal::writer_of(f))
+        return hanse::internal::write_handle(f, caf::actor_cast<caf::strong_actor_ptr>(x),
+                                             hanse::internal::interface_if_known<handle>());
+    } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
+      if (hanse::internal::reader_of(f)) {
+        caf::strong_actor_ptr read;
+        if (!hanse::internal::read_handle(f, read, hanse::internal::interface_if_known<handle>())) return false;
+        x = caf::actor_cast<handle>(std::move(read));
+        return true;
       }
     }
     return inspect(f, x);
@@ -209,8 +212,6 @@ struct caf::inspector_access<caf::typed_actor<Signatures...>>
                 "a type in this interface has no type id: add it to a CAF_BEGIN_TYPE_ID_BLOCK");                       \
   static_assert(hanse::internal::interface_check<interface>::can_travel,                                               \
                 "a type in this interface has no inspect(): write one beside it, as CAF's manual shows");              \
-  static_assert(hanse::internal::interface_check<interface>::can_be_told_apart,                                        \
-                "two handlers differ only in the width of a number, which other nodes do not see: give them atoms");   \
   static_assert(hanse::internal::is_protocol_text(text),                                                               \
                 "a protocol is named like \"my-protocol/1.0\": lower-case letters, digits, . _ -, and a version");     \
   template <>                                                                                                          \

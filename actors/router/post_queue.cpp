@@ -36,6 +36,11 @@ std::vector<post> post_queue::take() {
   return std::exchange(waiting_, {});
 }
 
+bool post_queue::empty() {
+  std::lock_guard guard{mutex_};
+  return waiting_.empty();
+}
+
 std::vector<post> post_queue::close() {
   std::lock_guard guard{mutex_};
   end_burst();

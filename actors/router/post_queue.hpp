@@ -28,6 +28,8 @@ public:
   /// Takes all waiting messages. Called by the router.
   std::vector<post> take();
 
+  bool empty();
+
   /// Like `take`, but `add` refuses messages from now on.
   std::vector<post> close();
 

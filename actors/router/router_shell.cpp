@@ -1,6 +1,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/engine/internal/calls.hpp"
 
 namespace hanse {
 
@@ -18,7 +19,8 @@ void follow(const router_actor& router, const identity& id, const caf::strong_ac
     if (restart && why == caf::sec::runtime_error) // CAF's reason after an exception
       if (const auto next = restart()) return follow(router, id, next.as<caf::strong_actor_ptr>(), restart);
     const auto reason = why ? ": " + to_string(why) : std::string{};
-    compat::anon_send(router, remove_atom_v, id, error{errc::engine_down, "the engine has ended" + reason});
+    compat::anon_send(router, remove_atom_v, id, error{errc::engine_down, "the engine has ended" + reason},
+                      std::vector<bytes>{internal::encode_error(why)});
   });
 }
 
@@ -47,6 +49,12 @@ auto router_shell::run(F input) {
     finish();
     return result;
   }
+}
+
+template <class... Ts>
+void router_shell::tell_handles(Ts&&... xs) {
+  if (const auto* service = router_.services().of_protocol(actors_protocol().name))
+    compat::tell(self_, service->as<caf::strong_actor_ptr>(), std::forward<Ts>(xs)...);
 }
 
 router_actor::behavior_type router_shell::make_behavior() {
@@ -90,6 +98,12 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](remove_atom, const identity& id, const error& reason) -> caf::result<engine_entry> {
         return answer_of(run([&] { return router_.remove_engine(id, reason); }));
       },
+      [this](remove_atom, const identity& id, const error& why, std::vector<bytes>& reason) {
+        run([&] {
+          router_.posted(posts_->take()); // its last messages need its key
+          (void)router_.remove_engine(id, why, std::move(reason.front()));
+        });
+      },
       [this](leave_atom) { run([&] { router_.retire(); }); },
       [this](register_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
         return add_service(service, [&] { return router_.serve(protocol, service); });
@@ -105,18 +119,11 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](remove_atom, const caf::actor_addr& service) {
         run([&] { router_.services().ended(caf::actor_cast<caf::actor_control_block*>(service)); });
       },
-      [this](watch_atom, const identity& destination, const caf::weak_actor_ptr& proxy) {
-        if (!run([&] { return router_.watch(destination); })) return;
-        auto& proxies = proxies_[destination];
-        std::erase_if(proxies, [](auto& p) { return p.lock() == nullptr; });
-        proxies.push_back(proxy);
+      [this](watch_atom, const identity& destination) {
+        run([&] { (void)router_.watch(destination); });
+        if (router_.is_within_reach(destination)) tell_handles(watch_atom_v, destination);
       },
-      [this](remove_atom, const identity& destination) {
-        const auto i = proxies_.find(destination);
-        if (i == proxies_.end() || std::ranges::any_of(i->second, [](auto& p) { return p.lock() != nullptr; })) return;
-        proxies_.erase(i);
-        run([&] { router_.release_handle(destination); });
-      },
+      [this](remove_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
       [this](keep_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
       [this](watch_atom, const caf::strong_actor_ptr& follower) {
         followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));
@@ -200,16 +207,10 @@ void router_shell::finish() {
     services_->log(f.why.code == errc::wrong_peer ? log_level::error : log_level::info, "dial_failed",
                    {{"peer", to_short_string(f.peer)}, {"address", f.address}, {"reason", to_string(f.why)}});
   for (const auto& change : out.peers) tell_services(change);
-  for (auto& [to, messages] : out.deliveries) {
-    services_->counters.delivered.inc(count_messages(messages));
-    compat::send(self_, actor_of<gateway_actor>(to), std::move(messages));
-  }
-  for (auto& [to, answers] : out.answers) compat::send(self_, actor_of<answer_sink_actor>(to), std::move(answers));
-  for (const auto& end : out.gone)
-    for (const auto& proxy : std::exchange(proxies_[end.engine], {}))
-      if (auto alive = proxy.lock())
-        compat::send(self_, caf::actor_cast<answer_sink_actor>(alive), stop_atom_v, to_caf(end.why));
-  for (const auto& end : out.gone) proxies_.erase(end.engine);
+  for (auto& round : out.earlier) deliver(std::move(round));
+  deliver({std::move(out.deliveries), std::move(out.answers)});
+  for (auto& end : out.gone)
+    tell_handles(remove_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)});
   for (const auto& gateway : out.released)
     compat::send(self_, actor_of<gateway_actor>(gateway), stop_atom_v, caf::error{});
   if (const auto changes = router_.known().changes(); changes != told_changes_ && !followers_.empty()) {
@@ -221,7 +222,15 @@ void router_shell::finish() {
     });
   }
   timer_.set(self_, router_.next_timer(), services_->now_ms(), [this] { run([this] { router_.tick(); }); });
-  if (router_.may_stop()) stop();
+  if (router_.may_stop(!posts_->empty())) stop();
+}
+
+void router_shell::deliver(delivery_round round) {
+  for (auto& [to, messages] : round.deliveries) {
+    services_->counters.delivered.inc(count_messages(messages));
+    compat::send(self_, actor_of<gateway_actor>(to), std::move(messages));
+  }
+  for (auto& [to, answers] : round.answers) compat::send(self_, actor_of<answer_sink_actor>(to), std::move(answers));
 }
 
 void router_shell::save(record_batch batch) {
@@ -263,6 +272,8 @@ void router_shell::stop() {
   if (std::exchange(has_stopped_, true)) return;
   run([this] {
     router_.posted(posts_->close());
+    if (const auto count = router_.undelivered(); count > 0)
+      services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"count", std::to_string(count)}});
     router_.stop();
   });
   for (const auto& e : router_.engines().all())
@@ -278,6 +289,14 @@ void router_shell::stop() {
 void router_shell::dropped(const envelope* message, const error& why) {
   services_->counters.drop(why.code);
   if (message && message->trace) services_->trace(*message, "drop", to_string(why));
+  if (message && message->kind == message_kind::tell && !message->stream && is_call(*message)) {
+    // The handle of a reliable message reports its failure itself.
+    const bool is_own =
+        message->source == services_->self || router_.known().host_of(message->source) == services_->self;
+    return services_->log(
+        log_level::warning, is_own ? "message_lost" : "message_refused",
+        {{"peer", to_short_string(is_own ? message->destination : message->source)}, {"reason", to_string(why)}});
+  }
   if (!services_->logs(log_level::debug)) return;
   log_fields fields{{"reason", to_string(why)}};
   if (message) {

@@ -37,6 +37,9 @@ private:
   caf::result<void> add_service(const caf::strong_actor_ptr& service, F add);
   void forget_at_end(const caf::strong_actor_ptr& service);
   void tell_services(const peer_change& change);
+  template <class... Ts>
+  void tell_handles(Ts&&... xs);
+  void deliver(delivery_round round);
   void stop();
 
   pointer self_;
@@ -45,8 +48,7 @@ private:
   transport_actor transport_;
   store_actor store_;
   router router_;
-  std::map<identity, std::vector<caf::weak_actor_ptr>> proxies_; ///< proxies that watch an engine
-  std::vector<caf::weak_actor_ptr> followers_;                   ///< get changed_atom when the directory changes
+  std::vector<caf::weak_actor_ptr> followers_; ///< get changed_atom when the directory changes
   std::uint64_t told_changes_ = 0;
   bool has_stopped_ = false;
   tick_timer timer_;

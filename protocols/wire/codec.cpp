@@ -210,7 +210,7 @@ inline byte_view msgpack_reader::take(std::size_t size) noexcept {
 
 /// Reads the first byte and the number. The caller reads the content of texts and blobs, and enters containers.
 inline bool msgpack_reader::next(token& t) {
-  if (at_ == end_ || ++tokens_ > codec_tokens_max) return refuse_next();
+  if (at_ == end_ || ++tokens_ > tokens_max_) return refuse_next();
   if (depth_ > 0 && levels_[depth_ - 1].is_map && levels_[depth_ - 1].left % 2 == 0)
     levels_[depth_ - 1].key_start = at_;
   const auto first = std::to_integer<unsigned>(*at_);
@@ -281,7 +281,7 @@ void msgpack_reader::open_level(const token& t) {
   const bool is_map = t.kind == token_kind::map;
   const auto values = is_map ? t.value * 2 : t.value; // below 2^33
   if (values > left()) return fail(errc::truncated);
-  if (depth_ == codec_depth_max) return fail(errc::too_deep);
+  if (depth_ == depth_max_) return fail(errc::too_deep);
   if (values == 0) return value_done();
   levels_[depth_++] = {values, nullptr, nullptr, 0, is_map};
 }

@@ -18,6 +18,10 @@ inline constexpr std::size_t codec_depth_max = 16;          ///< nested arrays a
 inline constexpr std::size_t codec_size_max = 1024 * 1024;  ///< bytes of one encoded value
 inline constexpr std::size_t codec_tokens_max = 512 * 1024; ///< values in one encoded value: half the bytes
 
+/// The same limits for the arguments of an engine. A level of a tree takes two to four levels of arrays.
+inline constexpr std::size_t arguments_depth_max = 320;
+inline constexpr std::size_t arguments_tokens_max = 16 * 1024 * 1024;
+
 /// The largest time, id or sequence number on the wire: what SQLite stores in an integer.
 inline constexpr std::uint64_t wire_number_max = INT64_MAX;
 
@@ -75,6 +79,12 @@ public:
   /// remaining bytes before any memory is reserved for it.
   explicit msgpack_reader(byte_view wire, std::size_t size_max = codec_size_max);
 
+  /// Raises the limits to `arguments_depth_max` levels and `arguments_tokens_max` values.
+  void allow_arguments() noexcept {
+    depth_max_ = arguments_depth_max;
+    tokens_max_ = arguments_tokens_max;
+  }
+
   /// The kind of the next value. Empty at the end, after an error, and at a byte that begins no known kind.
   std::optional<token_kind> peek() const noexcept;
 
@@ -129,9 +139,9 @@ private:
   const std::byte* at_;
   const std::byte* end_; ///< equal to at_ after an error, so that the hot path needs one check
   std::optional<error> error_;
-  std::size_t tokens_ = 0;
-  std::size_t depth_ = 0;
-  std::array<level, codec_depth_max> levels_; // left uninitialised on purpose: 640 bytes, most messages use 80
+  std::size_t tokens_ = 0, tokens_max_ = codec_tokens_max;
+  std::size_t depth_ = 0, depth_max_ = codec_depth_max;
+  std::array<level, arguments_depth_max> levels_; // left uninitialised on purpose: most messages use two
 };
 
 } // namespace hanse

@@ -111,14 +111,14 @@ TEST_CASE("bytes are always encoded as binary data, and lists of small numbers n
   CHECK(to_hex(*encode_message(caf::make_message(caf::byte_buffer{}))) == "91c400");
 }
 
-TEST_CASE("sending a handle without an interface fails at the sender, with an explanation") {
+TEST_CASE("encoding a handle outside of a node fails with an explanation") {
   auto refused = encode_body(caf::strong_actor_ptr{});
   CHECK(refused.code() == errc::schema_mismatch);
-  CHECK(refused.error().detail.find("HANSE_PROTOCOL") != std::string::npos);
+  CHECK(refused.error().detail.find("through the handle of an engine") != std::string::npos);
 }
 
 TEST_CASE("sending a body over the limit fails at the sender") {
-  CHECK(encode_body(std::vector<std::byte>(body_size_max + 1)).code() == errc::too_long);
+  CHECK(encode_body(std::vector<std::byte>(message_size_max + 1)).code() == errc::too_long);
 }
 
 } // namespace body_test

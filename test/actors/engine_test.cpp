@@ -65,10 +65,10 @@ TEST_CASE("a message that is too large fails at once, and the error names the li
   auto gauge = b->spawn_engine<gauge_actor, gauge_engine>({.name = "gauge"});
   REQUIRE(gauge);
   REQUIRE(a->add(b->ticket()));
-  auto large = f.ask(a->remote<gauge_actor>(gauge->id), gauges::lock_atom_v, std::string(body_size_max, 'x'));
+  auto large = f.ask(a->remote<gauge_actor>(gauge->id), gauges::lock_atom_v, std::string(message_size_max, 'x'));
   REQUIRE_FALSE(large);
   CHECK(large.error() == errc::too_long);
-  CHECK(to_string(large.error()).find(std::to_string(body_size_max)) != std::string::npos);
+  CHECK(to_string(large.error()).find(std::to_string(message_size_max)) != std::string::npos);
 }
 
 TEST_CASE("the options of a handle also apply to engines on the same node") {
@@ -287,12 +287,12 @@ TEST_CASE("the receiver of a handle can call the actor behind it, on any node") 
   auto set = f.ask(there, gauges::call_atom_v, far, percentage{42});
   REQUIRE_MESSAGE(set, to_string(set.error()));
   CHECK(*set == 42);
-  // An actor that nobody has hosted is hosted when its handle is sent.
+  // An actor that is no engine is reached by a reference.
   const auto near = caf::actor_cast<gauge_actor>(f.system.spawn<gauge_actor::stateful_impl<gauge_engine>>());
   set = f.ask(there, gauges::call_atom_v, near, percentage{43});
   REQUIRE_MESSAGE(set, to_string(set.error()));
   CHECK(*set == 43);
-  CHECK(a->local_engines()->size() == 1);
+  CHECK(a->local_engines()->empty());
 }
 
 } // namespace engine_test

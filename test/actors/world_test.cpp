@@ -100,7 +100,7 @@ TEST_CASE("test kit: a crashed node handles nothing, and restarts with its ident
   CHECK(w.ask<calculator_stats>(calculator(w, "b", "a"), calc::stats_atom_v)->additions == 1); // of this life
 }
 
-TEST_CASE("an actor whose handle was sent is hosted for as long as another node holds the handle") {
+TEST_CASE("an actor whose handle was sent lives for as long as another node holds the handle") {
   world w{5};
   const auto keeper = w.key("keeper").identity();
   w.start("far", [&w](member_node& m) {
@@ -108,9 +108,11 @@ TEST_CASE("an actor whose handle was sent is hosted for as long as another node 
   });
   w.start("near");
   const auto far = [&] { return w["near"].remote<operator_actor>(keeper); };
-  const auto is_hosted = [&] { return !w["near"].local_engines()->empty(); };
+  caf::actor_addr sent;
+  const auto is_hosted = [&] { return caf::actor_cast<caf::strong_actor_ptr>(sent) != nullptr; };
   const auto send_handle = [&] {
     const auto gauge = caf::actor_cast<gauge_actor>(w.actors().spawn<gauge_actor::stateful_impl<gauge_engine>>());
+    sent = gauge.address();
     REQUIRE(w.ask<void>(far(), gauges::keep_atom_v, gauge));
   };
   const time_ms hour = 3'600'000, minute = 60'000;
@@ -122,7 +124,7 @@ TEST_CASE("an actor whose handle was sent is hosted for as long as another node 
   REQUIRE_MESSAGE(set, to_string(set.error()));
   CHECK(*set == 42);
   REQUIRE(w.ask<void>(far(), gauges::keep_atom_v, gauge_actor{})); // lets go
-  w.run_for(minute / 2);
+  w.run_for(minute / 3);
   CHECK(is_hosted());
   w.run_for(minute);
   CHECK_FALSE(is_hosted());

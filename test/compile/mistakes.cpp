@@ -41,8 +41,4 @@ HANSE_PROTOCOL(vague_actor, "vague/1.0")
 #elif MISTAKE == 5 // a type in this interface has no inspect()
 using silent_actor = caf::typed_actor<caf::result<void>(mistakes::do_atom, silent)>;
 HANSE_PROTOCOL(silent_actor, "silent/1.0")
-#elif MISTAKE == 6 // two handlers differ only in the width of a number
-using double_actor = caf::typed_actor<caf::result<void>(mistakes::do_atom, std::int32_t),
-                                      caf::result<void>(mistakes::do_atom, std::int64_t)>;
-HANSE_PROTOCOL(double_actor, "double/1.0")
 #endif

@@ -9,3 +9,5 @@ cmake -S "$source/test/package/subproject" -B "$work" -G Ninja -DHANSE="$source"
 cmake --build "$work" --target host
 "$work/host" | tee "$work/out"
 grep -q '^hk1' "$work/out"
+cmake -S "$source/test/package/subproject" -B "$work/bundled" -G Ninja -DHANSE="$source" -DCMAKE_CXX_COMPILER="$cxx" \
+  -DBUNDLES_CAF=ON -DCMAKE_DISABLE_FIND_PACKAGE_CAF=ON >/dev/null

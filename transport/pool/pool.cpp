@@ -299,6 +299,13 @@ void pool::disconnect(const identity& peer, const error& why, time_ms now, pool_
   serve_waiting(now, fx);
 }
 
+std::size_t pool::count_waiting(bool (*counts)(const envelope&, std::size_t burst)) const {
+  std::size_t count = 0;
+  for (const auto& [id, peer] : peers_)
+    for (const auto& m : peer.queue) count += counts(m.message, m.count) ? m.count : 0;
+  return count;
+}
+
 void pool::shutdown(const error& why, pool_effects& fx) {
   stopped_ = true;
   for (auto& [link, entry] : links_) close_link(link, why, entry.at == stage::up, fx);

@@ -126,6 +126,8 @@ public:
 
   std::optional<link_id> link_of(const identity& peer) const;
   std::optional<identity> peer_of(link_id link) const; ///< of a link that is up or dialled
+  std::size_t count_waiting(bool (*counts)(const envelope&,
+                                           std::size_t burst)) const; ///< of the messages that wait for a link
   std::size_t links() const noexcept { return links_.size(); }
   std::size_t handshakes() const noexcept { return incoming_ + outgoing_; }
 

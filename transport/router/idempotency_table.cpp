@@ -57,7 +57,7 @@ expected<unit> idempotency_table::restore(const record& r) {
 
 expected<idempotency_table::verdict> idempotency_table::take(const envelope& request, time_ms now) {
   const key k{request.source, request.destination, request.in_reply_to};
-  const auto hash = blake2b_256({as_byte_view(request.protocol.name), request.body.view()});
+  const auto hash = blake2b_256({as_byte_view(request.protocol.name), split_call(request.body.view()).arguments});
   if (const auto i = entries_.find(k); i != entries_.end()) {
     auto& e = i->second;
     if (e.request != hash)

@@ -6,6 +6,7 @@
 #include "hanse/protocols/routing/group_send.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 #include "hanse/protocols/wire/burst.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
 
 #include <any>
 #include <atomic>
@@ -73,6 +74,8 @@ struct post {
   std::size_t member = 0; ///< the number of its receiver
   identity next_hop = {}; ///< if set, only this node gets the message
   bool dials = true;      ///< false: dropped if there is no link
+
+  bool delays_stop = false; ///< a clean stop waits for its outcome, within stop_patience_ms
 };
 
 /// The outcome of a post, reported once: a reply, a fault, or the acknowledgement of a reliable tell.
@@ -162,6 +165,7 @@ struct engine_entry {
   std::vector<identity> serves = {};      ///< the domains whose messages it takes
   std::function<receiver()> restart = {}; ///< restarts it after an exception; none: it has failed too often
   bool is_leased = false;                 ///< hosted only for as long as other nodes hold its handle (watch_table.hpp)
+  bool reads_call_headers = false;        ///< otherwise the router removes them (protocols/wire/call_header.hpp)
 };
 
 } // namespace hanse

@@ -34,6 +34,10 @@ std::vector<message_id> request_table::all() const {
   return ids;
 }
 
+std::size_t request_table::count_delaying_stop() const {
+  return static_cast<std::size_t>(std::ranges::count_if(requests_, [](auto& r) { return r.second.delays_stop; }));
+}
+
 std::vector<pending_request> request_table::take_retries(time_ms now) {
   std::vector<pending_request> due;
   for (; !retries_.empty() && retries_.front().first <= now; retries_.pop_front())

@@ -19,6 +19,7 @@ struct pending_request {
   time_ms expires_ms = 0;
   bool acknowledgement = false;  ///< done when it is acknowledged; there is no reply
   bool is_patient = false;       ///< see post
+  bool delays_stop = false;      ///< see post
   bool reliable = false;         ///< its stream repeats it until its outcome is known
   bool may_be_handled = false;   ///< reliable: a copy has gone to a link, a carrier or an engine here
   std::uint32_t copies = 0;      ///< reliable: copies that were sent and did not come back as unsent
@@ -41,6 +42,7 @@ public:
   std::vector<message_id> overdue(time_ms now) const;
   void link_up(const identity& node); ///< messages that waited for the link are sent now
   std::vector<message_id> all() const;
+  std::size_t count_delaying_stop() const;
 
   /// The engine was not at the expected node. It may be moving, so the request is sent again later.
   void retry_later(message_id id, time_ms now) { retries_.emplace_back(now + resolve_again_ms, id); }

@@ -35,7 +35,8 @@ std::vector<record> adopt_copy(const std::vector<record>& clock, time_us now) {
 router::router(const key_pair& key, directory_options options, pool_config pool, random_source& random,
                router_observer& observer, time_us now)
     : random_(random), scope_{key.identity(), observer, now}, key_(key), directory_(scope_, std::move(options)),
-      services_(directory_), groups_(scope_, directory_, requests_), pool_(std::move(pool), random), unicast_(random),
+      services_(directory_), groups_(scope_, directory_, requests_), pool_(std::move(pool), random),
+      unicast_(random, {.queue_max = reliable_queue_max, .queue_bytes_max = reliable_queue_bytes_max}),
       started_ms_(now / 1000) {}
 
 std::vector<error> router::restore(const std::vector<record>& records) {
@@ -87,7 +88,7 @@ void router::follow_directory() {
   if (!directory_.take_change()) return;
   for (auto& held : std::exchange(unrouted_, {})) resolve_again(std::move(held));
   for (const auto& engine : watches_.unplaced())
-    if (const auto node = directory_.host_of(engine)) watch_at(engine, node);
+    if (const auto node = reporter_of(engine)) watch_at(engine, node);
 }
 
 std::optional<time_ms> router::next_timer() const {
@@ -164,9 +165,18 @@ void router::wind_down() {
   unicast_.wind_down();
 }
 
-bool router::may_stop() const {
+bool router::may_stop(bool posts_wait) const {
   if (last_.wound_down_ms == 0) return false;
-  return (streams().open == 0 && without_id_.empty()) || scope_.now() >= last_.wound_down_ms + stop_patience_ms;
+  if (scope_.now() >= last_.wound_down_ms + stop_patience_ms) return true;
+  return !posts_wait && streams().open == 0 && without_id_.empty() && undelivered() == 0;
+}
+
+std::size_t router::undelivered() const {
+  const auto counts = [](const envelope& e, std::size_t burst) {
+    return e.kind == message_kind::tell && !e.stream && is_call(e, burst);
+  };
+  const auto without_route = std::ranges::count_if(unrouted_, [&](auto& held) { return counts(held.message, 1); });
+  return requests_.count_delaying_stop() + static_cast<std::size_t>(without_route) + pool_.count_waiting(counts);
 }
 
 void router::stop() {
@@ -285,7 +295,7 @@ void router::retire() {
   for (const auto& e : engines_.all()) advertise_end(e);
 }
 
-expected<engine_entry> router::remove_engine(const identity& engine, const error& reason) {
+expected<engine_entry> router::remove_engine(const identity& engine, const error& reason, bytes exit_reason) {
   if (!engines_.contains(engine)) return error{errc::not_found, "no such engine on this node"};
   // This needs the engine's key, which is removed below. Messages that it has not finished are in doubt.
   run<unicast_effects>([&](auto& fx) {
@@ -299,7 +309,10 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
     watches_.released(engine);
   } else {
     advertise_end(*entry);
-    for (const auto& node : watchers) tell_monitor(node, {engine, reason.code, reason.detail});
+    monitor_message down{.engine = engine, .down = reason.code, .why = reason.detail};
+    if (exit_reason.size() <= exit_reason_size_max) down.exit_reason = std::move(exit_reason);
+    for (const auto& node : watchers) tell_monitor(node, down);
+    watches_.ended(std::move(down));
   }
   directory_.remove_own(engine);
   scope_.out.released.push_back(entry->gateway);
@@ -323,8 +336,20 @@ expected<unit> router::claim(const identity& destination, const std::string& pro
 bool router::watch(const identity& engine) {
   if (!watches_.is_watching()) last_.renewed_ms = scope_.now();
   if (!watches_.watch(engine)) return false;
-  if (const auto node = directory_.host_of(engine); node && !watches_.is_placed(engine, node)) watch_at(engine, node);
+  if (const auto node = reporter_of(engine); node && !watches_.is_placed(engine, node)) watch_at(engine, node);
   return true;
+}
+
+bool router::is_within_reach(const identity& destination) {
+  const auto decided = directory_.decide({destination, {}, {}});
+  if (!decided) return false;
+  return decided->what != route::kind::remote || !decided->by.carrier.empty() || links_.contains(decided->next_hop);
+}
+
+/// The node that hosts a watched engine, or the watched node itself. None if it is unknown.
+identity router::reporter_of(const identity& watched) const {
+  if (const auto host = directory_.host_of(watched)) return host;
+  return directory_.adverts().node(watched) && reads_call_headers(watched) ? watched : identity{};
 }
 
 /// Asks the node that hosts a watched engine to report when the engine is gone.
@@ -333,9 +358,9 @@ void router::watch_at(const identity& engine, const identity& node) {
   tell_monitor(node, {engine});
 }
 
-void router::engine_is_down(const identity& engine, const error& why) {
+void router::engine_is_down(const identity& engine, const error& why, bytes exit_reason) {
   watches_.unwatch(engine);
-  scope_.out.gone.push_back({engine, why});
+  scope_.out.gone.push_back({engine, why, std::move(exit_reason)});
 }
 
 } // namespace hanse

@@ -34,9 +34,12 @@ inline constexpr std::size_t slow_streams_max = 65'536;     ///< streams without
 inline constexpr std::uint32_t router_tend_ms = 1000; ///< how often the router looks for late answers and lost nodes
 inline constexpr std::uint32_t replay_sweep_ms = 10'000;
 inline constexpr std::uint32_t hosting_patience_ms = 2000; ///< wait for engines that ran here before a restart
-inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for engines that are still busy
+inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for busy engines and unsent messages
 inline constexpr std::string_view clock_table = "clock";   ///< holds the lease of message ids and the replay mark
 inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records};
+
+/// Reliable messages that wait for one destination. Their senders get `queue_full` beyond these limits.
+inline constexpr std::size_t reliable_queue_max = 131'072, reliable_queue_bytes_max = 64 * 1024 * 1024;
 
 /// Pings between nodes.
 inline const protocol_id& node_protocol() {
@@ -80,13 +83,16 @@ public:
   void handled(const std::vector<hanse::handled>& done);
   void add_engine(engine_entry e); ///< its advert is among the effects
   void retire();                   ///< advertises that all engines here end; they finish their work
-  /// `reason`: none if it moves away. Error: `not_found`.
-  expected<engine_entry> remove_engine(const identity& engine, const error& reason);
+  /// `reason`: none if it moves away. `exit_reason` is for its watchers; see engine_gone. Error: `not_found`.
+  expected<engine_entry> remove_engine(const identity& engine, const error& reason, bytes exit_reason = {});
   /// As service_table::serve and ::claim. Errors also: `already_exists` (the router speaks it), `bad_value`.
   expected<unit> serve(const std::string& protocol, const receiver& service);
   expected<unit> claim(const identity& destination, const std::string& protocol, const receiver& service);
-  /// Reports an engine_gone when `engine`, which is on another node, is down. Returns false if too many are watched.
+  /// Reports an engine_gone when `engine`, which is on another node or is that node, is down. Returns false if too many
+  /// are watched.
   bool watch(const identity& engine);
+  /// Whether a message to `destination` could leave now, without waiting for an advert or a dial.
+  bool is_within_reach(const identity& destination);
   void release_handle(const identity& engine) {
     watches_.release_handle(engine, scope_.now());
   } ///< this node dropped its last handle
@@ -109,9 +115,12 @@ public:
 
   /// Begins a clean stop: engines get no more reliable messages, but may finish those that they have.
   void wind_down();
-  bool may_stop() const; ///< they have finished, or stop_patience_ms have passed
-  void stop();           ///< answers every post that waits for an answer
-  void close_links();    ///< closes all links and opens no new ones
+  /// Whether they have finished and nothing is undelivered, or stop_patience_ms have passed. `posts_wait`: the caller
+  /// has more for `posted`.
+  bool may_stop(bool posts_wait = false) const;
+  std::size_t undelivered() const; ///< one-way messages of programs that wait for a route, a link or an acknowledgement
+  void stop();                     ///< answers every post that waits for an answer
+  void close_links();              ///< closes all links and opens no new ones
 
   directory& known() noexcept { return directory_; }
   const directory& known() const noexcept { return directory_; }
@@ -166,7 +175,8 @@ private:
   void settle_unheard(message_id id, error why);
   void send_control(const identity& source, const identity& destination, const protocol_id& protocol, bytes body,
                     const transport_preferences& transport = {});
-  void tell_monitor(const identity& node, const monitor_message& m);
+  void tell_monitor(const identity& node, monitor_message m);
+  bool reads_call_headers(const identity& node) const;
   const key_pair* key_of(const identity& source) const;
 
   // router_receive.cpp
@@ -175,6 +185,7 @@ private:
   bool is_from_host(const inbound& in) const;
   void screen(inbound in);
   void dispatch(inbound in);
+  bool remove_header(inbound& in);
   void to_engine(inbound in);
   void to_engine_once(inbound in);
   void note_answer(const post& p);
@@ -204,8 +215,9 @@ private:
   void follow_directory();
   void tend();
   void advertise_end(const engine_entry& e);
+  identity reporter_of(const identity& watched) const;
   void watch_at(const identity& engine, const identity& node);
-  void engine_is_down(const identity& engine, const error& why);
+  void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
   void perform(unicast_effects effects);
   void persist_ids();
   void save(std::vector<record> records, std::function<void()> then);

@@ -44,8 +44,9 @@ bool router::receive_burst(inbound& in) {
   const auto* engine = engines_.find(m.destination);
   if (!engine || services_.claimant(m) || directory_.domain(m.destination) || !negotiate(engine->protocols, m.protocol))
     return false;
+  if (!engine->reads_call_headers && has_call_header(m, in.count)) return false;
   if (!replay_.accept_burst(m.source, m.destination, m.id, in.count, m.expires_ms(), now)) return false;
-  add_to_batch(scope_.out.deliveries, engine->gateway, std::move(in));
+  scope_.deliver(engine->gateway, std::move(in));
   return true;
 }
 
@@ -120,6 +121,15 @@ void router::dispatch(inbound in) {
   if (delivery) handled({{*delivery, errc::none}});
 }
 
+/// Prepares a message for a receiver that does not read call headers. Returns false if it was refused.
+bool router::remove_header(inbound& in) {
+  const auto removed = remove_call_header(in.message);
+  if (removed) return true;
+  if (in.delivery) handled({{*in.delivery, removed.code()}});
+  reject(in, removed.error());
+  return false;
+}
+
 void router::to_engine(inbound in) {
   const auto& m = in.message;
   if (const auto* service = services_.claimant(m)) return to_service(*service, std::move(in));
@@ -136,12 +146,14 @@ void router::to_engine(inbound in) {
   }
   const auto* engine = engines_.find(target);
   if (!engine) return refuse_it({errc::wrong_recipient, "no such engine on this node"}, errc::engine_down);
-  if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
-    return refuse_it(spoken.error(), spoken.code());
+  if (!engine->reads_call_headers && !remove_header(in)) return;
+  if (!engine->reads_call_headers || m.protocol.name != actors_protocol().name)
+    if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
+      return refuse_it(spoken.error(), spoken.code());
   if (m.kind == message_kind::ask && m.in_reply_to != 0 && target == m.destination)
     return to_engine_once(std::move(in));
   scope_.trace(m, "deliver");
-  add_to_batch(scope_.out.deliveries, engine->gateway, std::move(in));
+  scope_.deliver(engine->gateway, std::move(in));
 }
 
 /// Handles a request with an idempotency key. The first one goes to its engine as soon as its record is durable.
@@ -156,7 +168,7 @@ void router::to_engine_once(inbound in) {
       const auto* engine = engines_.find(in.message.destination);
       if (!engine) return reject(in, {errc::engine_down, "the engine has ended"});
       scope_.trace(in.message, "deliver");
-      add_to_batch(scope_.out.deliveries, engine->gateway, std::move(in));
+      scope_.deliver(engine->gateway, std::move(in));
     });
   }
   if (in.delivery) handled({{*in.delivery, errc::none}});
@@ -182,10 +194,13 @@ void router::note_answer(const post& p) {
 
 /// For a service, a reliable message counts as handled when it has been delivered.
 void router::to_service(const receiver& service, inbound in) {
+  const bool is_for_actors =
+      in.message.destination == scope_.self && in.message.protocol.name == actors_protocol().name;
+  if (!is_for_actors && !remove_header(in)) return;
   scope_.trace(in.message, "deliver");
   in.delivery.reset();
   if (const auto link = links_.find(in.peer); link != links_.end()) in.channel = link->second.channel;
-  add_to_batch(scope_.out.deliveries, service, std::move(in));
+  scope_.deliver(service, std::move(in));
 }
 
 /// Handles messages to the node itself: pings, watches, and the protocols of its services.
@@ -198,7 +213,7 @@ void router::to_node(inbound in) {
   if (m.protocol.major != node_protocol().major)
     return reject(in, {errc::unsupported_version, "this node speaks " + to_string(node_protocol())});
   if (m.kind != message_kind::ask) return;
-  msgpack_reader request{m.body.view()};
+  msgpack_reader request{split_call(m.body.view()).arguments};
   request.array_exactly(1);
   const bool is_ping = request.text(8) == "ping";
   if (!request.finish() || !is_ping) return reject(in, {errc::schema_mismatch, "a node answers [\"ping\"]"});
@@ -213,13 +228,16 @@ void router::take_monitor(const inbound& in) {
   if (!said) return scope_.drop(errc::schema_mismatch);
   const auto& engine = said->engine;
   if (said->down != errc::none) {
-    if (watches_.is_placed(engine, from)) engine_is_down(engine, {said->down, said->why}); // only its host may say so
+    if (watches_.is_placed(engine, from)) // only its host may say so
+      engine_is_down(engine, {said->down, said->why}, said->exit_reason);
+  } else if (engine == scope_.self) {
+    return; // the watcher notices by its link when this node is gone
   } else if (said->unwatch) {
     watches_.remove_watcher(engine, from, scope_.now());
   } else if (engines_.contains(engine) || is_expected(engine)) {
     if (!watches_.add_watcher(engine, directory_.account_of(from), scope_.now())) scope_.drop(errc::table_full);
   } else if (!watches_.is_released(engine)) { // the next advert of a released engine tells the watcher
-    tell_monitor(from, {engine, errc::engine_down});
+    tell_monitor(from, watches_.end_of(engine));
   }
 }
 

@@ -62,6 +62,13 @@ struct peer_change {
 struct engine_gone {
   identity engine;
   error why;
+  bytes exit_reason = {}; ///< of its actor, as its node has encoded it; empty if unknown
+};
+
+/// Deliveries, and the answers that follow them.
+struct delivery_round {
+  std::vector<std::pair<receiver, std::vector<inbound>>> deliveries;
+  std::vector<std::pair<receiver, std::vector<answer>>> answers;
 };
 
 /// What the caller must do after an input, in this order.
@@ -74,6 +81,7 @@ struct router_effects {
   std::vector<pool_effects::dial_request> dial;
   std::vector<pool_effects::dial_failure> not_dialled;               ///< for the log
   std::vector<peer_change> peers;                                    ///< for services
+  std::vector<delivery_round> earlier;                               ///< only between typed actors
   std::vector<std::pair<receiver, std::vector<inbound>>> deliveries; ///< to gateways and services
   std::vector<std::pair<receiver, std::vector<answer>>> answers;
   std::vector<engine_gone> gone;
@@ -133,6 +141,13 @@ struct router_scope {
   }
   void trace(const envelope& e, std::string_view event) {
     if (e.trace) observer.traced(e, event, {});
+  }
+
+  /// A message of a typed actor does not overtake an answer that came before it.
+  void deliver(const receiver& to, inbound in) {
+    if (!out.answers.empty() && has_call_header(in.message, in.count))
+      out.earlier.push_back({std::exchange(out.deliveries, {}), std::exchange(out.answers, {})});
+    add_to_batch(out.deliveries, to, std::move(in));
   }
 
   void answer_to(const receiver& who, answer a) {

@@ -40,6 +40,7 @@ bool router::post_burst(post& p) {
   if (!decided || decided->what != route::kind::remote || !decided->by.carrier.empty() ||
       !links_.contains(decided->next_hop))
     return false;
+  if (!reads_call_headers(decided->next_hop) && has_call_header(e, p.count)) return false;
   const auto first = clock_.next(scope_.now_us);
   if (!first) return false;
   for (std::size_t i = 1; i < p.count; ++i) // at the same time, ids are consecutive
@@ -54,7 +55,7 @@ bool router::post_burst(post& p) {
 /// Assigns the message its id. Messages wait until the first lease of ids is durable.
 void router::accept(post p) {
   if (!key_of(p.message.source)) {
-    scope_.drop(errc::not_hosted);
+    scope_.observer.dropped(&p.message, errc::not_hosted);
     return fail_post(p, {errc::engine_down, "the sending engine is not on this node"});
   }
   if (const auto id = clock_.next(scope_.now_us)) {
@@ -62,7 +63,7 @@ void router::accept(post p) {
     return admit(std::move(p));
   }
   if (without_id_.size() < unresolved_posts_max) return without_id_.push_back(std::move(p));
-  scope_.drop(errc::queue_full);
+  scope_.observer.dropped(&p.message, errc::queue_full);
   fail_post(p, {errc::queue_full, "the node has no ids yet"});
 }
 
@@ -71,7 +72,7 @@ void router::admit(post p) {
   e.sent_ms = scope_.now();
   if (p.traced && !e.trace) random_.fill(e.trace.bytes);
   if (const auto fine = check_post(e); !fine) {
-    scope_.drop(fine.error());
+    scope_.observer.dropped(&e, fine.error());
     return fail_post(p, fine.error());
   }
   const bool spreads = e.destination.kind() == identity_kind::composite || directory_.domain(e.destination);
@@ -90,6 +91,7 @@ void router::admit(post p) {
     r.expires_ms = e.expires_ms();
     r.acknowledgement = e.kind != message_kind::ask;
     r.is_patient = p.is_patient;
+    r.delays_stop = p.delays_stop;
     r.reliable = p.reliable;
     r.group = p.group;
     r.member = p.member;
@@ -119,8 +121,10 @@ bool router::is_handed_over(const envelope& e) {
 
 void router::start_group(post p) {
   scope_.trace(p.message, "post");
-  if (const auto started = groups_.start(p); !started) {
-    scope_.drop(started.error());
+  auto started = remove_call_header(p.message); // members must give equal answers, whichever version they run
+  if (started) started = groups_.start(p);
+  if (!started) {
+    scope_.observer.dropped(&p.message, started.error());
     return fail_post(p, started.error());
   }
   send_copies();
@@ -258,6 +262,12 @@ std::optional<outbound> router::make_outbound(const identity& node, envelope e, 
     refuse(e, {errc::engine_down, "the sending engine is not on this node"});
     return std::nullopt;
   }
+  if (e.kind != message_kind::reply && has_call_header(e) && !reads_call_headers(node)) {
+    if (const auto removed = remove_call_header(e); !removed) {
+      refuse(e, removed.error());
+      return std::nullopt;
+    }
+  }
   if (auto* r = requests_.find(e.id)) {
     r->handed_to = node;
     r->may_be_handled |= leaves;
@@ -351,8 +361,17 @@ void router::send_control(const identity& source, const identity& destination, c
   accept(std::move(p));
 }
 
-void router::tell_monitor(const identity& node, const monitor_message& m) {
+void router::tell_monitor(const identity& node, monitor_message m) {
+  if (!m.exit_reason.empty() && !reads_call_headers(node)) m.exit_reason.clear();
   send_control(scope_.self, node, monitor_protocol(), encode(m));
+}
+
+/// A node without an advert is only addressed by references, which it would not have given out otherwise.
+bool router::reads_call_headers(const identity& node) const {
+  const auto* advert = directory_.adverts().node(node);
+  if (!advert) return true;
+  const auto& spoken = advert->value.protocols;
+  return std::ranges::find(spoken, actors_protocol().name, &protocol_id::name) != spoken.end();
 }
 
 } // namespace hanse

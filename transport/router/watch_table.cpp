@@ -2,29 +2,33 @@
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+#include <algorithm>
+
 namespace hanse {
 
 bytes encode(const monitor_message& m) {
   if (m.down == errc::none) return internal::encode_array(m.unwatch ? "unwatch" : "watch", m.engine);
   const auto why = std::string_view{m.why}.substr(0, fault_detail_size_max); // may be cut within a character
-  return internal::encode_array("down", m.engine, m.down, as_byte_view(why));
+  if (m.exit_reason.empty()) return internal::encode_array("down", m.engine, m.down, as_byte_view(why));
+  return internal::encode_array("down", m.engine, m.down, as_byte_view(why), byte_view{m.exit_reason});
 }
 
 expected<monitor_message> decode_monitor_message(byte_view body) {
   msgpack_reader in{body};
   monitor_message m;
-  const auto count = in.array(4);
+  const auto count = in.array(5);
   const auto what = in.text(8);
   const auto engine = identity::decode(in.blob_exactly(identity::size_bytes));
-  if (count == 4) {
+  if (count >= 4) {
     const auto code = static_cast<std::uint8_t>(in.unsigned_integer(UINT8_MAX));
     m.down = is_known_errc(code) && code != 0 ? static_cast<errc>(code) : errc::engine_down;
     m.why = as_text(in.blob(fault_detail_size_max));
+    if (count == 5) m.exit_reason = to_bytes(in.blob(exit_reason_size_max));
   }
   HANSE_CHECK(in.finish());
   if (!engine) return engine.error();
   m.unwatch = what == "unwatch";
-  if (count == 4 ? what != "down" : what != "watch" && !m.unwatch) return errc::schema_mismatch;
+  if (count >= 4 ? what != "down" : what != "watch" && !m.unwatch) return errc::schema_mismatch;
   m.engine = *engine;
   return m;
 }
@@ -111,6 +115,21 @@ std::set<identity> watch_table::take_watchers(const identity& engine) {
   if (!found) return {};
   for (const auto& node : found.mapped()) shares_.give_back(node);
   return std::move(found.mapped());
+}
+
+void watch_table::hosted(const identity& engine) {
+  released_.erase(engine);
+  std::erase_if(recent_ends_, [&engine](const auto& down) { return down.engine == engine; });
+}
+
+void watch_table::ended(monitor_message down) {
+  if (recent_ends_.size() == recent_ends_max) recent_ends_.pop_front();
+  recent_ends_.push_back(std::move(down));
+}
+
+monitor_message watch_table::end_of(const identity& engine) const {
+  const auto known = std::ranges::find(recent_ends_, engine, &monitor_message::engine);
+  return known != recent_ends_.end() ? *known : monitor_message{engine, errc::engine_down};
 }
 
 void watch_table::released(const identity& engine) {

@@ -4,14 +4,17 @@
 
 #include "hanse/protocols/wire/quota.hpp"
 
+#include <deque>
 #include <map>
 #include <set>
 #include <variant>
 
 namespace hanse {
 
-inline constexpr std::size_t watches_max = 65'536;   ///< engines watched, in each direction
-inline constexpr std::size_t released_max = 65'536;  ///< engines remembered to have moved away
+inline constexpr std::size_t watches_max = 65'536;  ///< engines watched, in each direction
+inline constexpr std::size_t released_max = 65'536; ///< engines remembered to have moved away
+inline constexpr std::size_t recent_ends_max = 256; ///< ends of engines that are remembered for late watchers
+inline constexpr std::size_t exit_reason_size_max = 16 * 1024; ///< bytes
 inline constexpr std::uint32_t down_after_ms = 3000; ///< a node without a link for this long is down, with its engines
 
 /// An engine that is hosted only because its handle was sent ends when no node has watched it for this long. Nodes
@@ -30,6 +33,7 @@ struct monitor_message {
   errc down = errc::none; ///< none: watch it, or unwatch it
   std::string why = {};   ///< why it is down; at most fault_detail_size_max bytes
   bool unwatch = false;
+  bytes exit_reason = {}; ///< see engine_gone; only for nodes that speak actors_protocol
 };
 bytes encode(const monitor_message& m);
 expected<monitor_message>
@@ -61,7 +65,9 @@ public:
   void remove_watcher(const identity& engine, const identity& node, time_ms now);
   std::set<identity> take_watchers(const identity& engine);
   void released(const identity& engine); ///< it moved away: its next advert tells its watchers
-  void hosted(const identity& engine) { released_.erase(engine); }
+  void hosted(const identity& engine);
+  void ended(monitor_message down);
+  monitor_message end_of(const identity& engine) const; ///< for a watcher that comes after the end
   bool is_released(const identity& engine) const { return released_.contains(engine); }
 
   // --- engines that are hosted only because their handles were sent ---
@@ -80,6 +86,7 @@ private:
   quota<> shares_{watches_max};                     ///< of watchers_
   std::map<identity, time_ms> leases_;              ///< engine here -> when it ends
   std::set<identity> released_;
+  std::deque<monitor_message> recent_ends_;
 };
 
 } // namespace hanse

@@ -1,6 +1,10 @@
 # A project that has Hanse as a part of itself, by FetchContent. HANSE is the folder of Hanse's sources.
 cmake_minimum_required(VERSION 3.25)
 project(host LANGUAGES CXX)
+if(BUNDLES_CAF)
+  add_library(own_caf INTERFACE)
+  add_library(CAF::core ALIAS own_caf)
+endif()
 include(FetchContent)
 FetchContent_Declare(hanse SOURCE_DIR ${HANSE})
 FetchContent_MakeAvailable(hanse)

@@ -1,0 +1,414 @@
+// Reads message bodies (body.hpp), which other nodes have written.
+#include "hanse/actors/engine/internal/handle_scope.hpp"
+#include "hanse/actors/engine/internal/inspected_object.hpp"
+#include "hanse/actors/engine/internal/type_names.hpp"
+
+#include <caf/detail/message_data.hpp>
+
+#include <cmath>
+#include <cstdlib>
+#include <cstring>
+#include <limits>
+#include <list>
+#include <map>
+
+namespace hanse {
+namespace {
+
+/// Structs inside of each other that are given by the names of their fields. Each level reads its bytes once more.
+constexpr std::size_t named_struct_depth_max = 32;
+constexpr std::size_t message_types_max = 1024; ///< of a caf::message inside of a body
+
+/// Whether `type` is an enum of one byte with the value `code`. CAF prints the code of an error as a value of its
+/// category, so any other category would make it read foreign memory.
+bool is_error_category(caf::type_id_t type, std::uint8_t code) {
+  const auto& functions = *internal::functions_of(type);
+  const auto takes = [&functions](std::uint16_t number) {
+    internal::any_value value{functions};
+    const auto load = [&](caf::deserializer& f, std::size_t&) { return functions.load(f, value.get()); };
+    return internal::read_body(*encode_body(number), 1, load).has_value();
+  };
+  return functions.padded_size <= sizeof(std::max_align_t) && takes(code) && !takes(256);
+}
+
+/// Reads untrusted bytes. Returns false at the first mismatch, and sets the reader's error.
+class body_loader final : public caf::deserializer {
+public:
+  using byte_type = compat::byte_type;
+  using string_view_type = compat::string_view_type;
+
+  body_loader(byte_view body, std::size_t arguments) : body_(body, message_size_max) {
+    body_.allow_arguments();
+    body_.array_exactly(arguments);
+  }
+
+  msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
+
+  /// `complete`: every argument was read.
+  expected<unit> finish(bool complete, std::size_t read) {
+    const bool is_refused = !complete && in().good();
+    if (is_refused) in().fail({errc::bad_value, "its type refuses the value: " + to_string(get_error())});
+    auto done = in().finish();
+    if (done || complete || (read == 0 && !is_refused && done.error().detail.empty())) return done;
+    return error{done.error().code, "argument " + std::to_string(read + 1) + ": " + to_string(done.error())};
+  }
+
+  bool read_handle(caf::strong_actor_ptr& x, const engine_interface* interface) {
+    actor_address address;
+    if (in().peek() != token_kind::array) {
+      if (!in().nil()) internal::read_identity(in(), address.at);
+    } else if (const auto count = in().array(2); count == 2) {
+      internal::read_identity(in(), address.at);
+      std::ranges::copy(in().blob_exactly(address.ref.bytes.size()), address.ref.bytes.begin());
+    } else if (count != 0) {
+      in().fail(errc::bad_value);
+    }
+    if (!in().good() || !address.at) return in().good();
+    auto handle = internal::scoped_node::handle_of(address, interface);
+    if (!handle) return refuse(handle.error());
+    x = std::move(*handle);
+    return true;
+  }
+
+  bool fetch_next_object_type(caf::type_id_t&) override {
+    return refuse({errc::bad_type, "a type that says itself what it is"});
+  }
+  bool begin_object(caf::type_id_t type, string_view_type name) override {
+    const bool is_argument = objects_.empty() && lists_.empty();
+    if (type == caf::type_id_v<caf::strong_actor_ptr> && !begin_handle()) return false;
+    auto& begun = objects_.emplace_back();
+    begun.type = type;
+    begun.name = compat::to_std(name);
+    if (in().peek() == token_kind::map) return read_named_fields(begun);
+    if (is_argument && in().peek() == token_kind::text) { // an atom
+      if (in().text(256) != internal::short_name(begun.name)) in().fail(errc::schema_mismatch);
+    } else {
+      begun.fields = in().array(codec_tokens_max);
+      if (is_argument && begun.fields == 0) in().fail(errc::schema_mismatch);
+    }
+    return in().good();
+  }
+  bool end_object() override {
+    const auto& ended = objects_.back();
+    if (ended.named && !ended.named->empty())
+      in().fail({errc::schema_mismatch, "there is no field \"" + std::string{ended.named->begin()->first} + '"'});
+    if (ended.fields != 0 || (ended.named && ended.field.empty())) in().fail(errc::schema_mismatch);
+    const bool is_handle = ended.type == caf::type_id_v<caf::strong_actor_ptr>;
+    objects_.pop_back();
+    return is_handle ? end_detour() : in().good();
+  }
+  bool begin_field(string_view_type name) override { return enter_field(compat::to_std(name), false); }
+  bool begin_field(string_view_type name, bool& is_present) override {
+    if (!enter_field(compat::to_std(name), true)) return false;
+    is_present = !in().nil();
+    return in().good();
+  }
+  bool begin_field(string_view_type name, caf::span<const caf::type_id_t> types, size_t& index) override {
+    return begin_field(name) && read_alternative(types, index);
+  }
+  bool begin_field(string_view_type name, bool& is_present, caf::span<const caf::type_id_t> types,
+                   size_t& index) override {
+    return begin_field(name, is_present) && (!is_present || read_alternative(types, index));
+  }
+  bool end_field() override {
+    auto& within = objects_.back();
+    if (within.type == caf::type_id_v<caf::message>) {
+      if (within.field == "values" && within.types.empty())
+        in().array_exactly(0); // CAF writes it, but does not read it
+      if (within.field == "types")
+        if (const auto kept = internal::keep_types(within.types); !kept) return refuse(kept.error());
+    }
+    return within.named ? end_detour() : in().good();
+  }
+  bool begin_tuple(size_t size) override {
+    const bool is_entry = size == 2 && !lists_.empty() && lists_.back() == list{list::map, objects_.size()};
+    if (!is_entry) in().array_exactly(size);
+    lists_.push_back({list::array, objects_.size()});
+    return in().good();
+  }
+  bool end_tuple() override { return end_sequence(); }
+  bool begin_sequence(size_t& size) override {
+    const auto next = in().peek();
+    if (next == token_kind::blob) begin_byte_list();
+    lists_.push_back({next == token_kind::map    ? list::map
+                      : next == token_kind::blob ? list::binary
+                                                 : list::array,
+                      objects_.size()});
+    // The reader limits the size to the remaining bytes.
+    size = next == token_kind::map ? in().map(arguments_tokens_max) : in().array(arguments_tokens_max);
+    if (size > message_types_max && internal::type_id_role(objects_) == internal::type_role::of_message)
+      in().fail(errc::too_long);
+    return in().good();
+  }
+  bool end_sequence() override {
+    const auto ended = lists_.back().form;
+    lists_.pop_back();
+    return ended != list::binary || end_detour();
+  }
+
+  bool value(byte_type& x) override {
+    x = static_cast<byte_type>(in().unsigned_integer(255));
+    return in().good();
+  }
+  bool value(bool& x) override { return x = in().boolean(), in().good(); }
+  bool value(int8_t& x) override { return number(x); }
+  bool value(uint8_t& x) override {
+    x = last_byte_ = static_cast<uint8_t>(in().unsigned_integer(255));
+    return in().good();
+  }
+  bool value(int16_t& x) override { return number(x); }
+  bool value(uint16_t& x) override {
+    const auto role = internal::type_id_role(objects_);
+    return role == internal::type_role::none ? number(x) : read_type(x, role);
+  }
+  bool value(int32_t& x) override { return number(x); }
+  bool value(uint32_t& x) override { return number(x); }
+  bool value(int64_t& x) override { return number(x); }
+  bool value(uint64_t& x) override { return number(x); }
+  bool value(float& x) override {
+    double wide = 0;
+    if (!value(wide)) return false;
+    if (std::isfinite(wide) && std::abs(wide) > std::numeric_limits<float>::max())
+      return refuse({errc::bad_value, "the number is too large for a float"});
+    x = static_cast<float>(wide);
+    return true;
+  }
+  bool value(double& x) override {
+    const auto next = in().peek();
+    if (next != token_kind::unsigned_integer && next != token_kind::negative_integer)
+      return x = in().real(), in().good();
+    std::int64_t whole = 0; // JSON users write 3 where 3.0 is meant
+    if (!number(whole)) return false;
+    x = static_cast<double>(whole);
+    return (x < 0x1p63 && static_cast<std::int64_t>(x) == whole) ||
+           refuse({errc::bad_value, "a double cannot hold this integer exactly"});
+  }
+  bool value(long double& x) override {
+    if (in().peek() != token_kind::text) {
+      double narrow = 0;
+      const bool is_read = value(narrow);
+      x = narrow;
+      return is_read;
+    }
+    const std::string text{in().text(64)};
+    char* end = nullptr;
+    x = std::strtold(text.c_str(), &end);
+    if (text.empty() || end != text.c_str() + text.size()) in().fail(errc::bad_value);
+    return in().good();
+  }
+  bool value(std::string& x) override {
+    if (in().peek() != token_kind::blob) return x = in().text(message_size_max), in().good();
+    x = as_text(in().blob(message_size_max));
+    if (is_utf8(x)) in().fail(errc::bad_type); // only other strings travel as binary
+    return in().good();
+  }
+  bool value(std::u16string& x) override { return code_units<std::uint16_t>(x); }
+  bool value(std::u32string& x) override { return code_units<std::uint32_t>(x); }
+  bool value(caf::span<byte_type> x) override {
+    bytes buffer;
+    const auto data = internal::read_bytes(in(), buffer);
+    if (data.size() != x.size()) in().fail(errc::bad_value);
+    if (in().good() && !data.empty()) std::memcpy(x.data(), data.data(), data.size());
+    return in().good();
+  }
+
+private:
+  struct object : internal::inspected_object {
+    std::size_t fields = 0;                                     ///< that remain in its array
+    std::optional<std::map<std::string_view, byte_view>> named; ///< the remaining fields, if it came as a map
+    std::vector<caf::type_id_t> types;                          ///< of a caf::message
+  };
+  struct list {
+    enum { array, map, binary } form;
+    std::size_t objects; ///< that were open when it began
+    bool operator==(const list&) const = default;
+  };
+  /// Bytes that are read in place of the body for a while.
+  struct detour {
+    explicit detour(byte_view part) : in(part, SIZE_MAX) { in.allow_arguments(); }
+    explicit detour(bytes made) : buffer(std::move(made)), in(buffer, SIZE_MAX) { in.allow_arguments(); }
+    bytes buffer;
+    msgpack_reader in;
+  };
+
+  bool refuse(error why) {
+    in().fail(std::move(why));
+    return false;
+  }
+
+  bool end_detour() {
+    const auto done = in().finish();
+    detours_.pop_back();
+    return done || refuse(done.error());
+  }
+
+  /// CAF reads a handle as an id and a node, and looks the id up in its registry. So the handle is put there.
+  bool begin_handle() {
+    caf::strong_actor_ptr handle;
+    if (!read_handle(handle, nullptr)) return false;
+    auto* system = internal::scoped_node::system();
+    if (!system) return refuse({errc::bad_type, "a handle outside of a node"});
+    context_ = compat::inspector_context(*system);
+    auto fields = encode_body(handle ? internal::scoped_node::put_in_registry(handle) : 0, system->node());
+    if (!fields) return refuse(fields.error());
+    detours_.emplace_back(std::move(*fields));
+    return true;
+  }
+
+  /// CAF reads bytes one by one where the program's type ids were registered without body.hpp.
+  void begin_byte_list() {
+    const auto data = in().blob(arguments_tokens_max - 1);
+    if (!in().good()) return;
+    msgpack_writer numbers;
+    numbers.array(data.size());
+    for (const auto byte : data) numbers.unsigned_integer(std::to_integer<std::uint8_t>(byte));
+    detours_.emplace_back(std::move(numbers).take());
+  }
+
+  bool read_named_fields(object& begun) {
+    if (detours_.size() >= named_struct_depth_max) return refuse(errc::too_deep);
+    auto& fields = begun.named.emplace();
+    for (auto left = in().map(UINT16_MAX); left > 0 && in().good(); --left) {
+      const auto name = in().text(256);
+      fields[name] = in().raw();
+    }
+    return in().good();
+  }
+
+  bool enter_field(std::string_view name, bool is_optional) {
+    auto& within = objects_.back();
+    within.field = name;
+    if (!within.named) {
+      if (within.fields-- == 0) in().fail(errc::schema_mismatch);
+      return in().good();
+    }
+    const auto given = within.named->extract(name);
+    if (!given && !is_optional)
+      return refuse({errc::schema_mismatch, "the field \"" + std::string{name} + "\" is missing"});
+    static constexpr std::array nil{std::byte{0xc0}};
+    detours_.emplace_back(given ? given.mapped() : byte_view{nil});
+    return true;
+  }
+
+  template <class T>
+  bool number(T& x) {
+    if (!lists_.empty() && lists_.back().form == list::binary) return refuse(errc::bad_type);
+    if constexpr (std::is_signed_v<T>) {
+      const auto wide = in().integer();
+      if (wide < std::numeric_limits<T>::min() || wide > std::numeric_limits<T>::max()) in().fail(errc::bad_value);
+      x = static_cast<T>(wide);
+    } else {
+      x = static_cast<T>(in().unsigned_integer(std::numeric_limits<T>::max()));
+    }
+    return in().good();
+  }
+
+  template <class Unit, class Text>
+  bool code_units(Text& text) {
+    text.resize(in().array(arguments_tokens_max));
+    for (auto& c : text) c = static_cast<Unit>(in().unsigned_integer(std::numeric_limits<Unit>::max()));
+    return in().good();
+  }
+
+  bool read_type(caf::type_id_t& x, internal::type_role role) {
+    const auto name = in().text(call_types_size_max);
+    if (!in().good()) return false;
+    x = caf::invalid_type_id;
+    if (name.empty() && objects_.back().name == "caf::stream") return true; // a default-constructed one
+    const auto type = internal::type_named(name);
+    if (!type) return refuse(type.error());
+    if (role == internal::type_role::of_error && !is_error_category(*type, last_byte_))
+      return refuse({errc::bad_value, "no error of " + std::string{name} + " has this code"});
+    if (role == internal::type_role::of_message) objects_.back().types.push_back(*type);
+    x = *type;
+    return true;
+  }
+
+  bool read_alternative(caf::span<const caf::type_id_t> types, size_t& index) {
+    in().array_exactly(2);
+    const auto name = in().text(256);
+    for (index = 0; index < types.size(); ++index)
+      if (compat::type_name(types[index]) == name) return in().good();
+    return refuse({errc::bad_value, "no such alternative"});
+  }
+
+  msgpack_reader body_;
+  std::list<detour> detours_;
+  std::vector<object> objects_;
+  std::vector<list> lists_;
+  std::uint8_t last_byte_ = 0; ///< the code of an error, when its category is read
+};
+
+} // namespace
+
+msgpack_reader* internal::reader_of(caf::deserializer& f) noexcept {
+  return typeid(f) == typeid(body_loader) ? &static_cast<body_loader&>(f).in() : nullptr;
+}
+
+bool internal::read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const engine_interface* interface) {
+  return static_cast<body_loader&>(f).read_handle(x, interface);
+}
+
+expected<unit> internal::read_body(byte_view body, std::size_t arguments,
+                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read) {
+  body_loader f{body, arguments};
+  std::size_t done = 0;
+  try {
+    const bool complete = f.in().good() && read(f, done);
+    return f.finish(complete, done);
+  } catch (const std::exception& e) {
+    return error{errc::bad_value, "argument " + std::to_string(done + 1) + ": its inspect() threw: " + e.what()};
+  }
+}
+
+bool internal::read_identity(msgpack_reader& in, identity& x) {
+  auto read = in.peek() == token_kind::text ? identity::parse(in.text(128))
+                                            : identity::decode(in.blob_exactly(identity::size_bytes));
+  if (read)
+    x = *read;
+  else
+    in.fail(read.error());
+  return in.good();
+}
+
+byte_view internal::read_bytes(msgpack_reader& in, bytes& buffer) {
+  const auto next = in.peek();
+  if (next == token_kind::array) {
+    buffer.resize(in.array(arguments_tokens_max));
+    for (auto& byte : buffer) byte = static_cast<std::byte>(in.unsigned_integer(255));
+    return buffer;
+  }
+  if (next != token_kind::text) return in.blob(message_size_max);
+  const auto text = in.text(message_size_max);
+  auto data = text.starts_with("0x") ? from_hex(text.substr(2)) : errc::bad_type;
+  if (data)
+    buffer = std::move(*data);
+  else
+    in.fail(errc::bad_type);
+  return buffer;
+}
+
+expected<caf::message> decode_message(caf::type_id_list types, byte_view body, std::size_t* fitting) {
+  caf::message result;
+  HANSE_CHECK(internal::read_body(body, types.size(), [&](caf::deserializer& f, std::size_t& read) {
+    if (types.empty()) return true;
+    auto data = caf::detail::message_data::make_uninitialized(types);
+    auto* at = data->storage();
+    for (auto type : types) {
+      auto& functions = caf::detail::global_meta_objects()[type];
+      functions.default_construct(at);
+      data->inc_constructed_elements();
+      bool is_read = type == caf::type_id_v<caf::byte_buffer> ? f.apply(*reinterpret_cast<caf::byte_buffer*>(at))
+                                                              : functions.load(f, at);
+      if (!is_read) return false;
+      at += functions.padded_size;
+      ++read;
+      if (fitting) *fitting = read;
+    }
+    result = caf::message{caf::message::data_ptr{data.release(), false}};
+    return true;
+  }));
+  return result;
+}
+
+} // namespace hanse

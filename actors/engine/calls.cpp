@@ -1,0 +1,244 @@
+// See internal/calls.hpp.
+#include "hanse/actors/engine/internal/calls.hpp"
+
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/engine/internal/handle_scope.hpp"
+#include "hanse/actors/engine/internal/type_names.hpp"
+
+#include <algorithm>
+#include <cctype>
+
+namespace hanse {
+namespace {
+
+using internal::decoded_call;
+
+constexpr std::string_view name_prefix = "h:";
+constexpr std::size_t error_size_max =
+    12 * 1024; ///< bytes of an encoded context; a larger one arrives as its beginning
+
+std::uint32_t fnv1a(std::string_view text) {
+  std::uint32_t hash = 2'166'136'261;
+  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 16'777'619;
+  return hash;
+}
+
+bool is_number_type(std::string_view name) {
+  if (name.starts_with('u')) name.remove_prefix(1);
+  constexpr std::array<std::string_view, 6> numbers{"int8_t", "int16_t", "int32_t", "int64_t", "float", "double"};
+  return std::ranges::find(numbers, name) != numbers.end();
+}
+
+/// The same names without namespaces, and with '#' for each type of numbers.
+std::string loosened(std::string_view names) {
+  std::string loose;
+  while (!names.empty()) {
+    const auto end = std::ranges::find_if(names, [](unsigned char c) { return !std::isalnum(c) && c != '_'; });
+    const auto word = names.substr(0, std::max<std::size_t>(1, end - names.begin()));
+    names.remove_prefix(word.size());
+    if (names.starts_with("::"))
+      names.remove_prefix(2);
+    else if (word != ":")
+      loose += is_number_type(word) ? "#" : word;
+  }
+  return loose;
+}
+
+expected<bytes> encode_default(const caf::detail::meta_object& type) {
+  internal::any_value value{type};
+  return internal::write_body(1, [&](caf::serializer& f) { return type.save(f, value.get()); });
+}
+
+/// How an argument looks in a body, as far as its type tells: a number, any text, or the text of one atom.
+struct argument_form {
+  enum { unknown, number, text, atom } kind = unknown;
+  std::string_view atom_name = {};
+
+  explicit argument_form(caf::type_id_t type) {
+    const auto* functions = internal::functions_of(type);
+    if (!functions) return;
+    const auto name = compat::type_name(type);
+    if (is_number_type(name)) kind = number;
+    if (type == caf::type_id_v<std::string>) kind = text;
+    if (!name.ends_with("_atom")) return;
+    atom_name = internal::short_name(name);
+    if (const auto body = encode_default(*functions); body && *body == *encode_body(std::string{atom_name}))
+      kind = atom;
+  }
+
+  bool excludes(const argument_form& other) const {
+    if (kind == unknown || other.kind == unknown) return false;
+    if (kind == atom && other.kind == atom) return atom_name != other.atom_name;
+    return (kind == number) != (other.kind == number);
+  }
+};
+
+struct named_body {
+  std::string_view name;
+  byte_view arguments;
+};
+
+/// Reads [binary "h:NAME", [arguments…]].
+std::optional<named_body> as_named(byte_view body) {
+  if (body.size() < 6 || body[0] != std::byte{0x92}) return std::nullopt;
+  msgpack_reader in{body.subspan(1), message_size_max};
+  if (in.peek() != token_kind::blob) return std::nullopt;
+  const auto name = in.blob(call_types_size_max);
+  if (!as_text(name).starts_with(name_prefix) || in.peek() != token_kind::array) return std::nullopt;
+  const auto arguments = body.subspan(static_cast<std::size_t>(name.data() - body.data()) + name.size());
+  return named_body{as_text(name).substr(name_prefix.size()), arguments};
+}
+
+bytes with_name(std::string_view name, byte_view arguments) {
+  msgpack_writer out;
+  out.array(2);
+  out.blob(as_byte_view(std::string{name_prefix} += name));
+  out.raw(arguments);
+  return std::move(out).take();
+}
+
+void list_handler(std::string& list, const handler_types& h) {
+  list += (list.empty() ? "\"" : ", \"") + internal::names_of(h.arguments, ",") + '"';
+}
+
+/// Decodes the body for the one candidate that it fits.
+template <class Predicate>
+expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, byte_view body,
+                                       Predicate is_candidate) {
+  constexpr std::string_view none_fits = "no handler of the engine takes this body";
+  error closest{errc::schema_mismatch, std::string{none_fits}};
+  std::optional<std::size_t> most;
+  std::optional<decoded_call> found;
+  std::string fitting_handlers;
+  for (const auto& h : handlers) {
+    if (!is_candidate(h) || (found && !h.has_lookalike)) continue;
+    std::size_t fitting = 0;
+    auto content = decode_message(h.arguments, body, &fitting);
+    if (content && !found) {
+      found = {std::move(*content), &h};
+      if (!h.has_lookalike) break;
+    } else if (content) {
+      if (fitting_handlers.empty()) list_handler(fitting_handlers, *found->handler);
+      list_handler(fitting_handlers, h);
+    } else if (!content.error().detail.empty() && (!most || fitting > *most)) {
+      most = fitting;
+      closest.detail = std::string{none_fits} + ": " + content.error().detail;
+    }
+  }
+  if (!fitting_handlers.empty())
+    return error{errc::schema_mismatch, "the body fits several handlers; choose one with --handler in the shell, or "
+                                        "handler= in Python: " +
+                                            fitting_handlers};
+  if (!found) return closest;
+  return std::move(*found);
+}
+
+expected<decoded_call> decode_for_name(std::span<const handler_types> handlers, byte_view body, std::uint64_t name) {
+  if (name == 0) return decode_only_fit(handlers, body, [](const handler_types&) { return true; });
+  const auto is_exact = [name](const handler_types& h) { return h.name == name; };
+  if (std::ranges::any_of(handlers, is_exact)) return decode_only_fit(handlers, body, is_exact);
+  const auto is_alike = [name](const handler_types& h) { return (h.name & UINT32_MAX) == (name & UINT32_MAX); };
+  if (std::ranges::any_of(handlers, is_alike)) return decode_only_fit(handlers, body, is_alike);
+  std::string all;
+  for (const auto& h : handlers) list_handler(all, h);
+  return error{errc::schema_mismatch, "the engine has no handler for the types that the caller sent; it has " + all};
+}
+
+} // namespace
+
+std::uint64_t internal::handler_name(std::string_view type_names) {
+  std::string names;
+  for (const char c : type_names)
+    if (c != ' ') names += c == ';' ? ',' : c;
+  return std::uint64_t{fnv1a(names)} << 32 | fnv1a(loosened(names));
+}
+
+void internal::describe(std::span<handler_types> handlers) {
+  std::vector<std::vector<argument_form>> forms;
+  for (auto& h : handlers) {
+    h.name = handler_name(names_of(h.arguments, ","));
+    h.has_lookalike = false;
+    forms.emplace_back(h.arguments.begin(), h.arguments.end());
+  }
+  const auto may_be_alike = [](const argument_form& a, const argument_form& b) { return !a.excludes(b); };
+  for (std::size_t i = 0; i < handlers.size(); ++i)
+    for (std::size_t k = 0; k < i; ++k)
+      if (std::ranges::equal(forms[i], forms[k], may_be_alike))
+        handlers[i].has_lookalike = handlers[k].has_lookalike = true;
+}
+
+expected<decoded_call> internal::decode_call(std::span<const handler_types> handlers, byte_view body,
+                                             std::uint64_t name) {
+  const auto named = as_named(body);
+  if (!named) return decode_for_name(handlers, body, name);
+  auto call = decode_for_name(handlers, named->arguments, named->name.empty() ? name : handler_name(named->name));
+  if (call) return call;
+  auto plain = decode_for_name(handlers, body, name); // arguments that happen to look like a name
+  return plain ? plain : call;
+}
+
+expected<caf::message> decode_message(std::span<const handler_types> handlers, byte_view body) {
+  HANSE_TRY(auto call, internal::decode_call(handlers, body));
+  return std::move(call.content);
+}
+
+void internal::name_if_ambiguous(bytes& body, const handler_types& handler, std::span<const handler_types> handlers) {
+  const auto fits_too = [&](const handler_types& other) {
+    return &other != &handler && other.has_lookalike && other.arguments.size() == handler.arguments.size() &&
+           decode_message(other.arguments, body).has_value();
+  };
+  bool is_ambiguous = as_named(body).has_value();
+  if (!is_ambiguous && handler.has_lookalike && body.size() <= body_size_max) {
+    handle_scope trial{handle_scope::now->table, handle_scope::now->self};
+    trial.is_trial = true;
+    is_ambiguous = std::ranges::any_of(handlers, fits_too);
+  }
+  if (is_ambiguous) body = with_name(names_of(handler.arguments, ","), body);
+}
+
+expected<std::string> internal::check_types(std::span<const handler_types> handlers) {
+  std::string unsafe;
+  for (const auto& h : handlers)
+    for (const auto& types : {h.arguments, h.results})
+      for (const auto type : types) {
+        const auto* functions = functions_of(type);
+        if (!functions)
+          return error{errc::bad_config, "the type with the id " + std::to_string(type) +
+                                             " is not registered; call caf::init_global_meta_objects for its block "
+                                             "before the actor_system is made"};
+        const auto body = encode_default(*functions);
+        if (!body && body.error().detail.find("unsafe_type") != std::string::npos)
+          unsafe += (unsafe.empty() ? "" : ", ") + std::string{compat::type_name(type)};
+      }
+  return unsafe;
+}
+
+bool internal::fits_fault(const caf::error& e) {
+  const auto category = e.category();
+  if (category != caf::type_id_v<errc> && category != caf::type_id_v<caf::sec> &&
+      category != caf::type_id_v<caf::exit_reason>)
+    return false;
+  if (e.context().empty() || e == caf::sec::broken_promise) return true; // the latter arrives as `in_doubt`
+  if (!e.context().match_elements<std::string>()) return false;
+  const auto& text = e.context().get_as<std::string>(0);
+  return !text.empty() && text.size() <= fault_detail_size_max && is_utf8(text);
+}
+
+bytes internal::encode_error(const caf::error& e) {
+  const auto whole = encode_body(e);
+  msgpack_writer out;
+  out.array(2);
+  out.blob(e ? encode(from_caf(e)) : bytes{});
+  out.blob(whole && whole->size() <= error_size_max ? *whole : bytes{});
+  return std::move(out).take();
+}
+
+caf::error internal::decode_error(byte_view wire) {
+  msgpack_reader in{wire, message_size_max};
+  in.array_exactly(2);
+  const auto fault = decode_fault(in.blob(codec_size_max));
+  if (auto whole = decode_body<caf::error>(in.blob(message_size_max))) return std::get<0>(std::move(*whole));
+  return fault ? to_caf(*fault) : to_caf(error{errc::schema_mismatch, "the error cannot be read"});
+}
+
+} // namespace hanse

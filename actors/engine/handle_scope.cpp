@@ -1,0 +1,70 @@
+// See internal/handle_scope.hpp.
+#include "hanse/actors/engine/internal/handle_scope.hpp"
+
+#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/engine/internal/remote_actor.hpp"
+
+#include <caf/actor_registry.hpp>
+
+namespace hanse::internal {
+namespace {
+
+expected<actor_address> written(const actor_address& address) {
+  auto& scope = *handle_scope::now;
+  if (!address.at) return error{errc::bad_value, "the handle is that of a caller that takes no messages"};
+  if (address.ref && !scope.knows_references)
+    return error{errc::unsupported_version, "this receiver only takes handles of engines, and typed handles of local "
+                                            "actors whose interface has a HANSE_PROTOCOL"};
+  scope.wrote_reference |= static_cast<bool>(address.ref);
+  return address;
+}
+
+} // namespace
+
+caf::actor_system* scoped_node::system() {
+  return handle_scope::now ? &handle_scope::now->table.system() : nullptr;
+}
+
+expected<actor_address> scoped_node::address_of(const caf::strong_actor_ptr& actor, const engine_interface* interface,
+                                                bool is_stream_end) {
+  const auto* remote = remote_actor::of(actor);
+  const auto engine = remote ? local_engine_info{} : engine_info_of(actor);
+  if (remote && remote->where.at && !remote->where.ref) return remote->where;
+  if (engine.is_engine() && !is_stream_end) return actor_address{engine.who.id};
+  auto* scope = handle_scope::now;
+  if (!scope && engine.who.id) return actor_address{engine.who.id};
+  if (!scope) return error{errc::schema_mismatch, "a handle can only be sent through the handle of an engine"};
+  if (remote) return written(remote->where);
+  if (!scope->knows_references && interface) return scope->table.lease_engine(actor, *interface);
+  return written(scope->table.give_reference(actor));
+}
+
+expected<caf::strong_actor_ptr> scoped_node::handle_of(const actor_address& address,
+                                                       const engine_interface* interface) {
+  const auto* scope = handle_scope::now;
+  if (!scope) return error{errc::bad_type, "a handle outside of a node"};
+  if (scope->is_trial) return caf::strong_actor_ptr{};
+  return scope->table.handle_of(address, interface, scope->self, {}, scope->peer);
+}
+
+void scoped_node::expect_in_registry(caf::actor_id id) {
+  handle_scope::now->table.pin(id);
+}
+
+expected<actor_address> scoped_node::address_in_registry(caf::actor_id id, bool is_stream_end) {
+  auto& table = handle_scope::now->table;
+  if (const auto actor = table.system().registry().get(id)) return address_of(actor, nullptr, is_stream_end);
+  return written(table.address_of_ended(id));
+}
+
+caf::actor_id scoped_node::put_in_registry(const caf::strong_actor_ptr& actor) {
+  auto& table = handle_scope::now->table;
+  const auto* remote = remote_actor::of(actor);
+  const auto key = remote ? remote->serial : actor->id();
+  table.pin(key);
+  table.system().registry().put(key, actor);
+  return key;
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,85 @@
+// The service for actors_protocol. It passes messages for references to the node's gateway, and the reports of the
+// router to the handle_table.
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/remote_actor.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+namespace hanse::internal {
+namespace {
+
+/// Has no mailbox, so that a message to a reference is not overtaken by an answer that came after it.
+class handle_service final : public compat::proxy {
+public:
+  handle_service(caf::actor_config& config, std::shared_ptr<handle_table> table, caf::strong_actor_ptr gateway)
+      : compat::proxy(config), table_(std::move(table)), gateway_(std::move(gateway)) {}
+
+  const char* name() const override { return "hanse.handles"; }
+  void kill_proxy(compat::host_type*, caf::error) override {}
+
+  bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
+    const auto& content = what->payload;
+    if (content.match_elements<std::vector<inbound>>()) return gateway_->get()->enqueue(std::move(what), host);
+    if (content.match_elements<tick_atom>()) {
+      table_->sweep();
+    } else if (content.match_elements<link_up_atom, identity>()) {
+      table_->link_up(content.get_as<identity>(1));
+    } else if (content.match_elements<watch_atom, identity>()) {
+      table_->reached(content.get_as<identity>(1));
+    } else if (content.match_elements<remove_atom, identity, error, std::vector<bytes>>()) {
+      const auto why = to_caf(content.get_as<error>(2));
+      const auto& reason = content.get_as<std::vector<bytes>>(3).front();
+      table_->gone(content.get_as<identity>(1), reason.empty() ? why : decode_error(reason), why, host);
+    }
+    return true;
+  }
+
+private:
+  const std::shared_ptr<handle_table> table_;
+  const caf::strong_actor_ptr gateway_;
+};
+
+} // namespace
+
+expected<unit> start_handles(node_core& core) {
+  core.handles = std::make_shared<handle_table>(core);
+  const auto service = compat::make_proxy<handle_service>(core.system, core.system.next_actor_id(), core.handles,
+                                                          make_gateway(core, nullptr, {}, core.services->self));
+  core.handles->set_service(service);
+  return ask<unit>(core, core.router, register_atom_v, actors_protocol().name, service);
+}
+
+caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interface& interface, const identity& source,
+                                    const identity& destination, const remote_options& options) {
+  auto handle = core.handles->handle_of({destination}, &interface, source, options);
+  if (handle) return std::move(*handle);
+  const auto ended = compat::make_proxy<remote_actor>(core.system, core.system.next_actor_id(), core.handles,
+                                                      actor_address{destination}, source, options);
+  remote_actor::of(ended)->kill_proxy(nullptr, to_caf(handle.error()));
+  return ended;
+}
+
+void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
+                   compat::host_type* host) {
+  if (compat::is_blocking(actor)) return done(true);
+  // An actor that ends destroys the action without running it.
+  const std::shared_ptr<bool> has_run{new bool{false}, [done = std::move(done)](const bool* flag) {
+                                        const std::unique_ptr<const bool> owned{flag};
+                                        done(*flag);
+                                      }};
+  compat::deliver(actor, nullptr, caf::make_message_id(),
+                  caf::make_message(caf::make_action([has_run] { *has_run = true; })), host);
+}
+
+void when_handled(const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
+                  std::function<void(const caf::error&)> then) {
+  auto done = [self, then = std::move(then)](const caf::error& why) { run_in(self, [then, why] { then(why); }); };
+  if (auto* remote = remote_actor::of(receiver)) return remote->when_handled(self, std::move(done));
+  const auto down = caf::make_error(caf::sec::request_receiver_down);
+  if (!receiver) return done(down);
+  after_mailbox(
+      receiver, [done, down](bool is_handled) { done(is_handled ? caf::error{} : down); }, nullptr);
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,379 @@
+// See internal/handle_table.hpp.
+#include "hanse/actors/engine/internal/handle_table.hpp"
+
+#include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/local_engines.hpp"
+#include "hanse/actors/engine/internal/remote_actor.hpp"
+#include "hanse/transport/router/watch_table.hpp"
+
+#include <caf/actor_registry.hpp>
+
+namespace hanse::internal {
+namespace {
+
+std::uint64_t next_epoch() {
+  static std::atomic<std::uint64_t> last{0};
+  return ++last;
+}
+
+remote_actor& as_remote(const caf::strong_actor_ptr& handle) {
+  return *static_cast<remote_actor*>(handle->get());
+}
+
+/// Whether it has a monitor or a link. None if that is changing right now.
+std::optional<bool> is_observed(const caf::strong_actor_ptr& handle) {
+  const auto count = as_remote(handle).attachments();
+  if (!count) return std::nullopt;
+  return *count > as_remote(handle).registry_attachments;
+}
+
+template <class Entry, class F>
+void for_each_live(const Entry& e, F f) {
+  for (const auto* group : {&e.shared, &e.with_options})
+    for (const auto& [source, handle] : *group)
+      if (!as_remote(handle).has_ended()) f(handle);
+}
+
+} // namespace
+
+handle_table::handle_table(node_core& core)
+    : system_(core.system), core_(core.weak_from_this()), services_(core.services), router_(core.router),
+      posts_(core.posts), epoch_(next_epoch()), renewed_ms_(services_->now_ms()) {}
+
+// --- from addresses to handles ---
+
+expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& address, const engine_interface* interface,
+                                                        const identity& source, const remote_options& options,
+                                                        const identity& peer) {
+  const bool is_plain = options == remote_options{};
+  if (address.ref && address.at == services_->self)
+    if (auto own = actor_of(address.ref)) return own;
+  if (const auto core = core_.lock(); core && is_plain && !address.ref)
+    if (auto own = core->local(address.at)) return own;
+  caf::strong_actor_ptr handle;
+  {
+    const std::lock_guard guard{mutex_};
+    if (const auto known = remotes_.find({address}); is_plain && known != remotes_.end())
+      for (auto [i, end] = known->second.shared.equal_range(source); i != end && !handle; ++i)
+        if (!as_remote(i->second).has_ended()) handle = i->second;
+    if (!handle && !remote_shares_.has_room(peer))
+      return error{errc::table_full, "its node has sent too many handles that are still in use"};
+    if (!handle) handle = add({address}, source, options, peer);
+  }
+  hold_now(handle);
+  if (interface) as_remote(handle).learn(*interface);
+  return handle;
+}
+
+void handle_table::hold_now(const caf::strong_actor_ptr& sender) {
+  const auto& address = as_remote(sender).where;
+  const std::lock_guard guard{mutex_};
+  const auto known = remotes_.find({address});
+  if (known == remotes_.end() || known->second.is_held) return;
+  references_by_node holds;
+  begin_holding(address, known->second, holds);
+  tell(call_kind::hold, holds);
+}
+
+caf::strong_actor_ptr handle_table::sender_of(std::optional<actor_address> address, const caller_info& who,
+                                              const identity& receiver, const caf::weak_actor_ptr& gateway) {
+  if (address && !address->at) address->at = who.id;
+  const bool is_proven = address && (address->ref || address->at == who.id);
+  const key k{address.value_or(actor_address{}), is_proven ? identity{} : who.id};
+  const std::lock_guard guard{mutex_};
+  if (const auto known = remotes_.find(k); known != remotes_.end())
+    for (auto [i, end] = known->second.shared.equal_range(receiver); i != end; ++i)
+      if (auto& sender = as_remote(i->second); !sender.has_ended() && sender.speak_for(who, gateway)) return i->second;
+  auto sender = add(k, receiver, {}, who.node ? who.node : who.id);
+  as_remote(sender).speak_for(who, gateway);
+  return sender;
+}
+
+/// Makes a representative. It is not listed if the node has stopped or the share of `peer` is used up. Then it only
+/// carries answers.
+caf::strong_actor_ptr handle_table::add(const key& k, const identity& source, const remote_options& options,
+                                        const identity& peer) {
+  const auto make = [&](caf::actor_id id, const actor_address& address) {
+    return compat::make_proxy<remote_actor>(system_, id, shared_from_this(), address, source, options);
+  };
+  if (is_closed_) return make(system_.next_actor_id(), k.address);
+  if (!remote_shares_.take(peer)) return make(system_.next_actor_id(), {});
+  auto& e = remotes_[k];
+  if (e.id == 0 && k.address.at == services_->self) // a message of this node to itself
+    if (const auto own = references_.actor_of(k.address.ref)) e.id = own->id();
+  if (e.id == 0) e.id = system_.next_actor_id();
+  auto handle = make(e.id, k.address);
+  as_remote(handle).charged_to = peer;
+  (options == remote_options{} ? e.shared : e.with_options).emplace(source, handle);
+  plan_sweep();
+  return handle;
+}
+
+void handle_table::begin_holding(const actor_address& address, entry& e, references_by_node& holds) {
+  e.is_held = true;
+  if (address.ref) holds[address.at].push_back(address.ref);
+  if (places_.try_emplace(address.at).second) compat::anon_send(router_, watch_atom_v, address.at);
+}
+
+std::vector<caf::strong_actor_ptr> handle_table::equals_of(const caf::strong_actor_ptr& sender) {
+  handles all;
+  const std::lock_guard guard{mutex_};
+  if (const auto known = remotes_.find({as_remote(sender).where});
+      known != remotes_.end() && known->second.id == sender->id())
+    for_each_live(known->second, [&all](const auto& handle) { all.push_back(handle); });
+  return all.empty() ? handles{sender} : all;
+}
+
+caf::strong_actor_ptr handle_table::actor_of(const reference& ref) {
+  const std::lock_guard guard{mutex_};
+  return references_.actor_of(ref);
+}
+
+// --- from handles to addresses ---
+
+std::optional<actor_address> handle_table::address_of_sender(const caf::strong_actor_ptr& sender) {
+  if (!sender) return std::nullopt;
+  if (const auto* remote = remote_actor::of(sender))
+    return remote->where.at ? std::optional{remote->where} : std::nullopt;
+  if (const auto engine = engine_info_of(sender); engine.is_engine()) return actor_address{engine.who.id};
+  return give_reference(sender);
+}
+
+actor_address handle_table::give_reference(const caf::strong_actor_ptr& actor) {
+  const std::lock_guard guard{mutex_};
+  if (is_closed_) return {};
+  plan_sweep();
+  return {services_->self, references_.give(actor, services_->now_ms(), services_->random())};
+}
+
+expected<actor_address> handle_table::lease_engine(const caf::strong_actor_ptr& actor,
+                                                   const engine_interface& interface) {
+  if (const auto id = engine_info_of(actor).who.id) {
+    compat::anon_send(router_, keep_atom_v, id);
+    return actor_address{id};
+  }
+  const auto core = core_.lock();
+  if (!core) return error{errc::cancelled, "the node has stopped"};
+  HANSE_TRY(const auto id, host_engine(core, actor, interface, {}, hosting::leased));
+  return actor_address{id};
+}
+
+actor_address handle_table::address_of_ended(caf::actor_id id) {
+  const std::lock_guard guard{mutex_};
+  actor_address address{services_->self, references_.reference_of(id)};
+  if (address.ref) return address;
+  for (const auto& [k, e] : remotes_)
+    if (e.id == id && k.address.at) return k.address;
+  services_->random().fill(address.ref.bytes);
+  return address;
+}
+
+void handle_table::pin(caf::actor_id key) {
+  if (system_.has_middleman()) return; // it needs the registry as it is
+  const auto is_registered = system_.registry().get(key) != nullptr;
+  const std::lock_guard guard{mutex_};
+  if (is_registered && !pins_.contains(key)) return; // by the program
+  pins_[key] = services_->now_ms() + reference_grace_ms;
+  plan_sweep();
+}
+
+// --- what other nodes and the router report ---
+
+void handle_table::hold(const identity& node, std::span<const reference> refs) {
+  for (const auto& ref : refs) {
+    std::unique_lock guard{mutex_};
+    const auto held = references_.hold(ref, node, services_->now_ms());
+    guard.unlock();
+    if (held.reason) tell_down(node, ref, *held.reason);
+    if (!held.to_follow) continue;
+    compat::on_termination(held.to_follow, [table = weak_from_this(), ref](const caf::error& reason) {
+      const auto self = table.lock();
+      if (!self) return;
+      std::unique_lock ending{self->mutex_};
+      const auto holders = self->references_.ended(ref, reason, self->services_->now_ms());
+      ending.unlock();
+      for (const auto& holder : holders) self->tell_down(holder, ref, reason);
+    });
+  }
+}
+
+void handle_table::release(const identity& node, std::span<const reference> refs) {
+  const std::lock_guard guard{mutex_};
+  for (const auto& ref : refs) references_.release(ref, node, services_->now_ms());
+}
+
+/// Returns the representatives at `at` that have not ended and are affected. The caller ends them without the lock.
+template <class Predicate>
+handle_table::handles handle_table::take_ending(const identity& at, Predicate is_affected) {
+  handles ending;
+  for (auto i = remotes_.lower_bound({{at}}); i != remotes_.end() && i->first.address.at == at; ++i)
+    for_each_live(i->second, [&](const auto& handle) {
+      if (is_affected(i->second, handle)) ending.push_back(handle);
+    });
+  return ending;
+}
+
+void handle_table::down(const actor_address& address, const caf::error& reason, compat::host_type* host) {
+  handles ending;
+  {
+    const std::lock_guard guard{mutex_};
+    const auto known = remotes_.find({address});
+    if (known == remotes_.end()) return;
+    known->second.is_held = false;
+    for_each_live(known->second, [&](const auto& handle) { ending.push_back(handle); });
+  }
+  for (const auto& handle : ending) as_remote(handle).end(reason, {}, host); // its node still answers their requests
+}
+
+void handle_table::gone(const identity& at, const caf::error& reason, const caf::error& why, compat::host_type* host) {
+  std::unique_lock guard{mutex_};
+  places_.erase(at);
+  const auto ending = take_ending(at, [](entry& e, const auto&) {
+    e.is_held = false;
+    return true;
+  });
+  guard.unlock();
+  for (const auto& handle : ending) // the router will learn the outcome of reliable requests
+    as_remote(handle).end(reason, as_remote(handle).is_reliable() ? caf::error{} : why, host);
+}
+
+void handle_table::reached(const identity& at) {
+  const std::lock_guard guard{mutex_};
+  if (const auto known = places_.find(at); known != places_.end()) known->second.is_reached = true;
+}
+
+/// The node may have restarted, or messages may have been lost with the last link.
+void handle_table::link_up(const identity& node) {
+  const std::lock_guard guard{mutex_};
+  references_by_node holds;
+  for (auto i = remotes_.lower_bound({{node}}); i != remotes_.end() && i->first.address.at == node; ++i)
+    if (i->second.is_held && i->first.address.ref) holds[node].push_back(i->first.address.ref);
+  tell(call_kind::hold, holds);
+}
+
+void handle_table::tell(call_kind kind, const references_by_node& refs) {
+  for (const auto& [node, all] : refs)
+    for (std::size_t first = 0; first < all.size(); first += references_per_message_max) {
+      auto body = encode(call_header{.kind = kind});
+      for (auto i = first; i < std::min(all.size(), first + references_per_message_max); ++i)
+        append(body, all[i].bytes);
+      posts_->add(note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)}), nullptr);
+    }
+}
+
+void handle_table::tell_down(const identity& node, const reference& ref, const caf::error& reason) {
+  auto body = encode(call_header{.kind = call_kind::down, .target = ref});
+  append(body, encode_error(reason));
+  posts_->add(note_to(services_->self, node, actors_protocol(), shared_bytes{std::move(body)}), nullptr);
+}
+
+// --- sweeping ---
+
+void handle_table::sweep_later() {
+  const std::lock_guard guard{mutex_};
+  plan_sweep();
+}
+
+void handle_table::plan_sweep() {
+  if (is_closed_ || std::exchange(is_sweep_planned_, true)) return;
+  auto& clock = system_.clock();
+  clock.schedule_message(clock.now() + std::chrono::milliseconds{handle_sweep_ms}, service_,
+                         compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick_atom_v)));
+}
+
+void handle_table::sweep() {
+  const auto now = services_->now_ms();
+  handles dropped, unreached;
+  {
+    const std::lock_guard guard{mutex_};
+    epoch_ = next_epoch();
+    is_sweep_planned_ = false;
+    sweep_entries(now, dropped, unreached);
+    references_.sweep(now, dropped);
+    sweep_pins(now, dropped);
+    if (pieces.sweep(now) || !remotes_.empty() || !references_.empty() || !pins_.empty()) plan_sweep();
+  }
+  const auto why = to_caf(error{errc::unreachable, "the actor is not advertised, or its node cannot be reached"});
+  for (const auto& handle : unreached) as_remote(handle).end(why, {}, nullptr);
+}
+
+/// Returns whether a representative remains that has not ended.
+bool handle_table::drop_unused(entry& e, handles& dropped) {
+  bool is_live = false;
+  for (auto* group : {&e.shared, &e.with_options})
+    std::erase_if(*group, [&](const auto& listed) {
+      const auto& handle = listed.second;
+      if (handle->strong_refs > 1 || handle->weak_refs > 1 || is_observed(handle).value_or(true)) {
+        is_live |= !as_remote(handle).has_ended();
+        return false;
+      }
+      remote_shares_.give_back(as_remote(handle).charged_to);
+      dropped.push_back(handle);
+      return true;
+    });
+  return is_live;
+}
+
+void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreached) {
+  const bool renews = now >= renewed_ms_ + watch_renewal_ms;
+  if (renews) renewed_ms_ = now;
+  references_by_node holds, releases;
+  for (auto i = remotes_.begin(); i != remotes_.end();) {
+    const auto& address = i->first.address;
+    auto& e = i->second;
+    if (drop_unused(e, dropped) && address.at) {
+      if (!e.is_held || renews) begin_holding(address, e, holds);
+      places_[address.at].used_in_epoch = epoch_;
+    } else if (std::exchange(e.is_held, false) && address.ref) {
+      releases[address.at].push_back(address.ref);
+    }
+    i = e.shared.empty() && e.with_options.empty() ? remotes_.erase(i) : std::next(i);
+  }
+  tell(call_kind::hold, holds);
+  tell(call_kind::release, releases);
+  std::erase_if(places_, [this](const auto& watched) {
+    if (watched.second.used_in_epoch == epoch_) return false;
+    compat::anon_send(router_, remove_atom_v, watched.first);
+    return true;
+  });
+  // A handle that nobody monitors stays usable, because a program may have made it before its engine starts.
+  for (auto& [at, p] : places_) {
+    if (p.is_reached) continue;
+    auto observed = take_ending(at, [](entry&, const auto& handle) { return is_observed(handle).value_or(false); });
+    if (observed.empty() || p.doubted_ms == 0) p.doubted_ms = observed.empty() ? 0 : now;
+    if (!observed.empty()) compat::anon_send(router_, watch_atom_v, at); // the router answers if it is reached
+    auto& to = p.doubted_ms != 0 && now >= p.doubted_ms + unreached_after_ms ? unreached : dropped;
+    std::ranges::move(observed, std::back_inserter(to));
+  }
+}
+
+void handle_table::sweep_pins(time_ms now, handles& dropped) {
+  std::erase_if(pins_, [&](const auto& pinned) {
+    if (pinned.second > now) return false;
+    dropped.push_back(system_.registry().get(pinned.first));
+    if (auto* remote = remote_actor::of(dropped.back())) ++remote->registry_attachments;
+    system_.registry().erase(pinned.first);
+    return true;
+  });
+}
+
+void handle_table::close() {
+  std::unique_lock guard{mutex_};
+  is_closed_ = true;
+  handles dropped;
+  sweep_pins(UINT64_MAX, dropped);
+  const auto remotes = std::exchange(remotes_, {});
+  const auto references = std::exchange(references_, {});
+  places_.clear();
+  guard.unlock();
+  const auto why = to_caf(error{errc::cancelled, "the node stopped"});
+  for (const auto& [k, e] : remotes)
+    for (const auto* group : {&e.shared, &e.with_options})
+      for (const auto& [source, handle] : *group) as_remote(handle).kill_proxy(nullptr, why);
+}
+
+void handle_table::warn(std::string_view event, const identity& other, const std::string& reason) const {
+  if (!is_closed_) services_->log(log_level::warning, event, {{"peer", to_short_string(other)}, {"reason", reason}});
+}
+
+} // namespace hanse::internal

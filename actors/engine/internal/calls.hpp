@@ -1,0 +1,36 @@
+// Which handler a body is for, and how errors travel whole.
+#pragma once
+
+#include "hanse/actors/engine/interface.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
+
+namespace hanse::internal {
+
+/// Identifies a handler in all programs, by the names of its argument types with commas or semicolons between them.
+/// The upper half is a hash of these names. The lower half ignores namespaces and the types of numbers, so it also
+/// finds the handler for a caller that has its own copy of the interface.
+std::uint64_t handler_name(std::string_view type_names);
+
+struct decoded_call {
+  caf::message content;
+  const handler_types* handler = nullptr;
+};
+
+/// Like decode_message for handlers. `name`: the handler that the caller means; 0 if it did not say.
+expected<decoded_call> decode_call(std::span<const handler_types> handlers, byte_view body, std::uint64_t name = 0);
+
+/// Writes the name of `handler` into its encoded arguments if they fit another of `handlers`, too. So they also reach
+/// the right handler where a call header does not arrive: in a topic, a group or a domain.
+void name_if_ambiguous(bytes& body, const handler_types& handler, std::span<const handler_types> handlers);
+
+/// Errors: `bad_config` if a type of the interface is not registered. Otherwise returns the types that cannot travel.
+expected<std::string> check_types(std::span<const handler_types> handlers);
+
+/// Whether a fault_body says all that a caller needs to know of this error.
+bool fits_fault(const caf::error& e);
+
+/// An error with its category and context, and a fault_body for a program that lacks one of their types.
+bytes encode_error(const caf::error& e);
+caf::error decode_error(byte_view wire);
+
+} // namespace hanse::internal

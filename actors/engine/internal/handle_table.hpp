@@ -1,0 +1,141 @@
+// All handles that cross the border of one node: the representatives of remote actors, and the references of local
+// ones.
+//
+// All representatives of one actor have one CAF actor id, so their handles are equal. The table keeps a representative
+// for as long as a handle, an address, a monitor or a link names it. Meanwhile the actor's node keeps the actor alive
+// and reports its end: an engine is watched by the router, and a reference is held by a message to its node.
+#pragma once
+
+#include "hanse/actors/engine/internal/pieces.hpp"
+#include "hanse/actors/engine/internal/reference_table.hpp"
+#include "hanse/actors/router/post_queue.hpp"
+
+namespace hanse::internal {
+
+/// How often the table looks for representatives that nobody uses, and for senders that a handler has kept. Longer: the
+/// monitor of a sender fires later.
+inline constexpr time_ms handle_sweep_ms = 1000;
+/// A monitored actor whose node was never reached is down after this time.
+inline constexpr time_ms unreached_after_ms = 4000;
+inline constexpr std::size_t remote_actors_max = 1 << 20; ///< representatives that messages of other nodes have made
+inline constexpr std::size_t references_per_message_max = 4096;
+
+/// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.
+class handle_table : public std::enable_shared_from_this<handle_table> {
+public:
+  explicit handle_table(node_core& core);
+
+  /// `service` gets a tick_atom when `sweep` is due.
+  void set_service(const caf::strong_actor_ptr& service) { service_ = caf::weak_actor_ptr{service.get()}; }
+
+  caf::actor_system& system() const noexcept { return system_; }
+  node_services& services() const noexcept { return *services_; }
+  post_queue& posts() const noexcept { return *posts_; }
+  std::uint64_t epoch() const noexcept { return epoch_; } ///< changes with each sweep, and differs between tables
+
+  // --- from addresses to handles ---
+
+  /// Returns a handle that sends in the name of `source`. `peer` is charged for it. Errors: `table_full`.
+  expected<caf::strong_actor_ptr> handle_of(const actor_address& address, const engine_interface* interface,
+                                            const identity& source, const remote_options& options = {},
+                                            const identity& peer = {});
+
+  /// Returns the sender of a message that `who` has signed and `gateway` delivers for `receiver`.
+  caf::strong_actor_ptr sender_of(std::optional<actor_address> address, const caller_info& who,
+                                  const identity& receiver, const caf::weak_actor_ptr& gateway);
+
+  /// Asks for the end of such a sender now, and not only at the next sweep.
+  void hold_now(const caf::strong_actor_ptr& sender);
+
+  /// All representatives of the actor behind this one.
+  std::vector<caf::strong_actor_ptr> equals_of(const caf::strong_actor_ptr& sender);
+
+  /// The local actor behind a reference. Null if it is unknown.
+  caf::strong_actor_ptr actor_of(const reference& ref);
+
+  // --- from handles to addresses ---
+
+  std::optional<actor_address> address_of_sender(const caf::strong_actor_ptr& sender);
+  actor_address give_reference(const caf::strong_actor_ptr& actor);
+  /// Hosts an actor as an engine for receivers that know no references.
+  expected<actor_address> lease_engine(const caf::strong_actor_ptr& actor, const engine_interface& interface);
+  /// CAF's registry forgets an actor when it ends. If it is unknown here too, the address leads nowhere.
+  actor_address address_of_ended(caf::actor_id id);
+
+  /// Keeps track of an actor that `inspect` puts into CAF's registry as `key`, so that it is taken out again.
+  void pin(caf::actor_id key);
+
+  // --- what other nodes and the router report; only the router's thread calls these ---
+
+  void hold(const identity& node, std::span<const reference> refs);
+  void release(const identity& node, std::span<const reference> refs);
+  void down(const actor_address& address, const caf::error& reason, compat::host_type* host);
+  /// An engine, or a node with all of its references, is gone.
+  void gone(const identity& at, const caf::error& reason, const caf::error& why, compat::host_type* host);
+  void reached(const identity& at);
+  void link_up(const identity& node);
+
+  void sweep();
+  void sweep_later();
+
+  /// Ends all representatives and lets go of all local actors. Idempotent.
+  void close();
+
+  /// Logs that a message of a program had no effect.
+  void warn(std::string_view event, const identity& other, const std::string& reason) const;
+
+  piece_store pieces;
+
+private:
+  /// Anybody can name an engine as the sender of its message. Such a sender is equal only to itself.
+  struct key {
+    actor_address address;
+    identity claimed_by = {};
+    friend auto operator<=>(const key&, const key&) = default;
+  };
+  struct entry {
+    caf::actor_id id = 0;
+    std::multimap<identity, caf::strong_actor_ptr> shared = {}; ///< without options, by their source
+    std::multimap<identity, caf::strong_actor_ptr> with_options = {};
+    bool is_held = false;
+  };
+  /// An engine or a node that the router watches.
+  struct place {
+    bool is_reached = false;
+    time_ms doubted_ms = 0; ///< since then it has a monitor, without having been reached
+    std::uint64_t used_in_epoch = 0;
+  };
+  using references_by_node = std::map<identity, std::vector<reference>>;
+  using handles = std::vector<caf::strong_actor_ptr>;
+
+  caf::strong_actor_ptr add(const key& k, const identity& source, const remote_options& options, const identity& peer);
+  void begin_holding(const actor_address& address, entry& e, references_by_node& holds);
+  bool drop_unused(entry& e, handles& dropped);
+  void sweep_entries(time_ms now, handles& dropped, handles& unreached);
+  void sweep_pins(time_ms now, handles& dropped);
+  template <class Predicate>
+  handles take_ending(const identity& at, Predicate is_affected);
+  void tell(call_kind kind, const references_by_node& refs);
+  void tell_down(const identity& node, const reference& ref, const caf::error& reason);
+  void plan_sweep();
+
+  caf::actor_system& system_;
+  const std::weak_ptr<node_core> core_;
+  const services_ptr services_;
+  const router_actor router_;
+  const std::shared_ptr<post_queue> posts_;
+  caf::weak_actor_ptr service_;
+  std::atomic<std::uint64_t> epoch_;
+  std::atomic<bool> is_closed_{false};
+
+  std::mutex mutex_; ///< guards the members below
+  std::map<key, entry> remotes_;
+  quota<> remote_shares_{remote_actors_max};
+  std::map<identity, place> places_;
+  reference_table references_;
+  std::unordered_map<caf::actor_id, time_ms> pins_; ///< key in CAF's registry -> when it is removed
+  time_ms renewed_ms_;
+  bool is_sweep_planned_ = false;
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,37 @@
+// Some of CAF's own types hold values that mean nothing in another program: type ids, and the ends of streams. This
+// recognises them while such an object is written or read.
+#pragma once
+
+#include <caf/type_id.hpp>
+
+#include <string_view>
+#include <vector>
+
+namespace hanse::internal {
+
+struct inspected_object {
+  caf::type_id_t type = caf::invalid_type_id;
+  std::string_view name = {};
+  std::string_view field = {}; ///< that is inspected now
+
+  /// A typed_stream has the name that the program gave it.
+  bool holds_stream_end() const noexcept {
+    return (field == "source" || field == "sink") && name.find("stream") != name.npos;
+  }
+};
+
+enum class type_role { none, of_message, of_error, of_stream };
+
+/// What a 16-bit number in the current field of the innermost object is the type id of.
+template <class Object>
+type_role type_id_role(const std::vector<Object>& objects) {
+  if (objects.empty()) return type_role::none;
+  const inspected_object& in = objects.back();
+  if (in.type == caf::type_id_v<caf::message>) return in.field == "types" ? type_role::of_message : type_role::none;
+  if (in.field == "category" && objects.size() > 1 && objects[objects.size() - 2].type == caf::type_id_v<caf::error>)
+    return type_role::of_error;
+  if (in.field == "type" && (in.name == "caf::stream" || in.name == "caf::async::batch")) return type_role::of_stream;
+  return type_role::none;
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,120 @@
+// The local representative of an actor on another node. Programs hold it as a typed handle, and handlers see it as
+// `current_sender()`. It has no mailbox or thread: it encodes in the sender's thread, and decodes in the router's.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+
+#include <list>
+
+namespace hanse::internal {
+
+class handle_table;
+
+class remote_actor final : public compat::proxy {
+public:
+  /// An empty `address` stands for a caller that cannot be sent messages: the shell, Python, or a node of Hanse 0.2.
+  remote_actor(caf::actor_config& config, std::shared_ptr<handle_table> table, const actor_address& address,
+               const identity& source, const remote_options& options);
+
+  /// Null if `handle` is another kind of actor.
+  static remote_actor* of(const caf::strong_actor_ptr& handle) noexcept;
+
+  const char* name() const override { return "hanse.proxy"; }
+  bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override;
+  void kill_proxy(compat::host_type* host, caf::error reason) override;
+
+  /// The actor is gone. Its monitors and links get `reason`. Requests that wait fail with `why`, if there is one.
+  void end(caf::error reason, const caf::error& why, compat::host_type* host);
+
+  /// Tells it an interface of the actor, for the protocol of its messages and the types of their results.
+  void learn(const engine_interface& interface);
+
+  /// Makes it the sender of messages from `who` through `gateway`. Returns false if it is that of others.
+  bool speak_for(const caller_info& who, const caf::weak_actor_ptr& gateway);
+  caller_info caller();
+
+  /// Calls `done` when the actor has handled what `sender` has sent so far.
+  void when_handled(caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done);
+
+  bool is_reliable() const noexcept { return options_.reliable; }
+  bool has_ended() const noexcept { return has_ended_; }
+
+  const actor_address where;
+  const caf::actor_id serial; ///< unlike `id()`, which all representatives of one actor share
+
+  // The handle_table keeps these under its lock.
+  identity charged_to;                  ///< the node whose message has made it
+  std::size_t registry_attachments = 0; ///< of CAF's registry, which are no monitors
+
+private:
+  using callback = std::function<void(const caf::error&, compat::host_type*)>;
+
+  struct outgoing {
+    call_kind kind = call_kind::call;
+    caf::strong_actor_ptr sender = {};
+    caf::message content = {};
+    caf::mailbox_element_ptr request = {}; ///< without its content; null for a one-way message
+    callback done = {};                    ///< gets the outcome, unless it is a request
+  };
+  /// An interface of the actor, and a post without kind and body from which its messages are made.
+  struct binding {
+    engine_interface interface;
+    post pattern;
+    std::uint64_t burst_key = 0;
+  };
+  /// How a message with certain types is sent.
+  struct plan {
+    const binding* by = nullptr;
+    const handler_types* handler = nullptr; ///< null if no known interface has it
+    call_header header = {};
+    bytes encoded_header = {};
+  };
+  struct pending {
+    outgoing message;
+    const binding* by = nullptr;
+    const handler_types* handler = nullptr;
+  };
+  /// Messages that wait behind one that cannot leave yet, so that their order holds.
+  struct lane {
+    std::deque<outgoing> waiting;
+    std::size_t blockers = 0;
+  };
+  enum class reader_kind : std::uint8_t { unknown, with_headers, without_headers };
+
+  bool add_backlink(caf::abstract_actor* other) override;
+  bool remove_backlink(caf::abstract_actor* other) override;
+  void take_exit(const caf::exit_msg& exit, compat::host_type* host);
+
+  bool send(outgoing message, compat::host_type* host);
+  bool transmit(outgoing message, compat::host_type* host);
+  const plan& plan_for(const outgoing& message);
+  const binding& bind(const engine_interface& interface);
+  void probe_first(outgoing message, compat::host_type* host);
+  void send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host);
+  bool post_whole(outgoing message, const plan& how, byte_view arguments, compat::host_type* host);
+  caf::actor_id block_lane(const outgoing& message);
+  void resume_lane(caf::actor_id key, compat::host_type* host);
+  caf::actor_id lane_of(const outgoing& message) const;
+
+  void settle(const answer& a, compat::host_type* host);
+  expected<caf::message> read_answer(const pending& request, const answer& a);
+  void fail(outgoing message, caf::error why, compat::host_type* host);
+  void respond(caf::mailbox_element_ptr request, caf::message content, compat::host_type* host);
+
+  const std::shared_ptr<handle_table> table_;
+  const identity source_;
+  const remote_options options_;
+  std::atomic<reader_kind> reader_;
+  std::atomic<bool> has_ended_{false}, has_lanes_{false};
+  std::atomic<std::size_t> binding_count_{0};
+
+  std::mutex mutex_; ///< guards the members below
+  std::list<binding> bindings_;
+  std::unordered_map<std::uint64_t, pending> pending_;
+  std::map<caf::actor_id, lane> lanes_;
+  std::uint64_t last_token_ = 0;
+  std::optional<caller_info> who_;
+  caf::weak_actor_ptr gateway_;
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,58 @@
+// The messages that a gateway has delivered and that are not handled yet. They hold the credit of their link. Their
+// answers are encoded here, in the thread of the actor that gives them.
+#pragma once
+
+#include "hanse/actors/engine/internal/handle_table.hpp"
+
+namespace hanse::internal {
+
+struct open_request {
+  envelope message = {}; ///< without its body
+  std::vector<credit_ptr> credits = {};
+  std::optional<stream_ref> delivery = {};
+  bool has_header = false;              ///< so its answer may have one, too
+  bool wants_types = false;             ///< the caller does not know the types of the results
+  bool may_stay_unread = false;         ///< a one-way message to a blocking actor: it gives up its credit early
+  caf::strong_actor_ptr result_to = {}; ///< the sender of a one-way message that is delivered as a request
+  time_ms expires_ms = 0;
+};
+
+/// Thread-safe.
+class request_book {
+public:
+  /// `self` answers. `gateway` gets a tick_atom when `expire` is due.
+  request_book(std::shared_ptr<handle_table> table, router_actor router, const identity& self,
+               caf::actor_control_block* gateway)
+      : table_(std::move(table)), router_(std::move(router)), self_(self), gateway_(gateway) {}
+
+  /// Returns the number for `answered`, which is unique in this process.
+  std::uint64_t open(open_request r);
+
+  /// `by`: the actor that gave the answer. It is null if CAF has answered, because the actor had ended before.
+  void answered(std::uint64_t number, const caf::message& content, const caf::strong_actor_ptr& by,
+                compat::host_type* host);
+
+  /// Ends a request that was not opened.
+  void finish(const open_request& r, const caf::message& content, compat::host_type* host);
+  void fail(const open_request& r, const error& why, compat::host_type* host);
+
+  /// `is_working`: the engine has not ended.
+  void expire(bool is_working, compat::host_type* host);
+
+  std::size_t size();
+
+private:
+  void reply(const open_request& r, const caf::message& content, compat::host_type* host);
+  void report_handled(const open_request& r, errc result, compat::host_type* host);
+  void tick_later();
+
+  const std::shared_ptr<handle_table> table_;
+  const router_actor router_;
+  const identity self_;
+  caf::actor_control_block* const gateway_; ///< owns this object
+  std::mutex mutex_;                        ///< guards the members below
+  std::map<std::uint64_t, open_request> open_;
+  bool is_ticking_ = false;
+};
+
+} // namespace hanse::internal

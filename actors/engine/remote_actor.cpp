@@ -1,0 +1,405 @@
+// See internal/remote_actor.hpp.
+#include "hanse/actors/engine/internal/remote_actor.hpp"
+
+#include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/handle_scope.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
+#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+#include <caf/system_messages.hpp>
+
+namespace hanse::internal {
+namespace {
+
+std::uint64_t next_burst_key() {
+  static std::atomic<std::uint64_t> last{0};
+  return ++last;
+}
+
+/// Returns the same error as the engine did, if its interface names the enum.
+caf::error error_of(const fault_body& fault, std::span<const error_type> errors) {
+  if (fault.code == errc::engine_error && fault.engine_code != 0)
+    for (const auto& type : errors)
+      if (compat::type_name(type.id) == fault.engine_category) return type.make(fault.engine_code, fault.detail);
+  return to_caf(fault);
+}
+
+bytes joined(byte_view header, byte_view arguments, bytes buffer = {}) {
+  buffer.clear();
+  buffer.reserve(header.size() + arguments.size());
+  buffer.insert(buffer.end(), header.begin(), header.end());
+  buffer.insert(buffer.end(), arguments.begin(), arguments.end());
+  return buffer;
+}
+
+} // namespace
+
+remote_actor::remote_actor(caf::actor_config& config, std::shared_ptr<handle_table> table, const actor_address& address,
+                           const identity& source, const remote_options& options)
+    : compat::proxy(config), where(address), serial(table->system().next_actor_id()), table_(std::move(table)),
+      source_(source), options_(options), reader_(address.ref ? reader_kind::with_headers : reader_kind::unknown) {}
+
+remote_actor* remote_actor::of(const caf::strong_actor_ptr& handle) noexcept {
+  auto* actor = handle ? handle->get() : nullptr;
+  return actor && typeid(*actor) == typeid(remote_actor) ? static_cast<remote_actor*>(actor) : nullptr;
+}
+
+bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* host) {
+  if (what->mid.is_response()) {
+    std::unique_lock guard{mutex_};
+    const auto gateway = gateway_;
+    guard.unlock();
+    answer_through(gateway, *what, host);
+  } else if (what->payload.match_elements<std::vector<answer>>()) {
+    for (const auto& a : what->payload.get_as<std::vector<answer>>(0)) settle(a, host);
+  } else if (what->payload.match_elements<caf::exit_msg>()) {
+    const auto& exit = what->payload.get_as<caf::exit_msg>(0);
+    // An exit message without a sender may come while CAF holds the lock of this actor, which forget_link needs.
+    const bool is_from_link = what->sender && compat::has_ended(what->sender) && forget_link(exit.source);
+    if (!is_from_link) take_exit(exit, host);
+  } else {
+    outgoing message{.sender = what->sender, .content = std::exchange(what->payload, {})};
+    if (what->mid.is_request()) message.request = std::move(what);
+    return send(std::move(message), host);
+  }
+  return true;
+}
+
+// --- lives and deaths ---
+
+void remote_actor::kill_proxy(compat::host_type* host, caf::error reason) {
+  const auto why = reason;
+  end(std::move(reason), why, host);
+}
+
+void remote_actor::end(caf::error reason, const caf::error& why, compat::host_type* host) {
+  std::vector<outgoing> lost;
+  {
+    const std::lock_guard guard{mutex_};
+    has_ended_ = true;
+    for (auto i = pending_.begin(); why && i != pending_.end();) {
+      const auto entry = i++;
+      if (entry->second.message.request) lost.push_back(std::move(pending_.extract(entry).mapped().message));
+    }
+  }
+  for (auto& message : lost) fail(std::move(message), why, host);
+  cleanup(std::move(reason), host);
+}
+
+// The other node links its actor to a representative of ours. So each side learns of the other's end as a monitor does.
+bool remote_actor::add_backlink(caf::abstract_actor* other) {
+  if (!linkable::add_backlink(other)) return false;
+  send({.kind = call_kind::link, .sender = caf::strong_actor_ptr{other->ctrl()}}, nullptr);
+  return true;
+}
+
+bool remote_actor::remove_backlink(caf::abstract_actor* other) {
+  if (!linkable::remove_backlink(other)) return false;
+  send({.kind = call_kind::unlink, .sender = caf::strong_actor_ptr{other->ctrl()}}, nullptr);
+  return true;
+}
+
+void remote_actor::take_exit(const caf::exit_msg& exit, compat::host_type* host) {
+  auto source = caf::actor_cast<caf::strong_actor_ptr>(exit.source);
+  if (source.get() == ctrl()) source = nullptr; // anon_send_exit
+  send({.kind = call_kind::exit, .sender = std::move(source), .content = caf::make_message(exit.reason)}, host);
+}
+
+// --- what it represents ---
+
+void remote_actor::learn(const engine_interface& interface) {
+  const std::lock_guard guard{mutex_};
+  bind(interface);
+}
+
+/// Precondition: the mutex is locked.
+const remote_actor::binding& remote_actor::bind(const engine_interface& interface) {
+  for (const auto& b : bindings_)
+    if (b.interface.handlers.data() == interface.handlers.data() && b.interface.protocol == interface.protocol)
+      return b;
+  auto p = note_to(source_, where.at, actors_protocol(), {}, options_.ttl_ms);
+  if (const auto own = parse_protocol_id(interface.protocol); own && !where.ref)
+    p.message.protocol = options_.protocol.value_or(*own);
+  p.message.routing = options_.routing;
+  p.message.transport = options_.transport;
+  p.reliable = options_.reliable;
+  p.traced = options_.traced;
+  ++binding_count_;
+  return bindings_.emplace_back(binding{interface, std::move(p), next_burst_key()});
+}
+
+bool remote_actor::speak_for(const caller_info& who, const caf::weak_actor_ptr& gateway) {
+  const std::lock_guard guard{mutex_};
+  if (!who_) {
+    who_ = who;
+    gateway_ = gateway;
+    if (where.at) reader_ = reader_kind::with_headers;
+  }
+  return who_->id == who.id && who_->node == who.node && gateway_ == gateway;
+}
+
+caller_info remote_actor::caller() {
+  const std::lock_guard guard{mutex_};
+  return who_.value_or(caller_info{where.at, where.ref ? where.at : identity{}});
+}
+
+void remote_actor::when_handled(caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done) {
+  send({.kind = call_kind::barrier,
+        .sender = std::move(sender),
+        .done = [done = std::move(done)](const caf::error& why, compat::host_type*) { done(why); }},
+       nullptr);
+}
+
+// --- sending ---
+
+bool remote_actor::send(outgoing message, compat::host_type* host) {
+  if (!where.at) {
+    // The error of a one-way message has nowhere to go.
+    if (message.kind == call_kind::call && !message.content.match_elements<caf::error>())
+      fail(std::move(message),
+           caf::make_error(caf::sec::unexpected_message,
+                           "this caller takes no messages: send to remote(caller(self).id)"),
+           host);
+    return false;
+  }
+  if (has_lanes_) {
+    std::unique_lock guard{mutex_};
+    if (const auto blocked = lanes_.find(lane_of(message)); blocked != lanes_.end()) {
+      if (blocked->second.waiting.size() < proxy_pending_max) {
+        blocked->second.waiting.push_back(std::move(message));
+        return true;
+      }
+      guard.unlock();
+      fail(std::move(message), to_caf(error{errc::queue_full, "too many messages wait behind a large one"}), host);
+      return false;
+    }
+  }
+  return transmit(std::move(message), host);
+}
+
+bool remote_actor::transmit(outgoing message, compat::host_type* host) {
+  if (has_ended_ && (message.request || message.done)) {
+    fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
+    return false;
+  }
+  if (has_ended_ && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
+  handle_scope scope{*table_, source_};
+  scope.knows_references = reader_ != reader_kind::without_headers;
+  thread_local bytes buffer;
+  expected<bytes> arguments = bytes{};
+  if (message.kind == call_kind::call) arguments = encode_message(message.content, std::exchange(buffer, {}));
+  if (message.kind == call_kind::exit) arguments = encode_error(message.content.get_as<caf::error>(0));
+  if (!arguments) {
+    fail(std::move(message), to_caf(arguments.error()), host);
+    return false;
+  }
+  if (scope.wrote_reference && reader_ == reader_kind::unknown) {
+    probe_first(std::move(message), host);
+    return true;
+  }
+  const auto& how = plan_for(message);
+  if (how.handler && !where.ref) name_if_ambiguous(*arguments, *how.handler, how.by->interface.handlers);
+  message.content = {};
+  if (how.encoded_header.size() + arguments->size() > body_size_max) {
+    send_large(std::move(message), how, std::move(*arguments), host);
+    return true;
+  }
+  const bool is_posted = post_whole(std::move(message), how, *arguments, host);
+  if (arguments->capacity() <= 2 * burst_body_size_max) buffer = std::move(*arguments);
+  return is_posted;
+}
+
+/// Each thread remembers its last plan, because an actor often sends many similar messages. A sweep of the table makes
+/// it plan again, which renews the sender's reference.
+const remote_actor::plan& remote_actor::plan_for(const outgoing& message) {
+  const auto types = message.content.types();
+  const std::tuple key{
+      static_cast<const void*>(table_.get()),    table_->epoch(), serial, binding_count_.load(), message.kind,
+      message.sender ? message.sender->id() : 0, types.data()};
+  thread_local std::remove_const_t<decltype(key)> last_key;
+  thread_local plan last;
+  if (key == last_key) return last;
+  plan made;
+  {
+    const std::lock_guard guard{mutex_};
+    for (const auto& b : bindings_)
+      for (const auto& h : b.interface.handlers)
+        if (!made.handler && message.kind == call_kind::call && h.arguments.compare(types) == 0)
+          made = {.by = &b, .handler = &h};
+    if (!made.by) made.by = &bind({});
+  }
+  made.header = {.kind = message.kind, .target = where.ref, .sender = table_->address_of_sender(message.sender)};
+  if (made.header.sender && made.header.sender->at == source_) made.header.sender->at = {};
+  if (made.handler && !where.ref)
+    made.header.handler = made.handler->name;
+  else if (message.kind == call_kind::call)
+    made.header.types = names_of(types, ";");
+  made.encoded_header = encode(made.header);
+  last_key = key;
+  return last = std::move(made);
+}
+
+/// Only a receiver that reads call headers can use a reference. For others, the actor is hosted as an engine.
+void remote_actor::probe_first(outgoing message, compat::host_type* host) {
+  const auto key = block_lane(message);
+  auto held = std::make_shared<outgoing>(std::move(message));
+  const auto proceed = [this, key, held](const caf::error& why, compat::host_type* later) {
+    if (!why || why == errc::unsupported_version || why == errc::unsupported_protocol) {
+      reader_ = why ? reader_kind::without_headers : reader_kind::with_headers;
+      transmit(std::move(*held), later);
+    } else {
+      fail(std::move(*held), why, later);
+    }
+    resume_lane(key, later);
+  };
+  transmit({.kind = call_kind::probe, .done = proceed}, host);
+}
+
+void remote_actor::send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host) {
+  const auto key = block_lane(message);
+  const auto size = arguments.size();
+  auto held = std::make_shared<outgoing>(std::move(message));
+  auto proceed = [this, alive = caf::strong_actor_ptr{ctrl()}, key, held, how = how,
+                  size](expected<reference> transfer, compat::host_type* later) mutable {
+    if (transfer) {
+      how.header.transfer = *transfer;
+      how.encoded_header = encode(how.header);
+      post_whole(std::move(*held), how, {}, later);
+    } else if (transfer.code() == errc::unsupported_version || transfer.code() == errc::unsupported_protocol) {
+      fail(std::move(*held),
+           to_caf(error{errc::too_long, "the message has " + std::to_string(size) + " bytes, and this receiver takes " +
+                                            std::to_string(body_size_max) + "; only C++ engines take more"}),
+           later);
+    } else {
+      fail(std::move(*held), to_caf(transfer.error()), later);
+    }
+    resume_lane(key, later);
+  };
+  send_in_pieces(*table_, how.by->pattern.message, std::move(arguments), std::move(proceed), host);
+}
+
+bool remote_actor::post_whole(outgoing message, const plan& how, byte_view arguments, compat::host_type* host) {
+  const bool is_call = message.kind == call_kind::call;
+  const bool is_tell = is_call && !message.request;
+  const bool has_outcome = !is_tell || options_.reliable || options_.reports_failures;
+  if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max) {
+    thread_local bytes body;
+    body = joined(how.encoded_header, arguments, std::move(body));
+    return table_->posts().add(how.by->burst_key, how.by->pattern, body, host);
+  }
+  auto p = how.by->pattern;
+  p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
+  p.message.body = shared_bytes{joined(how.encoded_header, arguments)};
+  if (message.request) p.message.in_reply_to = options_.idempotency_key;
+  p.is_patient = !is_tell;
+  p.delays_stop = is_tell || message.kind == call_kind::probe || message.kind == call_kind::exit;
+  if (has_outcome) {
+    std::unique_lock guard{mutex_};
+    if (!options_.reliable && pending_.size() >= proxy_pending_max) { // the router limits reliable messages
+      guard.unlock();
+      fail(std::move(message), to_caf(error{errc::queue_full, "too many requests wait for answers"}), host);
+      return false;
+    }
+    p.token = ++last_token_;
+    p.reply_to = caf::strong_actor_ptr{ctrl()};
+    pending_.emplace(p.token, pending{std::move(message), how.by, how.handler});
+  }
+  const auto token = p.token;
+  if (table_->posts().add(std::move(p), host)) return true;
+  settle(failed(token, fault_of({errc::cancelled, "the node has stopped"})), host);
+  return false;
+}
+
+/// Reliable messages keep the order of the whole handle, others only that of their sender.
+caf::actor_id remote_actor::lane_of(const outgoing& message) const {
+  return options_.reliable || !message.sender ? 0 : message.sender->id();
+}
+
+caf::actor_id remote_actor::block_lane(const outgoing& message) {
+  const std::lock_guard guard{mutex_};
+  has_lanes_ = true;
+  const auto key = lane_of(message);
+  ++lanes_[key].blockers;
+  return key;
+}
+
+/// Sends the messages of a lane until one of them blocks it again.
+void remote_actor::resume_lane(caf::actor_id key, compat::host_type* host) {
+  while (true) {
+    std::unique_lock guard{mutex_};
+    auto& blocked = lanes_.at(key);
+    if (blocked.blockers > 1) return void(--blocked.blockers);
+    if (blocked.waiting.empty()) {
+      lanes_.erase(key);
+      has_lanes_ = !lanes_.empty();
+      return;
+    }
+    auto next = std::move(blocked.waiting.front());
+    blocked.waiting.pop_front();
+    guard.unlock();
+    transmit(std::move(next), host);
+  }
+}
+
+// --- outcomes ---
+
+void remote_actor::settle(const answer& a, compat::host_type* host) {
+  std::unique_lock guard{mutex_};
+  auto found = pending_.extract(a.token);
+  guard.unlock();
+  if (found.empty()) return;
+  auto& entry = found.mapped();
+  if (a.fault) return fail(std::move(entry.message), error_of(*a.fault, entry.by->interface.errors), host);
+  if (entry.message.done) return entry.message.done({}, host);
+  if (!entry.message.request) return;
+  auto results = read_answer(entry, a);
+  if (results) return respond(std::move(entry.message.request), std::move(*results), host);
+  const error why{errc::in_doubt,
+                  "the request was handled, but its answer cannot be read: " + to_string(results.error())};
+  fail(std::move(entry.message), to_caf(why), host);
+}
+
+expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a) {
+  handle_scope scope{*table_, source_};
+  scope.peer = a.from;
+  auto [encoded_header, results] = split_call(a.body.view());
+  call_header header;
+  if (!encoded_header.empty()) {
+    HANSE_TRY(header, decode_call_header(encoded_header));
+  }
+  if (header.kind == call_kind::failure) {
+    auto why = decode_error(results);
+    if (!why) return errc::bad_value;
+    return caf::make_message(std::move(why));
+  }
+  bytes large;
+  if (header.transfer) {
+    HANSE_TRY(large, table_->pieces.take(header.transfer));
+    results = large;
+  }
+  if (request.handler) return decode_message(request.handler->results, results);
+  HANSE_TRY(const auto types, types_named(header.types.value_or("")));
+  return decode_message(types, results);
+}
+
+/// An unexpected error ends a CAF actor. So the sender of a one-way message gets it only if it has asked for that, or
+/// has tried to end the receiver.
+void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host) {
+  if (message.request) return respond(std::move(message.request), caf::make_message(std::move(why)), host);
+  if (message.done) return message.done(why, host);
+  const bool is_call = message.kind == call_kind::call;
+  if (!is_call && (why == errc::engine_down || why == errc::cancelled)) return; // it has ended anyway
+  const bool is_refused_exit = message.kind == call_kind::exit && why == errc::permission_denied;
+  if (message.sender && (options_.reports_failures || is_refused_exit))
+    compat::deliver(message.sender, caf::strong_actor_ptr{ctrl()}, caf::make_message_id(),
+                    caf::make_message(std::move(why)), host);
+  else
+    table_->warn(is_call ? "message_lost" : "link_or_exit_failed", where.at ? where.at : caller().id, to_string(why));
+}
+
+void remote_actor::respond(caf::mailbox_element_ptr request, caf::message content, compat::host_type* host) {
+  compat::respond(std::move(request), caf::strong_actor_ptr{ctrl()}, std::move(content), host);
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,150 @@
+// See internal/request_book.hpp.
+#include "hanse/actors/engine/internal/request_book.hpp"
+
+#include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/handle_scope.hpp"
+#include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+namespace hanse::internal {
+namespace {
+
+post answer_post(const identity& self, const envelope& request, message_kind kind, bytes body) {
+  auto p = reply_to(self, request, shared_bytes{std::move(body)});
+  p.message.kind = kind;
+  p.reliable = request.stream.has_value() && !p.message.body.empty(); // not the notice that the engine is working
+  return p;
+}
+
+post fault_post(const identity& self, const envelope& request, const fault_body& fault) {
+  return answer_post(self, request, message_kind::fault, encode(fault));
+}
+
+/// Any other error would tell the caller that its request was not handled.
+post answer_lost_post(const identity& self, const envelope& request, const error& why) {
+  const error lost{errc::in_doubt, "the request was handled, but its answer cannot be sent: " + to_string(why)};
+  return fault_post(self, request, fault_of(lost));
+}
+
+} // namespace
+
+std::uint64_t request_book::open(open_request r) {
+  static std::atomic<std::uint64_t> last{0};
+  const auto number = ++last;
+  r.expires_ms = table_->services().now_ms() + r.message.ttl_ms;
+  const std::lock_guard guard{mutex_};
+  open_.emplace_hint(open_.end(), number, std::move(r));
+  if (!std::exchange(is_ticking_, true)) tick_later();
+  return number;
+}
+
+std::size_t request_book::size() {
+  const std::lock_guard guard{mutex_};
+  return open_.size();
+}
+
+void request_book::answered(std::uint64_t number, const caf::message& content, const caf::strong_actor_ptr& by,
+                            compat::host_type* host) {
+  std::unique_lock guard{mutex_};
+  const auto found = open_.extract(number);
+  guard.unlock();
+  if (found.empty()) return;
+  const auto& r = found.mapped();
+  if (!by) return fail(r, {errc::engine_down, "the engine has ended"}, host);
+  if (!r.result_to) return finish(r, content, host);
+  if (!content.empty() && !content.match_elements<caf::unit_t>())
+    compat::deliver(r.result_to, by, caf::make_message_id(), content, host);
+  report_handled(r, errc::none, host);
+}
+
+void request_book::finish(const open_request& r, const caf::message& content, compat::host_type* host) {
+  const bool is_ask = r.message.kind == message_kind::ask;
+  if (is_ask) reply(r, content.match_elements<caf::unit_t>() ? caf::message{} : content, host);
+  const bool has_failed = !is_ask && content.match_elements<caf::error>();
+  report_handled(r, has_failed ? from_caf(content.get_as<caf::error>(0)).code : errc::none, host);
+}
+
+void request_book::fail(const open_request& r, const error& why, compat::host_type* host) {
+  const bool is_ask = r.message.kind == message_kind::ask;
+  if (is_ask) table_->posts().add(fault_post(self_, r.message, fault_of(why)), host);
+  report_handled(r, is_ask ? errc::none : why.code, host); // the caller of a request gets the error in the answer
+}
+
+void request_book::reply(const open_request& r, const caf::message& content, compat::host_type* host) {
+  auto& posts = table_->posts();
+  handle_scope scope{*table_, self_};
+  scope.knows_references = r.has_header;
+  if (content.match_elements<caf::error>()) {
+    const auto& why = content.get_as<caf::error>(0);
+    if (!why) return reply(r, {}, host);
+    if (!r.has_header || fits_fault(why)) return void(posts.add(fault_post(self_, r.message, from_caf(why)), host));
+    auto body = encode(call_header{.kind = call_kind::failure});
+    append(body, encode_error(why));
+    return void(posts.add(answer_post(self_, r.message, message_kind::reply, std::move(body)), host));
+  }
+  auto results = encode_message(content);
+  if (!results) return void(posts.add(answer_lost_post(self_, r.message, results.error()), host));
+  call_header header;
+  if (r.wants_types) header.types = names_of(content.types(), ";");
+  auto body = r.wants_types ? encode(header) : bytes{};
+  if (body.size() + results->size() <= body_size_max) {
+    if (r.wants_types) append(body, *results);
+    posts.add(answer_post(self_, r.message, message_kind::reply, std::move(r.wants_types ? body : *results)), host);
+  } else if (!r.has_header) {
+    const error why{errc::too_long, "it has " + std::to_string(results->size()) + " bytes, and this caller takes " +
+                                        std::to_string(body_size_max)};
+    posts.add(answer_lost_post(self_, r.message, why), host);
+  } else {
+    auto proceed = [table = table_, self = self_, request = r.message, header](const expected<reference>& transfer,
+                                                                               compat::host_type* later) mutable {
+      if (transfer) header.transfer = *transfer;
+      table->posts().add(transfer ? answer_post(self, request, message_kind::reply, encode(header))
+                                  : answer_lost_post(self, request, transfer.error()),
+                         later);
+    };
+    send_in_pieces(*table_, reply_to(self_, r.message, {}).message, std::move(*results), std::move(proceed), host);
+  }
+}
+
+void request_book::report_handled(const open_request& r, errc result, compat::host_type* host) {
+  if (r.delivery)
+    compat::deliver(router_, nullptr, caf::make_message_id(),
+                    caf::make_message(std::vector<handled>{handled{*r.delivery, result}}), host);
+}
+
+void request_book::tick_later() {
+  auto& clock = table_->system().clock();
+  clock.schedule_message(clock.now() + std::chrono::seconds{1}, caf::weak_actor_ptr{gateway_},
+                         compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick_atom_v)));
+}
+
+/// Lets callers wait for as long as the engine works. After half of a request's time, its caller is told that the
+/// engine is working on it, and the time begins again. Gives up requests beyond kept_requests_max.
+void request_book::expire(bool is_working, compat::host_type* host) {
+  std::vector<open_request> expired;
+  std::vector<post> notices;
+  {
+    const std::lock_guard guard{mutex_};
+    const auto now = table_->services().now_ms();
+    std::map<identity, std::size_t> kept;
+    for (auto i = open_.begin(); i != open_.end();) {
+      const auto here = i++;
+      auto& r = here->second;
+      if (r.may_stay_unread) r.credits.clear();
+      if (r.expires_ms > now + r.message.ttl_ms / 2) continue;
+      if (is_working && r.message.kind == message_kind::ask && ++kept[r.message.source] <= kept_requests_max) {
+        notices.push_back(answer_post(self_, r.message, message_kind::fault, {}));
+        r.expires_ms = now + r.message.ttl_ms;
+        r.credits.clear();
+      } else if (r.expires_ms <= now) {
+        expired.push_back(std::move(open_.extract(here).mapped()));
+      }
+    }
+    is_ticking_ = !open_.empty();
+    if (is_ticking_) tick_later();
+  }
+  for (auto& notice : notices) table_->posts().add(std::move(notice), host);
+  for (const auto& r : expired) fail(r, {errc::in_doubt, "the engine did not answer in time"}, host);
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,110 @@
+#include "hanse/protocols/wire/call_header.hpp"
+
+#include "hanse/protocols/wire/burst.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+namespace {
+
+constexpr std::array call_magic{std::byte{0xc1}, std::byte{'h'}, std::byte{'c'}, std::byte{1}}; // msgpack reserves 0xc1
+constexpr std::size_t call_prefix_size = call_magic.size() + 2;                                 // with the length
+constexpr std::size_t call_field_count = 7;
+constexpr std::size_t call_field_count_max = 15; ///< later versions may add fields
+
+void write_reference(msgpack_writer& out, const reference& r) {
+  if (r)
+    out.blob(r.bytes);
+  else
+    out.nil();
+}
+
+reference read_reference(msgpack_reader& in) {
+  reference r;
+  if (!in.nil()) std::ranges::copy(in.blob_exactly(r.bytes.size()), r.bytes.begin());
+  return r;
+}
+
+} // namespace
+
+bytes encode(const call_header& h) {
+  bytes prefix(call_prefix_size);
+  std::ranges::copy(call_magic, prefix.begin());
+  auto out = msgpack_writer::appending_to(std::move(prefix));
+  out.array(call_field_count);
+  out.unsigned_integer(static_cast<std::uint8_t>(h.kind));
+  write_reference(out, h.target);
+  if (h.sender && h.sender->at)
+    out.blob(h.sender->at.wire());
+  else
+    out.boolean(h.sender.has_value());
+  write_reference(out, h.sender ? h.sender->ref : reference{});
+  out.unsigned_integer(h.handler);
+  if (h.types)
+    out.text(*h.types);
+  else
+    out.nil();
+  write_reference(out, h.transfer);
+  auto body = std::move(out).take();
+  const auto size = body.size() - call_prefix_size;
+  body[call_magic.size()] = static_cast<std::byte>(size >> 8);
+  body[call_magic.size() + 1] = static_cast<std::byte>(size);
+  return body;
+}
+
+expected<call_header> decode_call_header(byte_view header) {
+  msgpack_reader in{header};
+  call_header h;
+  const auto count = in.array(call_field_count_max);
+  h.kind = static_cast<call_kind>(in.unsigned_integer(static_cast<std::uint8_t>(call_kind::piece)));
+  h.target = read_reference(in);
+  if (in.peek() == token_kind::blob) {
+    HANSE_TRY(const auto at, identity::decode_unchecked(in.blob_exactly(identity::size_bytes)));
+    h.sender = actor_address{at};
+  } else if (in.boolean()) {
+    h.sender = actor_address{};
+  }
+  const auto sender = read_reference(in);
+  if (h.sender) h.sender->ref = sender;
+  h.handler = in.unsigned_integer();
+  if (!in.nil()) h.types = std::string{in.text(call_types_size_max)};
+  h.transfer = read_reference(in);
+  for (auto i = call_field_count; i < count; ++i) (void)in.raw();
+  HANSE_CHECK(in.finish());
+  return h;
+}
+
+call_parts split_call(byte_view body) {
+  if (body.size() <= call_prefix_size || body[0] != call_magic[0] || !equal(body.first(call_magic.size()), call_magic))
+    return {{}, body};
+  const auto size = std::to_integer<std::size_t>(body[call_magic.size()]) << 8 |
+                    std::to_integer<std::size_t>(body[call_magic.size() + 1]);
+  const auto rest = body.subspan(call_prefix_size);
+  if (size == 0 || size > rest.size()) return {{}, body};
+  return {rest.first(size), rest.subspan(size)};
+}
+
+bool has_call_header(const envelope& e, std::size_t count) {
+  bool found = false;
+  for_each_in_burst(e, count, [&found](message_id, byte_view body) { found |= !split_call(body).header.empty(); });
+  return found;
+}
+
+expected<unit> remove_call_header(envelope& e) {
+  const auto parts = split_call(e.body.view());
+  if (parts.header.empty()) return ok();
+  HANSE_TRY(const auto h, decode_call_header(parts.header));
+  if (h.kind != call_kind::call || h.target || h.types || h.transfer)
+    return error{errc::unsupported_version, "only a C++ engine on a node of Hanse 0.3 or later takes this message"};
+  e.body = e.body.slice(parts.arguments);
+  return ok();
+}
+
+bool is_call(const envelope& e, std::size_t count) {
+  if (count > 1) return has_call_header(e, count); // only calls travel in bursts
+  const auto h = decode_call_header(split_call(e.body.view()).header);
+  return h && h->kind == call_kind::call;
+}
+
+} // namespace hanse

@@ -1,0 +1,82 @@
+// What typed actors say about a message beyond its arguments: which actor sends it, which handler it is for, and
+// whether it is a call at all. The header stands before the arguments in the body of an envelope. The router removes it
+// for receivers that do not read it. Layout: docs/reference/wire.md.
+#pragma once
+
+#include "hanse/protocols/wire/envelope.hpp"
+
+namespace hanse {
+
+/// Bytes of the arguments of one message between typed actors. Above body_size_max they travel in pieces.
+inline constexpr std::size_t message_size_max = 64 * 1024 * 1024;
+inline constexpr std::size_t call_types_size_max = 4096; ///< bytes of the type names in a header
+
+/// A node that advertises this protocol reads call headers. It is also the protocol of messages to references.
+inline const protocol_id& actors_protocol() {
+  static const protocol_id p{"hanse.actors", 1, 0};
+  return p;
+}
+
+/// A random name that only its receivers know. All zero means none.
+struct reference {
+  std::array<std::byte, 16> bytes{};
+  friend auto operator<=>(const reference&, const reference&) = default;
+  explicit operator bool() const noexcept { return *this != reference{}; }
+};
+
+/// Where an actor is reached. With a reference, `at` is its node. Without one, `at` is the engine itself.
+struct actor_address {
+  identity at = {};
+  reference ref = {};
+  friend auto operator<=>(const actor_address&, const actor_address&) = default;
+};
+
+/// The numbers travel between nodes.
+enum class call_kind : std::uint8_t {
+  call = 0,    ///< arguments for a handler, or its results
+  failure = 1, ///< an answer: the error that the handler returned
+  probe = 2,   ///< asks whether the receiver reads headers
+  barrier = 3, ///< is answered when the actor has handled all earlier messages
+  link = 4,
+  unlink = 5,
+  exit = 6,    ///< the reason
+  hold = 7,    ///< references that the sending node uses
+  release = 8, ///< references that it has stopped using
+  down = 9,    ///< the reason why `target` has ended
+  piece = 10,  ///< an offset, and that part of the message `transfer`
+};
+
+struct call_header {
+  call_kind kind = call_kind::call;
+  reference target = {};                    ///< the receiving actor, unless it is the engine of the envelope
+  std::optional<actor_address> sender = {}; ///< an empty `at` stands for the source of the envelope
+  std::uint64_t handler = 0;                ///< a hash of the names of the argument types; 0: none
+  std::optional<std::string> types = {};    ///< these names themselves, separated by semicolons
+  reference transfer = {};                  ///< the arguments came before, in pieces with this name
+};
+
+/// Returns the beginning of a body with this header. The caller appends the arguments.
+bytes encode(const call_header& h);
+
+/// Errors: those of msgpack_reader, `bad_value`.
+expected<call_header> decode_call_header(byte_view header);
+
+struct call_parts {
+  byte_view header; ///< empty if the body has none
+  byte_view arguments;
+};
+
+/// Splits a body. No msgpack value begins like a header, so a body of plain arguments is returned whole.
+call_parts split_call(byte_view body);
+
+/// Whether the message has a header, or one of the `count` messages of a burst (burst.hpp).
+bool has_call_header(const envelope& e, std::size_t count = 1);
+
+/// Removes the header of a message, if it has one. Error: `unsupported_version` if the message means nothing without
+/// its header.
+expected<unit> remove_call_header(envelope& e);
+
+/// Whether a typed handle has sent this message or burst for a handler.
+bool is_call(const envelope& e, std::size_t count = 1);
+
+} // namespace hanse

@@ -1,0 +1,106 @@
+// A message that a handle has accepted arrives, or somebody is told.
+#include "handles/subject.hpp"
+
+namespace handles_test {
+
+TEST_CASE("thousands of reliable messages that are sent at once all arrive in order") {
+  two_sides s;
+  const auto far = s.remote({.reliable = true});
+  for (std::int32_t i = 0; i < 2500; ++i) compat::anon_send(far, i);
+  s.w.run_until([&] { return s.seen->size() == 2500; });
+  REQUIRE(s.seen->size() == 2500);
+  CHECK(s.seen->back() == text_of(caf::make_message(std::int32_t{2499})));
+  CHECK(s.warnings->empty());
+}
+
+TEST_CASE("a one-way message that fails is logged, or reported to a sender that asks for it") {
+  for (const bool reliable : {false, true})
+    for (const bool reports : {false, true}) {
+      two_sides s;
+      const auto nobody = s.w["near"].remote<subject_actor>(s.w.key("nobody").identity(),
+                                                            {.reliable = reliable, .reports_failures = reports});
+      const auto sender = s.watcher();
+      sender.run([&](auto* self) { compat::send(self, nobody, std::int32_t{1}); });
+      s.w.run_for(40'000);
+      CHECK(sender.saw("no_route") == reports);
+      if (!reports) CHECK(s.warned("message_lost"));
+    }
+}
+
+TEST_CASE("a node that stops first delivers what was sent, even if it has no link yet") {
+  for (const bool reliable : {false, true}) {
+    two_sides s;
+    const auto id = s.host();
+    s.w.start("brief");
+    compat::anon_send(s.w["brief"].remote<subject_actor>(id, {.reliable = reliable}), std::int32_t{1});
+    s.w["brief"].stop();
+    s.w.run_for(1000);
+    CHECK(s.seen->size() == 1);
+  }
+}
+
+TEST_CASE("a node that stops says how many messages it could not deliver") {
+  two_sides s;
+  const auto far = s.remote({.reliable = true});
+  REQUIRE(s.w.ask<std::string>(far, std::int32_t{1}));
+  s.w.cut_off("far");
+  compat::anon_send(far, std::int32_t{2});
+  s.w["near"].stop();
+  CHECK(s.warned("stopped_with_undelivered_messages"));
+}
+
+TEST_CASE("a sender can wait without blocking until its messages are handled") {
+  two_sides s;
+  for (const auto& to : {s.remote(), s.remote({.reliable = true}), s.child_of(s.remote()), s.spawn(s.seen)}) {
+    s.seen->clear();
+    std::optional<std::size_t> handled;
+    s.watcher().run([&](auto* self) {
+      for (std::int32_t i = 0; i < 100; ++i) compat::send(self, to, i);
+      when_handled(self, to, [&](const caf::error& why) { handled = why ? 0 : s.seen->size(); });
+    });
+    s.w.run_until([&] { return handled.has_value(); });
+    CHECK(handled == 100);
+  }
+}
+
+TEST_CASE("large arguments and answers travel in pieces, and keep the order of their sender") {
+  two_sides s;
+  for (const auto& to : {s.remote(), s.remote({.reliable = true}), s.child_of(s.remote())}) {
+    s.seen->clear();
+    const std::string large(3'000'000, 'x');
+    const auto sender = s.watcher();
+    sender.run([&](auto* self) {
+      compat::send(self, to, large);
+      compat::send(self, to, std::int32_t{1});
+    });
+    s.w.run_until([&] { return s.seen->size() == 2; });
+    CHECK(*s.seen == journal{text_of(caf::make_message(large)), text_of(caf::make_message(std::int32_t{1}))});
+    const auto answer = s.w.ask<caf::byte_buffer>(to, shop::large_atom_v, std::uint32_t{2'500'000});
+    CHECK((answer && *answer == caf::byte_buffer(2'500'000, compat::byte_type{7})));
+  }
+}
+
+TEST_CASE("a small message of another actor does not wait for a large one") {
+  two_sides s;
+  const auto far = s.remote();
+  REQUIRE(s.w.ask<std::string>(far, std::int32_t{1}));
+  s.watcher().run([&](auto* self) { compat::send(self, far, std::string(10'000'000, 'x')); });
+  s.w.run_for(1);
+  REQUIRE(s.w.ask<std::string>(far, std::int32_t{2}));
+  CHECK(s.seen->size() == 2);
+  CHECK(s.w.run_until([&] { return s.seen->size() == 3; }));
+}
+
+TEST_CASE("a message beyond the limit fails at once, and an answer beyond it is in doubt") {
+  two_sides s;
+  const auto far = s.remote({.reliable = true});
+  const auto before = s.w.now_ms();
+  const auto sent = s.w.ask<std::string>(far, std::string(message_size_max, 'x'));
+  CHECK(sent.error() == errc::too_long);
+  CHECK(to_string(sent.error()).find(std::to_string(message_size_max)) != std::string::npos);
+  CHECK(s.w.now_ms() == before);
+  const auto answer = s.w.ask<caf::byte_buffer>(far, shop::large_atom_v, std::uint32_t{message_size_max});
+  CHECK(answer.error() == errc::in_doubt);
+}
+
+} // namespace handles_test

@@ -1,0 +1,112 @@
+// Bodies that do not name their handler, and values that cannot travel.
+#include "handles/subject.hpp"
+
+namespace handles_test {
+namespace {
+
+using saver_actor = caf::typed_actor<caf::result<std::string>(shop::deposit)>;
+using spender_actor = caf::typed_actor<caf::result<std::string>(shop::withdrawal)>;
+using private_actor = caf::typed_actor<caf::result<void>(shop::local_only), caf::result<void>(bool)>;
+
+bytes named(std::string_view handler, const bytes& arguments) {
+  msgpack_writer out;
+  out.array(2);
+  out.blob(as_byte_view("h:" + std::string{handler}));
+  out.raw(arguments);
+  return std::move(out).take();
+}
+
+} // namespace
+} // namespace handles_test
+
+HANSE_PROTOCOL(handles_test::saver_actor, "subject/1.0")
+HANSE_PROTOCOL(handles_test::spender_actor, "subject/1.0")
+HANSE_PROTOCOL(handles_test::private_actor, "private/1.0")
+
+namespace handles_test {
+
+TEST_CASE("a body that fits two handlers is refused with both of them, unless it names one") {
+  const auto body = *encode_body(shop::deposit{100});
+  const auto refused = decode_message(handlers_of<subject_actor>(), body);
+  REQUIRE(refused.code() == errc::schema_mismatch);
+  for (const auto* part : {"\"shop::deposit\"", "\"shop::withdrawal\"", "--handler"})
+    CHECK_MESSAGE(refused.error().detail.find(part) != std::string::npos, refused.error().detail);
+  for (const auto* name : {"shop::withdrawal", "withdrawal"})
+    CHECK(decode_message(handlers_of<subject_actor>(), named(name, body)).value().match_elements<shop::withdrawal>());
+  CHECK(decode_message(handlers_of<saver_actor>(), body).value().match_elements<shop::deposit>());
+}
+
+TEST_CASE("a caller with a smaller interface reaches its handler, and never another one of the same shape") {
+  two_sides s;
+  const auto all = s.w["near"].remote<spender_actor>(s.host());
+  CHECK(s.w.ask<std::string>(all, shop::withdrawal{1}).value() == text_of(caf::make_message(shop::withdrawal{1})));
+  const auto saver = s.w["far"].host(caf::actor_cast<saver_actor>(s.spawn(s.seen)));
+  const auto refused = s.w.ask<std::string>(s.w["near"].remote<spender_actor>(saver->id), shop::withdrawal{1});
+  CHECK(refused.error() == errc::schema_mismatch);
+  CHECK(s.seen->size() == 1);
+}
+
+TEST_CASE("a dynamically typed actor can be hosted behind a typed interface") {
+  two_sides s;
+  // [dynamic]
+  caf::actor old =
+      s.w.actors().spawn([] { return caf::behavior{[](shop::deposit) { return std::string{"booked"}; }}; });
+  auto hosted = s.w["far"].host(caf::actor_cast<saver_actor>(old));
+  // [dynamic]
+  CHECK(s.w.ask<std::string>(s.w["near"].remote<saver_actor>(hosted->id), shop::deposit{1}).value() == "booked");
+}
+
+TEST_CASE("a type that cannot travel is named when its engine is hosted, and when it is sent") {
+  two_sides s;
+  const private_actor actor = s.w.actors().spawn([]() -> private_actor::behavior_type {
+    return {[](shop::local_only) {}, [](bool) {}};
+  });
+  const auto far = s.w["near"].remote<private_actor>(s.w["far"].host(actor)->id);
+  CHECK(s.warned("types_cannot_travel"));
+  CHECK(to_string(s.w.ask<void>(far, shop::local_only{}).error()).find("shop::local_only") != std::string::npos);
+  CHECK(s.w.ask<void>(far, true));
+}
+
+TEST_CASE("a value that is nested too deeply is refused at the sender") {
+  shop::tree root;
+  for (std::size_t i = 0; i < arguments_depth_max / 2; ++i) root = {0, {std::move(root)}};
+  CHECK(encode_body(root).code() == errc::too_deep);
+}
+
+TEST_CASE("an error whose category is no enum of errors is refused") {
+  const auto error_of_category = [](const char* category) {
+    msgpack_writer out;
+    for (const std::size_t count : {1, 1, 3}) out.array(count);
+    out.unsigned_integer(1);
+    out.text(category);
+    for (const std::size_t count : {2, 0, 0}) out.array(count);
+    return decode_body<caf::error>(out.view());
+  };
+  CHECK(std::get<0>(error_of_category("shop::shop_error").value()) == shop::shop_error::closed);
+  for (const auto* category : {"std::string", "int64_t", "shop::tree", "no such type"})
+    CHECK(!error_of_category(category));
+}
+
+TEST_CASE("a struct can be given by the names of its fields, and a map as a map") {
+  const auto tree_with = [](const char* field) {
+    msgpack_writer out;
+    out.array(1);
+    out.map(2);
+    out.text(field);
+    out.integer(7);
+    out.text("children");
+    out.array(0);
+    return decode_body<shop::tree>(out.view());
+  };
+  CHECK(std::get<0>(tree_with("value").value()).value == 7);
+  CHECK(to_string(tree_with("valeu").error()).find("\"value\" is missing") != std::string::npos);
+  using table = std::map<std::string, std::int32_t>;
+  CHECK(std::get<0>(decode_body<table>(*from_hex("9181a16101")).value()) == table{{"a", 1}});
+}
+
+TEST_CASE("a number that its type would change is refused") {
+  CHECK(!decode_body<float>(*encode_body(1e300)));
+  CHECK(!decode_body<double>(*encode_body((std::int64_t{1} << 53) + 1)));
+}
+
+} // namespace handles_test
