@@ -58,6 +58,7 @@ set_tests_properties(cluster_upgrade PROPERTIES LABELS cluster TIMEOUT 240 SKIP_
 # With python3-msgpack; skipped elsewhere.
 add_test(NAME cluster_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_python PROPERTIES LABELS cluster TIMEOUT 180 SKIP_RETURN_CODE 77)
+add_subdirectory(python)
 
 # As root, with iproute2; skipped elsewhere.
 add_test(NAME cluster_namespaces COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/namespaces.sh $<TARGET_FILE:hanse_program>)
