@@ -57,10 +57,12 @@ template <class Signature>
 struct event_encoder;
 template <class Result, class... Args>
 struct event_encoder<Result(Args...)> {
-  static expected<bytes> encode(const Args&... args) { return encode_body(args...); }
+  static expected<bytes> encode(std::span<const handler_types> handlers, const Args&... args) {
+    return for_handler(encode_body(args...), caf::make_type_id_list<Args...>(), handlers);
+  }
 };
-template <class... Signatures>
-struct event_encoder<caf::typed_actor<Signatures...>> : event_encoder<Signatures>... {
+template <template <class...> class List, class... Signatures>
+struct event_encoder<List<Signatures...>> : event_encoder<Signatures>... {
   using event_encoder<Signatures>::encode...;
 };
 } // namespace internal
@@ -77,7 +79,8 @@ public:
   /// topic's advert lists it, and otherwise the node. Errors: `permission_denied`, `too_long`, `queue_full`.
   template <class... Args>
   result<unit> publish(const Args&... args) const {
-    return this->publish_body(internal::event_encoder<Interface>::encode(args...));
+    return this->publish_body(
+        internal::event_encoder<typename Interface::signatures>::encode(handlers_of<Interface>(), args...));
   }
 
   /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That

@@ -189,11 +189,18 @@ void internal::name_if_ambiguous(bytes& body, const handler_types& handler, std:
   };
   bool is_ambiguous = as_named(body).has_value();
   if (!is_ambiguous && handler.has_lookalike && body.size() <= body_size_max) {
-    handle_scope trial{handle_scope::now->table, handle_scope::now->self};
-    trial.is_trial = true;
+    std::optional<handle_scope> trial;
+    if (auto* outer = handle_scope::now) trial.emplace(outer->table, outer->self).is_trial = true;
     is_ambiguous = std::ranges::any_of(handlers, fits_too);
   }
   if (is_ambiguous) body = with_name(names_of(handler.arguments, ","), body);
+}
+
+expected<bytes> internal::for_handler(expected<bytes> body, caf::type_id_list arguments,
+                                      std::span<const handler_types> handlers) {
+  for (const auto& h : handlers)
+    if (body && h.arguments.compare(arguments) == 0) name_if_ambiguous(*body, h, handlers);
+  return body;
 }
 
 expected<std::string> internal::check_types(std::span<const handler_types> handlers) {

@@ -1,6 +1,8 @@
 // Bodies that do not name their handler, and values that cannot travel.
 #include "handles/subject.hpp"
 
+#include "hanse/hanse.hpp"
+
 namespace handles_test {
 namespace {
 
@@ -34,6 +36,16 @@ TEST_CASE("a body that fits two handlers is refused with both of them, unless it
   for (const auto* name : {"shop::withdrawal", "withdrawal"})
     CHECK(decode_message(handlers_of<subject_actor>(), named(name, body)).value().match_elements<shop::withdrawal>());
   CHECK(decode_message(handlers_of<saver_actor>(), body).value().match_elements<shop::deposit>());
+}
+
+TEST_CASE("an event reaches the handler that its publisher meant") {
+  two_sides s;
+  const auto lab = s.w["near"].create_domain("lab");
+  const auto till = lab->topic<subject_actor>("till");
+  REQUIRE(till->subscribe(s.spawn(s.seen)));
+  REQUIRE(till->publish(shop::withdrawal{5}));
+  s.w.run_for(1000);
+  CHECK(*s.seen == journal{text_of(caf::make_message(shop::withdrawal{5}))});
 }
 
 TEST_CASE("a caller with a smaller interface reaches its handler, and never another one of the same shape") {
