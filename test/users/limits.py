@@ -1,0 +1,171 @@
+#!/usr/bin/env python3
+"""Goes just past every limit of docs/reference/limits.md.
+
+Each command is refused with the words of its row, within a second of processor time and 512 MiB, and leaves neither a
+file nor a block. A program that was built without optimisation gets five seconds.
+Rows about the tables of a running node name their own test, which has to exist.
+"""
+
+import json
+import os
+import re
+import resource
+import subprocess
+import unittest
+from pathlib import Path
+
+from lab import HANSE, SOURCES, Lab, new_key, ok, processor_seconds_of_commands, run, said, stored_blocks, write
+
+KIB, MIB = 1 << 10, 1 << 20
+ROWS = [[cell.strip() for cell in line.split("|")[1:-1]]
+        for line in (SOURCES / "docs/reference/limits.md").read_text().splitlines() if re.match(r"\| (?!what|---)", line)]
+SECONDS_MAX = 1 if os.environ.get("HANSE_OPTIMISED") == "1" else 5
+PROGRAM = Path(HANSE).read_bytes()
+HAS_SANITIZER = b"__asan_init" in PROGRAM or b"__tsan_init" in PROGRAM  # they reserve terabytes and are slow
+
+
+def cap_memory_and_time():
+    if not HAS_SANITIZER:
+        resource.setrlimit(resource.RLIMIT_DATA, (512 * MIB, 512 * MIB))
+        resource.setrlimit(resource.RLIMIT_CPU, (10, 10))
+
+
+def repeated(option, values):
+    return [word for value in values for word in (option, value)]
+
+
+def nested(depth):
+    return "[" * depth + "]" * depth
+
+
+def text_body(size):
+    """A body whose encoding has `size` bytes: a list of one, and a text with a length of 32 bits."""
+    return json.dumps(["x" * (size - 6)])
+
+
+class Limits(Lab):
+    settings = {"blocks": {"quota_bytes": 5 * MIB}}
+    tried = set()
+
+    def beyond(self, what, *words, **options):
+        with self.subTest(what):
+            self.tried.add(what)
+            files, blocks, start = sorted(os.listdir()), stored_blocks(), processor_seconds_of_commands()
+            result = run(*words, preexec_fn=cap_memory_and_time, **options)
+            seconds = processor_seconds_of_commands() - start
+            self.assertIn(result.returncode, (1, 2), said(result)[:500])
+            expected = next((re.findall("`(.*?)`", row[2]) for row in ROWS if row[0] == what), [])
+            self.assertTrue(expected, "limits.md has no such row: " + said(result)[:500])
+            for words in expected:
+                self.assertIn(words, said(result)[:2000])
+            self.assertTrue(seconds < SECONDS_MAX or HAS_SANITIZER, f"{seconds:.1f} s")
+            self.assertEqual((sorted(os.listdir()), stored_blocks()), (files, blocks))
+
+    def beyond_in_configuration(self, what, **settings):
+        self.beyond(what, "node", "run", write("c.json", json.dumps({"name": "n", "key_file": "k", **settings})))
+
+    def beyond_in_domain(self, what, *words, **settings):
+        self.beyond(what, "domain", "create", "--owner", self.shared("owner.key"), "--out", "d.json", "--introducer",
+                    self.ticket, "--config", write("settings.json", json.dumps(settings)), *words)
+
+    def test_files_that_people_edit(self):
+        self.beyond("configuration, domain file or group file", "node", "run", write("c.json", " " * (MIB + 1)))
+        self.beyond("configuration, domain file or group file", "domain", "show", "/dev/zero")
+        os.truncate(write("big", ""), 64 * MIB + 1)
+        self.beyond("scenario", "sim", "run", "big")
+        self.beyond("hosts file", "cluster", "run", write("s.json", '{"nodes": [{"name": "n"}], "steps": []}'),
+                    "--hosts", write("hosts", "#" * (MIB + 1)))
+        self.beyond("key file", "domain", "create", "--owner", write("k", "x" * (16 * KIB + 1)), "--out", "d.json")
+        self.beyond("passphrase", "id", "new", "--out", "new.key", "--passphrase-file", write("p", "x" * 1025))
+        self.beyond("file of pre-shared keys", "domain", "psk", "--rotate", write("p", "#" * (8 * KIB + 1)))
+        self.beyond("pre-shared key", "domain", "psk", "--rotate", write("p", "x" * 257))
+        self.beyond("pre-shared keys that are valid at once", "domain", "psk", "--rotate",
+                    write("p", "".join(f"{i:064}\n" for i in range(8))))
+        self.beyond("file of an exported engine", "engine", "import", write("e", " " * (64 * KIB + 1)))
+        for depth in 33, 100_000:
+            deep = write("deep.json", '{"a":' * depth + "1" + "}" * depth)
+            self.beyond("nesting of JSON", "node", "run", deep)
+            self.beyond("nesting of JSON", "sim", "run", deep)
+            self.beyond("nesting of JSON", "sim", "compare", deep, "gossip=false", "--scenario", "s.json")
+            self.beyond("nesting of JSON", "engine", "spawn", "e", "--type", "echo", "--parameters", "@" + deep)
+
+    def test_messages_and_events(self):
+        send = "send", "echo", "--protocol", "echo/1.0"
+        self.beyond("body of a message", *send, "--body", "@" + write("body", text_body(960 * KIB + 1)))
+        self.beyond("event of a topic", "pub", "news", "--stdin", input=text_body(4 * MIB + 1).encode())
+        for depth in 17, 100_000:
+            self.beyond("nesting of a body", *send, "--body", "@" + write("body", nested(depth)))
+            self.beyond("nesting of a body", "pub", "news", "--stdin", input=nested(depth).encode())
+        self.beyond("whole number in a body", *send, "--body", f"[{2 ** 64}]")
+        self.beyond("life of a message", *send, "--body", "[]", "--timeout", "3600001")
+        self.beyond("name of a protocol", "send", "echo", "--protocol", "p" * 65 + "/1.0", "--body", "[]")
+        self.beyond("earlier events for a subscriber", "sub", "news", "--history", "1000001")
+        with subprocess.Popen(["tr", "\\0", "x"], stdin=open("/dev/zero"), stdout=subprocess.PIPE) as endless:
+            self.beyond("line on standard input or at a socket of a node", "pub", "news", "--stdin", stdin=endless.stdout)
+
+    def test_an_event_of_the_largest_size_arrives(self):
+        ok("pub", "news", "--stdin", input=text_body(4 * MIB).encode())
+        event = json.loads(ok("--json", "sub", "news", "--history", "1", "--count", "1"))
+        self.assertTrue(event["body"] == json.loads(text_body(4 * MIB)))
+
+    def test_nodes(self):
+        self.beyond("name of a node", "node", "init", "n", "--no-passphrase", "--name", "n" * 65)
+        self.beyond("name of an engine", "engine", "spawn", "e" * 65, "--type", "echo")
+        self.beyond("name of a new project", "new", "engine", "e" * 41)
+        self.beyond("path of a socket", "--socket", "s" * 108, "peers")
+        self.beyond_in_configuration("addresses of a node", listen=[f"tls://127.0.0.1:{7000 + i}" for i in range(9)])
+        self.beyond_in_configuration("engines in a configuration", engines=[{"name": f"e{i}", "type": "echo"} for i in range(1025)])
+        self.beyond_in_configuration("plug-ins in a configuration", plugins=[f"{i}.so" for i in range(65)])
+        self.beyond_in_configuration("domains in a configuration", domains=[{"advert": f"{i}.json"} for i in range(65)])
+        self.beyond_in_configuration("life of a bundle in a spool", listen=["spool:///spool"], spool={"life_s": 30 * 86400 + 1})
+        self.beyond("nodes of a cluster", "cluster", "run",
+                    write("s.json", '{"nodes": [{"name": "n", "count": 257}], "steps": []}'))
+
+    def test_groups_domains_and_topics(self):
+        members = [new_key(f"{i}.key") for i in range(65)]
+        self.beyond("members of a group, over all levels", "id", "group", "--threshold", "1", "--out", "g", *members)
+        self.beyond("weight of a member", "id", "group", "--threshold", "1", "--out", "g", members[0] + ":65537")
+        group = members[0]
+        for level in range(17):
+            group = ok("id", "group", "--threshold", "1", "--out", f"g{level}", group).split()[0]
+        self.beyond("nesting of groups", "domain", "create", "--owner", "g16", "--out", "d.json", "--introducer",
+                    self.ticket, *repeated("--group", [f"g{level}" for level in range(16)]))
+        self.beyond_in_domain("name of a domain", "--name", "d" * 65)
+        self.beyond_in_domain("introducers of a domain", *repeated("--introducer", [self.ticket] * 16))
+        self.beyond_in_domain("instances of a domain", instances=[{"name": f"i{i:02}", "introducers": [self.ticket]} for i in range(17)])
+        self.beyond_in_domain("parameters of a domain's protocol", *repeated("--parameter", [f"storage.p{i}=1" for i in range(33)]))
+        self.beyond_in_domain("value of such a parameter", "--parameter", "storage.p=" + "v" * 257)
+        self.beyond_in_domain("configuration of a domain, encoded", *repeated(
+            "--parameter", [f"{kind}.p{i}={'v' * 256}" for kind in ("storage", "membership") for i in range(32)]))
+        self.beyond("key in a domain's shared map", "domain", "put", "lab", "k" * 257, "v")
+        self.beyond("value in a domain's shared map", "domain", "put", "lab", "k", "v" * (16 * KIB + 1))
+        topic = "topic", "create", "--key", "0.key", "--domain", "lab"
+        self.beyond("name of a topic", *topic, "--name", "t" * 65)
+        self.beyond("publishers that a topic names", *topic, *repeated("--publisher", members))
+        self.beyond("tags of a topic", *topic, *repeated("--tag", [f"t{i}" for i in range(17)]))
+        self.beyond("tag", *topic, "--tag", "t" * 33)
+
+    def test_content(self):
+        write("file", os.urandom(5 * MIB))
+        self.beyond("stored content of a domain at a node", "put", "file")
+        self.beyond("lease", "put", "file", "--lease", "401d")
+        self.beyond("replicas", "put", "file", "--replicas", "65")
+        os.makedirs("/".join(["deep"] * 65))
+        self.beyond("levels of a stored tree", "put", "deep")
+        os.mkdir("wide")
+        for i in range(262_145):  # links are the quickest entries to make
+            if i % 50_000 == 0:
+                original = write(f"original{i}", "")
+            os.link(original, f"wide/{i}")
+        self.beyond("entries of one stored directory", "put", "wide")
+
+    def test_z_every_row_has_a_test(self):
+        tests = "".join(file.read_text() for file in SOURCES.glob("test/**/*") if file.suffix in (".cpp", ".py"))
+        for what, _, proof in ROWS:
+            with self.subTest(what):
+                named = re.fullmatch('"(.*)"', proof)
+                self.assertTrue(named[1] in tests if named else what in self.tried)
+
+
+if __name__ == "__main__":
+    unittest.main()
