@@ -4,6 +4,7 @@ cmake_minimum_required(VERSION 3.25)
 project(released_programs LANGUAGES CXX)
 find_package(hanse ${RELEASE} REQUIRED)
 find_package(CLI11 REQUIRED)
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Og>) # GCC is quicker with it than with -O0
 enable_testing()
 
 # The examples' own CMakeLists.txt expects these.
