@@ -54,15 +54,16 @@ says '[7]' on a send calculator --protocol calculator/1.0 --body '["add", 3, 4]'
 says 'digraph lace' on a domain graph lab --format dot
 on a domain graph lab --out lab.html
 says '<table>' cat lab.html
+says '"octets": 13' on a --json get "$(cat folder.capability)" -o again/
 says '"quota_octets"' on a --json block stat
 says '"byzantine": false' on a --json domain members lab
 says '"octets_in"' on a --json top --once --interval 0.2
 
 # A newcomer joins by the old ticket and gets the old history, events and content.
-joins() { # joins NODE
+joins() { # joins NODE TICKET_OR_FILE
   new_nodes '' "$1"
   meets "$1" a
-  on "$1" domain join "$(cat lab.ticket)" --psk-file lab.psk >/dev/null
+  on "$1" domain join "$2" --psk-file lab.psk >/dev/null
   until_says '"archives_taken": 1' on "$1" --json domain status lab
   on "$1" domain put lab newcomer "$1" >/dev/null
   until_says "$(value "$(on "$1" --json domain status lab)" state)" on a --json domain status lab
@@ -70,7 +71,7 @@ joins() { # joins NODE
   has_events "$1"
   has_content "$1"
 }
-joins d
+joins d "$(cat lab.ticket)"
 
 # The owners finish signing the next version, publish one of today, and sign a checkpoint.
 export HANSE_PASSPHRASE
@@ -85,7 +86,7 @@ unset HANSE_PASSPHRASE
 on b domain put lab size small >/dev/null
 until_says "$(value "$(on b --json domain status lab)" state)" on a --json domain status lab
 agrees d
-joins e
+joins e lab-today.json
 if grep -E 'level=error|not_restored|(block|domain|topic)_refused' ./?/log; then fail "a node complains"; fi
 
 if [ -d backup ]; then
