@@ -139,8 +139,9 @@ step_action domain_join(step_reader& r) {
       else
         others.push_back(node);
     }
-    HANSE_CHECK(
-        run_in_parallel(others.size(), nodes_at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
+    // One thread carries all packets of emulated links. On a busy machine, links time out if many nodes join at once.
+    const auto at_once = w.nodes.network_facts().links == "emulated" ? 1 : nodes_at_once;
+    HANSE_CHECK(run_in_parallel(others.size(), at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
     return step_outcome{nodes.size(), joined(nodes) + (expect_error.empty() ? "" : " refused: " + expect_error)};
   };
 }
