@@ -1,14 +1,15 @@
 // Answers with a list that may be too long for one line. control_session::ask puts the pages together again.
 #pragma once
 
-#include "hanse/apps/control/control_backend.hpp"
 #include "hanse/apps/control/json_document.hpp"
 
 #include <map>
+#include <nlohmann/json.hpp>
 
 namespace hanse::app {
 
-inline constexpr std::size_t list_page_bytes_max = control_line_max - 1024; ///< leaves room for the rest of the line
+/// A page fits into the 2 MiB that Hanse 0.2 reads in one line, so its clients get all lists that they got before.
+inline constexpr std::size_t list_page_bytes_max = (2 << 20) - 1024;
 
 /// Returns {name: [json_of(item), …]} for the items whose `key_of`, a text that differs for all of them, comes behind
 /// `after`. If they do not fit, "continue_after" is the "after" for the next request.
