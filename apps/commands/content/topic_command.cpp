@@ -1,4 +1,5 @@
 // hanse topic create, list, show, keep; hanse pub; hanse sub. Events are JSON lists as the node takes them.
+#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/apps/commands/passphrase.hpp"
 #include "hanse/apps/commands/request_command.hpp"
 #include "hanse/apps/commands/text_file.hpp"
@@ -82,9 +83,13 @@ bool publish_event(command_context& c, const publish_options& o, const std::stri
     c.usage_error("an event is a JSON list, such as '[\"hello\"]': " + body.error().detail);
     return false;
   }
+  if (body->size() > event_content_max) {
+    c.fail("publish", check_body(*body, event_content_max).error());
+    return false;
+  }
   json request{{"command", "topic_publish"}, {"topic", o.topic}, {"msgpack", to_hex(*body)}};
   if (!o.from.empty()) request["from"] = o.from;
-  return c.ask("publish", request).has_value();
+  return c.ask("publish", request, std::chrono::minutes{1}).has_value();
 }
 
 void publish(command_context& c, const publish_options& o) {
