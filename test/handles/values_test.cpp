@@ -42,8 +42,8 @@ TEST_CASE("an event reaches the handler that its publisher meant") {
   two_sides s;
   const auto lab = s.w["near"].create_domain("lab");
   const auto till = lab->topic<subject_actor>("till");
-  REQUIRE(till->subscribe(s.spawn(s.seen)));
-  REQUIRE(till->publish(shop::withdrawal{5}));
+  REQUIRE(till.subscribe(s.spawn(s.seen)));
+  REQUIRE(till.publish(shop::withdrawal{5}));
   s.w.run_for(1000);
   CHECK(*s.seen == journal{text_of(caf::make_message(shop::withdrawal{5}))});
 }
