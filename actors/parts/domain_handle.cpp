@@ -124,6 +124,12 @@ pending<T> with_blocks(const non_blocking& mode, const std::shared_ptr<internal:
   });
 }
 
+std::function<void()> canceller_of(const std::weak_ptr<value_watch>& watch) {
+  return [watch] {
+    if (const auto alive = watch.lock()) alive->is_cancelled = true;
+  };
+}
+
 } // namespace
 
 template <class Mode>
@@ -230,9 +236,7 @@ subscription basic_domain<Mode>::watch(std::string prefix, std::function<void(co
     watch->reader = caf::actor_cast<caf::weak_actor_ptr>(watch->own_reader);
   }
   continue_watch(watch);
-  return subscription{[weak = std::weak_ptr{watch}] {
-    if (const auto alive = weak.lock()) alive->is_cancelled = true;
-  }};
+  return subscription{canceller_of(watch)};
 }
 
 // --- content ---
