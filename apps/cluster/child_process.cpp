@@ -62,7 +62,7 @@ expected<std::string> find_program(const std::string& name) {
 }
 
 /// Returns a file in memory with this content, open at its beginning.
-expected<unique_fd> memory_file(std::string_view content) {
+expected<unique_fd> input_file_with(std::string_view content) {
   unique_fd file{::memfd_create("hanse", MFD_CLOEXEC)};
   if (!file) return io_failure("a file in memory", errno);
   HANSE_CHECK(write_all(file.get(), as_byte_view(content), "a file in memory"));
@@ -98,8 +98,8 @@ std::string tool_path() {
 }
 
 expected<tool_output> run_tool(const std::vector<std::string>& arguments, const tool_options& options) {
-  HANSE_TRY(const auto text, memory_file(options.input_text));
-  HANSE_TRY(const auto errors, memory_file(""));
+  HANSE_TRY(const auto text, input_file_with(options.input_text));
+  HANSE_TRY(const auto errors, input_file_with(""));
   HANSE_TRY(auto process, child_process::fork_and_exec({arguments, {}, {}},
                                                        options.input < 0 ? text.get() : options.input, errors.get()));
   tool_output said;

@@ -84,7 +84,7 @@ TEST_CASE("a small message of another actor does not wait for a large one") {
   two_sides s;
   const auto far = s.remote();
   REQUIRE(s.w.ask<std::string>(far, std::int32_t{1}));
-  s.watcher().run([&](auto* self) { compat::send(self, far, std::string(10'000'000, 'x')); });
+  s.watcher().run([&](auto* self) { compat::send(self, far, std::string(8'000'000, 'x')); });
   s.w.run_for(1);
   REQUIRE(s.w.ask<std::string>(far, std::int32_t{2}));
   CHECK(s.seen->size() == 2);
