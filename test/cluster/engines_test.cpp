@@ -46,7 +46,7 @@ TEST_CASE("between processes: bad values are refused, errors and callers are kno
   CHECK(refused.error() == errc::schema_mismatch);
   CHECK_MESSAGE(to_string(refused.error()).find("percent") != std::string::npos, to_string(refused.error()));
 
-  const auto large = f.ask(*gauge, gauges::lock_atom_v, std::string(body_size_max, 'x'));
+  const auto large = f.ask(*gauge, gauges::lock_atom_v, std::string(message_size_max, 'x'));
   REQUIRE_FALSE(large);
   CHECK(large.error() == errc::too_long);
 
