@@ -229,7 +229,10 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
     const auto now = system_.now_us();
     system_.advance_us(next * 1000 > now ? next * 1000 - now : 1);
     for (auto& e : net_.advance(now_ms())) arrive(e);
-    while (depth_ == 1 && agenda_.next() <= now_ms()) agenda_.take()();
+    while (depth_ == 1 && agenda_.next() <= now_ms()) {
+      spawn_for(caller); // otherwise its actors would crash with the node that happened to run last
+      agenda_.take()();
+    }
   }
   --depth_;
   spawn_for(caller);
