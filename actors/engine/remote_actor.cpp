@@ -231,7 +231,8 @@ const remote_actor::plan& remote_actor::plan_for(const outgoing& message) {
   }
   made.header = {.kind = message.kind, .target = where.ref, .sender = table_->address_of_sender(message.sender)};
   if (made.header.sender && made.header.sender->at == source_) made.header.sender->at = {};
-  if (made.handler && !where.ref)
+  // A result<caf::message> stands for results of any types, so the answer has to name them.
+  if (made.handler && !where.ref && made.handler->results.compare(caf::make_type_id_list<caf::message>()) != 0)
     made.header.handler = made.handler->name;
   else if (message.kind == call_kind::call)
     made.header.types = names_of(types, ";");
@@ -378,7 +379,7 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
     HANSE_TRY(large, table_->pieces.take(header.transfer));
     results = large;
   }
-  if (request.handler) return decode_message(request.handler->results, results);
+  if (request.handler && !header.types) return decode_message(request.handler->results, results);
   HANSE_TRY(const auto types, types_named(header.types.value_or("")));
   return decode_message(types, results);
 }

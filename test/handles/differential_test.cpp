@@ -94,7 +94,7 @@ public:
       return make_message(number<std::uint8_t>(), number<std::uint16_t>(), number<std::uint32_t>(),
                           number<std::uint64_t>());
     case 3:
-      return make_message(below(2) == 1, real(), static_cast<long double>(number<std::int64_t>()) / 3);
+      return make_message(below(2) == 1, real(), static_cast<double>(number<std::int64_t>()) / 3);
     case 4:
       return make_message(text(), text<std::u16string>(), text<std::u32string>());
     case 5:

@@ -8,6 +8,7 @@ namespace {
 
 using saver_actor = caf::typed_actor<caf::result<std::string>(shop::deposit)>;
 using spender_actor = caf::typed_actor<caf::result<std::string>(shop::withdrawal)>;
+using mirror_actor = caf::typed_actor<caf::result<caf::message>(shop::echo_atom, caf::message)>;
 using private_actor = caf::typed_actor<caf::result<void>(shop::local_only), caf::result<void>(bool)>;
 
 bytes named(std::string_view handler, const bytes& arguments) {
@@ -23,6 +24,7 @@ bytes named(std::string_view handler, const bytes& arguments) {
 
 HANSE_PROTOCOL(handles_test::saver_actor, "subject/1.0")
 HANSE_PROTOCOL(handles_test::spender_actor, "subject/1.0")
+HANSE_PROTOCOL(handles_test::mirror_actor, "mirror/1.0")
 HANSE_PROTOCOL(handles_test::private_actor, "private/1.0")
 
 namespace handles_test {
@@ -114,6 +116,25 @@ TEST_CASE("a struct can be given by the names of its fields, and a map as a map"
   CHECK(to_string(tree_with("valeu").error()).find("\"value\" is missing") != std::string::npos);
   using table = std::map<std::string, std::int32_t>;
   CHECK(std::get<0>(decode_body<table>(*from_hex("9181a16101")).value()) == table{{"a", 1}});
+}
+
+// Not among the generated values, because a message of CAF 0.18 does not align a long double.
+TEST_CASE("a long double keeps all of its bits") {
+  CHECK(std::get<0>(decode_body<long double>(*encode_body(1.0L / 3)).value()) == 1.0L / 3);
+}
+
+TEST_CASE("a handler that returns a caf::message answers with the content of that message") {
+  two_sides s;
+  const mirror_actor mirror = s.w.actors().spawn(
+      []() -> mirror_actor::behavior_type { return {[](shop::echo_atom, const caf::message& m) { return m; }}; });
+  const auto far = s.w["near"].remote<mirror_actor>(s.w["far"].host(mirror)->id);
+  std::int32_t answer = 0;
+  s.watcher().run([&](auto* self) {
+    compat::request(self, caf::actor_cast<caf::actor>(far), caf::infinite, shop::echo_atom_v, caf::make_message(7))
+        .then([&](std::int32_t x) { answer = x; });
+  });
+  s.w.run_for(2000);
+  CHECK(answer == 7);
 }
 
 TEST_CASE("a number that its type would change is refused") {
