@@ -17,9 +17,10 @@ list(FILTER hanse_public_headers EXCLUDE REGEX "/internal/")
 list(TRANSFORM hanse_public_headers PREPEND ${PROJECT_SOURCE_DIR}/ OUTPUT_VARIABLE hanse_header_paths)
 list(JOIN hanse_public_headers "," hanse_header_list)
 set(hanse_stamp ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp)
-add_custom_command(OUTPUT ${hanse_stamp}
-  COMMAND ${CMAKE_COMMAND} -DOUTPUT=${hanse_stamp} -DVERSION=${PROJECT_VERSION} -DROOT=${PROJECT_SOURCE_DIR}
-    -DHEADERS=${hanse_header_list} -P ${PROJECT_SOURCE_DIR}/cmake/build_stamp.cmake
+set(hanse_write_stamp ${CMAKE_COMMAND} -DOUTPUT=${hanse_stamp} -DVERSION=${PROJECT_VERSION} -DROOT=${PROJECT_SOURCE_DIR}
+  -DHEADERS=${hanse_header_list} -P ${PROJECT_SOURCE_DIR}/cmake/build_stamp.cmake)
+execute_process(COMMAND ${hanse_write_stamp} COMMAND_ERROR_IS_FATAL ANY) # editors and scripts/lint read it before any build
+add_custom_command(OUTPUT ${hanse_stamp} COMMAND ${hanse_write_stamp}
   DEPENDS ${hanse_header_paths} ${PROJECT_SOURCE_DIR}/cmake/build_stamp.cmake
   COMMENT "Hashing the public headers" VERBATIM)
 add_custom_target(hanse_build_stamp DEPENDS ${hanse_stamp})

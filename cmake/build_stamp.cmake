@@ -1,5 +1,5 @@
 # Writes build_stamp.hpp: the version and a hash of the public headers, which a plug-in and the program compare.
-# Run at build time: cmake -DOUTPUT=… -DVERSION=… -DROOT=… -DHEADERS=a,b,… -P build_stamp.cmake
+# Usage: cmake -DOUTPUT=… -DVERSION=… -DROOT=… -DHEADERS=a,b,… -P build_stamp.cmake
 string(REPLACE "," ";" headers "${HEADERS}")
 set(hashes "")
 foreach(header IN LISTS headers)
