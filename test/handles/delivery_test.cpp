@@ -39,6 +39,23 @@ TEST_CASE("a node that stops first delivers what was sent, even if it has no lin
   }
 }
 
+TEST_CASE("what an engine sends just before its end arrives, even if its node has no link yet") {
+  two_sides s;
+  const auto receiver = s.host();
+  s.w.start("brief");
+  const auto engine = s.spawn(std::make_shared<journal>());
+  const auto hosted = s.w["brief"].host(engine, {});
+  REQUIRE(hosted);
+  auto* self = caf::actor_cast<subject_actor::pointer>(engine);
+  internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(engine),
+                   [self, to = s.w["brief"].remote<subject_actor>(receiver, {}, hosted->id)] {
+                     compat::send(self, to, std::int32_t{1});
+                     self->quit();
+                   });
+  s.w.run_for(5000);
+  CHECK(s.seen->size() == 1);
+}
+
 TEST_CASE("a node that stops says how many messages it could not deliver") {
   two_sides s;
   const auto far = s.remote({.reliable = true});

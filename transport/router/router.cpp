@@ -101,6 +101,7 @@ std::optional<time_ms> router::next_timer() const {
   by(groups_.next_timer());
   by(requests_.next_retry());
   if (!unrouted_.empty()) by(unrouted_.front().since_ms + route_patience_ms);
+  if (!departed_.empty()) by(departed_.front().until_ms);
   if (!without_engine_.empty()) by(started_ms_ + hosting_patience_ms);
   if (requests_.size() > 0 || watches_.waits()) by(last_.tended_ms + router_tend_ms);
   if (last_.wound_down_ms != 0) by(last_.wound_down_ms + stop_patience_ms);
@@ -132,6 +133,7 @@ void router::tick() {
     unrouted_.pop_front();
     resolve_again(std::move(late));
   }
+  while (!departed_.empty() && departed_.front().until_ms <= now) departed_.pop_front();
   if (now >= started_ms_ + hosting_patience_ms)
     for (auto& in : std::exchange(without_engine_, {})) screen(std::move(in));
   if (now >= last_.tended_ms + router_tend_ms) tend();
@@ -282,13 +284,16 @@ void router::add_engine(engine_entry e) {
   if (e.is_leased) watches_.lease(id, scope_.now());
   engines_.add(std::move(e));
   watches_.hosted(id);
+  std::erase_if(departed_, [&id](const auto& engine) { return engine.key.identity() == id; });
   for (auto& in : std::exchange(without_engine_, {})) screen(std::move(in));
 }
 
 /// An advert without protocols tells all nodes that an engine has ended.
-void router::advertise_end(const engine_entry& e) {
+bytes router::advertise_end(const engine_entry& e) {
   last_.advert_version = std::max(last_.advert_version + 1, scope_.now());
-  directory_.add_own(sign(engine_advert{e.id, scope_.self, last_.advert_version, {}, e.name}, *e.key));
+  const auto advert = sign(engine_advert{e.id, scope_.self, last_.advert_version, {}, e.name}, *e.key);
+  directory_.add_own(advert);
+  return advert.wire;
 }
 
 void router::retire() {
@@ -297,7 +302,7 @@ void router::retire() {
 
 expected<engine_entry> router::remove_engine(const identity& engine, const error& reason, bytes exit_reason) {
   if (!engines_.contains(engine)) return error{errc::not_found, "no such engine on this node"};
-  // This needs the engine's key, which is removed below. Messages that it has not finished are in doubt.
+  // This needs the engine, which is removed below. Messages that it has not finished are in doubt.
   run<unicast_effects>([&](auto& fx) {
     unicast_.engine_removed(engine, scope_.now(), fx);
     unicast_.flush(scope_.now(), fx);
@@ -308,7 +313,11 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
   if (reason.code == errc::none) {
     watches_.released(engine);
   } else {
-    advertise_end(*entry);
+    auto last_advert = advertise_end(*entry);
+    if (!exit_reason.empty()) { // it has ended by itself; one that was removed must be silent at once
+      if (departed_.size() == departed_engines_max) departed_.pop_front();
+      departed_.push_back({*entry->key, std::move(last_advert), scope_.now() + last_words_ms});
+    }
     monitor_message down{.engine = engine, .down = reason.code, .why = reason.detail};
     if (exit_reason.size() <= exit_reason_size_max) down.exit_reason = std::move(exit_reason);
     for (const auto& node : watchers) tell_monitor(node, down);

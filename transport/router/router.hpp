@@ -41,6 +41,10 @@ inline constexpr std::string_view router_tables[] = {clock_table, advert_table, 
 /// Reliable messages that wait for one destination. Their senders get `queue_full` beyond these limits.
 inline constexpr std::size_t reliable_queue_max = 131'072, reliable_queue_bytes_max = 64 * 1024 * 1024;
 
+/// The last messages of an engine may still wait for an id, a route or a link when it ends. So its key outlives it.
+inline constexpr std::uint32_t last_words_ms = 30'000;
+inline constexpr std::size_t departed_engines_max = 256;
+
 /// Pings between nodes.
 inline const protocol_id& node_protocol() {
   static const protocol_id p{"hanse.node", 1, 0};
@@ -214,7 +218,7 @@ private:
   expected<unit> restore(const record& r);
   void follow_directory();
   void tend();
-  void advertise_end(const engine_entry& e);
+  bytes advertise_end(const engine_entry& e);
   identity reporter_of(const identity& watched) const;
   void watch_at(const identity& engine, const identity& node);
   void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
@@ -251,6 +255,12 @@ private:
   std::vector<inbound> without_mark_;
   std::vector<inbound> without_engine_;
   std::deque<unrouted_message> unrouted_; ///< in order of since_ms
+  struct departed_engine {
+    key_pair key;
+    bytes last_advert; ///< lets a new peer accept its messages
+    time_ms until_ms;
+  };
+  std::deque<departed_engine> departed_; ///< in order of until_ms
   const time_ms started_ms_;
   struct {
     time_ms tended_ms = 0, swept_ms = 0, renewed_ms = 0;

@@ -27,8 +27,10 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   pool_.link_up(id, peer, far.life, scope_.now(), fx);
   if (pool_.link_of(peer) == id) {
     links_[peer] = {link, id, far.channel, scope_.now()};
+    auto greeting = directory_.greeting();
+    for (const auto& engine : departed_) greeting.insert(greeting.end() - 1, engine.last_advert); // the summary is last
     auto& adverts = scope_.out.adverts; // ours first: no message may overtake the advert of its source
-    adverts.insert(adverts.begin(), {directory_.greeting(), {}, peer, {link}});
+    adverts.insert(adverts.begin(), {std::move(greeting), {}, peer, {link}});
     raise_ids(far.id_floor);
     requests_.link_up(peer);
   }

@@ -15,11 +15,12 @@ expected<unit> check_post(const envelope& e) {
 
 } // namespace
 
-/// The key of an engine here or of the node; null for any other source.
+/// The key of the node, or of an engine that is here or has just ended; null for any other source.
 const key_pair* router::key_of(const identity& source) const {
   if (source == scope_.self) return &key_;
-  const auto* engine = engines_.find(source);
-  return engine ? &*engine->key : nullptr;
+  if (const auto* engine = engines_.find(source)) return &*engine->key;
+  const auto ended = std::ranges::find(departed_, source, [](const auto& engine) { return engine.key.identity(); });
+  return ended == departed_.end() ? nullptr : &ended->key;
 }
 
 void router::posted(std::vector<post> posts) {
@@ -54,7 +55,9 @@ bool router::post_burst(post& p) {
 
 /// Assigns the message its id. Messages wait until the first lease of ids is durable.
 void router::accept(post p) {
-  if (!key_of(p.message.source)) {
+  const auto& source = p.message.source;
+  if (!key_of(source) ||
+      (p.reliable && source != scope_.self && !engines_.contains(source))) { // streams need an engine
     scope_.observer.dropped(&p.message, errc::not_hosted);
     return fail_post(p, {errc::engine_down, "the sending engine is not on this node"});
   }
