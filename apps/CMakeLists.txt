@@ -14,8 +14,8 @@ if(NOT HANSE_BUILD_PROGRAM)
 endif()
 
 # Everything of the program but the node behind it. It does not use CAF.
-set(folders commands control cluster scenarios watch)
-list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+set(folders base control config cluster watch commands)
+list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/program/)
 hanse_layer(app
   FOLDERS ${folders}
   USES hanse::sim hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
@@ -36,14 +36,13 @@ endfunction()
 hanse_embed(engine_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/engine
   CMakeLists.txt.in NAME.hpp.in NAME_engine.hpp.in README.md.in config.json.in plugin.cpp.in test.cpp.in)
 hanse_embed(python_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/python NAME.py.in README.md.in test_NAME.py.in)
-hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/commands/completion bash zsh fish)
-hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/watch/dashboard
+hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/program/commands/completion bash zsh fish)
+hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)
-hanse_embed(scenario_reference ${PROJECT_SOURCE_DIR}/docs/reference scenarios.md)
 
 # The node behind the program and its own engines, on CAF. These are objects and not an archive: hanse_app calls back into
 # them (start_node), and archives that need each other depend on the linker's order.
-hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/runtime)
+hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json PkgConfig::httplib
                                     hanse_build_options)
@@ -52,7 +51,7 @@ hanse_compile_quickly(hanse_app hanse_runtime)
 target_compile_options(hanse_app PRIVATE $<$<CONFIG:Release>:-O1>)
 target_compile_definitions(hanse_runtime PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 
-add_executable(hanse_program main.cpp)
+add_executable(hanse_program program/main.cpp)
 set_target_properties(hanse_program PROPERTIES OUTPUT_NAME hanse)
 target_link_libraries(hanse_program PRIVATE hanse_runtime hanse_build_options)
 # Plug-ins take Hanse from the program, so it exports its symbols and contains every layer as a whole.

@@ -4,10 +4,11 @@ set(HANSE_LAYERS crypto protocols transport domains actors apps)
 # A folder of links makes `#include "hanse/crypto/hash.hpp"` work in the source tree as it does after installation.
 set(HANSE_INCLUDE_DIR ${PROJECT_BINARY_DIR}/include)
 file(MAKE_DIRECTORY ${HANSE_INCLUDE_DIR}/hanse)
-foreach(layer IN LISTS HANSE_LAYERS)
+foreach(layer crypto protocols transport domains actors)
   file(CREATE_LINK ${PROJECT_SOURCE_DIR}/${layer} ${HANSE_INCLUDE_DIR}/hanse/${layer} SYMBOLIC)
 endforeach()
 file(CONFIGURE OUTPUT ${HANSE_INCLUDE_DIR}/hanse/hanse.hpp CONTENT "#include \"hanse/actors/hanse.hpp\"\n")
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/program ${HANSE_INCLUDE_DIR}/hanse/program SYMBOLIC)
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/sim ${HANSE_INCLUDE_DIR}/hanse/sim SYMBOLIC)
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/test_kit ${HANSE_INCLUDE_DIR}/hanse/test SYMBOLIC)
 

@@ -2,7 +2,7 @@
 // With HANSE_PICTURES=DIR the picture is left there to be looked at.
 #include "apps/captured_run.hpp"
 #include "domains/membership/lattice_kit.hpp"
-#include "hanse/apps/commands/domains/lace_picture.hpp"
+#include "hanse/program/watch/lace_picture.hpp"
 
 #include <cstdlib>
 #include <fstream>

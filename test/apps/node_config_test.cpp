@@ -1,6 +1,6 @@
 // Node configurations: what is read, what is refused and how it is told.
 #include "apps/captured_run.hpp"
-#include "hanse/apps/commands/node_config.hpp"
+#include "hanse/program/config/node_config.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include "hanse/crypto/keys.hpp"

@@ -1,7 +1,7 @@
 // The command line: help, exit codes, and the commands that need no node.
 #include "apps/captured_run.hpp"
-#include "hanse/apps/commands/domains/domain_file.hpp"
-#include "hanse/apps/commands/text_table.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/config/domain_file.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <cstdlib>

@@ -2,15 +2,15 @@
 // there, publishes events and stores content. A second pair of nodes does the same undisturbed on the same machine. The
 // test compares the two, so it does not matter how busy the machine is.
 #include "cluster/hostile_keys.hpp"
-#include "hanse/apps/runtime/engines/interfaces.hpp"
+#include "hanse/program/runtime/engines/interfaces.hpp"
 #include "kit/raw_peer.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include "hanse/actors/domains/member_node.hpp"
 #include "hanse/actors/engine/body.hpp"
-#include "hanse/apps/commands/content/content_tree.hpp"
-#include "hanse/apps/control/control_client.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
+#include "hanse/program/commands/content/content_tree.hpp"
+#include "hanse/program/control/control_client.hpp"
 
 #include <caf/actor_system_config.hpp>
 

@@ -39,5 +39,5 @@ for wrong in (scenario(secnds=5), scenario(seconds=0), scenario(seconds="5"), sc
 for part in ("steps", "workload", "faults"):
     for kind in schema["properties"][part]["items"]["allOf"]:
         word = kind["if"]["properties"]["do"]["const"]
-        assert kind["then"].get("description"), f"docs/reference/scenarios.md does not describe {word} in {part}"
+        assert kind["then"].get("description"), f"scenario_schema.cpp does not describe {word} in {part}"
 print(f"{len(scenarios)} scenarios are valid")

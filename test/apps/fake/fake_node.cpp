@@ -1,10 +1,10 @@
 // A node without a network for tests of the program: engines are functions, nodes talk over their control sockets, and
 // forwarding asks every peer in turn. Linked under the program's own main, it makes `hanse_fake`.
-#include "hanse/apps/cluster/simulated_nodes.hpp"
-#include "hanse/apps/commands/node_runtime.hpp"
+#include "hanse/program/cluster/simulated_nodes.hpp"
+#include "hanse/program/commands/node_runtime.hpp"
 
-#include "hanse/apps/commands/text_file.hpp"
-#include "hanse/apps/control/control_client.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/control_client.hpp"
 
 #include <fstream>
 #include <mutex>

@@ -1,0 +1,307 @@
+// Turns the rules of a scenario into steps for real nodes, as the simulator does in virtual time. The nodes learn of
+// each other, join the domain and subscribe. Then each action happens at its time. In the end, all must agree.
+// The file's own steps come after all this, or beside the actions.
+#include "hanse/program/cluster/steps/steps.hpp"
+
+#include <algorithm>
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr std::size_t actions_at_once = 32; // fewer: calls that wait for a fault to end delay the others
+constexpr milliseconds after_schedule{60'000};
+constexpr const char* domain_name = "domain";
+const std::set<std::string> fault_steps{"kill", "restart", "pause", "resume", "partition"};
+const std::set<std::string> set_up_steps{"add",          "domain_create",   "domain_join", "shape_link",
+                                         "spawn_engine", "topic_subscribe", "topic_create"};
+constexpr const char* schedule_name = "work and faults";
+
+using time_span = std::pair<time_ms, time_ms>; ///< begin and end
+
+/// Joins the spans that overlap, so that the end of one fault does not end another.
+std::vector<time_span> merged(std::vector<time_span> spans) {
+  std::ranges::sort(spans);
+  std::vector<time_span> result;
+  for (const auto& span : spans)
+    if (!result.empty() && span.first < result.back().second)
+      result.back().second = std::max(result.back().second, span.second);
+    else
+      result.push_back(span);
+  return result;
+}
+
+/// Returns whether one of `steps`, or of the steps in them, is of this kind.
+bool has_step(const json& steps, const std::string& kind) {
+  return steps.is_array() && std::ranges::any_of(steps, [&](const json& step) {
+           return step.is_object() && (step.value("do", json{}) == kind || has_step(step.value("steps", json{}), kind));
+         });
+}
+
+struct timed_step {
+  milliseconds at;
+  scenario_step step;
+};
+
+/// Performs each step at its time. A wrong answer ends the schedule at once, and so does a fault that fails. Other
+/// failures do so only if there are no faults that could be the reason.
+step_result play(const std::vector<timed_step>& steps, bool has_faults, step_work& w) {
+  const auto begin = steady_now();
+  std::atomic<std::size_t> next[2] = {0, 0}; // faults have their own task, because work may wait until one ends
+  std::mutex mutex;
+  std::size_t failed = 0;
+  std::atomic<std::size_t> begun = 0;
+  std::optional<error> first, wrong;
+  run_tasks(1 + std::min(actions_at_once, steps.size()), [&](std::size_t task) {
+    for (auto i = next[task == 0]++; i < steps.size(); i = next[task == 0]++) {
+      const auto& [at, step] = steps[i];
+      if (fault_steps.contains(step.kind) != (task == 0)) continue;
+      if (w.scope.abort.wait_until(std::min(begin + at, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
+      ++begun;
+      step_scope scope{std::min(w.scope.deadline, steady_now() + step.timeout), w.scope.abort};
+      step_work alone{w.nodes, scope};
+      const auto done = perform(step, alone);
+      if (done || (task == 0 && done.code() == errc::not_found)) continue; // a node that is down has no more faults
+      std::lock_guard lock{mutex};
+      ++failed;
+      const error why{done.code(), step.name + " after " + std::to_string(at.count()) + " ms: " + done.error().detail};
+      if (!first) first = why;
+      if (!wrong && (done.code() == errc::bad_value || !has_faults || task == 0)) wrong = why;
+      if (wrong) next[0] = next[1] = steps.size();
+    }
+  });
+  if (w.scope.abort.is_set()) return errc::cancelled;
+  if (wrong) return *wrong;
+  if (begun < steps.size())
+    return error{errc::timed_out, "the time is up after " + std::to_string(begun) + " of " +
+                                      std::to_string(steps.size()) + " actions; raise \"timeout_s\""};
+  return step_outcome{steps.size() - failed,
+                      failed == 0 ? "" : std::to_string(failed) + " failed under faults, first " + to_string(*first)};
+}
+
+class rule_reader {
+public:
+  rule_reader(object_reader& in, scenario_file& f, scenario_names& names)
+      : in_(in), file_(f), rules_(f.scenario), names_(names) {}
+
+  void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
+    refuse();
+    if (!in_.problems().empty()) return;
+    add({{"do", "add"}, {"name", "exchange tickets"}, {"shape", rules_.contacts == 0 ? "mesh" : "ring"}});
+    if (rules_.domain) add_domain();
+    const auto schedule = read_schedule();
+    if (!in_.has("timeout_s") && schedule) file_.timeout += schedule->timeout;
+    const auto is_beside = schedule && steps_begin_with_faults();
+    if (is_beside) names_.backgrounds.emplace_back(schedule_name);
+    auto own = read_own_steps();
+    auto rest = own.begin();
+    if (is_beside) {
+      for (; rest != own.end() && set_up_steps.contains(rest->kind); ++rest) file_.steps.push_back(*rest);
+      file_.steps.push_back({schedule_name, "background", 0, schedule->timeout, {}, {*schedule}});
+      for (; rest != own.end(); ++rest) file_.steps.push_back(*rest);
+      for (auto& step : file_.steps) // it waits for the schedule, too
+        if (step.kind == "join") step.timeout += schedule->timeout;
+      file_.steps.push_back({"the faults end", "join", 0, schedule->timeout, {}, {}, false, {schedule_name}});
+    } else if (schedule) {
+      file_.steps.push_back(*schedule);
+    }
+    add_checks();
+    file_.steps.insert(file_.steps.end(), rest, own.end());
+  }
+
+private:
+  /// Faults without work are there for the steps. By default they overlap if one of the steps is a load.
+  bool steps_begin_with_faults() {
+    const auto* found = in_.find("steps");
+    const auto steps = found ? *found : json{};
+    const auto are_idle = has_faults_ && rules_.workload.empty() && !steps.empty() && !in_.has("steps_begin");
+    const auto is_beside = are_idle ? has_step(steps, "load") : in_.text("steps_begin") == "with_faults";
+    if (are_idle && !is_beside)
+      file_.notes.emplace_back(
+          "the faults end before the steps begin; with \"steps_begin\": \"with_faults\" they overlap");
+    if (is_beside && !cuts_.empty() && (has_step(steps, "partition") || has_step(steps, "heal")))
+      in_.problem("faults",
+                  "partitions among the faults and among the steps would end each other; keep one of them, or "
+                  "write \"steps_begin\": \"after_faults\"");
+    return is_beside;
+  }
+
+  void add_checks() {
+    const auto timeout_s = 1 + rules_.converge_ms / 1000;
+    if (rules_.domain)
+      add({{"do", "domain_check"},
+           {"domain", domain_name},
+           {"nodes", members_},
+           {"members", members_.size()},
+           {"timeout_s", timeout_s}});
+    for (const auto& t : rules_.topics)
+      add({{"do", "topic_check"}, {"topic", t.name}, {"nodes", subscribers_of(t)}, {"timeout_s", timeout_s}});
+  }
+
+  void refuse(const std::string& place, std::string_view what) {
+    in_.problem(place, (names_.is_simulated ? "whole nodes" : "processes") + (" cannot do \"" + std::string{what}) +
+                           "\" yet; `hanse sim run` can, in a file without steps or engines");
+  }
+
+  void refuse() {
+    for (std::size_t i = 0; i < rules_.workload.size(); ++i)
+      if (const auto what = rules_.workload[i].what; what == sim::work_kind::leave || what == sim::work_kind::expel)
+        refuse("workload[" + std::to_string(i) + "].do", to_string(what));
+    for (std::size_t i = 0; i < rules_.faults.size(); ++i) {
+      const auto& f = rules_.faults[i];
+      const auto place = "faults[" + std::to_string(i) + "].";
+      if (f.what != sim::fault_kind::crash && f.what != sim::fault_kind::pause && f.what != sim::fault_kind::partition)
+        refuse(place + "do", to_string(f.what));
+      if (f.mode == sim::partition_mode::asymmetric) refuse(place + "mode", to_string(f.mode));
+      if (f.what == sim::fault_kind::partition && file_.network == network_kind::loopback)
+        in_.problem(place + "do", "processes need \"network\": \"namespaces\" (or \"auto\") for this");
+    }
+  }
+
+  scenario_step read(json step) {
+    object_reader in{in_.problems(), step, "workload"};
+    auto result = read_step(in, names_);
+    in.finish();
+    return result;
+  }
+  void add(json step) { file_.steps.push_back(read(std::move(step))); }
+
+  std::vector<std::string> subscribers_of(const sim::topic_rule& t) const {
+    std::vector<std::string> all;
+    for (const auto i : domain_nodes(rules_))
+      if (in_group(rules_, i, t.subscribers)) all.push_back(names_.nodes[i]);
+    return all;
+  }
+
+  void add_domain() {
+    const auto& d = *rules_.domain;
+    for (const auto i : domain_nodes(rules_)) members_.push_back(names_.nodes[i]);
+    auto parameters = json::array();
+    for (const auto& [key, value] : d.parameters) parameters.push_back("dissemination." + key + "=" + value);
+    add({{"do", "domain_create"},
+         {"domain", domain_name},
+         {"psk", d.psk},
+         {"introducers", std::vector<std::string>(members_.begin(), members_.begin() + d.introducers)},
+         {"protocols", json::array({"dissemination=" + d.dissemination})},
+         {"parameters", parameters}});
+    add({{"do", "domain_join"}, {"domain", domain_name}, {"nodes", members_}});
+    for (const auto& t : rules_.topics) {
+      add({{"do", "topic_create"}, {"topic", t.name}, {"domain", domain_name}, {"node", members_.front()}});
+      add({{"do", "topic_subscribe"}, {"topic", t.name}, {"nodes", subscribers_of(t)}});
+    }
+  }
+
+  /// Returns the step that performs all actions, unless there are none.
+  std::optional<scenario_step> read_schedule() {
+    const auto schedule = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
+    for (const auto& a : schedule) translate(a);
+    add_outages(crashes_, "kill", "restart");
+    add_outages(pauses_, "pause", "resume");
+    std::set<time_ms> changes;
+    for (const auto& [span, cut] : cuts_) changes.insert({span.first, span.second});
+    for (const auto when : changes) add_partition(when);
+    std::ranges::stable_sort(timed_, {}, &timed_step::at);
+    if (timed_.empty()) return std::nullopt;
+    const auto end = timed_.back().at;
+    return scenario_step{
+        schedule_name, "schedule", 0, end + after_schedule,
+        [steps = std::move(timed_), faults = has_faults_](step_work& w) { return play(steps, faults, w); }};
+  }
+
+  void add_outages(const std::map<std::string, std::vector<time_span>>& outages, const char* begin, const char* end) {
+    for (const auto& [node, spans] : outages)
+      for (const auto& span : merged(spans)) {
+        at(span.first, {{"do", begin}, {"node", node}});
+        at(span.second, {{"do", end}, {"node", node}});
+      }
+  }
+
+  /// Cuts the network as all partitions of this moment do together. Nodes stay together if each treats them alike.
+  void add_partition(time_ms when) {
+    std::map<std::vector<std::set<std::string>>, std::vector<std::string>> alike;
+    for (const auto& node : names_.nodes) {
+      std::vector<std::set<std::string>> unreachable;
+      for (auto& [span, cut] : cuts_)
+        if (span.first <= when && when < span.second) unreachable.push_back(cut[node]);
+      alike[unreachable].push_back(node);
+    }
+    std::vector<std::vector<std::string>> groups;
+    for (auto& [unreachable, group] : alike) groups.push_back(std::move(group));
+    const auto begin = std::ranges::count_if(cuts_, [when](const auto& cut) { return cut.first.first == when; });
+    scenario_step step{"partition", "partition"};
+    step.run = [groups, begin](step_work& w) -> step_result {
+      auto* network = w.nodes.network();
+      if (!network) return step_outcome{0, "", true};
+      HANSE_CHECK(network->partition(groups, {}));
+      w.nodes.faults.add("partition", static_cast<std::uint64_t>(begin));
+      return step_outcome{1, ""};
+    };
+    timed_.push_back({milliseconds{when}, std::move(step)});
+  }
+
+  void at(time_ms when, json step) { timed_.push_back({milliseconds{when}, read(std::move(step))}); }
+
+  void translate(const sim::action& a) {
+    using kind = sim::action_kind;
+    const auto node = sim::node_name(rules_, a.a), to = sim::node_name(rules_, a.b);
+    const auto domain_do = [&](json more) {
+      json step{{"do", "domain_do"}, {"domain", domain_name}, {"node", node}, {"action", to_string(a.what)}};
+      step.update(more);
+      at(a.at, std::move(step));
+    };
+    has_faults_ = has_faults_ || (a.what != kind::send && a.what < kind::enter);
+    switch (a.what) {
+    case kind::send: {
+      const auto body = json::array({std::string(a.x, 'x')});
+      return at(a.at, {{"do", "call"},
+                       {"from", node},
+                       {"to", to + "/echo"},
+                       {"protocol", "echo/1.0"},
+                       {"body", body},
+                       {"expect", body},
+                       {"reliable", a.flag},
+                       {"timeout_s", 1 + a.y / 1000}});
+    }
+    case kind::put:
+      return domain_do({{"key", "k" + std::to_string(a.x)}, {"value", std::to_string(a.at)}});
+    case kind::promote:
+      return domain_do({{"member", to}, {"level", a.x}});
+    case kind::publish:
+      return at(a.at, {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}});
+    case kind::crash:
+      return crashes_[node].push_back({a.at, a.at + a.y});
+    case kind::pause:
+      return pauses_[node].push_back({a.at, a.y});
+    case kind::block:
+      cuts_[{a.at, a.y}][node].insert(to);
+      if (!a.flag) return;
+      break;
+    case kind::enter: // all have joined at the start
+      return;
+    default:
+      break;
+    }
+    if (in_.problems().empty()) refuse("schedule", to_string(a.what));
+  }
+
+  object_reader& in_;
+  scenario_file& file_;
+  const sim::scenario& rules_;
+  scenario_names& names_;
+  std::vector<std::string> members_;
+  std::vector<timed_step> timed_;
+  std::map<std::string, std::vector<time_span>> crashes_, pauses_;         ///< by node
+  std::map<time_span, std::map<std::string, std::set<std::string>>> cuts_; ///< the nodes that a node cannot reach
+  bool has_faults_ = false;
+};
+
+} // namespace
+
+void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
+                    const std::function<std::vector<scenario_step>()>& read_own_steps) {
+  rule_reader{in, f, names}.run(read_own_steps);
+}
+
+} // namespace hanse::app

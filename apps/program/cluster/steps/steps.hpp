@@ -1,0 +1,105 @@
+// How steps of a scenario are read and performed. Each kind of step is one function. It reads and checks the step's
+// keys, and returns what to do when it is the step's turn. To add a kind, add it to the table at the end of its file.
+#pragma once
+
+#include "hanse/program/cluster/cluster.hpp"
+
+namespace hanse::app {
+
+/// What a step works with.
+struct step_work {
+  cluster& nodes;
+  step_scope& scope;
+};
+
+/// Performs a step that has a `run`, and counts what it checked. Throws nothing. If a node's answer has an unexpected
+/// form, the step fails.
+step_result perform(const scenario_step& step, step_work& work);
+
+/// The names that steps may use, to check them while they are read.
+struct scenario_names {
+  std::vector<std::string> nodes;
+  std::vector<std::string> engines;                                ///< on any node
+  std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
+  network_kind network = network_kind::loopback;
+  bool shapes_links = false;
+  bool is_simulated = false;
+  std::optional<std::string> given_file; ///< the variable "file", if the command line sets it
+};
+
+/// Returns the factor by which default time limits grow in a cluster of this size.
+constexpr std::uint64_t patience_for(std::size_t nodes) {
+  return 1 + nodes / 25;
+}
+
+/// Steps work with this many nodes at once. More: an introducer has more handshakes under way, of which it allows 64.
+inline constexpr std::size_t nodes_at_once = 16;
+
+/// An engine or node of the cluster or, where a step names a domain, any member of the domain.
+struct step_receiver {
+  endpoint to;
+  std::string domain;
+
+  std::string text() const { return domain.empty() ? to.text() : "domain " + domain; }
+  expected<std::string> identity(step_work& w) const;
+};
+
+/// Reads the keys of one step. Names of nodes, engines and so on must be known.
+struct step_reader {
+  object_reader& in;
+  scenario_names& names;
+  scenario_step& step;
+
+  /// Returns the name at `key`, which must be one of `known`.
+  std::string named(const std::string& key, const char* what, const std::vector<std::string>& known);
+  std::string node(const std::string& key = "node") { return named(key, "node", names.nodes); }
+  std::string domain() { return named("domain", "domain", names.domains); }
+  std::string topic() { return named("topic", "topic", names.topics); }
+
+  /// Reads "nodes", and "node" for a single one.
+  std::vector<std::string> nodes();
+  std::vector<std::string> required_nodes();
+
+  endpoint place(const std::string& key);  ///< NODE or NODE/ENGINE
+  endpoint engine(const std::string& key); ///< NODE/ENGINE
+  std::vector<endpoint> places(const std::string& key);
+  step_receiver receiver(); ///< "to" or "domain"
+
+  std::uint32_t count() { return in.count("count", 1, 10'000'000, 1); }
+
+  /// Adds a problem at `key` unless `name` is empty or one of `known`. `what` is the kind of name, such as "node".
+  void check(const std::string& key, const char* what, const std::vector<std::string>& known, const std::string& name);
+
+  /// Adds a problem at `key` unless `code` is empty or the name of an error.
+  void check_code(const std::string& key, const std::string& code);
+
+private:
+  endpoint parse_place(const std::string& key, const std::string& text);
+};
+
+scenario_step read_step(object_reader& in, scenario_names& names);
+
+/// Adds the steps that follow from the domain, the work, the faults and the schedule of a scenario, and among them
+/// those that `read_own_steps` returns.
+void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
+                    const std::function<std::vector<scenario_step>()>& read_own_steps);
+
+using step_kinds = std::map<std::string, step_action (*)(step_reader&)>;
+step_kinds call_steps();
+step_kinds node_steps();
+step_kinds domain_steps();
+step_kinds topic_steps();
+step_kinds content_steps();
+step_kinds network_steps();
+
+/// Returns `value` on one line, short enough for a message.
+std::string compact(const nlohmann::json& value);
+
+/// Sends a message from a node or one of its engines, waits for the reply, and returns it.
+control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
+                    const nlohmann::json& body, bool reliable = false);
+
+/// Calls `look` until it returns an empty text. Other texts say what is missing. The last one becomes the error.
+expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look);
+
+} // namespace hanse::app

@@ -1,0 +1,64 @@
+#include "hanse/program/commands/arguments.hpp"
+
+#include "hanse/crypto/bech32m.hpp"
+#include "hanse/crypto/text.hpp"
+
+#include <CLI/CLI.hpp>
+#include <cerrno>
+#include <cmath>
+#include <cstdlib>
+
+namespace hanse::app {
+namespace {
+
+/// Removes leading zeros, which CLI11 takes for octal. Returns a complaint, or nothing.
+std::string as_decimal_integer(std::string& text, bool is_signed) {
+  text = std::string{trim_spaces(text)};
+  if (text.empty()) return "expected a whole number, found nothing";
+  if (text.front() == '-' && !is_signed) return "expected a number of 0 or more, found " + text;
+  const std::size_t first = text.front() == '-' || text.front() == '+' ? 1 : 0;
+  while (text.size() > first + 1 && text[first] == '0' && text[first + 1] >= '0' && text[first + 1] <= '9')
+    text.erase(first, 1);
+  errno = 0;
+  char* end = nullptr;
+  (void)std::strtoull(text.c_str(), &end, 0);
+  if (*end != '\0') return "expected a whole number, found " + text;
+  return errno == ERANGE ? text + " is too large" : "";
+}
+
+std::string check_finite_number(const std::string& text) {
+  return text.empty() || !std::isfinite(std::strtod(text.c_str(), nullptr)) ? "expected a number, found " + text : "";
+}
+
+} // namespace
+
+void read_numbers_as_written(CLI::App& command) {
+  for (auto* option : command.get_options()) {
+    if (option->get_items_expected_max() == 0) continue; // a flag
+    const auto type = option->get_type_name();
+    const bool is_signed = type.starts_with("INT");
+    if (is_signed || type.starts_with("UINT"))
+      option->transform(
+          CLI::Validator{[is_signed](std::string& text) { return as_decimal_integer(text, is_signed); }, ""});
+    if (type.starts_with("FLOAT")) option->check(check_finite_number);
+  }
+  for (auto* below : command.get_subcommands([](CLI::App*) { return true; })) read_numbers_as_written(*below);
+}
+
+std::vector<std::string> join_pasted_words(std::vector<std::string> words) {
+  for (auto first = words.begin(); first != words.end(); ++first) {
+    const auto prefix = first->substr(0, first->find('1'));
+    if (prefix != "hticket" && prefix != "hdomain" && prefix != "hk" && prefix != "hg") continue;
+    std::string whole;
+    for (auto last = first; last != words.end() && !last->starts_with('-'); ++last) {
+      whole += without_spaces(*last);
+      if (!decode_bech32m(whole, whole.size())) continue;
+      if (last != first) *first = whole;
+      words.erase(first + 1, last + 1);
+      break;
+    }
+  }
+  return words;
+}
+
+} // namespace hanse::app

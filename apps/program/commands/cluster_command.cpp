@@ -1,0 +1,193 @@
+// hanse cluster run and export.
+#include "hanse/program/commands/cluster_command.hpp"
+#include "hanse/program/base/quoting.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/cluster/cluster_export.hpp"
+#include "hanse/program/cluster/cluster_run.hpp"
+#include "hanse/program/cluster/scenario_schema.hpp"
+#include "hanse/program/cluster/socket_relay.hpp"
+#include "hanse/program/control/control_client.hpp"
+#include "hanse/program/control/descriptor_limit.hpp"
+#include "hanse/program/control/stop_signals.hpp"
+
+#include <CLI/CLI.hpp>
+#include <cstdlib>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+
+expected<fs::path> make_directory() {
+  std::error_code ec;
+  auto base = fs::temp_directory_path(ec);
+  auto text = (fs::absolute(ec ? fs::path{"/tmp"} : base) / "hanse-cluster-XXXXXX").string();
+  if (!::mkdtemp(text.data())) return io_failure(text, errno);
+  return fs::path{text};
+}
+
+expected<scenario_variables> variables_of(const cluster_arguments& o) {
+  scenario_variables variables;
+  if (!o.file.empty()) variables["file"] = fs::absolute(o.file).string();
+  for (const auto& text : o.set) {
+    auto equals = text.find('=');
+    if (equals == std::string::npos || equals == 0)
+      return error{errc::bad_value, "--set takes NAME=VALUE, not \"" + text + "\""};
+    variables[text.substr(0, equals)] = text.substr(equals + 1);
+  }
+  return variables;
+}
+
+/// The command fails if a report cannot be written, even after a successful run, because other programs rely on it.
+void write_reports(command_context& c, const cluster_arguments& o, const run_report& report) {
+  const auto write = [&](const std::string& file, const std::string& text) {
+    if (file.empty()) return;
+    if (auto written = replace_file(file, text); !written) c.fail("write the report", written.error());
+  };
+  write(o.report, o.report.empty() ? "" : to_line(to_json(report), 2) + "\n");
+  write(o.junit, o.junit.empty() ? "" : to_junit(report, wall_clock_ms()));
+}
+
+/// Copies each node's log to DIR/NAME.log, whatever the result of the run.
+void collect_logs(command_context& c, const fs::path& directory, const run_report& report) {
+  std::error_code ec;
+  fs::create_directories(directory, ec);
+  for (const auto& n : report.nodes) {
+    if (!ec && fs::exists(n.directory / "node.log", ec))
+      fs::copy_file(n.directory / "node.log", directory / (n.name + ".log"), fs::copy_options::overwrite_existing, ec);
+    if (ec) return c.fail("collect the logs", {errc::io_error, directory.string() + ": " + ec.message()});
+  }
+}
+
+struct export_options {
+  std::string scenario;
+  std::string compose, kubernetes; ///< where to write; one of them
+  std::string image = "hanse";
+};
+
+void cluster_export_command(command_context& c, const export_options& o) {
+  const auto plan = load_scenario(o.scenario, scenario_runner::processes);
+  if (!plan) return c.fail("read the scenario", plan.error());
+  const auto file = o.compose + o.kubernetes;
+  auto written = ok();
+  if (const auto text = export_cluster(*plan, o.compose.empty(), o.image, file + ".key"))
+    written = replace_file(file, *text, 0600);
+  else
+    written = text.error();
+  if (!written) return c.fail("export the cluster", written.error());
+  const auto next = (o.compose.empty() ? "kubectl apply -f " : "docker compose -f ") + shell_word(file) +
+                    (o.compose.empty() ? "" : " up");
+  c.print({{"file", file}, {"nodes", plan->nodes.size()}},
+          [&] { c.out << file << " has " << plan->nodes.size() << " nodes and their keys\nnext  " << next << '\n'; });
+}
+
+struct relay_options {
+  std::string directory, node, request, file;
+};
+
+void cluster_relay_command(const relay_options& o) {
+  if (o.request.empty()) return socket_relay::serve(o.directory, unique_fd{STDIN_FILENO}, unique_fd{STDOUT_FILENO});
+  const auto request = parse_json(o.request);
+  const auto answer = request ? ask_node(control_socket_of(o.directory, o.node), *request, std::chrono::hours{24},
+                                         nullptr, o.file == "output" ? STDOUT_FILENO : STDIN_FILENO)
+                              : request;
+  const auto line = "\n" + std::string{relayed_answer_mark} + encode_reply(answer) + "\n";
+  (void)write_all(STDERR_FILENO, as_byte_view(line), "standard error"); // the runner notices a missing answer
+}
+
+} // namespace
+
+std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& o, scenario_runner runner) {
+  const auto variables = variables_of(o);
+  auto plan = variables ? load_scenario(o.scenario, runner, *variables, o.seed) : variables.error();
+  if (plan) return *std::move(plan);
+  variables ? c.fail("read the scenario", plan.error()) : c.usage_error(plan.error().detail);
+  return std::nullopt;
+}
+
+void run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan, scenario_runner runner) {
+  std::vector<remote_host> hosts;
+  if (!o.hosts.empty()) {
+    auto list = read_hosts(o.hosts);
+    if (!list) return c.fail("read the hosts", list.error());
+    hosts = *std::move(list);
+  }
+  std::error_code ec;
+  auto program = fs::read_symlink("/proc/self/exe", ec);
+  if (ec) return c.fail("find this program's file", {errc::io_error, ec.message()});
+  auto directory = make_directory();
+  if (!directory) return c.fail("make a directory for the nodes", directory.error());
+
+  raise_descriptor_limit(); // each node and each call under way takes some
+  interrupt_watch interrupts;
+  auto simulation =
+      runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
+  if (!simulation) fs::remove(*directory, ec);
+  if (!simulation) return c.fail("simulate the nodes", simulation.error());
+  timeline shown{c.raw, style_of_stdout(), c.json};
+  auto report =
+      cluster_run{plan, {program, *directory, o.keep, hosts, simulation->get()}, shown, interrupts.abort}.run();
+  simulation->reset();
+  if (!o.logs.empty()) collect_logs(c, o.logs, report);
+  if (!report.kept && (report.ok || report.interrupted)) fs::remove_all(*directory, ec);
+  c.print(to_json(report), [&] { print_summary(c.out, report); });
+  if (!report.ok) c.exit_code = exit_failed;
+  write_reports(c, o, report);
+}
+
+void add_cluster_commands(CLI::App& program, command_context& context) {
+  auto* cluster = program.add_subcommand("cluster", "Run several nodes for a test");
+  cluster->require_subcommand(1);
+  cluster->footer("Example:\n  hanse cluster run demo.json");
+
+  auto* r = cluster->add_subcommand("run", "Run a scenario: start its nodes, perform its steps, stop the nodes");
+  auto o = std::make_shared<cluster_arguments>();
+  r->add_option("SCENARIO.json", o->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
+  r->add_option("--report", o->report, "Write a JSON report to this file")->type_name("FILE.json");
+  r->add_option("--junit", o->junit, "Write a JUnit report to this file, with a case for each step")
+      ->type_name("FILE.xml");
+  r->add_option("--logs", o->logs, "Collect the nodes' logs in this directory, as NAME.log")->type_name("DIR");
+  auto* keep = r->add_flag("--keep", o->keep, "Leave the nodes running and print how to reach them");
+  r->add_option("--hosts", o->hosts,
+                "Run the nodes on the machines in this file, over ssh; \"slurm\": those of this job, by srun")
+      ->type_name("FILE")
+      ->excludes(keep);
+  r->add_option("--file", o->file, "Set the scenario's variable \"file\", like --set file=PATH");
+  r->add_option("--set", o->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
+  r->footer("Exit status 1 if a step fails. Ctrl-C stops every node.\n\n"
+            "Example:\n  hanse cluster run demo.json --file README.md --report report.json");
+  r->callback([&context, o] {
+    if (const auto plan = read_scenario(context, *o, scenario_runner::processes))
+      run_cluster(context, *o, *plan, scenario_runner::processes);
+  });
+
+  auto* e = cluster->add_subcommand("export", "Write a scenario's nodes as a manifest for containers");
+  auto to = std::make_shared<export_options>();
+  e->add_option("SCENARIO.json", to->scenario, "Its nodes are written, and none of its steps")->required();
+  auto* form = e->add_option_group("form");
+  form->add_option("--compose", to->compose, "Write a file for docker or podman compose")->type_name("FILE");
+  form->add_option("--kubernetes", to->kubernetes, "Write a file for kubectl")->type_name("FILE");
+  form->require_option(1);
+  e->add_option("--image", to->image, "The image that has hanse; apps/deploy/Containerfile makes it")
+      ->capture_default_str();
+  e->footer("The file has the private keys of the nodes.\n\n"
+            "Example:\n  hanse cluster export demo.json --compose compose.yaml");
+  e->callback([&context, to] { cluster_export_command(context, *to); });
+
+  auto* y = cluster->add_subcommand("relay", "Pass the runner's requests to the nodes on this machine");
+  auto relay = std::make_shared<relay_options>();
+  y->add_option("DIR", relay->directory, "The cluster's directory")->required();
+  y->add_option("NODE", relay->node, "The node for a single request");
+  y->add_option("REQUEST", relay->request, "The request, as JSON");
+  y->add_option("FILE", relay->file, "The standard stream that goes with it")
+      ->check(CLI::IsMember({"input", "output"}));
+  y->footer("`hanse cluster run --hosts` starts it on the hosts.\n\nExample:\n  hanse cluster relay "
+            "/tmp/hanse-cluster-a1b2c3");
+  y->callback([relay] { cluster_relay_command(*relay); });
+
+  auto* s = cluster->add_subcommand("schema", "Print the JSON Schema of scenarios, for editors");
+  s->footer("Example:\n  hanse cluster schema >scenario.schema.json");
+  s->callback([&context] { context.out << scenario_schema().dump(2) << '\n'; });
+}
+
+} // namespace hanse::app

@@ -1,0 +1,23 @@
+// What `hanse cluster run` shares with `hanse sim run`.
+#pragma once
+
+#include "hanse/program/cluster/scenario_file.hpp"
+#include "hanse/program/commands/command.hpp"
+
+namespace hanse::app {
+
+/// The command line of a run.
+struct cluster_arguments {
+  std::string scenario, report, junit, logs, file, hosts;
+  std::vector<std::string> set;
+  std::optional<std::uint64_t> seed;
+  bool keep = false;
+};
+
+/// Reads the scenario that the arguments name. Returns nothing after it has reported an error.
+std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& a, scenario_runner runner);
+
+/// Runs the steps of a scenario, prints the result, and writes the reports.
+void run_cluster(command_context& c, const cluster_arguments& a, const scenario_file& plan, scenario_runner runner);
+
+} // namespace hanse::app

@@ -1,0 +1,347 @@
+// hanse domain publish, join, leave, expel, promote, members, status, graph, find, checkpoint: the commands that
+// ask a running node. domain_command.cpp has those that work with files.
+#include "hanse/crypto/signatures/signature_collection.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/passphrase.hpp"
+#include "hanse/program/commands/request_command.hpp"
+#include "hanse/program/config/domain_file.hpp"
+#include "hanse/program/control/control_client.hpp"
+#include "hanse/program/watch/lace_picture.hpp"
+
+#include <algorithm>
+#include <cstring>
+#include <thread>
+
+namespace hanse::app {
+
+command_adder add_value_commands; // value_command.cpp
+
+namespace {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+using std::chrono::milliseconds;
+
+constexpr int tries_max = 10; // a proposal is stale as soon as another member writes
+constexpr milliseconds answer_timeout{30'000};
+constexpr milliseconds join_poll_interval{100};
+constexpr milliseconds confirmation_timeout{3'000}; // then `join` returns, even if the new member may not write yet
+
+std::string clock_text(const json& ms) {
+  return ms.is_number_unsigned() && ms != 0 ? time_text(ms.get<std::uint64_t>(), "%Y-%m-%d %H:%M:%S") : "-";
+}
+
+void print_status(command_context& c, const json& d) {
+  const auto line = [&](std::string label, const std::string& value) {
+    label.resize(std::max<std::size_t>(15, label.size() + 1), ' ');
+    if (!value.empty()) c.out << label << value << '\n';
+  };
+  for (const auto* key : {"domain", "name", "version"}) line(key, field(d, key));
+  auto role = field(d, "role");
+  if (d.value("introduces", false) && role == "member") role = "member, introducer";
+  line("role", role);
+  if (d.contains("why") && d["why"].is_object())
+    line("why", field(d["why"], "code") + ": " + field(d["why"], "detail"));
+  for (const auto* key : {"instance", "level"}) line(key, field(d, key));
+  line("who may join", field(d, "auth") == "psk" ? "everybody with the pre-shared key" : "everybody");
+  if (d.contains("protocols"))
+    for (const auto& [kind, p] : d["protocols"].items()) line(kind, field(p, "protocol"));
+  for (const auto& i : d.value("introducers", json::array())) line("introducer", i.get<std::string>());
+  if (role.starts_with("member")) {
+    for (const auto* key : {"members", "blocks"}) line(key, field(d, key));
+    line("state", field(d, "state").substr(0, 16));
+    const auto cp = d.value("checkpoint", json::object());
+    if (cp.value("version", 0ull) != 0)
+      line("checkpoint", field(cp, "version") + ", of " + field(cp, "covered") + " blocks; " + field(cp, "dropped") +
+                             " without payload" + (cp.value("archived", false) ? "" : "; no archive"));
+    if (cp.value("archives_taken", 0ull) + cp.value("archives_failed", 0ull) != 0)
+      line("archives", field(cp, "archives_taken") + " taken, " + field(cp, "archives_failed") + " failed");
+    if (!d.value("may_write", false)) line("writes", "not yet: other members have to confirm this node's newest block");
+  }
+  for (const auto& b : d.value("forked", json::array()))
+    line("forked", b.get<std::string>() + ": its key writes at two places; stop the copy");
+  if (!d.contains("join") || !d["join"].is_object()) return;
+  line("asks", field(d["join"], "asks"));
+  for (const auto& t : d["join"].value("tries", json::array()))
+    line("passed over", field(t, "introducer") + ": " + field(t, "why"));
+}
+
+void print_roles(command_context& c, const json& answer) {
+  const auto domains = answer.value("domains", json::array());
+  for (std::size_t i = 0; i < domains.size(); ++i) {
+    if (i > 0) c.out << '\n';
+    print_status(c, domains[i]);
+  }
+  if (domains.empty()) c.out << "This node knows no domain. Join one: hanse domain join TICKET --psk-file FILE\n";
+}
+
+void print_member_table(command_context& c, const json& answer) {
+  text_table table{{"member", "name", ">level", "since", "online", "last seen", "note"}};
+  for (const auto& m : answer.at("members"))
+    table.add({field(m, "identity"), field(m, "name"), field(m, "level"), clock_text(m["since_ms"]),
+               m.value("online", false) ? "yes" : "no",
+               m.value("online", false) ? "now" : clock_text(m["last_seen_ms"]),
+               m.value("forked", false) ? "its key writes at two places: stop the copy" : ""});
+  table.print(c.out);
+}
+
+struct enter_options {
+  std::string advert, psk_file, instance;
+  std::uint32_t timeout_ms = 30'000;
+  bool publishes = false;
+};
+
+/// Returns the ticket in `what`: a ticket, a file, or the identity of a domain, whose ticket other nodes are asked
+/// for.
+std::optional<std::string> ticket_of(command_context& c, const std::string& what, milliseconds timeout) {
+  if (identity::parse(what) || ((what.starts_with("hk1") || what.starts_with("hg1")) && !fs::exists(what))) {
+    auto found = c.ask("find the domain", {{"command", "domain_find"}, {"domain", what}}, timeout);
+    if (!found) return std::nullopt;
+    return field(*found, "ticket");
+  }
+  auto advert = read_domain_advert(what);
+  if (advert) return to_ticket(*advert);
+  c.fail("read the domain's advert", advert.error());
+  return std::nullopt;
+}
+
+/// Waits until it is decided whether this node is a member, and then a moment for other members to let it write.
+void await_role(command_context& c, json now, const std::string& domain, milliseconds timeout) {
+  const auto end = std::chrono::steady_clock::now() + timeout;
+  auto writes_by = std::chrono::steady_clock::time_point::max();
+  const auto is_decided = [&] {
+    if (field(now, "role") == "joining") return false;
+    if (field(now, "role") != "member" || now.value("may_write", false)) return true;
+    const auto asked = std::chrono::steady_clock::now();
+    if (writes_by == std::chrono::steady_clock::time_point::max()) writes_by = asked + confirmation_timeout;
+    return asked >= writes_by;
+  };
+  while (!is_decided() && std::chrono::steady_clock::now() < end) {
+    std::this_thread::sleep_for(join_poll_interval);
+    auto answer = c.ask("ask for the domain", {{"command", "domain_status"}, {"domain", domain}});
+    if (!answer) return;
+    now = answer->at("domains").at(0);
+  }
+  const auto role = field(now, "role");
+  if (role == "member") return c.print(now, [&] { print_status(c, now); });
+  error why{errc::timed_out,
+            "no introducer has admitted this node yet; it keeps asking, as `hanse domain status` shows"};
+  if (now.contains("join") && now["join"].is_object())
+    for (const auto& t : now["join"].value("tries", json::array()))
+      why.detail += "\n       " + field(t, "introducer") + " said: " + field(t, "why");
+  if (now["why"].is_object()) {
+    why = {errc::permission_denied, field(now["why"], "code") + ": " + field(now["why"], "detail")};
+    if (field(now["why"], "code") == "bad_proof") why = {errc::bad_proof, field(now["why"], "detail")};
+  }
+  c.fail("join the domain", why);
+}
+
+void enter(command_context& c, const enter_options& o) {
+  const milliseconds timeout{o.timeout_ms};
+  const auto ticket = ticket_of(c, o.advert, timeout);
+  if (!ticket) return;
+  json request{{"command", o.publishes ? "domain_publish" : "domain_enter"}, {"advert", *ticket}};
+  if (!o.psk_file.empty()) request["key_file"] = fs::absolute(o.psk_file).string();
+  if (!o.instance.empty()) request["instance"] = o.instance;
+  auto answer = c.ask(o.publishes ? "publish the domain" : "join the domain", request);
+  if (!answer) return;
+  if (o.publishes) return c.print(*answer, [&] { print_status(c, *answer); });
+  await_role(c, *answer, field(*answer, "domain"), timeout);
+}
+
+void add_entrances(CLI::App& domain, command_context& context) {
+  auto [publish, p] =
+      add_command(domain, context, "publish", "Start a signed domain at an introducer, or publish its next version",
+                  enter, "Example:\n  hanse domain publish lab.json --psk-file lab.psk");
+  p.publishes = true;
+  publish.add_option("ADVERT|TICKET", p.advert, "A signed domain file, or a ticket (hdomain1…)")->required();
+  auto [join, j] = add_command(domain, context, "join", "Become a member of a domain", enter,
+                               "Example:\n  hanse domain join hdomain1… --psk-file lab.psk\n\n"
+                               "The node stays in the domain after a restart. Leave the key file where it is.");
+  join.add_option("ADVERT|TICKET", j.advert,
+                  "A ticket (hdomain1…), a file, or the identity of a domain that other nodes know")
+      ->required();
+  const auto* key_help = "The file with the domain's pre-shared keys";
+  publish.add_option("--psk-file", p.psk_file, key_help);
+  join.add_option("--psk-file", j.psk_file, key_help);
+  join.add_option("--instance", j.instance, "The instance to join; by default any");
+  join.add_option("--timeout", j.timeout_ms, "Milliseconds to wait")
+      ->capture_default_str()
+      ->check(CLI::Range(1, 3'600'000));
+}
+
+/// The node proposes a checkpoint, which is signed here, so that the owner's keys stay in this process.
+/// docs/reference/blocklace.md says what a checkpoint is for.
+struct checkpoint_options {
+  std::string domain, owner, passphrase_file;
+  std::vector<std::string> keys, groups;
+  std::uint32_t replicas = 3;
+};
+
+/// The keys that sign, and the groups behind the domain's identity if it is one.
+struct signers {
+  std::vector<key_pair> keys;
+  composite_table groups;
+};
+
+expected<signers> read_signers(const checkpoint_options& o) {
+  signers s;
+  for (const auto& file : o.keys) {
+    HANSE_TRY(auto key, load_key(file, {o.passphrase_file}));
+    s.keys.push_back(std::move(key));
+  }
+  if (!o.owner.empty()) HANSE_CHECK(add_group_file(s.groups, o.owner));
+  for (const auto& file : o.groups) HANSE_CHECK(add_group_file(s.groups, file));
+  return s;
+}
+
+expected<message_signature> sign(const signers& s, const identity& domain, const digest& statement) {
+  if (domain.kind() == identity_kind::individual) {
+    if (s.keys.size() != 1 || s.keys.front().identity() != domain)
+      return error{errc::wrong_signer, "the domain's owner is " + to_string(domain) + "; give its key file with --key"};
+    return message_signature{sign_single(s.keys.front(), statement)};
+  }
+  if (!s.groups.contains(domain))
+    return error{errc::wrong_signer,
+                 "the domain's owner is the group " + to_string(domain) + "; give its file with --owner"};
+  if (auto nested = check_nesting(domain, s.groups); !nested)
+    return nested.error() != errc::not_found
+               ? nested.error()
+               : error{errc::not_found, "a group within the owner is not known; give its file with --group"};
+  std::vector<member_signature> parts;
+  for (const auto& key : s.keys) parts.push_back(sign_member(key, domain, statement));
+  HANSE_TRY(auto signature, compose(domain, s.groups, statement, std::move(parts)));
+  return message_signature{std::move(signature)};
+}
+
+/// Makes one attempt: gets a proposal from the node, signs it and sends it back. The answer also describes the archive.
+expected<json> try_once(const std::filesystem::path& socket, const checkpoint_options& o, const signers& s) {
+  HANSE_TRY(const auto proposed,
+            ask_node(socket, {{"command", "domain_checkpoint"}, {"domain", o.domain}}, answer_timeout));
+  HANSE_TRY(const auto domain, identity::parse(field(proposed, "domain")));
+  HANSE_TRY(const auto wire, from_hex(field(proposed, "request")));
+  HANSE_TRY(const auto request, decode_checkpoint_request(wire));
+  HANSE_TRY(const auto signature, sign(s, domain, checkpoint_statement(domain, request)));
+  HANSE_TRY(auto done, ask_node(socket,
+                                {{"command", "domain_checkpoint"},
+                                 {"domain", field(proposed, "domain")},
+                                 {"request", field(proposed, "request")},
+                                 {"signature", to_hex(encode(signature))},
+                                 {"replicas", o.replicas}},
+                                answer_timeout));
+  for (const auto* key : {"archive_bytes", "no_archive"}) done[key] = proposed.value(key, json{});
+  return done;
+}
+
+void checkpoint(command_context& c, const checkpoint_options& o) {
+  const auto signers = read_signers(o);
+  if (!signers) return c.fail("read the owner's keys", signers.error());
+  auto done = try_once(c.socket(), o, *signers);
+  for (int i = 1; i < tries_max && !done && done.error() == errc::stale; ++i) done = try_once(c.socket(), o, *signers);
+  if (!done) return c.fail_to_ask("make a checkpoint", done.error());
+  c.print(*done, [&] {
+    const auto& now = done->at("checkpoint");
+    c.out << "checkpoint     " << field(now, "version") << ", of " << field(now, "covered") << " blocks; "
+          << field(now, "dropped") << " without payload\n";
+    if (done->at("no_archive").is_null())
+      c.out << "archive        " << field(*done, "archive_bytes") << " bytes; up to " << o.replicas
+            << " other members get it, too\n";
+    else
+      c.out << "archive        none: " << field(*done, "no_archive") << ". So no payload is dropped.\n";
+  });
+}
+
+void add_checkpoint(CLI::App& domain, command_context& context) {
+  auto [s, o] = add_command(
+      domain, context, "checkpoint", "Sign the domain's history as its owner, so that it can shrink", checkpoint,
+      "The node proposes what to sign; the keys stay here. You confirm what that node knows of the domain, so use "
+      "one that you trust.\n\nExample:\n  hanse domain checkpoint lab --key lab.key");
+  s.add_option("DOMAIN", o.domain, "The domain's identity, or its name")->required();
+  s.add_option("--key", o.keys, "The owner's key file; for a group the key files of enough members")
+      ->required()
+      ->allow_extra_args(false);
+  s.add_option("--owner", o.owner, "The owner's group file, if it is a group");
+  s.add_option("--group", o.groups, "The file of a group within the owner's group")->allow_extra_args(false);
+  s.add_option("--replicas", o.replicas, "How many other members store the archive, too")
+      ->capture_default_str()
+      ->check(CLI::Range(0, 64));
+  s.add_option("--passphrase-file", o.passphrase_file, passphrase_file_help);
+}
+
+/// Adds a command about one domain. `example` follows the domain's name in the example of --help.
+request_command about_domain(CLI::App& domain, command_context& context, std::string name, const char* about,
+                             const std::string& example, const char* doing, answer_printer show = {}) {
+  const auto line = "hanse domain " + name + " lab" + example;
+  const answer_printer done = [](command_context& c, const json& answer) {
+    c.out << "done: " << field(answer, "done") << '\n';
+  };
+  auto command = "domain_" + name;
+  std::ranges::replace(command, '-', '_');
+  request_command r{domain, context, name.c_str(), about, line, doing, {{"command", command}}, show ? show : done};
+  r.add("DOMAIN", "domain", "The domain's identity, or its name")->required();
+  return r;
+}
+
+void add_operations(CLI::App& domain, command_context& context) {
+  const auto add = [&](const char* name, const char* about, const std::string& example, const char* doing) {
+    return about_domain(domain, context, name, about, example, doing);
+  };
+  const auto add_with_member = [&](const char* name, const char* about, const std::string& example, const char* doing) {
+    auto r = add(name, about, " node3" + example, doing);
+    r.add("MEMBER", "member", "The node's identity, or its name")->required();
+    return r;
+  };
+  add("leave", "Leave a domain", "", "leave the domain");
+  add_with_member("expel", "Expel a member, which then cannot join again by itself", "", "expel the member");
+  add_with_member("replace", "Give a member's place to another identity, as its key was lost or stolen", " hk1…",
+                  "replace the member")
+      .add("IDENTITY", "successor", "The identity of the node that takes its place")
+      ->required();
+  add_with_member("promote", "Change a member's level, or admit a node", " --level 5", "change the level")
+      .add<std::uint32_t>("--level", "level", "1 to 254; a smaller number may do more")
+      ->required()
+      ->check(CLI::Range(1, 254));
+  add("assume-current", "Declare that this node's data is complete, so that it need not wait for other members", "",
+      "go on");
+}
+
+void add_questions(CLI::App& domain, command_context& context) {
+  about_domain(domain, context, "members", "List the members of a domain", "", "list the members", print_member_table);
+  request_command(domain, context, "status", "Show the node's role in its domains", "hanse domain status",
+                  "ask for domains", {{"command", "domain_status"}}, print_roles)
+      .add("DOMAIN", "domain", "The domain's identity, or its name");
+  about_domain(domain, context, "find", "Ask other nodes for a domain's advert", "", "find the domain",
+               [](command_context& c, const json& answer) {
+                 for (const auto* key : {"name", "version", "ticket"})
+                   c.out << key << std::string(15 - std::strlen(key), ' ') << field(answer, key) << '\n';
+               });
+  auto out = std::make_shared<std::string>();
+  auto format = std::make_shared<std::string>();
+  auto graph = about_domain(domain, context, "graph", "Draw a domain's blocklace", " --out lab.svg", "draw the domain",
+                            [out, format](command_context& c, const json& answer) {
+                              const auto picture = draw_lace(answer, format->empty() ? lace_format_of(*out) : *format);
+                              if (out->empty())
+                                c.out << picture;
+                              else if (auto written = replace_file(*out, picture, 0644); !written)
+                                c.fail("write " + *out, written.error());
+                            });
+  graph->add_option("--out", *out, "The file to write; by default standard output");
+  graph->add_option("--format", *format, "svg, html (a page with the members) or dot; by default as --out ends, or svg")
+      ->check(CLI::IsMember(std::vector<std::string>{"svg", "html", "dot"}));
+  graph.add<std::uint32_t>("--blocks", "blocks", "The newest blocks to draw")
+      ->default_str("500")
+      ->check(CLI::Range(1, 2000));
+}
+
+} // namespace
+
+void add_domain_node_commands(CLI::App& domain, command_context& context) {
+  add_entrances(domain, context);
+  add_operations(domain, context);
+  add_value_commands(domain, context);
+  add_questions(domain, context);
+  add_checkpoint(domain, context);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,302 @@
+// hanse node: creates a node's directory, runs the node, asks it and stops it. start_node (node_runtime.hpp) makes the
+// node itself; this file handles its files, signals and control socket.
+#include "hanse/program/base/quoting.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/node_runtime.hpp"
+#include "hanse/program/commands/passphrase.hpp"
+#include "hanse/program/commands/request_command.hpp"
+#include "hanse/program/control/control_client.hpp"
+#include "hanse/program/control/control_server.hpp"
+#include "hanse/program/control/descriptor_limit.hpp"
+#include "hanse/program/control/stop_signals.hpp"
+#include "hanse/protocols/routing/advert.hpp"
+
+#include <cerrno>
+#include <mutex>
+#include <termios.h>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+
+constexpr int stop_timeout_ms = 30'000; ///< a node has to close links and write its data
+
+struct init_options {
+  std::string directory;
+  std::string name;
+  std::string listen = "tls://127.0.0.1:0"; // for several nodes on a machine; other machines need a real address
+  new_key_options key;
+};
+
+std::string host_name() {
+  char name[65] = {};
+  if (::gethostname(name, sizeof name - 1) != 0 || name[0] == '\0') return "node";
+  return name;
+}
+
+/// The directory's name, which tells the nodes of a machine apart. Returns the host's name for "hanse", for hidden
+/// directories, and for names that a node cannot have.
+std::string name_for(const fs::path& directory) {
+  const auto name = (directory.has_filename() ? directory : directory.parent_path()).filename().string();
+  const bool fits = !name.empty() && name.size() <= advert_name_size_max && printable(name) == name;
+  return fits && name.front() != '.' && name != "hanse" ? name : host_name();
+}
+
+expected<identity> init_node(const init_options& options, const fs::path& directory) {
+  auto config_file = directory / "config.json";
+  auto config = default_node_config(options.name.empty() ? name_for(directory) : options.name, options.listen);
+  HANSE_CHECK(parse_node_config(config, config_file)); // the name and the address come from the command line
+  std::error_code ec;
+  const auto above = (directory.has_filename() ? directory : directory.parent_path()).parent_path();
+  if (!above.empty()) fs::create_directories(above, ec);
+  HANSE_CHECK(make_private_directory(directory));
+  if (fs::exists(config_file, ec)) return error{errc::already_exists, config_file.string() + ": already exists"};
+  HANSE_TRY(const auto id, make_key_file(directory / "node.key", options.key, "Passphrase for the node's key: "));
+  HANSE_CHECK(write_new_file(config_file, config, 0600));
+  return id;
+}
+
+void node_init(command_context& c, const init_options& options) {
+  auto directory = options.directory.empty() ? default_node_directory() : fs::path{options.directory};
+  auto id = init_node(options, directory);
+  if (!id) return c.fail("make a node in " + directory.string(), id.error());
+  auto config = (directory / "config.json").string();
+  c.print({{"identity", to_string(*id)}, {"directory", directory.string()}, {"config", config}}, [&] {
+    c.out << "identity  " << to_string(*id) << "\nconfig    " << config << "\nnext      hanse node run "
+          << shell_word(config) << '\n';
+  });
+}
+
+void announce(command_context& c, json status, const node_config& config) {
+  status["control_socket"] = config.control.socket.string();
+  if (c.json) {
+    status["ready"] = true;
+    c.out << to_line(status) << std::endl; // the cluster runner reads this line
+    return;
+  }
+  c.out << "node       " << field(status, "name") << "\nidentity   " << field(status, "identity") << '\n';
+  for (const auto& address : status.value("addresses", json::array()))
+    c.out << "address    " << (address.is_string() ? address.get<std::string>() : address.dump()) << '\n';
+  c.out << "control    " << config.control.socket.string() << "\nticket     " << field(status, "ticket") << '\n';
+  c.out << "ready; stop with Ctrl-C" << std::endl;
+}
+
+void show_reload(command_context& c, const json& changes) {
+  const auto list = [&](const char* key, const char* what) {
+    if (!changes.at(key).empty()) c.out << what << changes.at(key).dump() << '\n';
+  };
+  if (changes.at("applied").empty() && changes.at("needs_restart").empty())
+    c.out << "nothing has changed in the configuration; the log file was opened anew\n";
+  list("applied", "in effect now:   ");
+  list("needs_restart", "after a restart: ");
+  c.out << std::flush;
+}
+
+/// Waits for a signal or the end of the node. SIGHUP reloads the configuration, except on a terminal, where it means
+/// that the terminal was closed.
+void run_until_stopped(command_context& c, control_backend& backend, stop_signals& signals, const stop_event& end) {
+  termios ignored{};
+  const auto has_terminal = ::tcgetattr(STDIN_FILENO, &ignored) == 0 || errno == EIO; // EIO: it is closed already
+  while (signals.wait(end) == SIGHUP && !has_terminal) {
+    if (auto changes = backend.answer(R"({"command": "reload"})"); !changes)
+      c.err << "hanse: the configuration was not read again: " << to_string(changes.error()) << std::endl;
+    else if (!c.json)
+      show_reload(c, *changes);
+  }
+}
+
+expected<unit> run_node(command_context& c, const node_config& config) {
+  std::optional<secret_bytes> passphrase; // also opens the engines' keys
+  HANSE_TRY(auto key,
+            load_key(config.key_file,
+                     {config.passphrase_file, false, "Passphrase of " + config.key_file.string() + ": "}, &passphrase));
+  HANSE_CHECK(make_private_directory(config.data_dir));
+  stop_signals signals; // after the question for the passphrase, which Ctrl-C interrupts
+  stop_event end;
+  std::mutex mutex;
+  error failure; // guarded by the mutex
+  HANSE_TRY(auto backend, start_node(config, {std::move(key), std::move(passphrase)}, [&](const error& e) {
+              std::lock_guard lock{mutex};
+              if (failure.code == errc::none) failure = e;
+              end.set();
+            }));
+  auto server = control_server::start(config.control.socket, *backend);
+  auto status = server ? backend->answer(R"({"command": "status"})") : control_result{server.error()};
+  if (status) {
+    announce(c, *status, config);
+    run_until_stopped(c, *backend, signals, end);
+    signals.unblock();
+    if (!c.json) c.out << "stopping; Ctrl-C again stops at once" << std::endl;
+    (*server)->stop();
+  }
+  backend->stop();
+  if (server) *server = nullptr; // before the backend, which a request may still use
+  if (!status) return status.error();
+  std::lock_guard lock{mutex};
+  if (failure.code != errc::none) return failure;
+  return ok();
+}
+
+struct node_run_options {
+  std::string file;
+  bool lan = false;
+};
+
+void node_run(command_context& c, const node_run_options& o) {
+  const auto given = o.file.empty() ? default_node_directory() : fs::path{o.file};
+  std::error_code ignored;
+  auto config = load_node_config(o.file.empty() || fs::is_directory(given, ignored) ? given / "config.json" : given);
+  if (!config) {
+    const auto* advice = config.error() == errc::not_found ? "; make a node with `hanse node init DIR`" : "";
+    return c.fail("read the configuration", {config.error().code, config.error().detail + advice});
+  }
+  if (o.lan && config->lan.empty()) config->lan = "0.0.0.0";
+  raise_descriptor_limit(); // every link needs one
+  if (const auto end = run_node(c, *config); !end) c.fail("run the node", end.error());
+}
+
+/// Stops the node and waits until its process has ended. Then another node can use its files and addresses.
+void end_node(command_context& c, const json& request) {
+  auto answer = c.ask("stop the node", request);
+  if (!answer) return;
+  if (const auto left = answer->value("unfinished", 0); left > 0)
+    c.err << "hanse: " << left << " messages were not handled in time; their senders get the error in_doubt\n";
+  if (!c.nodes.empty()) return c.print(*answer, [&] { c.out << "the node is stopping\n"; });
+  // A process that is not visible from here counts as ended.
+  const auto process = open_process(answer->value("process", 0));
+  if (process && !await_readable(process.get(), steady_now() + std::chrono::milliseconds{stop_timeout_ms}))
+    return c.fail("stop the node",
+                  {errc::timed_out, "it is still stopping after " + std::to_string(stop_timeout_ms / 1000) +
+                                        " s; process " + answer->at("process").dump()});
+  c.print({{"stopped", true}}, [&] { c.out << "the node has stopped\n"; });
+}
+
+/// Moves all engines of a registered type to the node at `to`, a socket or the name or identity of a node.
+bool move_engines(command_context& c, const std::string& to) {
+  const auto target =
+      to.find('/') == to.npos ? fs::path{split_node_address(c.socket()).first.string() + '@' + to} : fs::path{to};
+  const auto known = c.ask("list the engines", {{"command", "engines"}});
+  if (!known) return false;
+  for (const auto& e : known->at("engines")) {
+    if (!e.value("local", false) || field(e, "type").empty()) continue;
+    const auto moved = c.ask("move the engines", {{"command", "export_engine"}, {"engine", e.at("identity")}});
+    if (!moved) return false;
+    const json arrives{{"command", "import_engine"}, {"engine", moved->at("engine")}};
+    const auto taken = ask_node(target, arrives, std::chrono::seconds{10});
+    if (taken) continue;
+    if (taken.error() != errc::timed_out) // after a timeout it may have arrived, and must not run twice
+      (void)c.ask("take the engine back", arrives);
+    c.fail("move the engine " + field(e, "name"), taken.error());
+    return false;
+  }
+  return true;
+}
+
+struct drain_options {
+  std::string to;
+  std::uint32_t patience_ms = 30'000;
+};
+
+void node_drain(command_context& c, const drain_options& o) {
+  if (o.to.empty() || move_engines(c, o.to)) end_node(c, {{"command", "drain"}, {"timeout_ms", o.patience_ms}});
+}
+
+struct restore_options {
+  std::string backup, directory;
+};
+
+/// Restores a node from a backup. Never replaces a file, which may be newer than the backup or another node's only key.
+expected<unit> restore(const fs::path& backup, const fs::path& directory) {
+  HANSE_TRY(const auto text, read_text_file(backup / "config.json", json_file_size_max));
+  HANSE_TRY(const auto config, parse_node_config(text, directory / "config.json"));
+  const auto files = files_to_back_up(config);
+  std::error_code failed;
+  for (const auto& [name, place] : files)
+    if (fs::exists(place, failed))
+      return error{errc::already_exists, place.string() + " already exists; restore into a new directory"};
+  HANSE_CHECK(make_private_directory(directory));
+  HANSE_CHECK(make_private_directory(config.data_dir));
+  for (const auto& [name, place] : files)
+    if (fs::copy(backup / name, place, fs::copy_options::recursive, failed); failed)
+      return error{errc::io_error, place.string() + ": " + failed.message()};
+  for (const auto& [name, place] : files) HANSE_CHECK(sync_tree(place));
+  return ok();
+}
+
+void node_restore(command_context& c, const restore_options& o) {
+  if (const auto done = restore(o.backup, o.directory); !done) return c.fail("restore the node", done.error());
+  c.print({{"directory", o.directory}}, [&] {
+    c.out << "restored; start it with `hanse node run " << shell_word((fs::path{o.directory} / "config.json").string())
+          << "`\n";
+  });
+}
+
+void print_findings(command_context& c, const json& answer) {
+  text_table table{{"", "about", "", "what to do"}};
+  for (const auto& f : answer.at("findings"))
+    table.add({f.at("ok") == true ? "ok" : "!!", field(f, "about"), field(f, "says"), field(f, "advice")});
+  table.print(c.out);
+}
+
+} // namespace
+
+void add_node_commands(CLI::App& program, command_context& context) {
+  auto& node =
+      add_group(program, "node", "Create, run and stop a node", "hanse node init ~/.config/hanse\n  hanse node run");
+
+  auto [init, i] = add_command(node, context, "init", "Create a directory with a key and a configuration", node_init,
+                               "Example:\n  hanse node init ~/.config/hanse --name alice");
+  init.add_option("DIR", i.directory, "The directory, created with mode 0700; by default ~/.config/hanse");
+  init.add_option("--name", i.name, "The node's name, for people; by default the host's");
+  init.add_option("--listen", i.listen, "The address to listen on")->capture_default_str();
+  i.key.add_to(init);
+
+  auto [run, r] = add_command(node, context, "run", "Run a node until Ctrl-C or SIGTERM", node_run,
+                              "With --json it prints one line when it is ready: identity, addresses, ticket, "
+                              "control_socket.\n\nExample:\n  hanse node run ~/.config/hanse/config.json");
+  run.add_option("CONFIG.json", r.file, "The configuration, or its directory; by default ~/.config/hanse/config.json");
+  run.add_flag("--lan", r.lan, "Find the nodes of the local network that are started with --lan, too");
+
+  request_command(node, context, "status", "Show identity, addresses, ticket and counts of a running node",
+                  "hanse node status --json", "ask the node", {{"command", "status"}}, print_members);
+  request_command(node, context, "reload", "Read the configuration again and open the log file anew",
+                  "hanse node reload", "reload the configuration", {{"command", "reload"}}, show_reload)
+      ->footer("It says which changes are in effect and which need a restart. SIGHUP does the same.\n\n"
+               "Example:\n  hanse node reload");
+  add_command(
+      node, context, "stop", "Stop a running node and wait until it has ended",
+      [](command_context& c) {
+        end_node(c, {{"command", "shutdown"}});
+      },
+      "Example:\n  hanse node stop --socket ~/.config/hanse/data/control.sock");
+  request_command(node, context, "doctor", "Look for what is wrong with a running node, and say what to do",
+                  "hanse node doctor", "examine the node", {{"command", "doctor"}}, print_findings);
+
+  auto [drain, d] = add_command(node, context, "drain",
+                                "Let the engines of a node finish or move to another node, then stop it", node_drain,
+                                "Other nodes learn at once that the engines end, and send them nothing new.\n\n"
+                                "Example:\n  hanse node drain --to other/data/control.sock");
+  drain.add_option(
+      "--to", d.to,
+      "The node to move the engines to: its control socket, or its name if it lists this node in \"operators\"");
+  drain.add_option("--timeout", d.patience_ms, "Milliseconds that the engines may take to finish")
+      ->capture_default_str();
+
+  request_command(node, context, "backup", "Copy the keys, configuration and database of a running node",
+                  "hanse node backup /mnt/backup/alice-monday", "make a backup", {{"command", "backup"}}, print_members)
+      .add("DIR", "directory", "A new directory, 0700. It holds the node's keys")
+      ->required()
+      ->transform([](const std::string& given) { return fs::absolute(given).string(); });
+
+  auto [restored, s] =
+      add_command(node, context, "restore", "Restore a node from a backup after its data was lost", node_restore,
+                  "Make sure that the original does not run any more: peers serve only one node with a key.\n\n"
+                  "Example:\n  hanse node restore /mnt/backup/alice-monday ~/.config/hanse");
+  restored.add_option("BACKUP", s.backup, "What `hanse node backup` wrote")->required();
+  restored.add_option("DIR", s.directory, "A new directory for the node")->required();
+}
+
+} // namespace hanse::app

@@ -1,0 +1,10 @@
+// hanse sim check: says whether a history of calls is linearizable. docs/guide/histories.md describes it.
+#pragma once
+
+#include "hanse/program/commands/command.hpp"
+
+namespace hanse::app {
+
+command_adder add_check_command;
+
+} // namespace hanse::app

@@ -1,0 +1,279 @@
+// hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is hanse/sim.
+#include "hanse/crypto/bytes.hpp"
+#include "hanse/program/base/quoting.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/cluster/scenario_file.hpp"
+#include "hanse/program/commands/cluster_command.hpp"
+#include "hanse/program/commands/sim/check_command.hpp"
+#include "hanse/program/control/stop_signals.hpp"
+#include "hanse/sim/scenarios/shrink.hpp"
+
+#include <CLI/CLI.hpp>
+#include <fstream>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+using clock = std::chrono::steady_clock;
+
+constexpr auto progress_every = std::chrono::seconds{10};
+
+/// A run and the real time that it took.
+struct sim_report {
+  scenario_file file; ///< with its seed
+  sim::run_result result;
+  double seconds = 0;
+
+  double per_second(double amount) const { return seconds > 0 ? amount / seconds : 0; }
+  double events_per_second() const { return per_second(static_cast<double>(result.steps)); }
+  double virtual_per_second() const { return per_second(static_cast<double>(result.virtual_ms) / 1000); }
+};
+
+constexpr std::size_t shown_actions_max = 40; ///< actions that are printed; the file has all of them
+
+std::string rounded(double value) {
+  return decimal_text(value, value >= 99.95 ? 0 : 1);
+}
+
+/// The document of --report and --json; docs/guide/simulation.md describes it.
+nlohmann::json json_of(const sim_report& r) {
+  nlohmann::json out{{"scenario", r.file.scenario.name},
+                     {"nodes", r.file.scenario.node_count()},
+                     {"seed", r.file.seed.value_or(0)},
+                     {"ok", !r.result.violation && !r.result.interrupted},
+                     {"interrupted", r.result.interrupted},
+                     {"trace_hash", to_hex(r.result.trace_hash.view())},
+                     {"real_signatures", r.result.real_signatures},
+                     {"steps", r.result.steps},
+                     {"virtual_ms", r.result.virtual_ms},
+                     {"converged_ms", r.result.converged_ms},
+                     {"seconds", r.seconds},
+                     {"events_per_second", r.events_per_second()},
+                     {"virtual_seconds_per_second", r.virtual_per_second()},
+                     {"faults", r.result.faults},
+                     {"checked", r.result.checked},
+                     {"notes", r.file.notes},
+                     {"counters", r.result.counters}};
+  if (const auto& v = r.result.violation)
+    out["violation"] = {
+        {"invariant", std::string{sim::to_string(v->what)}}, {"step", v->step}, {"at_ms", v->at_ms}, {"text", v->text}};
+  return out;
+}
+
+void print_report(std::ostream& out, const sim_report& r) {
+  const auto& result = r.result;
+  out << printable(r.file.scenario.name) << ": " << r.file.scenario.node_count() << " nodes, seed "
+      << r.file.seed.value_or(0) << ", " << (result.real_signatures ? "real signatures" : "stand-ins for signatures")
+      << "\n";
+  out << "trace hash " << to_hex(result.trace_hash.view()) << "\n";
+  out << "simulated " << rounded(static_cast<double>(result.virtual_ms) / 1000) << " s in "
+      << duration_text(static_cast<std::uint64_t>(r.seconds * 1e6)) << " (" << rounded(r.virtual_per_second())
+      << " s per second); " << result.steps << " events, " << static_cast<std::uint64_t>(r.events_per_second())
+      << " per second\n";
+  if (result.interrupted) out << "interrupted\n";
+  if (!result.violation && !result.interrupted)
+    out << "every invariant held; everything had settled " << rounded(static_cast<double>(result.converged_ms) / 1000)
+        << " s after the faults ended\n";
+  out << "Faults: " << sim::counts_text(result.faults) << ". Checked: " << sim::counts_text(result.checked) << ".\n";
+  for (const auto& note : r.file.notes) out << "Note: " << note << '\n';
+  text_table table{{"counter", ">"}};
+  for (const auto& [name, value] : result.counters)
+    if (value > 0) table.add({name, std::to_string(value)});
+  table.print(out, "  ");
+}
+
+/// Prints the seed, the step, the invariant, what happened, the shortest schedule, and the command that replays it.
+void print_failure(std::ostream& out, const scenario_file& file, const sim::shrunk& small,
+                   const std::filesystem::path& written) {
+  const auto& v = *small.result.violation;
+  out << "FAILED: seed " << file.seed.value_or(0) << ", step " << v.step << ", at " << v.at_ms
+      << " ms: " << sim::to_string(v.what) << "\n  " << printable(v.text) << "\n";
+  out << "The shortest schedule found in " << small.runs << " runs has " << small.schedule.size() << " actions:\n";
+  for (std::size_t i = 0; i < small.schedule.size() && i < shown_actions_max; ++i)
+    out << "  " << sim::describe(small.schedule[i], file.scenario) << "\n";
+  if (small.schedule.size() > shown_actions_max)
+    out << "  … and " << small.schedule.size() - shown_actions_max << " more\n";
+  if (!written.empty()) out << "Replay it: hanse sim run " << shell_word(written.string()) << " --trace trace.txt\n";
+}
+
+struct run_arguments : cluster_arguments {
+  std::uint32_t nodes = 0;
+  std::string trace;
+  std::string failures = ".";
+};
+
+struct soak_arguments {
+  std::optional<std::uint32_t> minutes;
+  std::optional<std::uint64_t> seeds;
+  std::optional<std::uint64_t> from_seed;
+  std::string failures = ".";
+};
+
+double seconds_since(clock::time_point start) {
+  return std::chrono::duration<double>(clock::now() - start).count();
+}
+
+sim_report timed_run(scenario_file file, const sim::run_options& options) {
+  sim_report out;
+  const auto seed = *file.seed;
+  const auto start = clock::now();
+  out.result =
+      file.schedule ? sim::run(file.scenario, seed, *file.schedule, options) : sim::run(file.scenario, seed, options);
+  out.seconds = seconds_since(start);
+  out.file = std::move(file);
+  return out;
+}
+
+/// Shrinks a failed schedule, writes it to a file and prints it.
+void report_failure(command_context& c, const sim_report& failed, const std::string& directory, stop_event& abort) {
+  auto file = failed.file;
+  auto schedule = file.schedule ? *file.schedule : sim::plan(file.scenario, *file.seed);
+  c.err << "An invariant does not hold (" << sim::to_string(failed.result.violation->what)
+        << "). Looking for the shortest schedule that shows it; Ctrl-C stops with the shortest so far.\n";
+  sim::shrink_options options;
+  options.stop = [&abort] { return abort.is_set(); };
+  const auto small = sim::shrink(file.scenario, *file.seed, std::move(schedule), options);
+  file.schedule = small.schedule;
+  const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
+  const auto written =
+      replace_file(path, to_json(file).dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
+  if (small.result.violation) print_failure(c.err, file, small, written ? path : fs::path{});
+  if (!written) c.fail("write the failing schedule", written.error());
+  c.exit_code = exit_failed;
+}
+
+void write_trace(command_context& c, const std::string& file, const sim::trace_log& log, const sim::scenario& s) {
+  const auto names = sim::node_names(s);
+  std::ofstream out{file, std::ios::binary};
+  if (file.ends_with(".json"))
+    log.write_chrome(out, names);
+  else
+    log.write_text(out, names);
+  out.close();
+  if (!out) c.fail("write the trace", {errc::io_error, file});
+}
+
+void run_command(command_context& c, const run_arguments& a) {
+  auto file = read_scenario(c, a, scenario_runner::simulator);
+  if (!file) return;
+  if (!file->nodes.empty()) {
+    if (a.nodes != 0 || !a.trace.empty())
+      return c.usage_error("--nodes and --trace need a scenario without steps or engines");
+    return run_cluster(c, a, *file, scenario_runner::simulator);
+  }
+  if (a.nodes != 0) {
+    if (a.nodes < file->scenario.groups.size())
+      return c.usage_error("--nodes: the scenario has " + std::to_string(file->scenario.groups.size()) + " groups");
+    file->scenario = with_nodes(std::move(file->scenario), a.nodes);
+    file->schedule.reset(); // it belongs to the nodes of the file
+  }
+  if (!file->seed) file->seed = 1;
+
+  interrupt_watch interrupts;
+  auto& abort = interrupts.abort;
+  sim::trace_log log;
+  sim::run_options options;
+  if (!a.trace.empty()) options.log = &log;
+  const auto start = clock::now();
+  auto next = start + progress_every;
+  options.stop = [&] {
+    if (clock::now() >= next) {
+      c.err << "still simulating, " << static_cast<int>(seconds_since(start)) << " s\n" << std::flush;
+      next += progress_every;
+    }
+    return abort.is_set();
+  };
+  const auto report = timed_run(std::move(*file), options);
+  c.print(json_of(report), [&] { print_report(c.out, report); });
+  if (!a.report.empty())
+    if (auto written = replace_file(a.report, to_line(json_of(report), 2) + "\n"); !written)
+      c.fail("write the report", written.error());
+  if (!a.trace.empty()) write_trace(c, a.trace, log, report.file.scenario);
+  if (report.result.interrupted) c.exit_code = exit_failed;
+  if (report.result.violation) report_failure(c, report, a.failures, abort);
+}
+
+void soak_command(command_context& c, const soak_arguments& a) {
+  interrupt_watch interrupts;
+  auto& abort = interrupts.abort;
+  if (!a.minutes && !a.seeds) return c.usage_error("expected --minutes or --seeds");
+  const auto start = clock::now();
+  const auto end = a.minutes ? start + std::chrono::minutes{*a.minutes} : clock::time_point::max();
+  // The first seed is the time, so two soaks share seeds only if the earlier one ran more than a thousand a second.
+  const auto first = a.from_seed.value_or(wall_clock_ms()), last = a.seeds ? first + *a.seeds : UINT64_MAX;
+  auto next = start + progress_every;
+  std::uint64_t seed = first, runs = 0, steps = 0, virtual_ms = 0;
+  std::vector<std::uint64_t> failed;
+  sim::run_options options;
+  options.stop = [&abort] { return abort.is_set(); };
+  for (; seed < last && clock::now() < end && !abort.is_set(); ++seed) {
+    const auto report = timed_run({sim::random_scenario(seed), seed, {}}, options);
+    if (report.result.interrupted) break;
+    ++runs;
+    steps += report.result.steps;
+    virtual_ms += report.result.virtual_ms;
+    if (report.result.violation) {
+      failed.push_back(seed);
+      report_failure(c, report, a.failures, abort);
+      c.err << "Repeat it with: hanse sim soak --seeds 1 --from-seed " << seed << "\n" << std::flush;
+    }
+    if (clock::now() < next) continue;
+    next = clock::now() + progress_every;
+    c.err << runs << " seeds in " << static_cast<int>(seconds_since(start)) << " s, the last one " << seed << "; "
+          << failed.size() << " failed\n"
+          << std::flush;
+  }
+  const nlohmann::json summary{{"from_seed", first},
+                               {"runs", runs},
+                               {"events", steps},
+                               {"virtual_ms", virtual_ms},
+                               {"failed_seeds", failed},
+                               {"interrupted", abort.is_set()},
+                               {"seconds", seconds_since(start)}};
+  c.print(summary, [&] {
+    c.out << runs << " seeds from " << first << " on, " << steps << " events, " << virtual_ms / 1000
+          << " s simulated: " << (failed.empty() ? "every invariant held" : std::to_string(failed.size()) + " failed")
+          << "\n";
+  });
+  if (!failed.empty()) c.exit_code = exit_failed;
+}
+
+} // namespace
+
+void add_sim_commands(CLI::App& program, command_context& context) {
+  auto* sim = program.add_subcommand("sim", "Simulate whole clusters, with faults, in virtual time");
+  sim->require_subcommand(1);
+  sim->footer("Example:\n  hanse sim run unicast_faults.json --seed 7 --trace trace.json");
+
+  auto* r = sim->add_subcommand("run", "Run one scenario with one seed, or repeat a recorded failure");
+  auto run = std::make_shared<run_arguments>();
+  r->add_option("SCENARIO.json", run->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
+  r->add_option("--seed", run->seed, "The seed of all randomness; by default that of the file, or 1");
+  r->add_option("--nodes", run->nodes, "How many nodes to run; groups keep their proportions")
+      ->check(CLI::Range(1U, sim::nodes_max));
+  r->add_option("--set", run->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
+  r->add_option("--logs", run->logs, "With steps: collect the nodes' logs in this directory")->type_name("DIR");
+  r->add_option("--report", run->report, "Write a JSON report to this file");
+  r->add_option("--trace", run->trace, "Write a trace: FILE.json for Perfetto or Chrome, any other name as text");
+  r->add_option("--failures", run->failures, "Directory for sim-failure-SEED.json")->capture_default_str();
+  r->footer("Exit status 1 if an invariant does not hold. The shortest schedule that shows it is written to a file.\n\n"
+            "Example:\n  hanse sim run unicast_faults.json --seed 7");
+  r->callback([&context, run] { run_command(context, *run); });
+
+  auto* s = sim->add_subcommand("soak", "Run random scenarios, seed after seed");
+  auto soak = std::make_shared<soak_arguments>();
+  s->add_option("--minutes", soak->minutes, "How long at most")->check(CLI::Range(1U, 100'000U));
+  s->add_option("--seeds", soak->seeds, "How many seeds at most");
+  s->add_option("--from-seed", soak->from_seed, "The first seed; by default one that no soak has run before");
+  s->add_option("--failures", soak->failures, "Directory for sim-failure-SEED.json")->capture_default_str();
+  s->footer("Ctrl-C ends it early. Exit status 1 if any seed failed.\n\nExample:\n  hanse sim soak --seeds 1000");
+  s->callback([&context, soak] { soak_command(context, *soak); });
+
+  add_check_command(*sim, context);
+  add_compare_command(*sim, context);
+  add_reproduce_command(*sim, context);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,290 @@
+#include "hanse/program/config/node_config.hpp"
+
+#include "hanse/crypto/text.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/object_reader.hpp"
+#include "hanse/program/control/old_keys.hpp"
+#include "hanse/protocols/routing/advert.hpp"
+#include "hanse/transport/carriers/relay.hpp"
+#include "hanse/transport/pool/address.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <set>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t name_size_max = 64; // bytes, as in the adverts
+constexpr std::size_t engines_max = 1024;
+constexpr std::size_t plugins_max = 64;
+constexpr std::size_t domains_max = 64;
+const std::vector<std::string> known_schemes{"tls", "unix", "mem", "relay", "spool", "dtls"};
+const std::vector<std::string> default_schemes{"tls", "unix", "relay", "spool"};
+constexpr std::uint64_t relay_bytes_max = 1ull << 40; // per minute; a larger number is a typing error
+
+std::string bracket(const std::string& key, std::size_t index) {
+  return key + "[" + std::to_string(index) + "]";
+}
+
+fs::path resolve(const std::string& text, const fs::path& base) {
+  if (text.empty()) return {};
+  std::error_code ignored; // Release 0.2 took "~" for a folder of that name, and its data may still be there.
+  const fs::path path = fs::exists(base / text, ignored) ? text : expand_home(text);
+  return path.is_absolute() ? path : (base / path).lexically_normal();
+}
+
+void check_addresses(object_reader& in, const std::string& key, const std::vector<std::string>& addresses,
+                     const std::vector<std::string>& schemes) {
+  if (addresses.size() > advert_addresses_max)
+    in.problem(key, "expected at most " + std::to_string(advert_addresses_max) + " addresses, found " +
+                        std::to_string(addresses.size()));
+  for (std::size_t i = 0; i < addresses.size(); ++i) {
+    auto address = parse_transport_address(addresses[i]);
+    if (!address)
+      in.problem(bracket(key, i), "expected an address like \"tls://0.0.0.0:7480\": " + to_string(address.error()));
+    else if (std::find(schemes.begin(), schemes.end(), address->scheme) == schemes.end())
+      in.problem(bracket(key, i), "the transport \"" + address->scheme + "\" is not among the allowed schemes");
+    else if (key == "listen" && address->scheme == "relay")
+      in.problem(bracket(key, i), "nothing listens on a relay; name it in \"relay\": {\"through\": […]}");
+    else if (key == "advertise" && address->scheme == "spool")
+      in.problem(bracket(key, i),
+                 "other nodes cannot use a directory; this node advertises by itself that it accepts bundles");
+    else if (key == "advertise" && address->scheme == "relay" && !parse_relay_address(to_string(*address)))
+      in.problem(bracket(key, i), "expected relay:// and the identity of a node (hk1…)");
+    else if (key == "advertise" && address->form == address_form::host_port && address->port == 0)
+      in.problem(bracket(key, i), "port 0 cannot be dialled; expected the port that others see");
+  }
+}
+
+std::vector<std::string> read_schemes(object_reader& in) {
+  const auto schemes = in.find("schemes") ? in.texts("schemes") : default_schemes;
+  for (std::size_t i = 0; i < schemes.size(); ++i) {
+    if (std::find(known_schemes.begin(), known_schemes.end(), schemes[i]) == known_schemes.end())
+      in.problem(bracket("schemes", i), "expected tls, unix, relay, spool, dtls or mem, found \"" + schemes[i] + "\"");
+  }
+  return schemes;
+}
+
+/// Reads the list of identities at `key`. With `nodes_only`, groups are refused.
+std::vector<identity> read_identities(object_reader& in, const std::string& key, const char* what, bool nodes_only) {
+  std::vector<identity> list;
+  const auto texts = in.texts(key);
+  for (std::size_t i = 0; i < texts.size(); ++i)
+    if (auto id = identity::parse(texts[i]); id && (!nodes_only || id->kind() == identity_kind::individual))
+      list.push_back(*id);
+    else
+      in.problem(bracket(key, i), std::string{"expected the identity of a "} + what + ", found \"" + texts[i] + "\"");
+  return list;
+}
+
+/// Reads an object with identities as keys and numbers as values.
+template <class Number>
+void read_by_identity(object_reader& in, const std::string& key, std::uint64_t max, std::map<identity, Number>& into) {
+  in.object(key, [&](object_reader& o) {
+    for (const auto& who : o.keys()) {
+      const auto value = o.number(who, 0, max, 0);
+      if (const auto id = identity::parse(who))
+        into[*id] = static_cast<Number>(value);
+      else
+        o.problem(who, "expected an identity (hk1… or hg1…) as the key: " + to_string(id.error()));
+    }
+  });
+}
+
+std::vector<fs::path> read_plugins(object_reader& in, const fs::path& base) {
+  auto texts = in.texts("plugins");
+  if (texts.size() > plugins_max) in.problem("plugins", "more than " + std::to_string(plugins_max) + " plug-ins");
+  std::vector<fs::path> files;
+  for (std::size_t i = 0; i < texts.size(); ++i) {
+    files.push_back(resolve(texts[i], base));
+    if (texts[i].empty()) in.problem(bracket("plugins", i), "expected the path of a plug-in (a .so file), found \"\"");
+  }
+  return files;
+}
+
+std::vector<engine_config> read_engines(object_reader& in, const fs::path& base) {
+  std::vector<engine_config> engines;
+  std::set<std::string> names;
+  in.each("engines", [&](object_reader& e) {
+    engine_config engine;
+    engine.name = e.name("name");
+    engine.type = e.required_text("type");
+    engine.key_file = resolve(e.text("key_file"), base);
+    engine.parameters = e.object_text("parameters");
+    engine.serves = read_identities(e, "serves", "domain (hg1… or hk1…)", false);
+    if (!names.insert(engine.name).second)
+      e.problem("name", "another engine is called \"" + engine.name + "\" already");
+    engines.push_back(std::move(engine));
+  });
+  if (engines.size() > engines_max) in.problem("engines", "more than " + std::to_string(engines_max) + " engines");
+  return engines;
+}
+
+std::vector<domain_entry_config> read_domains(object_reader& in, const fs::path& base) {
+  std::vector<domain_entry_config> domains;
+  in.each("domains", [&](object_reader& d) {
+    domain_entry_config domain;
+    domain.advert = d.required_text("advert");
+    if (!without_spaces(domain.advert).starts_with("hdomain1")) domain.advert = resolve(domain.advert, base).string();
+    domain.psk_file = resolve(d.text("psk_file"), base);
+    domain.instance = d.text("instance");
+    domains.push_back(std::move(domain));
+  });
+  if (domains.size() > domains_max) in.problem("domains", "more than " + std::to_string(domains_max) + " domains");
+  return domains;
+}
+
+void read_peers(object_reader& in, node_config& config) {
+  config.peers = in.texts("peers");
+  for (std::size_t i = 0; i < config.peers.size(); ++i) {
+    if (auto advert = parse_ticket(config.peers[i]); !advert)
+      in.problem(bracket("peers", i),
+                 "expected a ticket as `hanse node status` prints it: " + to_string(advert.error()));
+  }
+  config.permanent_links = read_identities(in, "permanent_links", "node (hk1…)", true);
+}
+
+void read_relay(object_reader& in, relay_settings& relay) {
+  in.object("relay", [&](object_reader& r) {
+    relay.forwards = r.flag("forwards");
+    relay.bytes_per_minute = r.number("bytes_per_minute", 1, relay_bytes_max, relay.bytes_per_minute);
+    relay.bytes_per_minute_in_all =
+        r.number("bytes_per_minute_in_all", 1, relay_bytes_max, relay.bytes_per_minute_in_all);
+    relay.through = read_identities(r, "through", "node (hk1…)", true);
+    if (relay.through.size() > advert_addresses_max)
+      r.problem("through", "expected at most " + std::to_string(advert_addresses_max) + " relays");
+  });
+}
+
+void read_spool(object_reader& in, node_config& config) {
+  const auto directories = config.listen_at("spool");
+  if (directories.size() > 1) in.problem("listen", "a node has one spool:// directory, found another one");
+  in.object("spool", [&](object_reader& s) {
+    config.spool.life_s = s.count("life_s", 1, bundle_life_max_ms / 1000, config.spool.life_s);
+    config.spool.scan_ms = s.count("scan_ms", 50, 3'600'000, config.spool.scan_ms);
+    if (directories.empty()) s.problem("life_s", "no directory: name it in \"listen\", as spool:///PATH");
+  });
+}
+
+void read_log_and_metrics(object_reader& in, node_config& config, const fs::path& base) {
+  const std::vector<std::string> levels{"quiet", "error", "warning", "info", "debug", "trace"};
+  config.log = log_level::info; // this log is the program's main output
+  in.object("log", [&](object_reader& log) {
+    if (log.find("level"))
+      config.log = static_cast<log_level>(std::ranges::find(levels, log.choice("level", levels)) - levels.begin());
+    config.log_file = resolve(log.text("file"), base);
+  });
+  in.object("metrics", [&](object_reader& metrics) {
+    config.metrics.port = static_cast<std::uint16_t>(metrics.number("port", 0, 65535, 0));
+    config.metrics.address = metrics.text("address", config.metrics.address);
+  });
+}
+
+/// Reads what an operator may want to change.
+void read_limits(object_reader& in, pool_config& pool, link_config& link) {
+  in.object("limits", [&](object_reader& l) {
+    const auto read = [&](const char* key, std::uint64_t min, std::uint64_t max, auto& value) {
+      value = l.number(key, min, max, value);
+    };
+    read("handshakes", 1, 4096, pool.handshakes_max);
+    read("handshake_timeout_ms", 100, 600'000, link.handshake_ms);
+    read("links", 1, 100'000, pool.links_max);
+    read("idle_close_ms", 1'000, 86'400'000, pool.idle_ms);
+    read("heartbeat_ms", 100, 3'600'000, link.ping_ms);
+    read("queue_messages", 1, 1'000'000, pool.queue_messages_max);
+    read("queue_bytes", 1 << 20, 1 << 30, pool.queue_bytes_max);
+  });
+  link.dead_ms = 3 * link.ping_ms;
+}
+
+void read_blocks(object_reader& in, content_settings& blocks) {
+  constexpr std::uint64_t quota_max = 1ull << 50; // 1 PiB
+  in.object("blocks", [&](object_reader& b) {
+    blocks.quota_bytes = b.number("quota_bytes", 0, quota_max, blocks.quota_bytes);
+    read_by_identity(b, "quotas", quota_max, blocks.quotas);
+  });
+}
+
+void read_paths(object_reader& in, node_config& config, const fs::path& base) {
+  config.key_file = resolve(in.required_text("key_file"), base);
+  config.passphrase_file = resolve(in.text("passphrase_file"), base);
+  config.data_dir = resolve(in.text("data_dir", "data"), base);
+  config.node_options::data_dir = config.data_dir;
+  config.control.socket = resolve(in.text("control_socket"), base);
+  if (config.control.socket.empty()) config.control.socket = config.data_dir / "control.sock";
+}
+
+} // namespace
+
+expected<node_config> parse_node_config(std::string_view text, const fs::path& file) {
+  HANSE_TRY(const auto original, json_document::parse(text, file));
+  const auto document = original.with_root(upgrade_config_keys(original.root()));
+  problem_list problems{document};
+  object_reader in{problems, document.root(), ""};
+  std::error_code ec;
+  auto base = fs::absolute(file, ec).parent_path();
+
+  node_config config;
+  config.file = file;
+  config.name = in.required_text("name");
+  if (config.name.size() > name_size_max) in.problem("name", "expected at most 64 bytes");
+  read_paths(in, config, base);
+  config.schemes = read_schemes(in);
+  config.listen = in.texts("listen");
+  config.advertise = in.texts("advertise");
+  check_addresses(in, "listen", config.listen, config.schemes);
+  check_addresses(in, "advertise", config.advertise, config.schemes);
+  read_peers(in, config);
+  config.allow_private = in.flag("allow_private");
+  config.lan = in.text("lan");
+  config.control.testing = in.flag("testing");
+  config.control.clock_ahead_s = in.number("clock_ahead_s", 0, 86'400, 0);
+  read_by_identity(in, "trust", 255, config.trust);
+  config.plugins = read_plugins(in, base);
+  config.engines = read_engines(in, base);
+  config.domains = read_domains(in, base);
+  read_log_and_metrics(in, config, base);
+  config.control.operators = read_identities(in, "operators", "node (hk1…)", true);
+  read_relay(in, config.relay);
+  read_spool(in, config);
+  config.dials_datagrams = std::ranges::find(config.schemes, "dtls") != config.schemes.end();
+  read_limits(in, config.pool, config.link);
+  read_blocks(in, config.blocks);
+  in.finish();
+  if (!problems.empty()) return problems.to_error();
+  return config;
+}
+
+expected<node_config> load_node_config(const fs::path& file) {
+  HANSE_TRY(auto text, read_text_file(file, json_file_size_max));
+  return parse_node_config(text, file);
+}
+
+std::string default_node_config(std::string_view name, std::string_view listen) {
+  using json = nlohmann::ordered_json;
+  json config;
+  config["name"] = name;
+  config["key_file"] = "node.key";
+  config["data_dir"] = "data";
+  config["listen"] = json::array({listen});
+  config["peers"] = json::array();
+  config["allow_private"] = false;
+  config["engines"] = json::array({json::object({{"name", "echo"}, {"type", "echo"}})});
+  config["log"] = {{"level", "info"}};
+  config["metrics"] = {{"port", 0}};
+  return config.dump(2) + "\n";
+}
+
+std::vector<std::pair<std::string, fs::path>> files_to_back_up(const node_config& config) {
+  std::vector<std::pair<std::string, fs::path>> files{
+      {"config.json", config.file}, {"node.key", config.key_file}, {"engines", config.data_dir / "engines"}};
+  for (const auto& e : config.engines)
+    if (!e.key_file.empty()) files.emplace_back("engine-" + e.name + ".key", e.key_file);
+  files.emplace_back("node.db", config.data_dir / "node.db");
+  return files;
+}
+
+} // namespace hanse::app

@@ -1,0 +1,28 @@
+// The two forms of a body at the node's sockets. "msgpack" is the body itself in hexadecimal, and loses nothing. "body"
+// is plain JSON, for scenarios and clients of version 0.2: identities are their text, other bytes are "0x…", and an
+// object becomes a list of pairs.
+#pragma once
+
+#include "hanse/program/control/body_text.hpp"
+#include "hanse/program/control/object_reader.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
+
+#include <nlohmann/json_fwd.hpp>
+
+namespace hanse::app {
+
+/// Returns the body of a request, call or answer, from its member "msgpack" or "body".
+/// Errors: `bad_value`, and those of check_body.
+expected<bytes> body_in(const nlohmann::json& item, std::size_t size_max = body_size_max);
+
+/// Reads the keys of a request for body_in. Returns an object with the one that is there.
+nlohmann::json read_body_keys(object_reader& in);
+
+/// Adds `body` to `item`, as the member "msgpack" or as plain JSON under `key`. Errors: those of msgpack_reader.
+expected<unit> add_body(nlohmann::json& item, const char* key, byte_view body, bool as_msgpack);
+
+/// An engine on a node of version 0.2 takes no maps, and no "0x…" for bytes. If `refusal` may be for this reason,
+/// returns the body as plain JSON would have made it, for one more attempt.
+std::optional<bytes> body_for_older_engine(byte_view body, const error& refusal);
+
+} // namespace hanse::app

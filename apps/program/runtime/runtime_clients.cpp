@@ -1,0 +1,368 @@
+// Engines that live in programs at the client socket, written in any language. An actor receives the engine's messages,
+// which go to the socket as lines.
+// docs/reference/clients.md describes the lines.
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/topics/event_content.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/transport/router/local_messages.hpp"
+
+#include <caf/sec.hpp>
+
+namespace hanse::app {
+
+using nlohmann::json;
+using namespace std::chrono_literals;
+
+namespace {
+
+constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls in each direction; more are refused
+constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
+constexpr auto client_poll_interval = 1s;             ///< between checks for a stopped engine and for expired calls
+constexpr std::string_view event_protocol = "event";  ///< a call with it is for a topic, and may be larger
+
+/// Whether only nodes may speak `p`.
+bool is_node_protocol(const protocol_id& p) {
+  return p.name.starts_with("hanse.");
+}
+
+/// Refuses keys that are not in `known`, so that a misspelt one is not ignored. Error: `bad_value`.
+expected<unit> check_keys(const json& object, std::initializer_list<std::string_view> known) {
+  for (const auto& [key, value] : object.items())
+    if (std::ranges::find(known, key) == known.end()) return error{errc::bad_value, "unknown key \"" + key + "\""};
+  return ok();
+}
+
+/// Receives calls and answers from the router.
+using client_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(std::vector<answer>),
+                                      caf::result<void>(stop_atom, caf::error)>;
+
+/// Translates between lines of the program and messages of the node. Thread-safe: one thread reads the program's lines,
+/// and another one runs the engine's actor. Any function may block while the program's socket is full.
+class client_engine {
+public:
+  client_engine(const node_core& core, node_topics& topics, const identity& id, const control_request& program,
+                bool as_msgpack)
+      : core_(core), topics_(topics), id_(id), program_(program), as_msgpack_(as_msgpack) {}
+
+  /// Starts the engine's actor, which has a thread of its own. It must end before this object does.
+  client_actor spawn() {
+    const auto actor = core_.system.spawn<caf::detached>([this](client_actor::pointer self) {
+      compat::ignore_stray_errors(self);
+      return client_actor::behavior_type{
+          [this](std::vector<inbound>& calls) {
+            const std::lock_guard lock{mutex_};
+            for (auto& burst : calls)
+              for (auto& in : singles_of(std::move(burst))) add_call(std::move(in));
+            write_and_send();
+          },
+          [this](std::vector<answer>& answers) {
+            const std::lock_guard lock{mutex_};
+            for (auto& a : answers) add_answer(a);
+            write_and_send();
+          },
+          [this, self](stop_atom, const caf::error&) {
+            end();
+            self->quit();
+          },
+      };
+    });
+    actor_ = caf::actor_cast<caf::strong_actor_ptr>(actor);
+    return actor;
+  }
+
+  /// Tells the program that other nodes can reach its engine, and its address if the node has one.
+  void announce(const expected<std::string>& address) {
+    const std::lock_guard lock{mutex_};
+    json line{{"identity", to_string(id_)}};
+    if (address) line["address"] = *address;
+    program_.progress(std::move(line));
+  }
+
+  /// Passes the program's lines on until it disconnects, writes nonsense or reads nothing, or the engine is stopped.
+  error pass_lines() {
+    while (true) {
+      const auto line = program_.input(steady_now() + client_poll_interval);
+      if (!line && line.error() != errc::timed_out) return line.error();
+      const std::lock_guard lock{mutex_};
+      if (has_ended_) return {errc::cancelled, "the engine was stopped"};
+      forget_late();
+      const auto taken = line ? take(*line) : ok();
+      write_and_send();
+      if (!taken) return taken.error();
+    }
+  }
+
+private:
+  /// A call that the program has not answered.
+  struct open_call {
+    envelope request; ///< without its body
+    std::optional<stream_ref> delivery;
+  };
+
+  void add_call(inbound in) {
+    auto& m = in.message;
+    json call{{"from", to_string(m.source)}, {"protocol", to_string(m.protocol)}};
+    const auto body = add_checked_body(call, arguments_of(m.body.view()));
+    written_ += m.body.size();
+    m.body = {};
+    const auto wants_answer = m.kind == message_kind::ask || in.delivery;
+    open_call c{std::move(m), std::move(in.delivery)};
+    if (!body) return settle(c, fault_of(body.error()));
+    if (wants_answer && open_.size() >= client_calls_max)
+      return settle(c, fault_of({errc::queue_full, "the engine has too many calls to answer"}));
+    if (wants_answer) {
+      call["id"] = ++last_id_;
+      open_.emplace(last_id_, std::move(c));
+    }
+    add("calls", std::move(call));
+  }
+
+  void add_answer(const answer& a) {
+    if (auto asked = asked_.extract(a.token); asked && a.fault) {
+      auto& body = asked.mapped().message.body;
+      if (auto older = body_for_older_engine(body.view(), error_of(*a.fault))) {
+        body = shared_bytes{*std::move(older)};
+        posts_.push_back(asked.mapped());
+        asked_.insert(std::move(asked));
+        return;
+      }
+    }
+    json result = json::object();
+    if (a.token != 0) result["id"] = a.token;
+    written_ += a.body.size();
+    const auto body = a.fault ? expected<unit>{error_of(*a.fault)} : add_checked_body(result, a.body.view());
+    if (!body) result["error"] = to_json(body.error());
+    add("answers", std::move(result));
+  }
+
+  /// Programs need not expect anything but a list in canonical msgpack from other nodes.
+  expected<unit> add_checked_body(json& item, byte_view body) const {
+    if (as_msgpack_) HANSE_CHECK(check_body(body, body_size_max));
+    return add_body(item, "body", body, as_msgpack_);
+  }
+
+  void add(const char* key, json item) {
+    line_[key].push_back(std::move(item));
+    if (written_ > client_line_bytes) write_and_send();
+  }
+
+  void write_and_send() {
+    if (!line_.empty()) program_.progress(std::exchange(line_, json::object())); // a failure also ends the input
+    written_ = 0;
+    send();
+  }
+
+  void send() {
+    if (!posts_.empty()) compat::anon_send(core_.router, std::exchange(posts_, {}));
+    if (!handled_.empty()) compat::anon_send(core_.router, std::exchange(handled_, {}));
+  }
+
+  void end() {
+    const std::lock_guard lock{mutex_};
+    has_ended_ = true;
+    for (const auto& [id, c] : open_) settle(c, fault_of({errc::engine_down, "the engine's program has disconnected"}));
+    open_.clear();
+    send();
+  }
+
+  expected<unit> take(const json& message) {
+    if (!message.is_object()) return error{errc::bad_value, "expected an object with \"calls\" and \"answers\""};
+    try {
+      HANSE_CHECK(check_keys(message, {"calls", "answers"}));
+      if (message.contains("answers"))
+        for (const auto& item : message["answers"]) HANSE_CHECK(take_answer(item));
+      if (message.contains("calls"))
+        for (const auto& item : message["calls"]) HANSE_CHECK(take_call(item));
+    } catch (const json::exception& x) { // thrown if a key is missing or has another type
+      return error{errc::bad_value, x.what()};
+    }
+    return ok();
+  }
+
+  expected<unit> take_answer(const json& item) {
+    HANSE_CHECK(check_keys(item, {"id", "body", "msgpack", "error"}));
+    auto found = open_.extract(item.at("id").get<std::uint64_t>());
+    if (!found) return ok(); // it came too late
+    const auto& c = found.mapped();
+    if (const auto why = item.find("error"); why != item.end()) {
+      settle(c, fault_from(errc_of(why->at("code").get<std::string>()), why->at("detail").get<std::string>()));
+      return ok();
+    }
+    auto body = body_in(item);
+    if (body)
+      settle(c, {errc::none, {}, 0, {}}, shared_bytes{*std::move(body)});
+    else
+      settle(c, fault_of(body.error()));
+    return ok();
+  }
+
+  /// Converts an error of the program. An exception in its handler becomes what CAF reports for a handler in C++.
+  static fault_body fault_from(errc code, const std::string& detail) {
+    if (code == errc::engine_error) return from_caf(caf::make_error(caf::sec::runtime_error, detail));
+    return fault_of({code, detail});
+  }
+
+  /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
+  expected<unit> take_call(const json& item) {
+    HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable"}));
+    const auto id = item.value("id", std::uint64_t{0});
+    if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
+    auto made = make_post(item, id);
+    if (!made) {
+      add_answer(failed(id, fault_of(made.error())));
+    } else if (made->message.body.size() > body_size_max) {
+      publish_large(made->message, id);
+    } else {
+      if (id != 0) asked_.emplace(id, *made);
+      posts_.push_back(*std::move(made));
+    }
+    return ok();
+  }
+
+  /// Publishes an event that is too large for the router.
+  void publish_large(const envelope& m, std::uint64_t id) {
+    send();
+    const auto published = topics_.publish(m.destination, m.body, id_);
+    if (!published) return add_answer(failed(id, fault_of(published.error())));
+    if (id == 0) return;
+    msgpack_writer nothing;
+    nothing.array(0);
+    answer done;
+    done.token = id;
+    done.body = shared_bytes{std::move(nothing).take()};
+    add_answer(done);
+  }
+
+  expected<post> make_post(const json& item, std::uint64_t id) {
+    if (asked_.size() >= client_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
+    post p;
+    auto& m = p.message;
+    m.source = id_;
+    HANSE_TRY(m.destination, identity::parse(item.at("to").get<std::string>()));
+    HANSE_TRY(m.protocol, parse_protocol_id(item.at("protocol").get<std::string>()));
+    if (is_node_protocol(m.protocol))
+      return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
+    HANSE_TRY(auto body, body_in(item, m.protocol.name == event_protocol ? event_content_max : body_size_max));
+    m.body = shared_bytes{std::move(body)};
+    m.ttl_ms = std::clamp<std::uint32_t>(item.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
+    p.reliable = item.value("reliable", false);
+    if (id == 0) return p;
+    m.kind = message_kind::ask;
+    p.token = id;
+    p.reply_to = actor_;
+    return p;
+  }
+
+  /// Ends a call to the engine, with `body` if there is no fault.
+  void settle(const open_call& c, const fault_body& fault, shared_bytes body = {}) {
+    const auto failed = fault.code != errc::none;
+    if (c.request.kind == message_kind::ask) {
+      auto p = reply_to(id_, c.request, failed ? shared_bytes{encode(fault)} : std::move(body));
+      if (failed) p.message.kind = message_kind::fault;
+      p.reliable = c.request.stream.has_value();
+      posts_.push_back(std::move(p));
+    }
+    if (c.delivery) handled_.push_back({*c.delivery, fault.code});
+  }
+
+  void forget_late() {
+    const auto now = core_.services->now_ms();
+    if (now < next_sweep_ms_) return;
+    next_sweep_ms_ = now + static_cast<time_ms>(client_poll_interval / 1ms);
+    std::erase_if(open_, [&](const auto& entry) {
+      const auto& c = entry.second;
+      if (c.request.expires_ms() > now) return false;
+      if (c.delivery) handled_.push_back({*c.delivery, errc::timed_out});
+      return true;
+    });
+  }
+
+  const node_core& core_;
+  node_topics& topics_;
+  const identity id_;
+  const control_request& program_;
+  const bool as_msgpack_; ///< the form of the bodies that the program gets
+  caf::strong_actor_ptr actor_;
+  std::mutex mutex_; ///< for what follows, and for writing to the program
+  bool has_ended_ = false;
+  std::uint64_t last_id_ = 0;
+  std::unordered_map<std::uint64_t, open_call> open_;
+  time_ms next_sweep_ms_ = 0;
+  std::unordered_map<std::uint64_t, post> asked_; ///< calls of the program without an answer
+  json line_ = json::object();
+  std::size_t written_ = 0; ///< bytes of the bodies in line_
+  std::vector<post> posts_;
+  std::vector<handled> handled_;
+};
+
+/// Returns the key of a program's engine, which is always the same for a name or a seed. Keys of names are apart from
+/// those of the node's own engines, so no program can take the identity of one.
+expected<key_pair> program_key(runtime_backend& n, const std::string& name, byte_view seed) {
+  if (!seed.empty()) {
+    auto key = key_pair::from_seed(seed.first<32>());
+    const auto& core = *n.parts.node->core();
+    if (key.identity() == n.parts.node->id() ||
+        internal::ask<engine_entry>(core, core.router, load_atom_v, key.identity()))
+      return error{errc::already_exists, "an engine with this seed runs on this node"};
+    return key;
+  }
+  if (name.empty()) {
+    system_random random;
+    return key_pair::generate(random);
+  }
+  if (n.local_engine(name)) return error{errc::already_exists, "an engine called " + name + " runs on this node"};
+  const auto keys = n.engines_dir() / "clients";
+  HANSE_CHECK(make_private_directory(keys));
+  return n.engine_key(*n.parts.node, keys / (name + ".key"));
+}
+
+} // namespace
+
+/// Connects to the node of an engine, which is given as "hengine1…".
+control_result dial_engine(runtime_backend& n, control_request& r) {
+  const auto address = r.in.required_text("address");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto engine, internal::dial_engine(*n.parts.node->core(), address));
+  return json{{"identity", to_string(engine)}};
+}
+
+control_result host_engine(runtime_backend& n, control_request& r) {
+  engine_entry e;
+  if (r.in.text("name") != "") e.name = r.in.name("name");
+  for (const auto& text : r.in.texts("protocols")) {
+    auto p = parse_protocol_id(text);
+    if (!p)
+      r.in.problem("protocols", "expected NAME/VERSION like \"echo/1.0\", found \"" + text + "\"");
+    else if (is_node_protocol(*p))
+      r.in.problem("protocols", p->name + " is spoken between nodes only");
+    else
+      e.protocols.push_back(*std::move(p));
+  }
+  const auto as_msgpack = r.in.flag("msgpack");
+  const auto seed = from_hex(r.in.text("seed"));
+  if (!seed || (!seed->empty() && (seed->size() != 32 || !e.name.empty())))
+    r.in.problem("seed", "expected 64 hexadecimal digits, for an engine without a name");
+  if (!r.input) r.in.problem("command", "an engine needs a connection that lasts; use the client socket, client.sock");
+  HANSE_CHECK(r.check());
+  std::unique_lock one_at_a_time{n.programs_mutex};
+  HANSE_TRY(e.key, program_key(n, e.name, *seed));
+  e.id = e.key->identity();
+  HANSE_CHECK(check(engine_advert{e.id, n.parts.node->id(), 1, e.protocols, e.name}));
+  const auto& core = *n.parts.node->core();
+  const auto id = e.id;
+  client_engine engine{core, *n.parts.topics, id, r, as_msgpack};
+  const auto actor = engine.spawn();
+  e.gateway = e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
+  const auto done = internal::ask<unit>(core, core.router, register_atom_v, std::move(e));
+  one_at_a_time.unlock();
+  if (done) engine.announce(n.parts.node->address_of(id));
+  const auto why = done ? engine.pass_lines() : done.error();
+  caf::scoped_actor self{core.system};
+  compat::send(self.ptr(), actor, stop_atom_v, caf::error{});
+  self->wait_for(actor);
+  return why;
+}
+
+} // namespace hanse::app

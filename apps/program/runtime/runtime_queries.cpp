@@ -1,0 +1,467 @@
+// The control commands about nodes, engines, routes and traces, and those that send messages.
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/carriers/spool_directory.hpp"
+#include "hanse/actors/engine/body.hpp"
+#include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/paged_list.hpp"
+#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/test/forgeries.hpp"
+#include "hanse/transport/carriers/spool.hpp"
+#include "hanse/transport/router/router.hpp"
+
+#include <set>
+
+namespace hanse {
+
+inline void to_json(nlohmann::json& j, const node_counters::dual& counter) {
+  j = counter.value.load();
+}
+
+} // namespace hanse
+
+namespace hanse::app {
+
+using nlohmann::json;
+using std::chrono::microseconds;
+using std::chrono::milliseconds;
+
+namespace {
+
+constexpr std::uint64_t timeout_max_ms = 3'600'000;
+constexpr milliseconds look_every{100}; // longer: a node that stops waits longer for calls under way
+
+template <class T>
+json or_null(const std::optional<T>& value) {
+  return value ? json(*value) : json(nullptr);
+}
+
+microseconds::rep since_us(steady_time start) {
+  return std::chrono::duration_cast<microseconds>(steady_now() - start).count();
+}
+
+milliseconds read_timeout(object_reader& in, std::uint64_t fallback_ms) {
+  return milliseconds{in.number("timeout_ms", 1, timeout_max_ms, fallback_ms)};
+}
+
+/// The lifetime of a message whose sender waits for `timeout`.
+std::uint32_t ttl_of(milliseconds timeout) {
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(timeout.count(), 1, ttl_max_ms));
+}
+
+/// The constraints on how a message travels.
+struct route_constraints {
+  std::string within; ///< a domain, by identity or name; empty: none
+  routing_preferences routing;
+  transport_preferences transport;
+};
+
+route_constraints read_constraints(object_reader& in) {
+  route_constraints w;
+  w.within = in.text("within");
+  const auto local = in.flag("local"), unordered = in.flag("unordered"), unreliable = in.flag("unreliable");
+  if (local) w.routing.scope = scope_kind::local;
+  w.routing.trust_min = static_cast<std::uint8_t>(in.count("trust_min", 0, 255, 0));
+  w.routing.rtt_max_ms = in.count("rtt_max_ms", 0, timeout_max_ms, 0);
+  w.transport.ordered = in.flag("ordered");
+  w.transport.datagrams = unordered && unreliable;
+  if (in.flag("any_security")) w.transport.security = security_kind::any;
+  if (w.transport.ordered && unordered) in.problem("unordered", "a message is ordered or unordered, not both");
+  if (local && !w.within.empty()) in.problem("local", "a message is for this node or for a domain, not both");
+  return w;
+}
+
+/// Finds the domain that the message must stay in. Errors: those of resolve_domain().
+expected<unit> resolve_scope(runtime_backend& n, route_constraints& w) {
+  if (w.within.empty()) return ok();
+  w.routing.scope = scope_kind::domain;
+  HANSE_TRY(w.routing.domain, n.resolve_domain(w.within));
+  return ok();
+}
+
+control_result status(runtime_backend& n) {
+  HANSE_TRY(const auto peers, n.parts.node->peers());
+  HANSE_TRY(const auto engines, n.parts.node->local_engines());
+  return json{{"name", n.config.name},
+              {"identity", n.parts.node->id()},
+              {"addresses", n.parts.node->advert().addresses},
+              {"ticket", n.parts.node->ticket()},
+              {"version", HANSE_VERSION},
+              {"pid", ::getpid()},
+              {"uptime_ms", since_us(n.started) / 1000},
+              {"engines", engines.size()},
+              {"peers", peers.size()},
+              {"links", std::ranges::count_if(peers, [](auto& p) { return p.connected; })},
+              {"control_socket", n.config.control.socket.string()},
+              {"data_dir", n.config.data_dir.string()}};
+}
+
+json json_of(const peer_info& p) {
+  const auto address = p.addresses.empty() ? std::string{} : p.addresses.front().address;
+  auto j = HANSE_MEMBERS(p, name, addresses, connected, trouble, trust, reputation);
+  j.update({{"identity", p.id},
+            {"address", address.empty() ? json(nullptr) : json(address)},
+            {"transport", address.empty() ? json(nullptr) : json(address.substr(0, address.find(':')))},
+            {"rtt_us", or_null(p.measured.rtt_us)},
+            {"clock_ahead_ms", or_null(p.load.clock_ahead_ms)},
+            {"loss", p.measured.loss_ppm ? json(*p.measured.loss_ppm / 1e6) : json(nullptr)},
+            {"throughput", or_null(p.measured.bytes_per_second)},
+            {"permanent", p.pinned},
+            {"sent", p.load.bytes_out},
+            {"received", p.load.bytes_in},
+            {"messages_sent", p.load.messages_out},
+            {"messages_received", p.load.messages_in},
+            {"queued", p.load.queued_messages},
+            {"queued_bytes", p.load.queued_bytes},
+            {"measured_ms", p.load.measured_ms == 0 ? json(nullptr) : json(p.load.measured_ms)}});
+  return j;
+}
+
+control_result peers(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto peers, n.parts.node->peers());
+  return paged_list(
+      "peers", peers, after, [](const auto& p) { return to_hex(p.id.wire()); },
+      [](const auto& p) { return json_of(p); });
+}
+
+/// Lists the engines that the node knows, local ones first.
+control_result engines(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  const auto count = r.in.count("count", 1, UINT32_MAX, UINT32_MAX);
+  HANSE_CHECK(r.check());
+  HANSE_TRY(auto known, n.parts.node->engines());
+  std::ranges::stable_sort(known, std::greater{}, &engine_info::local);
+  known.resize(std::min<std::size_t>(known.size(), count));
+  HANSE_TRY(const auto local, n.parts.node->local_engines());
+  HANSE_TRY(const auto peers, n.parts.node->peers());
+  std::map<identity, std::string> types, node_names{{n.parts.node->id(), n.config.name}};
+  for (const auto& e : local) types.emplace(e.id, e.type);
+  for (const auto& p : peers) node_names.emplace(p.id, p.name);
+  const auto key_of = [](const engine_info& e) { return (e.local ? "0" : "1") + to_hex(e.id.wire()); };
+  return paged_list("engines", known, after, key_of, [&](const engine_info& e) {
+    const auto type = types.find(e.id);
+    const auto is_here = type != types.end();
+    auto j = HANSE_MEMBERS(e, name, node, protocols, version);
+    j.update({{"identity", e.id},
+              {"type", is_here ? json(type->second) : json(nullptr)},
+              {"node_name", node_names[e.node]},
+              {"local", is_here},
+              {"state", is_here ? "running" : "advertised"},
+              {"present", e.is_present}});
+    return j;
+  });
+}
+
+control_result counters(runtime_backend& n) {
+  const auto& c = n.parts.node->services().counters;
+  return json{{"drops", c.drops()},
+              {"messages", {{"sent", c.sent}, {"received", c.received}, {"delivered", c.delivered}}},
+              {"bundles", {{"sent", c.bundles_sent}, {"received", c.bundles_received}, {"relayed", c.relayed}}},
+              {"batches", {{"sent", c.batches_sent}, {"received", c.batches_received}}},
+              {"bytes", {{"sent", c.bytes_sent}, {"received", c.bytes_received}}}};
+}
+
+control_result add(runtime_backend& n, control_request& r) {
+  const auto ticket = r.in.required_text("ticket");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto before, n.parts.node->peers());
+  HANSE_CHECK(n.parts.node->add(ticket));
+  HANSE_TRY(const auto known, parse_ticket(ticket));
+  auto answer = HANSE_MEMBERS(known.value, name, addresses);
+  answer["identity"] = known.value.node;
+  answer["fresh"] = std::ranges::find(before, known.value.node, &peer_info::id) == before.end();
+  return answer;
+}
+
+control_result trust(runtime_backend& n, control_request& r) {
+  const auto who = r.in.required_text("who");
+  const auto trust = static_cast<std::uint8_t>(r.in.count("trust", 0, 255, 128));
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto id, n.resolve(who));
+  HANSE_CHECK(n.parts.node->set_trust(id, trust));
+  return json{{"identity", id}, {"trust", trust}};
+}
+
+/// Sends a message. Waits for the acknowledgement if it is reliable, and for the reply with `expect_reply`.
+control_result send(runtime_backend& n, control_request& r) {
+  post p;
+  auto& m = p.message;
+  const auto to = r.in.required_text("destination"), from = r.in.text("from"), protocol = r.in.protocol("protocol");
+  const auto given = read_body_keys(r.in);
+  const auto expect_reply = r.in.flag("expect_reply");
+  const auto timeout = read_timeout(r.in, 10'000);
+  auto wishes = read_constraints(r.in);
+  p.reliable = r.in.flag("reliable");
+  if (p.reliable && r.in.flag("unreliable"))
+    r.in.problem("unreliable", "a message is reliable or unreliable, not both");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(m.destination, n.resolve(to));
+  HANSE_TRY(const auto sender, from.empty() ? engine_entry{} : n.local_engine(from));
+  m.source = sender.id;
+  HANSE_TRY(m.protocol, parse_protocol_id(protocol));
+  HANSE_TRY(auto body, body_in(given));
+  m.body = shared_bytes{std::move(body)};
+  m.kind = expect_reply ? message_kind::ask : message_kind::tell;
+  HANSE_CHECK(resolve_scope(n, wishes));
+  m.routing = wishes.routing;
+  m.transport = wishes.transport;
+  n.parts.node->services().random().fill(m.trace.bytes);
+  HANSE_TRY(const auto known, n.parts.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
+  if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
+    compat::anon_send(n.parts.domains->handle(), find_atom_v, m.destination);
+  json result = HANSE_MEMBERS(m, trace, destination);
+  const auto reliable = p.reliable;
+  const auto began = steady_now();
+  auto outcome = wait_for(n, p, timeout);
+  if (auto older = outcome ? std::nullopt : body_for_older_engine(m.body.view(), outcome.error())) {
+    m.body = shared_bytes{*std::move(older)};
+    outcome = wait_for(n, p, timeout);
+  }
+  HANSE_TRY(const auto a, std::move(outcome));
+  result["elapsed_us"] = since_us(began);
+  result["id"] = std::to_string(a.id);
+  if (reliable) result["acknowledged"] = a.acknowledged || expect_reply;
+  if (expect_reply) HANSE_CHECK(add_body(result, "reply", a.body.view(), given.contains("msgpack")));
+  return result;
+}
+
+/// Measures the round trip to a node, or to the node that hosts an engine.
+control_result ping(runtime_backend& n, control_request& r) {
+  const auto to = r.in.required_text("destination");
+  const auto timeout = read_timeout(r.in, 5'000);
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto destination, n.resolve(to));
+  HANSE_TRY(const auto engines, n.parts.node->engines());
+  const auto engine = std::ranges::find(engines, destination, &engine_info::id);
+  const auto node = engine == engines.end() ? destination : engine->node;
+  const auto began = steady_now();
+  HANSE_CHECK(wait_for(n, ping_to(node, 0), timeout));
+  return json{
+      {"destination", destination}, {"node", node}, {"node_name", n.name_of(node)}, {"rtt_us", since_us(began)}};
+}
+
+json json_of(const candidate_report& c, const std::string& name) {
+  auto j = HANSE_MEMBERS(c, destination, local, connected, trust, reputation, weight, reason);
+  j.update({{"node", c.node ? json(c.node) : json(nullptr)},
+            {"name", name},
+            {"rtt_us", or_null(c.measured.rtt_us)},
+            {"loss_ppm", or_null(c.measured.loss_ppm)},
+            {"way", c.by},
+            {"verdict", c.chosen                  ? "chosen"
+                        : c.verdict == errc::none ? "possible"
+                                                  : std::string{to_string(c.verdict)}}});
+  return j;
+}
+
+control_result why(runtime_backend& n, control_request& r) {
+  const auto to = r.in.required_text("destination");
+  const auto timeout = read_timeout(r.in, 10'000);
+  auto wishes = read_constraints(r.in);
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto destination, n.resolve(to));
+  HANSE_CHECK(resolve_scope(n, wishes));
+  HANSE_TRY(const auto why, n.parts.node->why(destination, wishes.routing, wishes.transport, ttl_of(timeout)));
+  auto candidates = json::array();
+  json chosen = nullptr;
+  for (const auto& c : why.candidates) {
+    candidates.push_back(json_of(c, n.name_of(c.node)));
+    if (c.chosen && chosen.is_null()) chosen = c.node;
+  }
+  auto constraints = json::object();
+  for (const auto& key : r.in.keys())
+    if (key != "command" && key != "destination" && key != "timeout_ms") constraints[key] = *r.in.find(key);
+  std::string reason = why.outcome.code == errc::none
+                           ? std::to_string(candidates.size()) + " candidate(s); " + std::string{to_string(why.pattern)}
+                           : to_string(why.outcome);
+  return json{{"destination", destination}, {"kind", to_string(why.kind)},       {"chosen", chosen},
+              {"protocol", why.protocol},   {"pattern", to_string(why.pattern)}, {"reason", reason},
+              {"constraints", constraints}, {"candidates", candidates}};
+}
+
+/// Returns the events of a trace that this node remembers, in order of time.
+control_result trace(runtime_backend& n, control_request& r) {
+  const auto text = r.in.required_text("id");
+  const auto id = parse_trace_id(text);
+  if (!id) r.in.problem("id", "expected 32 hexadecimal digits, found \"" + text + "\"");
+  HANSE_CHECK(r.check());
+  auto events = json::array();
+  for (const auto& e : n.parts.node->services().trace_of(*id)) {
+    events.push_back(HANSE_MEMBERS(e, time_us, event, source, destination, detail));
+    events.back().update({{"node", n.parts.node->id()}, {"node_name", n.config.name}, {"id", std::to_string(e.id)}});
+  }
+  return json{{"trace", text}, {"events", events}};
+}
+
+/// Returns the latest traces, newest first, each with the first event that this node remembers.
+control_result traces(runtime_backend& n) {
+  auto list = json::array();
+  for (const auto& e : n.parts.node->services().newest_traces(traces_listed_max))
+    list.push_back(HANSE_MEMBERS(e, trace, time_us, event, source, destination));
+  return json{{"traces", list}};
+}
+
+/// Sends forged messages, which the target has to refuse. For tests and the demo.
+control_result inject(runtime_backend& n, control_request& r) {
+  const auto kind = r.in.required_choice("kind", {"broken_signature", "replay", "impostor", "unauthorised_event"});
+  const auto to = r.in.required_text("target"), claimed = r.in.text("claim");
+  const auto count = r.in.count("count", 1, 100'000, 1);
+  HANSE_CHECK(r.check());
+  if (!n.config.control.testing)
+    return error{errc::permission_denied, "this node is not for testing; set \"testing\": true in its configuration"};
+  if (kind == "unauthorised_event") {
+    HANSE_TRY(const auto topic, n.resolve_topic(to));
+    HANSE_TRY(const auto report, n.parts.topics->report(topic));
+    HANSE_CHECK(test::forge_events(*n.parts.node, report, count));
+    return json{{"sent", count}};
+  }
+  HANSE_TRY(const auto target, n.resolve(to));
+  HANSE_TRY(const auto claim, claimed.empty() ? identity{} : n.resolve(claimed));
+  HANSE_CHECK(test::forge_messages(*n.parts.node, target, kind, count, claim));
+  return json{{"sent", count}};
+}
+
+/// Lists the bundles in the spool directory.
+control_result spool_list(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  const auto count = r.in.count("count", 1, 1024, 256);
+  HANSE_CHECK(r.check());
+  const auto spools = n.config.listen_at("spool");
+  if (spools.empty())
+    return error{errc::not_found,
+                 "this node has no spool; name one in its configuration: \"listen\": [\"spool:///DIR\"]"};
+  HANSE_TRY(const auto address, parse_transport_address(spools.front()));
+  const std::filesystem::path path = address.host;
+  HANSE_TRY(const auto directory, spool_directory::open(path));
+  HANSE_TRY(const auto names, directory.list(spool_files_max));
+  auto files = json::array();
+  for (auto i = std::ranges::upper_bound(names, after); i != names.end() && files.size() < count; ++i) {
+    std::error_code gone; // removed meanwhile
+    const auto data = std::filesystem::file_size(path / *i, gone);
+    if (gone) continue;
+    const auto name = parse_bundle_name(*i);
+    files.push_back({{"file", *i},
+                     {"bytes", data},
+                     {"recipient", name ? json(name->recipient) : json(nullptr)},
+                     {"name", name ? n.name_of(name->recipient) : ""},
+                     {"here", name && name->recipient == n.parts.node->id()},
+                     {"expires_ms", name ? json(name->expires_ms) : json(nullptr)}});
+  }
+  return json{{"directory", directory.path().string()},
+              {"files", std::move(files)},
+              {"now_ms", n.parts.node->services().now_ms()}};
+}
+
+} // namespace
+
+runtime_commands node_commands() {
+  return {{"status", plain<status>},
+          {"peers", peers},
+          {"engines", engines},
+          {"counters", plain<counters>},
+          {"add", add},
+          {"trust", trust},
+          {"send", send},
+          {"ping", ping},
+          {"why", why},
+          {"trace", trace},
+          {"traces", plain<traces>},
+          {"inject", inject},
+          {"spool_list", spool_list}};
+}
+
+post ping_to(const identity& node, std::uint32_t ttl_ms) {
+  auto p = note_to({}, node, node_protocol(), shared_bytes{*encode_body(std::string{"ping"})}, ttl_ms);
+  p.message.kind = message_kind::ask;
+  return p;
+}
+
+expected<answer> wait_for(runtime_backend& n, post p, milliseconds timeout) {
+  // The node gives up a little earlier than the caller, to tell whether the message may have been handled.
+  p.message.ttl_ms = ttl_of(timeout - timeout / 20);
+  const auto may_be_handled = p.reliable;
+  const auto deadline = steady_now() + timeout;
+  auto future = n.parts.node->send(std::move(p));
+  const auto await = [&](steady_time by) {
+    const auto is_ready = [&](milliseconds within = {}) {
+      return future.wait_for(within) == std::future_status::ready;
+    };
+    auto* time = virtual_time::current();
+    return time ? time->wait(is_ready, by) : is_ready(std::chrono::ceil<milliseconds>(by - steady_now()));
+  };
+  while (!await(std::min(deadline, steady_now() + look_every))) {
+    if (n.ending) return error{may_be_handled ? errc::in_doubt : errc::cancelled, "the node stops"};
+    if (steady_now() >= deadline)
+      return error{may_be_handled ? errc::in_doubt : errc::timed_out,
+                   "no answer within " + std::to_string(timeout.count()) + " ms"};
+  }
+  auto a = future.get();
+  if (a.fault) return error_of(*a.fault);
+  return a;
+}
+
+error error_of(const fault_body& fault) {
+  // Without a category, the error is from an engine in a client program, which has no enum of errors.
+  if (fault.code != errc::engine_error || fault.engine_category.empty()) return {fault.code, fault.detail};
+  return {fault.code, to_string(to_caf(fault))};
+}
+
+bool is_identity_text(std::string_view text) {
+  return text.starts_with("hk1") || text.starts_with("hg1") || identity::parse(text).has_value();
+}
+
+std::string absolute_path(object_reader& in, const std::string& key, bool required) {
+  const auto path = in.file_name(key, required);
+  if (!path.empty() && path[0] != '/') in.problem(key, "expected an absolute path, found \"" + path + "\"");
+  return path;
+}
+
+expected<identity> find_by_name(const std::string& name, const std::vector<std::pair<std::string, identity>>& known,
+                                const std::string& kind, const std::string& see) {
+  std::set<identity> found;
+  for (const auto& [called, id] : known)
+    if (called == name) found.insert(id);
+  if (found.size() == 1) return *found.begin();
+  if (!found.empty()) {
+    std::string all;
+    for (const auto& id : found) all += "\n  " + to_string(id);
+    return error{errc::bad_value, "several " + kind + "s are called " + name + "; name one by its identity:" + all};
+  }
+  return error{errc::not_found, "no " + kind + " called " + name + " is known here; see `" + see + "`"};
+}
+
+expected<identity> runtime_backend::resolve(const std::string& text) {
+  if (is_identity_text(text)) return identity::parse(text);
+  HANSE_TRY(auto engines, parts.node->engines());
+  // The newest first, as an older engine of the same name may have stopped.
+  std::ranges::sort(engines, std::greater{}, [](const engine_info& e) { return std::pair{e.local, e.version}; });
+  const auto slash = text.find('/');
+  const auto name = slash == text.npos ? text : text.substr(slash + 1);
+  for (auto& e : engines)
+    if (e.name == name && (slash == text.npos || name_of(e.node) == text.substr(0, slash))) return e.id;
+  if (text == config.name) return parts.node->id();
+  HANSE_TRY(auto peers, parts.node->peers());
+  for (auto& p : peers)
+    if (p.name == text) return p.id;
+  for (const auto& found : {resolve_domain(text), resolve_topic(text)})
+    if (found || found.code() != errc::not_found) return found; // says that several have this name
+  return error{errc::not_found, "no engine, node, domain or topic called " + text +
+                                    " is known here; see `hanse engines` and `hanse peers`"};
+}
+
+expected<engine_entry> runtime_backend::local_engine(const std::string& text) {
+  HANSE_TRY(auto all, parts.node->local_engines());
+  for (auto& e : all)
+    if (e.name == text || to_string(e.id) == text) return std::move(e);
+  return error{errc::not_found, "no engine " + text + " runs on this node; see `hanse engines`"};
+}
+
+std::string runtime_backend::name_of(const identity& id) {
+  if (id == parts.node->id()) return config.name;
+  if (auto peers = parts.node->peers())
+    for (auto& p : *peers)
+      if (p.id == id) return p.name;
+  return {};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,142 @@
+// The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
+#include "hanse/actors/topics/event_content.hpp"
+#include "hanse/crypto/bytes.hpp"
+#include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/paged_list.hpp"
+#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/protocols/topics/named_topic.hpp"
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+json json_of(const topic_report& r) {
+  auto j = HANSE_MEMBERS(r.info.advert.value, topic, name, version, domain, tags, publishers);
+  j.update(HANSE_MEMBERS(r.info, nodes, neighbours, eager, here, joined));
+  j.update(HANSE_MEMBERS(r.info.multicast, published, delivered, duplicates, repaired, unauthorised, invalid, pending));
+  j.update(HANSE_MEMBERS(r, in_domain, dissemination, why, kept, lost, forked));
+  j["archive"] = r.archive ? HANSE_MEMBERS(*r.archive, events, bytes, segments, unsealed, lost) : json(nullptr);
+  return j;
+}
+
+json json_of(const topic_delivery& e, bool as_msgpack) {
+  auto j = HANSE_MEMBERS(e, topic, publisher, epoch, seq, published_ms);
+  j["causal"] = e.is_causal;
+  if (!add_body(j, "body", arguments_of(e.body.view()), as_msgpack)) j["body"] = "0x" + to_hex(e.body.view());
+  return j;
+}
+
+/// Reads the topic that a command is about, and checks all arguments.
+expected<identity> read_topic(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("topic");
+  HANSE_CHECK(r.check());
+  return n.resolve_topic(name);
+}
+
+control_result add_topic(runtime_backend& n, const signed_topic_advert& advert) {
+  HANSE_CHECK(n.parts.topics->add(advert));
+  HANSE_TRY(const auto report, n.parts.topics->report(advert.value.topic));
+  return json_of(report);
+}
+
+control_result topic_create(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("name");
+  HANSE_TRY(const auto domain, read_domain(n, r));
+  HANSE_TRY(const auto advert, named_topic(domain, name));
+  return add_topic(n, advert);
+}
+
+control_result topic_add(runtime_backend& n, control_request& r) {
+  const auto text = r.in.required_text("advert");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto wire, from_hex(text));
+  HANSE_TRY(const auto advert, decode_topic_advert(wire));
+  return add_topic(n, advert);
+}
+
+control_result topic_list(runtime_backend& n, control_request& r) {
+  const auto after = r.in.text("after");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto all, n.parts.topics->reports());
+  const auto key_of = [](const topic_report& t) { return to_hex(t.info.advert.value.topic.wire()); };
+  return paged_list("topics", all, after, key_of, [](const auto& t) { return json_of(t); });
+}
+
+control_result topic_show(runtime_backend& n, control_request& r) {
+  HANSE_TRY(const auto topic, read_topic(n, r));
+  HANSE_TRY(const auto report, n.parts.topics->report(topic));
+  return json_of(report);
+}
+
+control_result topic_keep(runtime_backend& n, control_request& r) {
+  const auto wanted = r.in.flag("wanted");
+  HANSE_TRY(const auto topic, read_topic(n, r));
+  HANSE_CHECK(n.parts.topics->keep(topic, wanted));
+  return json{{"topic", topic}, {"done", "keep"}};
+}
+
+control_result topic_publish(runtime_backend& n, control_request& r) {
+  const auto given = read_body_keys(r.in);
+  const auto from = r.in.text("from");
+  const auto mode = r.in.flag("unreliable") ? event_mode::unreliable : event_mode::causal;
+  HANSE_TRY(const auto topic, read_topic(n, r));
+  HANSE_TRY(auto body, body_in(given, event_content_max));
+  HANSE_TRY(const auto source, from.empty() ? engine_entry{} : n.local_engine(from));
+  HANSE_CHECK(n.parts.topics->publish(topic, shared_bytes{std::move(body)}, source.id, mode));
+  return json{{"topic", topic}, {"done", "publish"}};
+}
+
+/// Subscribes to one topic, or to all topics of a domain that have a tag.
+control_result topic_subscribe(runtime_backend& n, control_request& r) {
+  const auto tag = r.in.text("tag");
+  const auto history = r.in.count("history", 0, topic_history_max, 0);
+  if (tag.empty()) {
+    HANSE_TRY(const auto topic, read_topic(n, r));
+    HANSE_TRY(const auto subscription, n.parts.topics->open({.topic = topic, .history = history}));
+    return json{{"topic", topic}, {"subscription", subscription}};
+  }
+  const auto name = r.in.required_text("domain");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto domain, n.resolve_domain(name));
+  HANSE_TRY(const auto subscription, n.parts.topics->open({.domain = domain, .tag = tag, .history = history}));
+  return json{{"domain", domain}, {"tag", tag}, {"subscription", subscription}};
+}
+
+control_result topic_events(runtime_backend& n, control_request& r) {
+  const auto subscription = r.in.count("subscription", 1, UINT32_MAX, 1);
+  const auto count = r.in.count("count", 1, 256, 256), wait_ms = r.in.count("wait_ms", 0, 5000, 0);
+  const auto as_msgpack = r.in.flag("msgpack");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto fetched, n.parts.topics->fetch(subscription, count, wait_ms));
+  auto list = json::array();
+  for (const auto& e : fetched.events) list.push_back(json_of(e, as_msgpack));
+  return json{{"events", list}, {"missed", fetched.missed}};
+}
+
+control_result topic_unsubscribe(runtime_backend& n, control_request& r) {
+  const auto subscription = r.in.count("subscription", 1, UINT32_MAX, 1);
+  HANSE_CHECK(r.check());
+  n.parts.topics->unsubscribe(subscription);
+  return json{{"done", "unsubscribe"}};
+}
+
+} // namespace
+
+expected<identity> runtime_backend::resolve_topic(const std::string& text) {
+  if (is_identity_text(text)) return identity::parse(text);
+  HANSE_TRY(const auto all, parts.topics->reports());
+  std::vector<std::pair<std::string, identity>> known;
+  for (const auto& r : all) known.emplace_back(r.info.advert.value.name, r.info.advert.value.topic);
+  return find_by_name(text, known, "topic", "hanse topic list");
+}
+
+runtime_commands topic_commands() {
+  return {
+      {"topic_create", topic_create},       {"topic_add", topic_add},       {"topic_list", topic_list},
+      {"topic_show", topic_show},           {"topic_keep", topic_keep},     {"topic_publish", topic_publish},
+      {"topic_subscribe", topic_subscribe}, {"topic_events", topic_events}, {"topic_unsubscribe", topic_unsubscribe}};
+}
+
+} // namespace hanse::app

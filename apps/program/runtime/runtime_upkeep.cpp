@@ -1,0 +1,143 @@
+// The control commands drain, backup and doctor.
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/command.hpp"
+#include "hanse/program/runtime/runtime_backend.hpp"
+
+#include <sys/resource.h>
+#include <thread>
+
+namespace hanse::app {
+
+using nlohmann::json;
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr std::int64_t clock_difference_max_ms = 5000; ///< a larger difference is reported
+constexpr std::uintmax_t disk_free_min = 1 << 30;      ///< bytes; less is reported
+
+expected<std::size_t> count_open_requests(const runtime_backend& n) {
+  std::size_t count = 0;
+  HANSE_TRY(const auto engines, n.parts.node->local_engines());
+  for (const auto& e : engines) count += open_requests(e.gateway.as<caf::strong_actor_ptr>());
+  return count;
+}
+
+/// Stops the node when its engines have handled what they received. Other nodes learn at once that the engines end.
+control_result drain(runtime_backend& n, control_request& r) {
+  const auto patience = std::chrono::milliseconds{r.in.number("timeout_ms", 1, 3'600'000, 30'000)};
+  HANSE_CHECK(r.check());
+  n.ready = false;
+  const auto& core = *n.parts.node->core();
+  HANSE_CHECK(internal::ask<unit>(core, core.router, leave_atom_v));
+  const auto end = steady_now() + patience;
+  HANSE_TRY(auto open, count_open_requests(n));
+  while (open > 0 && steady_now() < end && !n.ending) {
+    std::this_thread::sleep_for(std::chrono::milliseconds{20});
+    HANSE_TRY(open, count_open_requests(n));
+  }
+  n.on_end({});
+  return json{{"unfinished", open}, {"process", ::getpid()}};
+}
+
+/// Copies the node's keys, configuration and database, but not the content of domains, which other members have.
+control_result backup(runtime_backend& n, control_request& r) {
+  const fs::path directory = absolute_path(r.in, "directory", true);
+  HANSE_CHECK(r.check());
+  std::error_code failed;
+  if (fs::exists(directory, failed)) return error{errc::already_exists, directory.string()};
+  HANSE_CHECK(make_private_directory(directory));
+  const auto& core = *n.parts.node->core();
+  for (const auto& [name, place] : files_to_back_up(n.config)) {
+    if (name == "node.db")
+      HANSE_CHECK(internal::ask<unit>(core, core.store, write_atom_v, (directory / name).string()));
+    else if (fs::copy(place, directory / name, fs::copy_options::recursive, failed); failed)
+      return error{errc::io_error, place.string() + ": " + failed.message()};
+  }
+  HANSE_CHECK(sync_tree(directory));
+  return json{{"directory", directory.string()}};
+}
+
+json finding(const char* about, bool is_good, std::string says, const char* advice) {
+  return {{"about", about}, {"ok", is_good}, {"says", std::move(says)}, {"advice", is_good ? "" : advice}};
+}
+
+json examine_clock(const runtime_backend& n, const std::vector<peer_info>& peers) {
+  const auto since_set = static_cast<std::int64_t>(wall_clock_ms() - n.parts.node->services().now_ms());
+  if (std::abs(since_set) > clock_difference_max_ms)
+    return finding("clock", false, "the system's clock was set while the node ran", "Restart the node.");
+  std::vector<std::int64_t> ahead_ms;
+  for (const auto& p : peers)
+    if (p.load.clock_ahead_ms) ahead_ms.push_back(*p.load.clock_ahead_ms);
+  if (ahead_ms.empty()) return finding("clock", true, "no peer to compare it with", "");
+  const auto middle = ahead_ms.begin() + static_cast<std::ptrdiff_t>(ahead_ms.size() / 2);
+  std::ranges::nth_element(ahead_ms, middle);
+  return finding("clock", std::abs(*middle) <= clock_difference_max_ms,
+                 "the clocks of " + std::to_string(ahead_ms.size()) + " peers are " +
+                     duration_text(static_cast<std::uint64_t>(std::abs(*middle)) * 1000) +
+                     (*middle < 0 ? " behind" : " ahead"),
+                 "Let this machine set its clock by NTP, then restart the node.");
+}
+
+json examine_disk(const runtime_backend& n) {
+  std::error_code failed;
+  const auto space = fs::space(n.config.data_dir, failed);
+  return finding("disk", !failed && space.available >= disk_free_min,
+                 failed ? failed.message() : size_text(space.available) + " free in " + n.config.data_dir.string(),
+                 "Make room on that disk: a node stops when it is full.");
+}
+
+json examine_descriptors(const runtime_backend& n) {
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  const auto used = std::distance(fs::directory_iterator{"/proc/self/fd"}, {});
+  return finding("descriptors", limit.rlim_cur >= n.config.pool.links_max + 100,
+                 std::to_string(used) + " of " + std::to_string(limit.rlim_cur) + " in use, for up to " +
+                     std::to_string(n.config.pool.links_max) + " links",
+                 "Raise the limit (ulimit -n, or LimitNOFILE= of the service), or lower limits.links.");
+}
+
+json examine_reachability(const runtime_backend& n, const std::vector<peer_info>& peers) {
+  const auto incoming = std::ranges::count_if(peers, [](const auto& p) { return p.load.is_incoming; });
+  std::string at;
+  for (const auto& a : n.parts.node->advert().addresses) at += " " + a.address;
+  return finding(
+      "reachable", incoming > 0,
+      incoming > 0 ? std::to_string(incoming) + " peers have connected to this node"
+                   : "no peer has connected to this node at" + (at.empty() ? " any address" : at),
+      "If others are to reach it, open these ports in the firewall, or say in \"advertise\" or \"relay\" how.");
+}
+
+/// Reports peers that the operator added and that have no link, and peers of an older version.
+void examine_peers(const std::vector<peer_info>& peers, json& findings) {
+  std::string older;
+  for (const auto& p : peers) {
+    const auto name = p.name.empty() ? to_short_string(p.id) : p.name;
+    if (p.trouble == errc::already_exists)
+      findings.push_back(finding("key", false, "another node runs with this node's key, says " + name,
+                                 "Stop the one that should not run, and give it a key of its own."));
+    else if (p.pinned && !p.connected)
+      findings.push_back(finding("peer", false, name + ": " + to_string(p.trouble), "Is it running? See its log."));
+    if (p.load.measured_ms != 0 && !p.load.clock_ahead_ms) older += " " + name;
+  }
+  findings.push_back(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "older peers:" + older,
+                             "Upgrade them; they work together with this node, but don't tell it the time."));
+}
+
+control_result doctor(runtime_backend& n) {
+  HANSE_TRY(const auto peers, n.parts.node->peers());
+  json findings{examine_clock(n, peers), examine_disk(n), examine_descriptors(n), examine_reachability(n, peers)};
+  examine_peers(peers, findings);
+  return json{{"findings", findings}};
+}
+
+} // namespace
+
+runtime_commands upkeep_commands() {
+  return {{"backup", backup}, {"doctor", plain<doctor>}, {"drain", drain}};
+}
+
+} // namespace hanse::app
