@@ -222,7 +222,7 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
   for (const auto& id : options.storage.known()) names.insert(id.name);
   for (const auto& name : names) HANSE_CHECK(n.register_service(name, caf::actor_cast<service_actor>(actor)));
   domains.subscribe(caf::actor_cast<domain_listener_actor>(actor));
-  compat::anon_send(domains.handle(), register_atom_v, caf::actor_cast<caf::strong_actor_ptr>(actor));
+  compat::anon_send(domains.handle(), use_blocks_atom_v, caf::actor_cast<caf::strong_actor_ptr>(actor));
   return result;
 }
 
@@ -232,7 +232,7 @@ expected<eris_key> node_blocks::secret_of(const put_request& wish) {
     core_->services->random().fill(secret);
     return secret;
   }
-  HANSE_TRY(const auto answer, ask<std::vector<bytes>>(*core_, domains_, secret_atom_v, wish.domain));
+  HANSE_TRY(const auto answer, ask<std::vector<bytes>>(*core_, domains_, get_secret_atom_v, wish.domain));
   return secret_from(answer);
 }
 

@@ -76,44 +76,45 @@ expected<unit> node_domains::put(const identity& domain, std::string key, bytes 
 }
 
 expected<unit> node_domains::write(const identity& domain, value_change change, std::uint32_t wait_ms) {
-  return ask<unit>(*core_, actor_, write_atom_v, domain, std::move(change), std::min<std::uint32_t>(wait_ms, 20'000));
+  return ask<unit>(*core_, actor_, write_value_atom_v, domain, std::move(change),
+                   std::min<std::uint32_t>(wait_ms, 20'000));
 }
 
 expected<std::string> node_domains::get(const identity& domain, std::string key) {
-  return ask<std::string>(*core_, actor_, load_atom_v, domain, std::move(key));
+  return ask<std::string>(*core_, actor_, get_value_atom_v, domain, std::move(key));
 }
 
 expected<key_page> node_domains::keys(key_query query) {
-  return ask<key_page>(*core_, actor_, list_atom_v, std::move(query));
+  return ask<key_page>(*core_, actor_, list_keys_atom_v, std::move(query));
 }
 
 expected<change_page> node_domains::changes(change_query query) {
   query.wait_ms = std::min<std::uint32_t>(query.wait_ms, 20'000);
-  return ask<change_page>(*core_, actor_, watch_atom_v, std::move(query));
+  return ask<change_page>(*core_, actor_, watch_values_atom_v, std::move(query));
 }
 
 expected<unit> node_domains::assume_current(const identity& domain) {
-  return ask<unit>(*core_, actor_, assume_atom_v, domain);
+  return ask<unit>(*core_, actor_, assume_complete_atom_v, domain);
 }
 
 expected<checkpoint_proposal> node_domains::propose_checkpoint(const identity& domain) {
-  return ask<checkpoint_proposal>(*core_, actor_, draw_atom_v, domain);
+  return ask<checkpoint_proposal>(*core_, actor_, propose_checkpoint_atom_v, domain);
 }
 
 expected<unit> node_domains::checkpoint(const identity& domain, const checkpoint_request& request,
                                         const message_signature& signature, std::uint32_t replicas) {
-  return ask<unit>(*core_, actor_, keep_atom_v, domain, std::vector<bytes>{encode(request), encode(signature)},
-                   replicas);
+  return ask<unit>(*core_, actor_, make_checkpoint_atom_v, domain,
+                   std::vector<bytes>{encode(request), encode(signature)}, replicas);
 }
 
 expected<signed_domain_advert> node_domains::advert(const identity& domain) {
-  HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, adverts_atom_v, domain));
+  HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, get_advert_atom_v, domain));
   if (wires.empty()) return errc::not_found;
   return decode_domain_advert(wires.front());
 }
 
 expected<signed_domain_advert> node_domains::find(const identity& domain) {
-  HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, find_atom_v, domain));
+  HANSE_TRY(const auto wires, ask<std::vector<bytes>>(*core_, actor_, find_domain_atom_v, domain));
   if (wires.empty()) return errc::not_found;
   return decode_domain_advert(wires.front());
 }
@@ -123,7 +124,7 @@ expected<std::vector<domain_report>> node_domains::reports() {
 }
 
 expected<std::vector<domain_report>> node_domains::summaries() {
-  return ask<std::vector<domain_report>>(*core_, actor_, resolve_atom_v);
+  return ask<std::vector<domain_report>>(*core_, actor_, list_summaries_atom_v);
 }
 
 expected<domain_report> node_domains::report(const identity& domain) {
@@ -134,11 +135,11 @@ expected<domain_report> node_domains::report(const identity& domain) {
 }
 
 expected<std::vector<domain_member>> node_domains::members(const identity& domain) {
-  return ask<std::vector<domain_member>>(*core_, actor_, list_atom_v, domain);
+  return ask<std::vector<domain_member>>(*core_, actor_, list_members_atom_v, domain);
 }
 
 expected<lace_drawing> node_domains::drawing(const identity& domain, std::size_t blocks_max) {
-  return ask<lace_drawing>(*core_, actor_, draw_atom_v, domain, static_cast<std::uint64_t>(blocks_max));
+  return ask<lace_drawing>(*core_, actor_, draw_lace_atom_v, domain, static_cast<std::uint64_t>(blocks_max));
 }
 
 expected<domain_report> node_domains::await(const identity& domain,
@@ -164,7 +165,7 @@ expected<unit> node_domains::await_members(const identity& domain, std::size_t m
 }
 
 void node_domains::subscribe(const domain_listener_actor& listener) {
-  compat::anon_send(actor_, watch_atom_v, caf::actor_cast<caf::strong_actor_ptr>(listener));
+  compat::anon_send(actor_, watch_domains_atom_v, caf::actor_cast<caf::strong_actor_ptr>(listener));
 }
 
 } // namespace hanse

@@ -241,13 +241,13 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   for (auto& a : options.advertise_too) advert.addresses.push_back({a, 1});
   if (auto fine = check(advert); !fine) return error{errc::bad_config, "the node's advert: " + to_string(fine.error())};
   core->advert = sign(advert, *core->key);
-  HANSE_CHECK(ask<unit>(*core, core->router, register_atom_v, std::vector<bytes>{core->advert.wire}));
+  HANSE_CHECK(ask<unit>(*core, core->router, advertise_atom_v, std::vector<bytes>{core->advert.wire}));
   // Waits until the advert is durable. Otherwise, a ticket could have a higher version than the advert after a crash.
   HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, std::vector<record>{}));
   // Keeps the links to nodes that the operator has added before this start, too.
   HANSE_TRY(auto known, result->peers());
   for (auto& p : known)
-    if (p.pinned) compat::anon_send(core->router, dial_atom_v, p.id, std::string{});
+    if (p.pinned) compat::anon_send(core->router, keep_link_atom_v, p.id, std::string{});
   compat::anon_send(core->router, start_notices(self, std::move(known)));
   HANSE_CHECK(result->parts_->start(*result));
   return result;
@@ -288,7 +288,7 @@ expected<identity> node::add(std::string_view ticket) {
   HANSE_TRY(auto advert, parse_ticket(ticket));
   if (advert.value.node == id()) return error{errc::bad_value, "this is the node's own ticket"};
   HANSE_CHECK(ask<std::uint64_t>(*core_, core_->router, learn_atom_v, identity{}, std::vector<bytes>{advert.wire}));
-  compat::anon_send(core_->router, dial_atom_v, advert.value.node, std::string{});
+  compat::anon_send(core_->router, keep_link_atom_v, advert.value.node, std::string{});
   return advert.value.node;
 }
 
@@ -300,7 +300,7 @@ expected<std::string> node::address_of(const identity& engine) const {
 
 expected<identity> internal::dial_engine(const node_core& core, std::string_view address) {
   HANSE_TRY(auto where, parse_engine_address(address));
-  if (where.node != core.services->self) compat::anon_send(core.router, dial_atom_v, where.node, where.at);
+  if (where.node != core.services->self) compat::anon_send(core.router, keep_link_atom_v, where.node, where.at);
   return where.engine;
 }
 
@@ -372,26 +372,27 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
       return next;
     };
   if (how == hosting::waits)
-    HANSE_CHECK(ask<unit>(core, core.router, register_atom_v, std::move(e)));
+    HANSE_CHECK(ask<unit>(core, core.router, add_engine_atom_v, std::move(e)));
   else
-    compat::anon_send(core.router, register_atom_v, std::move(e));
+    compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);
   return id;
 }
 
 expected<engine_entry> node::release(const identity& engine, bool moves) {
   auto reason = moves ? error{} : error{errc::engine_down, "stopped"};
-  auto entry = ask<engine_entry>(*core_, core_->router, remove_atom_v, engine, reason);
+  auto entry = ask<engine_entry>(*core_, core_->router, remove_engine_atom_v, engine, reason);
   if (entry) core_->forget_local(engine, entry->engine.as<caf::strong_actor_ptr>());
   return entry;
 }
 
 expected<unit> node::register_service(const std::string& protocol, const service_actor& service) {
-  return ask<unit>(*core_, core_->router, register_atom_v, protocol, caf::actor_cast<caf::strong_actor_ptr>(service));
+  return ask<unit>(*core_, core_->router, add_service_atom_v, protocol,
+                   caf::actor_cast<caf::strong_actor_ptr>(service));
 }
 
 expected<unit> node::register_carrier(const std::string& scheme, const carrier_actor& carrier) {
-  return ask<unit>(*core_, core_->router, listen_atom_v, scheme, caf::actor_cast<caf::strong_actor_ptr>(carrier));
+  return ask<unit>(*core_, core_->router, add_carrier_atom_v, scheme, caf::actor_cast<caf::strong_actor_ptr>(carrier));
 }
 
 answer_future node::send(post p) {
@@ -400,15 +401,15 @@ answer_future node::send(post p) {
 }
 
 expected<std::vector<peer_info>> node::peers() {
-  return ask<std::vector<peer_info>>(*core_, core_->router, list_atom_v);
+  return ask<std::vector<peer_info>>(*core_, core_->router, list_peers_atom_v);
 }
 
 expected<std::vector<engine_info>> node::engines() {
-  return ask<std::vector<engine_info>>(*core_, core_->router, list_atom_v, id());
+  return ask<std::vector<engine_info>>(*core_, core_->router, list_engines_atom_v, id());
 }
 
 expected<std::vector<engine_entry>> node::local_engines() {
-  return ask<std::vector<engine_entry>>(*core_, core_->router, load_atom_v);
+  return ask<std::vector<engine_entry>>(*core_, core_->router, list_hosted_atom_v);
 }
 
 expected<route_explanation> node::why(const identity& destination, const routing_preferences& routing,
@@ -418,7 +419,7 @@ expected<route_explanation> node::why(const identity& destination, const routing
 }
 
 expected<unit> node::set_trust(const identity& id, std::uint8_t trust) {
-  return ask<unit>(*core_, core_->router, trust_atom_v, id, trust);
+  return ask<unit>(*core_, core_->router, set_trust_atom_v, id, trust);
 }
 
 } // namespace hanse

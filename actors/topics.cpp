@@ -71,7 +71,7 @@ expected<unit> node_topics::publish(const identity& topic, shared_bytes body, co
 }
 
 expected<topic_subscription> node_topics::open(subscribe_request wish) {
-  return ask<std::uint64_t>(*core_, actor_, watch_atom_v, std::move(wish));
+  return ask<std::uint64_t>(*core_, actor_, add_subscriber_atom_v, std::move(wish));
 }
 
 expected<topic_subscription> node_topics::listen(const identity& topic, const topic_listener_actor& listener,
@@ -85,15 +85,15 @@ expected<topic_subscription> node_topics::listen_tag(const identity& domain, std
 }
 
 expected<topic_fetch> node_topics::fetch(topic_subscription s, std::uint32_t count, std::uint32_t wait_ms) {
-  return ask<topic_fetch>(*core_, actor_, find_atom_v, s, count, std::min<std::uint32_t>(wait_ms, 20'000));
+  return ask<topic_fetch>(*core_, actor_, fetch_events_atom_v, s, count, std::min<std::uint32_t>(wait_ms, 20'000));
 }
 
 void node_topics::unsubscribe(topic_subscription s) {
-  compat::anon_send(actor_, remove_atom_v, s);
+  compat::anon_send(actor_, remove_subscriber_atom_v, s);
 }
 
 expected<unit> node_topics::keep(const identity& topic, bool wanted) {
-  return ask<unit>(*core_, actor_, keep_atom_v, topic, wanted);
+  return ask<unit>(*core_, actor_, keep_topic_atom_v, topic, wanted);
 }
 
 expected<topic_report> node_topics::await(const identity& topic, const std::function<bool(const topic_report&)>& done,

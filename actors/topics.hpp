@@ -53,7 +53,7 @@ public:
     auto token = listen(topic, caf::actor_cast<topic_listener_actor>(gateway), history);
     if (token) // the gateway has no other owner, so it ends with the subscription
       compat::on_termination(subscriber, [topics = actor_, t = *token](const caf::error&) {
-        compat::anon_send(topics, remove_atom_v, t);
+        compat::anon_send(topics, remove_subscriber_atom_v, t);
       });
     return token;
   }

@@ -15,50 +15,116 @@ CAF_BEGIN_TYPE_ID_BLOCK(hanse, caf::id_block::hanse_types::end)
 HANSE_FOR_EACH_MESSAGE(HANSE_ADD_MESSAGE)
 #undef HANSE_ADD_MESSAGE
 
-CAF_ADD_ATOM(hanse, hanse, flush_atom)    // process what was collected meanwhile
-CAF_ADD_ATOM(hanse, hanse, tick_atom)     // a timer is due
-CAF_ADD_ATOM(hanse, hanse, stop_atom)     // end cleanly
-CAF_ADD_ATOM(hanse, hanse, received_atom) // from a link: verified messages
-CAF_ADD_ATOM(hanse, hanse, unsent_atom)   // to the router: these could not be sent
+// Several actors take these, always with the same meaning.
+CAF_ADD_ATOM(hanse, hanse, flush_atom) // process what was collected meanwhile
+CAF_ADD_ATOM(hanse, hanse, tick_atom)  // a timer is due
+CAF_ADD_ATOM(hanse, hanse, stop_atom)  // end cleanly
 CAF_ADD_ATOM(hanse, hanse, link_up_atom)
 CAF_ADD_ATOM(hanse, hanse, link_down_atom)
-CAF_ADD_ATOM(hanse, hanse, register_atom)
-CAF_ADD_ATOM(hanse, hanse, remove_atom)
-CAF_ADD_ATOM(hanse, hanse, watch_atom)
-CAF_ADD_ATOM(hanse, hanse, changed_atom) // routes may have changed
+CAF_ADD_ATOM(hanse, hanse, learn_atom)      // signed adverts from other nodes or the operator
+CAF_ADD_ATOM(hanse, hanse, get_advert_atom) // the signed advert of a node or domain
+CAF_ADD_ATOM(hanse, hanse, list_atom)       // a report on everything that the actor has
+CAF_ADD_ATOM(hanse, hanse, load_atom)       // read from disk, or from the members of a domain
+CAF_ADD_ATOM(hanse, hanse, put_atom)
+CAF_ADD_ATOM(hanse, hanse, publish_atom)
+CAF_ADD_ATOM(hanse, hanse, check_domains_atom) // ask the domains for their members again
+CAF_ADD_ATOM(hanse, hanse, wait_over_atom)     // a request with that token has waited long enough
+
+// The store.
+CAF_ADD_ATOM(hanse, hanse, write_atom)
+CAF_ADD_ATOM(hanse, hanse, back_up_atom)
+
+// The router, and what it tells others.
+CAF_ADD_ATOM(hanse, hanse, received_atom)
+CAF_ADD_ATOM(hanse, hanse, unsent_atom)
+CAF_ADD_ATOM(hanse, hanse, accept_link_atom)
+CAF_ADD_ATOM(hanse, hanse, raise_ids_atom)
+CAF_ADD_ATOM(hanse, hanse, keep_link_atom)
+CAF_ADD_ATOM(hanse, hanse, get_link_atom)
+CAF_ADD_ATOM(hanse, hanse, datagram_session_atom)
+CAF_ADD_ATOM(hanse, hanse, add_engine_atom)
+CAF_ADD_ATOM(hanse, hanse, remove_engine_atom)
+CAF_ADD_ATOM(hanse, hanse, engine_ended_atom)
+CAF_ADD_ATOM(hanse, hanse, get_engine_atom)
+CAF_ADD_ATOM(hanse, hanse, list_hosted_atom)
+CAF_ADD_ATOM(hanse, hanse, retire_atom)
+CAF_ADD_ATOM(hanse, hanse, add_service_atom)
+CAF_ADD_ATOM(hanse, hanse, add_carrier_atom)
+CAF_ADD_ATOM(hanse, hanse, claim_atom)
+CAF_ADD_ATOM(hanse, hanse, service_ended_atom)
+CAF_ADD_ATOM(hanse, hanse, watch_engine_atom)
+CAF_ADD_ATOM(hanse, hanse, unwatch_engine_atom)
+CAF_ADD_ATOM(hanse, hanse, engine_reached_atom)
+CAF_ADD_ATOM(hanse, hanse, handle_sent_atom)
+CAF_ADD_ATOM(hanse, hanse, watch_routes_atom)
+CAF_ADD_ATOM(hanse, hanse, routes_changed_atom)
+CAF_ADD_ATOM(hanse, hanse, advertise_atom)
+CAF_ADD_ATOM(hanse, hanse, get_introduction_atom)
 CAF_ADD_ATOM(hanse, hanse, resolve_atom)
 CAF_ADD_ATOM(hanse, hanse, explain_atom)
-CAF_ADD_ATOM(hanse, hanse, learn_atom) // adverts from other nodes or the operator
-CAF_ADD_ATOM(hanse, hanse, measure_atom)
-CAF_ADD_ATOM(hanse, hanse, trust_atom)
-CAF_ADD_ATOM(hanse, hanse, list_atom)
-CAF_ADD_ATOM(hanse, hanse, dial_atom) // open a link to a node, keep it
+CAF_ADD_ATOM(hanse, hanse, list_peers_atom)
+CAF_ADD_ATOM(hanse, hanse, list_engines_atom)
+CAF_ADD_ATOM(hanse, hanse, get_addresses_atom)
+CAF_ADD_ATOM(hanse, hanse, link_measured_atom)
+CAF_ADD_ATOM(hanse, hanse, misbehaved_atom)
+CAF_ADD_ATOM(hanse, hanse, set_trust_atom)
+CAF_ADD_ATOM(hanse, hanse, set_members_atom)
+
+// The transport, its links and its datagrams.
 CAF_ADD_ATOM(hanse, hanse, listen_atom)
-CAF_ADD_ATOM(hanse, hanse, accepted_atom)
-CAF_ADD_ATOM(hanse, hanse, connected_atom)
-CAF_ADD_ATOM(hanse, hanse, adverts_atom) // adverts for all links, or one
-CAF_ADD_ATOM(hanse, hanse, write_atom)
-CAF_ADD_ATOM(hanse, hanse, credit_atom) // what was received has been handled
+CAF_ADD_ATOM(hanse, hanse, dial_atom)
+CAF_ADD_ATOM(hanse, hanse, dialled_atom)
+CAF_ADD_ATOM(hanse, hanse, accept_ready_atom)
+CAF_ADD_ATOM(hanse, hanse, memory_dial_atom)
+CAF_ADD_ATOM(hanse, hanse, close_link_atom)
+CAF_ADD_ATOM(hanse, hanse, link_ended_atom)
+CAF_ADD_ATOM(hanse, hanse, start_link_atom)
+CAF_ADD_ATOM(hanse, hanse, resume_atom)
+CAF_ADD_ATOM(hanse, hanse, established_atom)
+CAF_ADD_ATOM(hanse, hanse, credit_atom)
+CAF_ADD_ATOM(hanse, hanse, adverts_atom)
+CAF_ADD_ATOM(hanse, hanse, drained_atom)
 CAF_ADD_ATOM(hanse, hanse, closed_atom)
-CAF_ADD_ATOM(hanse, hanse, resume_atom) // a socket is ready
-CAF_ADD_ATOM(hanse, hanse, load_atom)
-CAF_ADD_ATOM(hanse, hanse, find_atom)
-CAF_ADD_ATOM(hanse, hanse, retry_atom)
-CAF_ADD_ATOM(hanse, hanse, claim_atom)  // messages to an identity go to a service
-CAF_ADD_ATOM(hanse, hanse, domain_atom) // the members of a domain
+CAF_ADD_ATOM(hanse, hanse, datagrams_atom)
+CAF_ADD_ATOM(hanse, hanse, resolved_atom)
+
+// Domains.
 CAF_ADD_ATOM(hanse, hanse, enter_atom)
 CAF_ADD_ATOM(hanse, hanse, leave_atom)
-CAF_ADD_ATOM(hanse, hanse, publish_atom)
 CAF_ADD_ATOM(hanse, hanse, expel_atom)
 CAF_ADD_ATOM(hanse, hanse, promote_atom)
-CAF_ADD_ATOM(hanse, hanse, put_atom)
-CAF_ADD_ATOM(hanse, hanse, assume_atom) // all data of this node is here
-CAF_ADD_ATOM(hanse, hanse, draw_atom)
-CAF_ADD_ATOM(hanse, hanse, keep_atom)    // take part in a topic, with or without subscribers; keep content at others
-CAF_ADD_ATOM(hanse, hanse, secret_atom)  // of a domain, for encoding content
-CAF_ADD_ATOM(hanse, hanse, collect_atom) // end expired leases
-CAF_ADD_ATOM(hanse, hanse, trees_atom)   // the trees of topics, for the blocks
-CAF_ADD_ATOM(hanse, hanse, verify_atom)  // read and check what is stored
+CAF_ADD_ATOM(hanse, hanse, assume_complete_atom)
+CAF_ADD_ATOM(hanse, hanse, get_secret_atom)
+CAF_ADD_ATOM(hanse, hanse, find_domain_atom)
+CAF_ADD_ATOM(hanse, hanse, find_timeout_atom)
+CAF_ADD_ATOM(hanse, hanse, list_members_atom)
+CAF_ADD_ATOM(hanse, hanse, list_summaries_atom)
+CAF_ADD_ATOM(hanse, hanse, write_value_atom)
+CAF_ADD_ATOM(hanse, hanse, get_value_atom)
+CAF_ADD_ATOM(hanse, hanse, list_keys_atom)
+CAF_ADD_ATOM(hanse, hanse, watch_values_atom)
+CAF_ADD_ATOM(hanse, hanse, watch_domains_atom)
+CAF_ADD_ATOM(hanse, hanse, draw_lace_atom)
+CAF_ADD_ATOM(hanse, hanse, propose_checkpoint_atom)
+CAF_ADD_ATOM(hanse, hanse, make_checkpoint_atom)
+CAF_ADD_ATOM(hanse, hanse, use_blocks_atom)
+CAF_ADD_ATOM(hanse, hanse, fetch_archive_atom)
+
+// Topics.
+CAF_ADD_ATOM(hanse, hanse, add_subscriber_atom)
+CAF_ADD_ATOM(hanse, hanse, remove_subscriber_atom)
+CAF_ADD_ATOM(hanse, hanse, fetch_events_atom)
+CAF_ADD_ATOM(hanse, hanse, keep_topic_atom)
+CAF_ADD_ATOM(hanse, hanse, count_members_atom)
+CAF_ADD_ATOM(hanse, hanse, report_trees_atom)
+
+// Blocks. Programs send most of these, so the names stay as they were released.
+CAF_ADD_ATOM(hanse, hanse, keep_atom) // keep copies of content at other members
+CAF_ADD_ATOM(hanse, hanse, find_atom) // find content at the members and read it as a stream
+CAF_ADD_ATOM(hanse, hanse, remove_atom)
+CAF_ADD_ATOM(hanse, hanse, collect_atom)
+CAF_ADD_ATOM(hanse, hanse, verify_atom)
+CAF_ADD_ATOM(hanse, hanse, set_tree_atom)
 
 CAF_END_TYPE_ID_BLOCK(hanse)
 
@@ -78,7 +144,7 @@ using gateway_actor =
 
 /// Owns the database with the durable tables. Answers a write after its commit.
 using store_actor = caf::typed_actor<caf::result<void>(write_atom, std::vector<record>),
-                                     caf::result<void>(write_atom, std::string), // copies everything to that new file
+                                     caf::result<void>(back_up_atom, std::string), // copies everything to that new file
                                      caf::result<std::vector<record>>(load_atom, std::string), //
                                      caf::result<void>(flush_atom), caf::result<void>(stop_atom)>;
 
@@ -92,108 +158,109 @@ using router_actor = caf::typed_actor<
     caf::result<void>(stop_atom),
 
     // connections; the router assigns the ids of links
-    caf::result<uint64_t>(accepted_atom, std::string), // a peer connected from that address: returns the link's id
+    caf::result<uint64_t>(accept_link_atom, std::string), // a peer connected from that address: returns the link's id
     caf::result<void>(link_up_atom, uint64_t, link_peer, caf::strong_actor_ptr), // its link_actor
-    caf::result<void>(link_up_atom, uint64_t),           // the peer of a datagram session refuses ids up to here
-    caf::result<void>(link_down_atom, uint64_t, error),  // a link has ended, or could not be opened
-    caf::result<void>(dial_atom, identity, std::string), // keep a link to that node; its address, or empty
-    caf::result<caf::strong_actor_ptr>(connected_atom, identity), // the link_actor for that node or engine
+    caf::result<void>(raise_ids_atom, uint64_t),              // the peer of a datagram session refuses ids up to here
+    caf::result<void>(link_down_atom, uint64_t, error),       // a link has ended, or could not be opened
+    caf::result<void>(keep_link_atom, identity, std::string), // keep a link to that node; its address, or empty
+    caf::result<caf::strong_actor_ptr>(get_link_atom, identity), // the link_actor for that node or engine
 
     // engines and services of this node
-    caf::result<void>(register_atom, engine_entry),          // answers when it is advertised
-    caf::result<engine_entry>(remove_atom, identity, error), // engine_down, or none: it moves away
-    caf::result<void>(remove_atom, identity, error,
+    caf::result<void>(add_engine_atom, engine_entry),               // answers when it is advertised
+    caf::result<engine_entry>(remove_engine_atom, identity, error), // engine_down, or none: it moves away
+    caf::result<void>(engine_ended_atom, identity, error,
                       std::vector<bytes>), // its actor has ended, with that encoded reason
-    caf::result<void>(leave_atom),         // advertises that all engines here end
+    caf::result<void>(retire_atom),        // advertises that all engines here end
     // messages to this node with that protocol name go to this service_actor; null: ends that
-    caf::result<void>(register_atom, std::string, caf::strong_actor_ptr),
+    caf::result<void>(add_service_atom, std::string, caf::strong_actor_ptr),
     // messages to that identity with that protocol name ("": any) go to this service_actor; null: ends that
     caf::result<void>(claim_atom, identity, std::string, caf::strong_actor_ptr),
     // messages that travel by that scheme go to this carrier_actor; null: ends that
-    caf::result<void>(listen_atom, std::string, caf::strong_actor_ptr),
-    caf::result<void>(remove_atom, caf::actor_addr), // a service or carrier has ended
-    // The service for actors_protocol gets (watch_atom, identity) if that engine or node is within reach now, and
-    // (remove_atom, identity, error, {exit reason}) when it is gone.
-    caf::result<void>(watch_atom, identity),
-    caf::result<void>(remove_atom, identity),             // no handle needs that watch any more
-    caf::result<void>(keep_atom, identity),               // a handle to that engine of this node was sent
-    caf::result<void>(watch_atom, caf::strong_actor_ptr), // is sent changed_atom when engines may have come or gone
-    caf::result<engine_entry>(load_atom, identity),       // a local engine
-    caf::result<std::vector<engine_entry>>(load_atom),
+    caf::result<void>(add_carrier_atom, std::string, caf::strong_actor_ptr),
+    caf::result<void>(service_ended_atom, caf::actor_addr), // or a carrier
+    // The service for actors_protocol gets (engine_reached_atom, identity) if that engine or node is within reach, and
+    // (engine_ended_atom, identity, error, {exit reason}) when it is gone.
+    caf::result<void>(watch_engine_atom, identity),
+    caf::result<void>(unwatch_engine_atom, identity),            // no handle needs that watch any more
+    caf::result<void>(handle_sent_atom, identity),               // a handle to that engine of this node was sent
+    caf::result<void>(watch_routes_atom, caf::strong_actor_ptr), // gets routes_changed_atom from then on
+    caf::result<engine_entry>(get_engine_atom, identity),        // a local engine
+    caf::result<std::vector<engine_entry>>(list_hosted_atom),
 
     // adverts from `identity` (none: pasted by the operator); answers how many were new
     caf::result<uint64_t>(learn_atom, identity, std::vector<bytes>),
-    caf::result<void>(register_atom, std::vector<bytes>),    // of this node
-    caf::result<std::vector<bytes>>(adverts_atom, identity), // a node's signed advert; none if it is unknown
+    caf::result<void>(advertise_atom, std::vector<bytes>),      // of this node
+    caf::result<std::vector<bytes>>(get_advert_atom, identity), // a node's signed advert; none if it is unknown
     // the adverts that a node needs to answer us if it has never heard of us: bundle_adverts_bytes_max at most
-    caf::result<std::vector<bytes>>(adverts_atom, bool),
+    caf::result<std::vector<bytes>>(get_introduction_atom),
 
     // queries and reports about other nodes
     caf::result<route>(resolve_atom, route_request), caf::result<route_explanation>(explain_atom, route_request),
-    caf::result<std::vector<peer_info>>(list_atom),
-    caf::result<std::vector<engine_info>>(list_atom, identity), // all; with a known domain: those at its members
-    caf::result<std::vector<weighted_address>, bool>(find_atom,
+    caf::result<std::vector<peer_info>>(list_peers_atom),
+    caf::result<std::vector<engine_info>>(list_engines_atom, identity), // with a known domain: at its members
+    caf::result<std::vector<weighted_address>, bool>(get_addresses_atom,
                                                      identity), // a node's addresses; true: by the operator
-    caf::result<void>(measure_atom, identity, link_metrics, link_load),
-    caf::result<void>(measure_atom, identity), // that node has misbehaved
-    caf::result<void>(trust_atom, identity, uint8_t),
-    caf::result<void>(listen_atom, std::string, bool), // by datagrams: a session is up, has ended, or could not be made
-    caf::result<void>(domain_atom, domain_members)>;   // its members; none and no introducers: forget it
+    caf::result<void>(link_measured_atom, identity, link_metrics, link_load),
+    caf::result<void>(misbehaved_atom, identity), caf::result<void>(set_trust_atom, identity, uint8_t),
+    caf::result<void>(datagram_session_atom, std::string, bool), // true: it is up; false: it ended or failed
+    caf::result<void>(set_members_atom, domain_members)>;        // its members; none and no introducers: forget it
 
 /// Gets the changes in the domains of a node.
 using domain_listener_actor =
     caf::typed_actor<caf::result<void>(domain_change), caf::result<void>(domain_role_changed)>;
 
 /// The domains of a node: a service for their protocols, and requests of operators and engines (domains.hpp).
-using domain_actor =
-    caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
-                     caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
-                     caf::result<void>(enter_atom, enrolment), caf::result<void>(leave_atom, identity),
-                     caf::result<void>(publish_atom, std::vector<bytes>),                    // signed DomainAdverts
-                     caf::result<void>(expel_atom, identity, identity),                      // domain, member
-                     caf::result<void>(promote_atom, identity, identity, uint8_t),           //
-                     caf::result<void>(put_atom, identity, std::string, std::vector<bytes>), // domain, key, one value
-                     caf::result<void>(assume_atom, identity),                               //
-                     caf::result<std::vector<bytes>>(secret_atom, identity),                 // one eris_key
-                     caf::result<std::vector<bytes>>(find_atom, identity),                   // its signed DomainAdvert
-                     caf::result<std::vector<domain_report>>(list_atom),                     //
-                     caf::result<std::vector<domain_member>>(list_atom, identity),           //
-                     caf::result<std::vector<domain_report>>(resolve_atom),                  // domain_node::summaries
-                     caf::result<std::vector<bytes>>(adverts_atom, identity), // its advert, if it is here
-                     // values; a write waits that many ms until the node may write, and is durable when answered
-                     caf::result<void>(write_atom, identity, value_change, uint32_t),
-                     caf::result<std::string>(load_atom, identity, std::string),
-                     caf::result<key_page>(list_atom, key_query), caf::result<change_page>(watch_atom, change_query),
-                     caf::result<lace_drawing>(draw_atom, identity, uint64_t),              // domain, newest blocks
-                     caf::result<void>(watch_atom, caf::strong_actor_ptr),                  // a domain_listener_actor
-                     caf::result<void>(retry_atom, identity), caf::result<void>(tick_atom), //
-                     caf::result<checkpoint_proposal>(draw_atom, identity),
-                     // an encoded checkpoint_request and its signature; how many other members also get the archive
-                     caf::result<void>(keep_atom, identity, std::vector<bytes>, uint32_t),
-                     caf::result<void>(register_atom,
-                                       caf::strong_actor_ptr),       // a block_actor, which stores the archives
-                     caf::result<void>(retry_atom, identity, bool)>; // fetch the archive that is needed in that domain
+using domain_actor = caf::typed_actor<
+    caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
+    caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
+    caf::result<void>(enter_atom, enrolment), caf::result<void>(leave_atom, identity),
+    caf::result<void>(publish_atom, std::vector<bytes>),                    // signed DomainAdverts
+    caf::result<void>(expel_atom, identity, identity),                      // domain, member
+    caf::result<void>(promote_atom, identity, identity, uint8_t),           //
+    caf::result<void>(put_atom, identity, std::string, std::vector<bytes>), // domain, key, one value
+    caf::result<void>(assume_complete_atom, identity),                      // all data of this node is here
+    caf::result<std::vector<bytes>>(get_secret_atom, identity),             // one eris_key
+    caf::result<std::vector<bytes>>(find_domain_atom, identity),            // its signed DomainAdvert
+    caf::result<std::vector<domain_report>>(list_atom),                     //
+    caf::result<std::vector<domain_member>>(list_members_atom, identity),   //
+    caf::result<std::vector<domain_report>>(list_summaries_atom),           // domain_node::summaries
+    caf::result<std::vector<bytes>>(get_advert_atom, identity),             // its advert, if it is here
+    // values; a write waits that many ms until the node may write, and is durable when answered
+    caf::result<void>(write_value_atom, identity, value_change, uint32_t),
+    caf::result<std::string>(get_value_atom, identity, std::string), caf::result<key_page>(list_keys_atom, key_query),
+    caf::result<change_page>(watch_values_atom, change_query),
+    caf::result<lace_drawing>(draw_lace_atom, identity, uint64_t),                // domain, newest blocks
+    caf::result<void>(watch_domains_atom, caf::strong_actor_ptr),                 // a domain_listener_actor
+    caf::result<void>(find_timeout_atom, identity), caf::result<void>(tick_atom), //
+    caf::result<checkpoint_proposal>(propose_checkpoint_atom, identity),
+    // an encoded checkpoint_request and its signature; how many other members also get the archive
+    caf::result<void>(make_checkpoint_atom, identity, std::vector<bytes>, uint32_t),
+    caf::result<void>(use_blocks_atom,
+                      caf::strong_actor_ptr),         // a block_actor, which stores the archives
+    caf::result<void>(fetch_archive_atom, identity)>; // fetch the archive that is needed in that domain
 
 /// A subscriber of a topic. Gets events in order, several in one message if there are several.
 using topic_listener_actor = caf::typed_actor<caf::result<void>(std::vector<topic_delivery>)>;
 
 /// The topics of a node: a service for their protocol, the claimant of every known topic, and requests (topics.hpp).
-using topic_actor = caf::typed_actor<
-    caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
-    caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
-    caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
-    caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
-    caf::result<void>(publish_atom, topic_publication),                        //
-    caf::result<uint64_t>(watch_atom, subscribe_request), caf::result<void>(remove_atom, uint64_t), // a subscription
-    caf::result<topic_fetch>(find_atom, uint64_t, uint32_t, uint32_t), // of it: events at most, ms to wait
-    caf::result<void>(keep_atom, identity, bool),                      //
-    caf::result<std::vector<topic_report>>(list_atom),                 //
-    caf::result<std::vector<topic_report>>(list_atom, identity),       // that topic, if it is known
-    caf::result<uint64_t>(resolve_atom, identity),                     // how many members of that domain it knows
-    caf::result<void>(changed_atom),                                   // ask for the domains again
-    caf::result<void>(trees_atom),                                     //
-    caf::result<void>(retry_atom, uint64_t, uint64_t),                 // a fetch has waited long enough
-    caf::result<void>(flush_atom)>;
+using topic_actor =
+    caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
+                     caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
+                     caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
+                     caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
+                     caf::result<void>(publish_atom, topic_publication),                        //
+                     caf::result<uint64_t>(add_subscriber_atom, subscribe_request),
+                     caf::result<void>(remove_subscriber_atom, uint64_t),
+                     caf::result<topic_fetch>(fetch_events_atom, uint64_t, uint32_t,
+                                              uint32_t),                 // subscription, events at most, ms to wait
+                     caf::result<void>(keep_topic_atom, identity, bool), //
+                     caf::result<std::vector<topic_report>>(list_atom),  //
+                     caf::result<std::vector<topic_report>>(list_atom, identity), // that topic, if it is known
+                     caf::result<uint64_t>(count_members_atom, identity),   // how many members of that domain it knows
+                     caf::result<void>(check_domains_atom),                 //
+                     caf::result<void>(report_trees_atom),                  //
+                     caf::result<void>(wait_over_atom, uint64_t, uint64_t), // a fetch has waited long enough
+                     caf::result<void>(flush_atom)>;
 
 /// The blocks of a node: a service for the storage protocols, and requests of operators and engines (blocks.hpp). A
 /// token identifies an operation, which ends with the actor that started it.
@@ -217,32 +284,33 @@ using block_actor = caf::typed_actor<
     caf::result<std::vector<block_entry>>(list_atom, digest, uint32_t), // the next ones after that name
     caf::result<uint64_t>(collect_atom),                                // ends expired leases
     caf::result<verify_result>(verify_atom, digest, uint32_t),          // the next ones after that name
-    caf::result<void>(learn_atom, topic_tree),                          //
-    caf::result<void>(changed_atom), caf::result<void>(retry_atom, uint64_t, uint64_t)>;
+    caf::result<void>(set_tree_atom, topic_tree),                       //
+    caf::result<void>(check_domains_atom), caf::result<void>(wait_over_atom, uint64_t, uint64_t)>;
 
 /// Opens the links that the router asks for, and listens.
 using transport_actor =
     caf::typed_actor<caf::result<std::string>(listen_atom, std::string),       // answers the actual address
                      caf::result<void>(dial_atom, pool_effects::dial_request), //
-                     caf::result<void>(connected_atom, uint64_t, int, error),  // the socket of a dial, or the error
-                     caf::result<void>(accepted_atom, uint64_t),               // connections wait at that socket
-                     caf::result<caf::strong_actor_ptr>(accepted_atom,
+                     caf::result<void>(dialled_atom, uint64_t, int, error),    // the socket of a dial, or the error
+                     caf::result<void>(accept_ready_atom, uint64_t),           // connections wait at that socket
+                     caf::result<caf::strong_actor_ptr>(memory_dial_atom,
                                                         caf::strong_actor_ptr), // mem://: from the peer's link
-                     caf::result<void>(stop_atom, uint64_t, error, bool), // ends a link; true: sends what waits first
-                     caf::result<void>(closed_atom, uint64_t),            // a link has ended
+                     caf::result<void>(close_link_atom, uint64_t, error, bool), // true: sends what waits first
+                     caf::result<void>(link_ended_atom, uint64_t),              //
                      caf::result<void>(stop_atom)>;
 
 /// One link: its socket, the TLS session, signing and verification.
-using link_actor = caf::typed_actor<caf::result<void>(std::vector<outbound>), // to be signed and sent
-                                    caf::result<void>(resume_atom),           // its socket is ready
-                                    caf::result<void>(caf::byte_buffer),      // mem://: from the peer's link
-                                    caf::result<void>(trust_atom),            // the peer is established
-                                    caf::result<void>(credit_atom),           // enough input was handled to read on
-                                    caf::result<void>(connected_atom, caf::strong_actor_ptr), // mem://: the peer's link
-                                    caf::result<void>(adverts_atom, std::vector<bytes>),
-                                    caf::result<void>(remove_atom), // from itself: no more messages will come
-                                    caf::result<void>(closed_atom, std::string), // mem://: the peer's link is gone
-                                    caf::result<void>(stop_atom, error, bool),   // true: sends what waits first
-                                    caf::result<void>(flush_atom)>;
+using link_actor =
+    caf::typed_actor<caf::result<void>(std::vector<outbound>),                  // to be signed and sent
+                     caf::result<void>(resume_atom),                            // its socket is ready
+                     caf::result<void>(caf::byte_buffer),                       // mem://: from the peer's link
+                     caf::result<void>(established_atom),                       // the peer is no stranger
+                     caf::result<void>(credit_atom),                            // enough input was handled to read on
+                     caf::result<void>(start_link_atom, caf::strong_actor_ptr), // mem://: the peer's link
+                     caf::result<void>(adverts_atom, std::vector<bytes>),
+                     caf::result<void>(drained_atom),                 // from itself: no more messages will come
+                     caf::result<void>(closed_atom, std::string),     // mem://: the peer's link is gone
+                     caf::result<void>(close_link_atom, error, bool), // true: sends what waits first
+                     caf::result<void>(flush_atom)>;
 
 } // namespace hanse

@@ -129,7 +129,7 @@ caf::result<content_kept> block_shell::put_whole(put_request wish, bytes content
     with_secret(secret);
     return promise;
   }
-  compat::request(self_, domains_, caf::infinite, secret_atom_v, wish.domain)
+  compat::request(self_, domains_, caf::infinite, get_secret_atom_v, wish.domain)
       .then(
           [with_secret, promise](const std::vector<bytes>& answer) mutable {
             const auto secret = secret_from(answer);
@@ -194,7 +194,7 @@ caf::result<content_part> block_shell::fetch(std::uint64_t token, std::uint32_t 
   auto promise = self_->make_response_promise<content_part>();
   g.waiting = promise;
   const auto domain = g.domain;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, retry_atom_v, token, ++g.round);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, wait_over_atom_v, token, ++g.round);
   answer(token, false);
   go_on(domain, {}); // decodes the next part while the caller writes this one
   return promise;
@@ -248,7 +248,7 @@ caf::result<spread_state> block_shell::spread_progress(std::uint64_t token, std:
   if (s.waiting) s.waiting->deliver(spread_state{});
   auto promise = self_->make_response_promise<spread_state>();
   s.waiting = promise;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, retry_atom_v, token, ++s.round);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, wait_over_atom_v, token, ++s.round);
   answer_spread(token, false);
   return promise;
 }

@@ -11,7 +11,7 @@ namespace hanse {
 
 void block_shell::domains_changed() {
   if (std::exchange(look_scheduled_, true)) return;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{block_domains_ms}, changed_atom_v);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{block_domains_ms}, check_domains_atom_v);
 }
 
 /// Called after changes of domains, and regularly, because changes of trust are not reported.
@@ -66,7 +66,7 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
     if (std::ranges::find(report.expelled, who) != report.expelled.end())
       if (!checked(store().drop({report.domain, who}, now()))) return;
   // Members take part once this node's trust in them is known.
-  compat::request(self_, core_->router, caf::infinite, list_atom_v)
+  compat::request(self_, core_->router, caf::infinite, list_peers_atom_v)
       .then([this, domain = report.domain,
              now_in](const std::vector<peer_info>& peers) { take_members(domain, now_in, peers); },
             [](const caf::error&) {}); // the node stops

@@ -77,9 +77,9 @@ block_actor::behavior_type block_shell::make_behavior() {
         return answer_of(std::move(ended));
       },
       [this](verify_atom, const digest& after, std::uint32_t count) { return verify(after, count); },
-      [this](learn_atom, const topic_tree& tree) { learn(tree); },
-      [this](changed_atom) { look_at_domains(); },
-      [this](retry_atom, std::uint64_t token, std::uint64_t round) {
+      [this](set_tree_atom, const topic_tree& tree) { learn(tree); },
+      [this](check_domains_atom) { look_at_domains(); },
+      [this](wait_over_atom, std::uint64_t token, std::uint64_t round) {
         if (const auto g = gets_.find(token); g != gets_.end() && g->second.round == round) answer(token, true);
         if (const auto s = spreads_.find(token); s != spreads_.end() && s->second.round == round)
           answer_spread(token, true);
@@ -159,7 +159,7 @@ void block_shell::perform(const identity& domain, entry& e, block_effects effect
         if (s.domain == domain && s.machine->on(*p)) break;
     } else if (auto* liar = std::get_if<block_misbehaviour>(&effect)) {
       refuse("blocks_peer_faulted", liar->node, liar->why);
-      compat::send(self_, core_->router, measure_atom_v, liar->node);
+      compat::send(self_, core_->router, misbehaved_atom_v, liar->node);
     } else {
       fail(std::get<block_store_failed>(effect).why);
     }
@@ -237,7 +237,7 @@ void block_shell::fail(const error& why) {
   if (core_->services->on_fatal) core_->services->on_fatal(*failed_);
   // In a later message, because this function may be called while the operations are being continued.
   for (const auto token : tokens)
-    compat::send(self_, block_actor{self_}, retry_atom_v, token,
+    compat::send(self_, block_actor{self_}, wait_over_atom_v, token,
                  gets_.contains(token) ? gets_.at(token).round : spreads_.at(token).round);
 }
 

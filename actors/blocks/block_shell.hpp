@@ -44,7 +44,7 @@ struct block_setup {
   std::uint64_t quota_bytes = 0; ///< for domains without a quota of their own
 };
 
-/// Reads a domain_actor's answer to `secret_atom`.
+/// Reads a domain_actor's answer to `get_secret_atom`.
 expected<eris_key> secret_from(const std::vector<bytes>& answer);
 
 class block_shell {

@@ -48,7 +48,7 @@ relay_actor::behavior_type relay_shell::make_behavior() {
 /// Sends messages by relays. Our adverts go along until the recipient has acknowledged them.
 void relay_shell::send(const identity& to, const way& by, std::vector<outbound> messages) {
   auto shared = std::make_shared<std::vector<outbound>>(std::move(messages));
-  compat::request(self_, core_->router, caf::infinite, adverts_atom_v, true)
+  compat::request(self_, core_->router, caf::infinite, get_introduction_atom_v)
       .then(
           [this, to, by, shared](std::vector<bytes>& adverts) {
             send_with(to, by, std::move(*shared), std::move(adverts));

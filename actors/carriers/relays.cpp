@@ -25,7 +25,7 @@ expected<std::unique_ptr<node_relay>> node_relay::start(node& n, relay_options o
   auto result = std::make_unique<node_relay>(core, carrier);
   HANSE_CHECK(n.register_service(std::string{relay_protocol_name}, caf::actor_cast<service_actor>(actor)));
   HANSE_CHECK(n.register_carrier("relay", carrier));
-  for (const auto& relay : options.through) compat::anon_send(core->router, dial_atom_v, relay, std::string{});
+  for (const auto& relay : options.through) compat::anon_send(core->router, keep_link_atom_v, relay, std::string{});
   return result;
 }
 

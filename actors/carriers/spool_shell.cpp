@@ -76,7 +76,7 @@ void spool_shell::send(const identity& to, std::vector<outbound> messages) {
     write(to, std::move(*shared), adverts_);
     end_if_done();
   };
-  compat::request(self_, core_->router, caf::infinite, adverts_atom_v, true)
+  compat::request(self_, core_->router, caf::infinite, get_introduction_atom_v)
       .then(
           [this, go_on](std::vector<bytes>& adverts) {
             adverts_ = std::move(adverts);

@@ -54,7 +54,7 @@ void domain_shell::follow_spread(std::uint64_t token) {
 /// Fetches an archive in a later message, because the present effects must be performed first.
 void domain_shell::want_archive(const domain_archive& wanted) {
   archives_[wanted.domain] = {++last_archive_, wanted.content, 0};
-  compat::send(self_, domain_actor{self_}, retry_atom_v, wanted.domain, true);
+  compat::send(self_, domain_actor{self_}, fetch_archive_atom_v, wanted.domain);
 }
 
 void domain_shell::fetch_archive(const identity& domain) {
@@ -78,7 +78,8 @@ void domain_shell::archive_came(const identity& domain, std::uint64_t number, st
   const auto at = archives_.find(domain);
   if (at == archives_.end() || at->second.number != number) return; // another archive is wanted now
   if (why.code == errc::not_found && blocks_ && ++at->second.tries < archive_tries_max)
-    return compat::delayed_send_to_self(self_, std::chrono::milliseconds{archive_again_ms}, retry_atom_v, domain, true);
+    return compat::delayed_send_to_self(self_, std::chrono::milliseconds{archive_again_ms}, fetch_archive_atom_v,
+                                        domain);
   archives_.erase(at);
   core_->services->log(log_level::info, data ? "archive_got" : "archive_unavailable",
                        {{"domain", to_short_string(domain)}, {"reason", data ? "" : to_string(why)}});

@@ -62,54 +62,53 @@ domain_actor::behavior_type domain_shell::make_behavior() {
           return node().put(domain, std::move(key), std::move(values.front()), now(), out);
         });
       },
-      [this](assume_atom, const identity& domain) {
+      [this](assume_complete_atom, const identity& domain) {
         return act([&](auto& out) { return node().assume_current(domain, now(), out); });
       },
-      [this](secret_atom, const identity& domain) -> caf::result<std::vector<bytes>> {
+      [this](get_secret_atom, const identity& domain) -> caf::result<std::vector<bytes>> {
         const auto secret = node().convergence(domain);
         if (!secret) return to_caf(secret.error());
         return std::vector<bytes>{to_bytes(byte_view{*secret})};
       },
-      [this](find_atom, const identity& domain) { return find(domain); },
+      [this](find_domain_atom, const identity& domain) { return find(domain); },
       [this](list_atom) { return node().reports(); },
-      [this](list_atom, const identity& domain) { return node().members(domain); },
-      [this](resolve_atom) { return node().summaries(); },
-      [this](adverts_atom, const identity& domain) {
+      [this](list_members_atom, const identity& domain) { return node().members(domain); },
+      [this](list_summaries_atom) { return node().summaries(); },
+      [this](get_advert_atom, const identity& domain) {
         const auto* advert = node().advert(domain);
         return advert ? std::vector<bytes>{advert->wire} : std::vector<bytes>{};
       },
-      [this](write_atom, const identity& domain, value_change& change, std::uint32_t wait_ms) {
+      [this](write_value_atom, const identity& domain, value_change& change, std::uint32_t wait_ms) {
         return write_value(domain, std::move(change), wait_ms);
       },
-      [this](load_atom, const identity& domain, const std::string& key) { return get_value(domain, key); },
-      [this](list_atom, const key_query& query) { return list_keys(query); },
-      [this](watch_atom, change_query& query) { return watch_values(std::move(query)); },
-      [this](draw_atom, const identity& domain, std::uint64_t blocks) -> caf::result<lace_drawing> {
+      [this](get_value_atom, const identity& domain, const std::string& key) { return get_value(domain, key); },
+      [this](list_keys_atom, const key_query& query) { return list_keys(query); },
+      [this](watch_values_atom, change_query& query) { return watch_values(std::move(query)); },
+      [this](draw_lace_atom, const identity& domain, std::uint64_t blocks) -> caf::result<lace_drawing> {
         const auto* membership = node().membership(domain);
         if (!membership) return to_caf(error{errc::not_found, "this node is not in that domain"});
         return membership->drawing(blocks);
       },
-      [this](watch_atom, const caf::strong_actor_ptr& listener) {
+      [this](watch_domains_atom, const caf::strong_actor_ptr& listener) {
         std::erase_if(listeners_, [](auto& l) { return !l.lock(); });
         if (listener && listeners_.size() < domain_listeners_max)
           listeners_.push_back(caf::actor_cast<caf::weak_actor_ptr>(listener));
       },
-      [this](retry_atom, const identity& domain) { // a find has timed out
+      [this](find_timeout_atom, const identity& domain) { // a find has timed out
         auto i = finds_.find(domain);
         if (i == finds_.end()) return;
         auto waiting = std::move(i->second);
         finds_.erase(i);
         for (auto& p : waiting) p.deliver(to_caf(error{errc::not_found, "no node that was asked knows the domain"}));
       },
-      [this](draw_atom, const identity& domain) { return answer_of(node().propose_checkpoint(domain)); },
-      [this](keep_atom, const identity& domain, const std::vector<bytes>& signed_request, std::uint32_t replicas) {
-        return checkpoint(domain, signed_request, replicas);
-      },
-      [this](register_atom, const caf::strong_actor_ptr& blocks) {
+      [this](propose_checkpoint_atom, const identity& domain) { return answer_of(node().propose_checkpoint(domain)); },
+      [this](make_checkpoint_atom, const identity& domain, const std::vector<bytes>& signed_request,
+             std::uint32_t replicas) { return checkpoint(domain, signed_request, replicas); },
+      [this](use_blocks_atom, const caf::strong_actor_ptr& blocks) {
         blocks_ = caf::actor_cast<caf::weak_actor_ptr>(blocks);
         node().take_archives(blocks != nullptr);
       },
-      [this](retry_atom, const identity& domain, bool) { fetch_archive(domain); },
+      [this](fetch_archive_atom, const identity& domain) { fetch_archive(domain); },
       [this](tick_atom) {
         domain_effects out;
         if (!std::exchange(started_, true)) node().start(now(), out);
@@ -134,7 +133,7 @@ void domain_shell::link_up(const identity& peer) {
   domain_effects out;
   node().link_up(peer, now(), out);
   perform(std::move(out));
-  compat::request(self_, core_->router, caf::infinite, adverts_atom_v, peer)
+  compat::request(self_, core_->router, caf::infinite, get_advert_atom_v, peer)
       .then(
           [this, peer](std::vector<bytes>& adverts) {
             if (!adverts.empty()) node().node_advert(peer, std::move(adverts.front()));
@@ -149,7 +148,7 @@ caf::result<std::vector<bytes>> domain_shell::find(const identity& domain) {
   auto asked = node().find(domain, now(), out);
   perform(std::move(out)); // may answer at once
   if (!asked && finds_.erase(domain) != 0) promise.deliver(to_caf(asked.error()));
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{domain_find_ms}, retry_atom_v, domain);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{domain_find_ms}, find_timeout_atom_v, domain);
   return promise;
 }
 
@@ -198,7 +197,7 @@ void domain_shell::perform(domain_effects effects) {
       if (const auto* membership = node().membership(v->members.domain))
         for (const auto& member : v->members.members) levels.emplace(member, membership->level_of(member));
       core_->set_levels(v->members.domain, std::move(levels));
-      compat::anon_send(core_->router, domain_atom_v, std::move(v->members));
+      compat::anon_send(core_->router, set_members_atom_v, std::move(v->members));
     } else if (auto* c = std::get_if<domain_change>(&effect)) {
       note_value(*c);
       tell([&](const auto& l) { compat::send(self_, l, *c); });

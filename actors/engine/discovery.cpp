@@ -34,12 +34,12 @@ void compare(discovery& d, const std::vector<engine_info>& all) {
 
 caf::behavior follow_engines(caf::event_based_actor* self, const std::shared_ptr<discovery>& d) {
   return {
-      [self, d](changed_atom) {
+      [self, d](routes_changed_atom) {
         if (!std::exchange(d->will_look, true)) compat::delayed_send_to_self(self, look_after, tick_atom_v);
       },
       [self, d](tick_atom) {
         d->will_look = false;
-        compat::request(self, d->router, caf::infinite, list_atom_v, d->domain)
+        compat::request(self, d->router, caf::infinite, list_engines_atom_v, d->domain)
             .then([d](const std::vector<engine_info>& all) { compare(*d, all); }, [](const caf::error&) {});
       },
       [self](stop_atom) { self->quit(); },
@@ -54,7 +54,7 @@ expected<unit> internal::discover(const node_core& core, std::string_view protoc
   auto d = std::make_shared<discovery>(
       discovery{core.router, std::move(wanted), domain, caf::actor_cast<caf::weak_actor_ptr>(self), std::move(tell)});
   auto follower = core.system.spawn(follow_engines, std::move(d));
-  compat::anon_send(core.router, watch_atom_v, caf::actor_cast<caf::strong_actor_ptr>(follower));
+  compat::anon_send(core.router, watch_routes_atom_v, caf::actor_cast<caf::strong_actor_ptr>(follower));
   compat::on_termination(self, [follower](const caf::error&) { // keeps it alive
     compat::anon_send(follower, stop_atom_v);
   });

@@ -25,9 +25,9 @@ public:
       table_->sweep();
     } else if (content.match_elements<link_up_atom, identity>()) {
       table_->link_up(content.get_as<identity>(1));
-    } else if (content.match_elements<watch_atom, identity>()) {
+    } else if (content.match_elements<engine_reached_atom, identity>()) {
       table_->reached(content.get_as<identity>(1));
-    } else if (content.match_elements<remove_atom, identity, error, std::vector<bytes>>()) {
+    } else if (content.match_elements<engine_ended_atom, identity, error, std::vector<bytes>>()) {
       const auto why = to_caf(content.get_as<error>(2));
       const auto& reason = content.get_as<std::vector<bytes>>(3).front();
       table_->gone(content.get_as<identity>(1), reason.empty() ? why : decode_error(reason), why, host);
@@ -47,7 +47,7 @@ expected<unit> start_handles(node_core& core) {
   const auto service = compat::make_proxy<handle_service>(core.system, core.system.next_actor_id(), core.handles,
                                                           make_gateway(core, nullptr, {}, core.services->self));
   core.handles->set_service(service);
-  return ask<unit>(core, core.router, register_atom_v, actors_protocol().name, service);
+  return ask<unit>(core, core.router, add_service_atom_v, actors_protocol().name, service);
 }
 
 caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interface& interface, const identity& source,

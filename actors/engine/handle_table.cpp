@@ -112,7 +112,7 @@ caf::strong_actor_ptr handle_table::add(const key& k, const identity& source, co
 void handle_table::begin_holding(const actor_address& address, entry& e, references_by_node& holds) {
   e.is_held = true;
   if (address.ref) holds[address.at].push_back(address.ref);
-  if (places_.try_emplace(address.at).second) compat::anon_send(router_, watch_atom_v, address.at);
+  if (places_.try_emplace(address.at).second) compat::anon_send(router_, watch_engine_atom_v, address.at);
 }
 
 std::vector<caf::strong_actor_ptr> handle_table::equals_of(const caf::strong_actor_ptr& sender) {
@@ -149,7 +149,7 @@ actor_address handle_table::give_reference(const caf::strong_actor_ptr& actor) {
 expected<actor_address> handle_table::lease_engine(const caf::strong_actor_ptr& actor,
                                                    const engine_interface& interface) {
   if (const auto id = engine_info_of(actor).who.id) {
-    compat::anon_send(router_, keep_atom_v, id);
+    compat::anon_send(router_, handle_sent_atom_v, id);
     return actor_address{id};
   }
   const auto core = core_.lock();
@@ -333,7 +333,7 @@ void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreach
   tell(call_kind::release, releases);
   std::erase_if(places_, [this](const auto& watched) {
     if (watched.second.used_in_epoch == epoch_) return false;
-    compat::anon_send(router_, remove_atom_v, watched.first);
+    compat::anon_send(router_, unwatch_engine_atom_v, watched.first);
     return true;
   });
   // A handle that nobody monitors stays usable, because a program may have made it before its engine starts.
@@ -341,7 +341,7 @@ void handle_table::sweep_entries(time_ms now, handles& dropped, handles& unreach
     if (p.is_reached) continue;
     auto observed = take_ending(at, [](entry&, const auto& handle) { return is_observed(handle).value_or(false); });
     if (observed.empty() || p.doubted_ms == 0) p.doubted_ms = observed.empty() ? 0 : now;
-    if (!observed.empty()) compat::anon_send(router_, watch_atom_v, at); // the router answers if it is reached
+    if (!observed.empty()) compat::anon_send(router_, watch_engine_atom_v, at); // the router answers if it is reached
     auto& to = p.doubted_ms != 0 && now >= p.doubted_ms + unreached_after_ms ? unreached : dropped;
     std::ranges::move(observed, std::back_inserter(to));
   }

@@ -18,7 +18,8 @@ constexpr std::uint32_t newcomer_ms = 1'000; ///< how long members may not serve
 
 internal::first_step<unit> writing(const identity& domain, value_change change) {
   return [domain, change = std::move(change)](const operation& op, const finish<unit>& done) {
-    op.ask<void>(op.actors().domains, std::tuple{write_atom_v, domain, change, write_wait_ms}, [done] { done({}); });
+    op.ask<void>(op.actors().domains, std::tuple{write_value_atom_v, domain, change, write_wait_ms},
+                 [done] { done({}); });
   };
 }
 
@@ -36,13 +37,13 @@ void poll_value(const operation& op, const identity& domain, const std::string& 
                 const finish<std::string>& done) {
   unless_missing(op, timeout_ms, errc::timed_out, [=] {
     poll_value(op, domain, key, timeout_ms, done);
-  }).ask<std::string>(op.actors().domains, std::tuple{load_atom_v, domain, key}, done);
+  }).ask<std::string>(op.actors().domains, std::tuple{get_value_atom_v, domain, key}, done);
 }
 
 void collect_keys(const operation& op, key_query query, const std::shared_ptr<std::vector<std::string>>& all,
                   const finish<std::vector<std::string>>& done) {
   if (!all->empty()) query.after = all->back();
-  op.ask<key_page>(op.actors().domains, std::tuple{list_atom_v, query}, [=](key_page& page) {
+  op.ask<key_page>(op.actors().domains, std::tuple{list_keys_atom_v, query}, [=](key_page& page) {
     std::ranges::move(page.keys, std::back_inserter(*all));
     if (page.more) return collect_keys(op, query, all, done);
     done(std::move(*all));
@@ -64,7 +65,7 @@ void continue_watch(const std::shared_ptr<value_watch>& watch) {
     if (why.code != errc::cancelled) services->log(log_level::warning, "watch_ended", {{"reason", to_string(why)}});
   };
   internal::begin_operation(watch->parts, failed, [watch](const operation& op) {
-    op.ask<change_page>(op.actors().domains, std::tuple{watch_atom_v, watch->query}, [watch](change_page& page) {
+    op.ask<change_page>(op.actors().domains, std::tuple{watch_values_atom_v, watch->query}, [watch](change_page& page) {
       const auto reader = watch->reader.lock();
       if (!reader) return;
       watch->query.since = page.next;
@@ -158,7 +159,7 @@ template <class Mode>
 auto basic_domain<Mode>::members() const -> result<std::vector<domain_member>> {
   using list = std::vector<domain_member>;
   return perform<list>(mode_, state_->parts, [domain = id()](const operation& op, const finish<list>& done) {
-    op.ask<list>(op.actors().domains, std::tuple{list_atom_v, domain}, done);
+    op.ask<list>(op.actors().domains, std::tuple{list_members_atom_v, domain}, done);
   });
 }
 
@@ -176,7 +177,7 @@ auto basic_domain<Mode>::leave() const -> result<unit> {
       op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, domain}, [=] {
         // The domains tell other members once the store has it, and before they answer the next request.
         op.ask<void>(op.core().store, std::tuple{write_atom_v, std::vector<record>{}}, [=] {
-          op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{adverts_atom_v, domain},
+          op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{get_advert_atom_v, domain},
                                      [done](auto&) { done({}); });
         });
       });
@@ -201,7 +202,7 @@ auto basic_domain<Mode>::get(std::string key) const -> result<std::string> {
   return perform<std::string>(
       mode_, state_->parts,
       [domain = id(), key = std::move(key)](const operation& op, const finish<std::string>& done) {
-        op.ask<std::string>(op.actors().domains, std::tuple{load_atom_v, domain, key}, done);
+        op.ask<std::string>(op.actors().domains, std::tuple{get_value_atom_v, domain, key}, done);
       });
 }
 

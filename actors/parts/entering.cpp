@@ -39,7 +39,7 @@ void await_members(const operation& op, const identity& domain, std::size_t memb
       wait("the node's blocks do not know all members yet");
     });
   };
-  op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{resolve_atom_v}, [=](const auto& all) {
+  op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{list_summaries_atom_v}, [=](const auto& all) {
     const auto r = std::ranges::find(all, domain, &domain_report::domain);
     if (r == all.end() || (r->role != domain_role::member && r->role != domain_role::joining))
       return op.fail(r != all.end() && r->why.code != errc::none
@@ -48,10 +48,11 @@ void await_members(const operation& op, const identity& domain, std::size_t memb
     if (r->role == domain_role::joining) return wait("no introducer has admitted this node yet; it keeps asking");
     if (r->level == level_none || r->members < members)
       return wait("this node knows " + std::to_string(r->members) + " of " + std::to_string(members) + " members");
-    op.ask<std::uint64_t>(op.actors().topics, std::tuple{resolve_atom_v, domain}, [=, known = r->members](auto seen) {
-      if (seen < known) return wait("the node's topics do not know all members yet");
-      check_blocks(known);
-    });
+    op.ask<std::uint64_t>(op.actors().topics, std::tuple{count_members_atom_v, domain},
+                          [=, known = r->members](auto seen) {
+                            if (seen < known) return wait("the node's topics do not know all members yet");
+                            check_blocks(known);
+                          });
   });
 }
 
@@ -66,10 +67,10 @@ using entrance = std::function<void(const operation&, const opened_domain&)>;
 /// Continues with the role of this node in a domain, and the advert if it has one.
 void look_up_domain(const operation& op, const identity& domain,
                     const std::function<void(domain_role, const signed_domain_advert*)>& then) {
-  op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{resolve_atom_v}, [=](const auto& all) {
+  op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{list_summaries_atom_v}, [=](const auto& all) {
     const auto r = std::ranges::find(all, domain, &domain_report::domain);
     const auto role = r == all.end() ? domain_role::outside : r->role;
-    op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{adverts_atom_v, domain}, [=](const auto& wires) {
+    op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{get_advert_atom_v, domain}, [=](const auto& wires) {
       if (wires.empty()) return then(role, nullptr);
       const auto advert = decode_domain_advert(wires.front());
       if (!advert) return op.fail(advert.error());
@@ -167,7 +168,7 @@ entrance joining(std::string ticket, join_options options) {
 
 entrance opening(std::string name) {
   return [name = std::move(name)](const operation& op, const opened_domain& done) {
-    op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{resolve_atom_v}, [=](const auto& all) {
+    op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{list_summaries_atom_v}, [=](const auto& all) {
       std::vector<identity> found;
       for (const auto& r : all)
         if ((r.role == domain_role::member || r.role == domain_role::joining) &&

@@ -116,7 +116,8 @@ expected<unit> part_owner::start(node& n) {
   HANSE_CHECK(start_carriers());
   for (const auto& ticket : options_.peers)
     if (auto added = n.add(ticket); !added) return error{errc::bad_config, "peers: " + to_string(added.error())};
-  for (const auto& peer : options_.permanent_links) compat::anon_send(core_->router, dial_atom_v, peer, std::string{});
+  for (const auto& peer : options_.permanent_links)
+    compat::anon_send(core_->router, keep_link_atom_v, peer, std::string{});
   return ok();
 }
 

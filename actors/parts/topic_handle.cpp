@@ -65,7 +65,7 @@ caf::actor_system& untyped_topic<Mode>::system() const noexcept {
 template <class Mode>
 auto untyped_topic<Mode>::keep(bool wanted) const -> result<unit> {
   return perform_on_topic<unit>(mode_, state_, [topic = id(), wanted](const operation& op, const finish<unit>& done) {
-    op.ask<void>(op.actors().topics, std::tuple{keep_atom_v, topic, wanted}, [=] {
+    op.ask<void>(op.actors().topics, std::tuple{keep_topic_atom_v, topic, wanted}, [=] {
       if (!wanted) return done({});
       await_joined(op, topic, [done] { done({}); });
     });
@@ -103,10 +103,10 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
       mode_, state_, [=](const operation& op, const finish<subscription>& done) mutable {
         if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
         request.listener = make_event_gateway(op.core(), subscriber, handlers);
-        op.ask<std::uint64_t>(op.actors().topics, std::tuple{watch_atom_v, request},
+        op.ask<std::uint64_t>(op.actors().topics, std::tuple{add_subscriber_atom_v, request},
                               [op, subscriber, done, topic = request.topic](auto token) {
                                 const subscription made{[topics = op.actors().topics, token] {
-                                  compat::anon_send(topics, remove_atom_v, token);
+                                  compat::anon_send(topics, remove_subscriber_atom_v, token);
                                 }};
                                 compat::on_termination(subscriber, [made](const caf::error&) { made.cancel(); });
                                 auto joining = op;

@@ -19,7 +19,7 @@ void follow(const router_actor& router, const identity& id, const caf::strong_ac
     if (restart && why == caf::sec::runtime_error) // CAF's reason after an exception
       if (const auto next = restart()) return follow(router, id, next.as<caf::strong_actor_ptr>(), restart);
     const auto reason = why ? ": " + to_string(why) : std::string{};
-    compat::anon_send(router, remove_atom_v, id, error{errc::engine_down, "the engine has ended" + reason},
+    compat::anon_send(router, engine_ended_atom_v, id, error{errc::engine_down, "the engine has ended" + reason},
                       std::vector<bytes>{internal::encode_error(why)});
   });
 }
@@ -72,84 +72,85 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](stop_atom) { run([this] { router_.wind_down(); }); },
 
-      [this](accepted_atom, const std::string& source) {
+      [this](accept_link_atom, const std::string& source) {
         return answer_of(run([&] { return router_.accept(source); }));
       },
       [this](link_up_atom, link_id id, const link_peer& far, const caf::strong_actor_ptr& link) {
         run([&] { router_.link_up(id, link, far); });
         if (router_.known().account_of(far.node).established)
-          compat::send(self_, caf::actor_cast<link_actor>(link), trust_atom_v);
+          compat::send(self_, caf::actor_cast<link_actor>(link), established_atom_v);
       },
-      [this](link_up_atom, message_id floor) { run([&] { router_.raise_ids(floor); }); },
+      [this](raise_ids_atom, message_id floor) { run([&] { router_.raise_ids(floor); }); },
       [this](link_down_atom, link_id id, const error& why) { run([&] { router_.link_closed(id, why); }); },
-      [this](dial_atom, const identity& peer, const std::string& address) {
+      [this](keep_link_atom, const identity& peer, const std::string& address) {
         run([&] { router_.keep_link(peer, address); });
       },
-      [this](connected_atom, const identity& target) -> caf::result<caf::strong_actor_ptr> {
+      [this](get_link_atom, const identity& target) -> caf::result<caf::strong_actor_ptr> {
         const auto host = router_.known().host_of(target);
         if (const auto link = router_.link_to(host ? host : target)) return link.as<caf::strong_actor_ptr>();
         return to_caf(error{errc::unreachable, "there is no link to its node"});
       },
 
-      [this](register_atom, engine_entry& e) {
+      [this](add_engine_atom, engine_entry& e) {
         follow(router_actor{self_}, e.id, e.engine.as<caf::strong_actor_ptr>(), e.restart);
         run([&] { router_.add_engine(std::move(e)); });
       },
-      [this](remove_atom, const identity& id, const error& reason) -> caf::result<engine_entry> {
+      [this](remove_engine_atom, const identity& id, const error& reason) -> caf::result<engine_entry> {
         return answer_of(run([&] { return router_.remove_engine(id, reason); }));
       },
-      [this](remove_atom, const identity& id, const error& why, std::vector<bytes>& reason) {
+      [this](engine_ended_atom, const identity& id, const error& why, std::vector<bytes>& reason) {
         run([&] {
           router_.posted(posts_->take()); // its last messages need its key
           (void)router_.remove_engine(id, why, std::move(reason.front()));
         });
       },
-      [this](leave_atom) { run([&] { router_.retire(); }); },
-      [this](register_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
+      [this](retire_atom) { run([&] { router_.retire(); }); },
+      [this](add_service_atom, const std::string& protocol, const caf::strong_actor_ptr& service) {
         return add_service(service, [&] { return router_.serve(protocol, service); });
       },
       [this](claim_atom, const identity& destination, const std::string& protocol,
              const caf::strong_actor_ptr& service) {
         return add_service(service, [&] { return router_.claim(destination, protocol, service); });
       },
-      [this](listen_atom, const std::string& scheme, const caf::strong_actor_ptr& carrier) {
+      [this](add_carrier_atom, const std::string& scheme, const caf::strong_actor_ptr& carrier) {
         if (carrier) forget_at_end(carrier);
         return answer_of(run([&] { return router_.services().carry(scheme, carrier); }));
       },
-      [this](remove_atom, const caf::actor_addr& service) {
+      [this](service_ended_atom, const caf::actor_addr& service) {
         run([&] { router_.services().ended(caf::actor_cast<caf::actor_control_block*>(service)); });
       },
-      [this](watch_atom, const identity& destination) {
+      [this](watch_engine_atom, const identity& destination) {
         run([&] { (void)router_.watch(destination); });
-        if (router_.is_within_reach(destination)) tell_handles(watch_atom_v, destination);
+        if (router_.is_within_reach(destination)) tell_handles(engine_reached_atom_v, destination);
       },
-      [this](remove_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
-      [this](keep_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
-      [this](watch_atom, const caf::strong_actor_ptr& follower) {
+      [this](unwatch_engine_atom, const identity& destination) { run([&] { router_.release_handle(destination); }); },
+      [this](handle_sent_atom, const identity& engine) { run([&] { router_.handle_sent(engine); }); },
+      [this](watch_routes_atom, const caf::strong_actor_ptr& follower) {
         followers_.push_back(caf::actor_cast<caf::weak_actor_ptr>(follower));
-        compat::deliver(follower, nullptr, caf::make_message_id(), caf::make_message(changed_atom_v), self_->context());
+        compat::deliver(follower, nullptr, caf::make_message_id(), caf::make_message(routes_changed_atom_v),
+                        self_->context());
       },
-      [this](load_atom, const identity& id) -> caf::result<engine_entry> {
+      [this](get_engine_atom, const identity& id) -> caf::result<engine_entry> {
         if (const auto* engine = router_.engines().find(id)) return *engine;
         return to_caf(error{errc::not_found, "no such engine on this node"});
       },
-      [this](load_atom) { return router_.engines().all(); },
+      [this](list_hosted_atom) { return router_.engines().all(); },
 
       [this](learn_atom, const identity& from, const std::vector<bytes>& wires) -> std::uint64_t {
         return run([&] { return router_.known().learn(wires, from); });
       },
-      [this](register_atom, const std::vector<bytes>& wires) {
+      [this](advertise_atom, const std::vector<bytes>& wires) {
         run([&] {
           for (const auto& wire : wires)
             if (auto advert = decode_any_advert(wire)) router_.known().add_own(*std::move(advert));
         });
       },
-      [&known](adverts_atom, const identity& node) {
+      [&known](get_advert_atom, const identity& node) {
         std::vector<bytes> found;
         if (const auto* advert = known.adverts().node(node)) found.push_back(advert->wire);
         return found;
       },
-      [&known](adverts_atom, bool) { return known.introduction(); },
+      [&known](get_introduction_atom) { return known.introduction(); },
 
       [this](resolve_atom, const route_request& request) {
         return answer_of(run([&] { return router_.known().decide(request); }));
@@ -157,28 +158,28 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](explain_atom, const route_request& request) {
         return run([&] { return router_.known().explain(request); });
       },
-      [&known](list_atom) { return known.peers(); },
-      [&known](list_atom, const identity& domain) {
+      [&known](list_peers_atom) { return known.peers(); },
+      [&known](list_engines_atom, const identity& domain) {
         auto engines = known.engines();
         if (const auto* d = known.domain(domain)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
         return engines;
       },
-      [&known](find_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {
+      [&known](get_addresses_atom, const identity& node) -> caf::result<std::vector<weighted_address>, bool> {
         return {known.addresses_of(node), known.origin_of(node) == address_origin::configured};
       },
-      [this](measure_atom, const identity& node, const link_metrics& measured, const link_load& load) {
+      [this](link_measured_atom, const identity& node, const link_metrics& measured, const link_load& load) {
         run([&] { router_.known().measured(node, measured, load); });
       },
-      [this](measure_atom, const identity& node) {
+      [this](misbehaved_atom, const identity& node) {
         run([&] { router_.known().note(node, reputation_event::misbehaved); });
       },
-      [this](trust_atom, const identity& id, std::uint8_t trust) {
+      [this](set_trust_atom, const identity& id, std::uint8_t trust) {
         return answer_of(run([&] { return router_.set_trust(id, trust); }));
       },
-      [this](listen_atom, const std::string& scheme, bool there) {
+      [this](datagram_session_atom, const std::string& scheme, bool there) {
         run([&] { router_.known().set_carrier(scheme, there); });
       },
-      [this](domain_atom, domain_members& d) {
+      [this](set_members_atom, domain_members& d) {
         return answer_of(run([&] { return router_.known().set_domain(std::move(d)); }));
       },
   };
@@ -201,7 +202,7 @@ void router_shell::finish() {
     compat::send(self_, actor_of<carrier_actor>(batch.carrier), batch.node, std::move(batch.by),
                  std::move(batch.messages));
   }
-  for (const auto& c : out.close) compat::send(self_, transport_, stop_atom_v, c.link, c.why, c.graceful);
+  for (const auto& c : out.close) compat::send(self_, transport_, close_link_atom_v, c.link, c.why, c.graceful);
   for (auto& request : out.dial) compat::send(self_, transport_, dial_atom_v, std::move(request));
   for (const auto& f : out.not_dialled)
     services_->log(f.why.code == errc::wrong_peer ? log_level::error : log_level::info, "dial_failed",
@@ -210,15 +211,15 @@ void router_shell::finish() {
   for (auto& round : out.earlier) deliver(std::move(round));
   deliver({std::move(out.deliveries), std::move(out.answers)});
   for (auto& end : out.gone)
-    tell_handles(remove_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)});
+    tell_handles(engine_ended_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)});
   for (const auto& gateway : out.released)
     compat::send(self_, actor_of<gateway_actor>(gateway), stop_atom_v, caf::error{});
   if (const auto changes = router_.known().changes(); changes != told_changes_ && !followers_.empty()) {
     told_changes_ = changes;
     std::erase_if(followers_, [this](const auto& follower) {
       const auto alive = follower.lock();
-      return !alive || !compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(changed_atom_v),
-                                        self_->context());
+      return !alive || !compat::deliver(alive, nullptr, caf::make_message_id(),
+                                        caf::make_message(routes_changed_atom_v), self_->context());
     });
   }
   timer_.set(self_, router_.next_timer(), services_->now_ms(), [this] { run([this] { router_.tick(); }); });
@@ -254,7 +255,7 @@ caf::result<void> router_shell::add_service(const caf::strong_actor_ptr& service
 
 void router_shell::forget_at_end(const caf::strong_actor_ptr& service) {
   compat::on_termination(service, [router = router_actor{self_}, who = caf::actor_cast<caf::actor_addr>(service)](
-                                      const caf::error&) { compat::anon_send(router, remove_atom_v, who); });
+                                      const caf::error&) { compat::anon_send(router, service_ended_atom_v, who); });
 }
 
 void router_shell::tell_services(const peer_change& change) {

@@ -19,7 +19,7 @@ store_actor::behavior_type store_shell::make_behavior() {
         waiting_.push_back(promise);
         return promise;
       },
-      [this](write_atom, const std::string& copy) -> caf::result<void> {
+      [this](back_up_atom, const std::string& copy) -> caf::result<void> {
         commit();
         if (!db_) return to_caf(error{errc::not_found, "this node keeps nothing on disk"});
         return answer_of(copy_database(copy));

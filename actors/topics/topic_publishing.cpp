@@ -70,7 +70,7 @@ void topic_shell::publishing::find_key(const publisher_key& key, publication fir
   if (held_count_ >= topic_held_max) return finish(first, error{errc::queue_full, "events that wait for their engine"});
   ++held_count_;
   held_[key].push_back(std::move(first));
-  compat::request(shell_.self_, shell_.core_->router, caf::infinite, load_atom_v, key.second)
+  compat::request(shell_.self_, shell_.core_->router, caf::infinite, get_engine_atom_v, key.second)
       .then(
           [this, key](const engine_entry& e) {
             publish_held(key, e.key ? add_publisher(key, *e.key) : expected<unit>{errc::not_found});

@@ -67,21 +67,21 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         finish_burst();
         return promise;
       },
-      [this](watch_atom, subscribe_request& wish) { return answer_of(subscribe(std::move(wish))); },
-      [this](remove_atom, std::uint64_t token) { unsubscribe(token); },
-      [this](find_atom, std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
+      [this](add_subscriber_atom, subscribe_request& wish) { return answer_of(subscribe(std::move(wish))); },
+      [this](remove_subscriber_atom, std::uint64_t token) { unsubscribe(token); },
+      [this](fetch_events_atom, std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
         return fetch(token, count, wait_ms);
       },
-      [this](keep_atom, const identity& topic, bool wanted) { return keep(topic, wanted); },
+      [this](keep_topic_atom, const identity& topic, bool wanted) { return keep(topic, wanted); },
       [this](list_atom) { return reports(machine().all_topics()); },
       [this](list_atom, const identity& topic) { return reports({topic}); },
-      [this](resolve_atom, const identity& domain) -> std::uint64_t {
+      [this](count_members_atom, const identity& domain) -> std::uint64_t {
         const auto known = settings_.find(domain);
         return known == settings_.end() ? 0 : known->second.members;
       },
-      [this](changed_atom) { look_at_domains(); },
-      [this](trees_atom) { tell_trees(); },
-      [this](retry_atom, std::uint64_t token, std::uint64_t round) {
+      [this](check_domains_atom) { look_at_domains(); },
+      [this](report_trees_atom) { tell_trees(); },
+      [this](wait_over_atom, std::uint64_t token, std::uint64_t round) {
         auto i = subscriptions_.find(token);
         if (i != subscriptions_.end() && i->second.round == round) answer_fetch(i->second);
       },
@@ -233,7 +233,7 @@ void topic_shell::count_drops() {
 void topic_shell::look_at_trees_later() {
   if (blocks_ && !std::exchange(trees_scheduled_, true))
     compat::delayed_send_to_self(self_, std::chrono::milliseconds{std::max<time_ms>(topic_trees_ms, survey_ms_)},
-                                 trees_atom_v);
+                                 report_trees_atom_v);
 }
 
 /// Passes the trees of topics to the blocks. Searches follow them, because neighbours often have the same blocks.
@@ -246,11 +246,11 @@ void topic_shell::tell_trees() {
       if (info && info->here && !info->eager.empty()) trees[topic] = {domain, topic, info->eager};
     }
   for (auto& [topic, told] : told_trees_)
-    if (!trees.contains(topic)) compat::send(self_, blocks_, learn_atom_v, topic_tree{told.domain, topic, {}});
+    if (!trees.contains(topic)) compat::send(self_, blocks_, set_tree_atom_v, topic_tree{told.domain, topic, {}});
   for (const auto& [topic, tree] : trees) {
     const auto told = told_trees_.find(topic);
     if (told == told_trees_.end() || told->second.neighbours != tree.neighbours)
-      compat::send(self_, blocks_, learn_atom_v, tree);
+      compat::send(self_, blocks_, set_tree_atom_v, tree);
   }
   told_trees_ = std::move(trees);
 }
@@ -315,7 +315,7 @@ expected<unit> topic_shell::available(const identity& topic) const {
 
 void topic_shell::domains_changed() {
   if (std::exchange(look_scheduled_, true)) return;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{topic_domains_ms}, changed_atom_v);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{topic_domains_ms}, check_domains_atom_v);
 }
 
 void topic_shell::look_at_domains() {

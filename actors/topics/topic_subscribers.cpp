@@ -34,7 +34,7 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   finish_burst();
   if (wish.listener)
     compat::on_termination(wish.listener, [topics = topic_actor{self_}, token](const caf::error&) {
-      compat::anon_send(topics, remove_atom_v, token);
+      compat::anon_send(topics, remove_subscriber_atom_v, token);
     });
   return token;
 }
@@ -135,7 +135,7 @@ caf::result<topic_fetch> topic_shell::fetch(std::uint64_t token, std::uint32_t c
   }
   s.waiting = self_->make_response_promise<topic_fetch>();
   s.wanted = count;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, retry_atom_v, token, ++s.round);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, wait_over_atom_v, token, ++s.round);
   return *s.waiting;
 }
 

@@ -27,7 +27,7 @@ void resolve_in_background(caf::blocking_actor* self, datagram_actor engine, ide
       why = found.error();
   }
   self->demonitor(engine);
-  compat::anon_send(engine, connected_atom_v, to, std::move(all), why);
+  compat::anon_send(engine, resolved_atom_v, to, std::move(all), why);
 }
 
 } // namespace
@@ -48,14 +48,14 @@ datagram_actor::behavior_type datagram_shell::make_behavior() {
         schedule();
       },
       [this](stop_atom) { stop(); },
-      [this](received_atom, const std::vector<bytes>& what) {
+      [this](datagrams_atom, const std::vector<bytes>& what) {
         credit_ = std::make_shared<const credit>(
             [b = backlog_](std::uint32_t) { b->fetch_sub(1, std::memory_order_relaxed); });
         receive(what.at(0), what.at(1), what.at(2));
         credit_.reset();
         schedule();
       },
-      [this](connected_atom, const identity& to, std::vector<bytes>& addresses, const error& why) {
+      [this](resolved_atom, const identity& to, std::vector<bytes>& addresses, const error& why) {
         found(to, std::move(addresses), why);
         schedule();
       },
@@ -84,7 +84,7 @@ void datagram_shell::send(const identity& to, std::vector<outbound> messages) {
 
 void datagram_shell::find(const identity& to) {
   waiting_[to].asked = true;
-  compat::request(self_, core_->router, caf::infinite, find_atom_v, to)
+  compat::request(self_, core_->router, caf::infinite, get_addresses_atom_v, to)
       .then(
           [this, to](std::vector<weighted_address>& addresses, bool configured) {
             self_->home_system().spawn<caf::detached>(resolve_in_background, datagram_actor{self_}, to,
@@ -123,7 +123,7 @@ void datagram_shell::dial_next(const identity& to) {
   auto lost = std::move(w.messages);
   const auto why = w.last;
   waiting_.erase(i);
-  compat::send(self_, core_->router, listen_atom_v, "dtls://" + to_string(to), false);
+  compat::send(self_, core_->router, datagram_session_atom_v, "dtls://" + to_string(to), false);
   if (!lost.empty()) give_back(std::move(lost), why);
 }
 
@@ -191,10 +191,10 @@ void datagram_shell::came_up(const bytes& address, entry& e, const link_up& up) 
   e.peer = up.peer;
   by_peer_[e.peer] = address;
   if (!up.theirs.advert.empty()) internal::tell_adverts(self_, core_->router, e.peer, {up.theirs.advert}, credit_);
-  compat::send(self_, core_->router, listen_atom_v, "dtls://" + to_string(e.peer), true);
-  compat::send(self_, core_->router, link_up_atom_v, up.theirs.id_floor); // before any message
+  compat::send(self_, core_->router, datagram_session_atom_v, "dtls://" + to_string(e.peer), true);
+  compat::send(self_, core_->router, raise_ids_atom_v, up.theirs.id_floor); // before any message
   core_->services->log(log_level::info, "datagram_link_up", {{"peer", to_short_string(e.peer)}});
-  compat::request(self_, core_->router, caf::infinite, adverts_atom_v, true)
+  compat::request(self_, core_->router, caf::infinite, get_introduction_atom_v)
       .then(
           [this, address](const std::vector<bytes>& adverts) {
             const auto i = links_.find(address);
@@ -254,7 +254,7 @@ void datagram_shell::ended(const bytes& address, const error& why) {
   if (e.peer)
     if (const auto i = by_peer_.find(e.peer); i != by_peer_.end() && i->second == address) {
       by_peer_.erase(i);
-      compat::send(self_, core_->router, listen_atom_v, "dtls://" + to_string(e.peer), false);
+      compat::send(self_, core_->router, datagram_session_atom_v, "dtls://" + to_string(e.peer), false);
     }
   const auto to = e.peer ? e.peer : e.dialled;
   const auto w = waiting_.find(to);

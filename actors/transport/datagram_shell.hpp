@@ -13,8 +13,8 @@ namespace hanse {
 
 using datagram_actor =
     caf::typed_actor<caf::result<void>(identity, way, std::vector<outbound>),
-                     caf::result<void>(received_atom, std::vector<bytes>), // what datagram_sockets::taker takes
-                     caf::result<void>(connected_atom, identity, std::vector<bytes>,
+                     caf::result<void>(datagrams_atom, std::vector<bytes>), // what datagram_sockets::taker takes
+                     caf::result<void>(resolved_atom, identity, std::vector<bytes>,
                                        error), // the addresses of a node, or why not
                      caf::result<void>(stop_atom)>;
 

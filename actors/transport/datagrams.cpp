@@ -24,7 +24,7 @@ expected<std::unique_ptr<node_datagrams>> node_datagrams::start(node& n, std::un
     what.push_back(std::move(from));
     what.push_back(std::move(datagram));
     what.push_back(std::move(local));
-    compat::anon_send(actor, received_atom_v, std::move(what));
+    compat::anon_send(actor, datagrams_atom_v, std::move(what));
   });
   HANSE_CHECK(n.register_carrier("dtls", result->handle()));
   return result;

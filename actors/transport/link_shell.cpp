@@ -45,9 +45,9 @@ link_actor::behavior_type link_shell::make_behavior() {
         services_->counters.bytes_received.inc(data.size());
         run([&](auto& fx) { link_.received(view_of(data), services_->now_ms(), fx); });
       },
-      [this](trust_atom) { debt_ = {}; },
+      [this](established_atom) { debt_ = {}; },
       [this](credit_atom) { resume_if_due(); },
-      [this](connected_atom, const caf::strong_actor_ptr& far) {
+      [this](start_link_atom, const caf::strong_actor_ptr& far) {
         far_ = far;
         run([this](auto& fx) { link_.start(services_->now_ms(), fx); });
         wait_for_socket();
@@ -63,7 +63,7 @@ link_actor::behavior_type link_shell::make_behavior() {
       [this](closed_atom, const std::string& why) {
         run([&](auto& fx) { link_.disconnected({errc::link_closed, why}, fx); });
       },
-      [this](stop_atom, const error& why, bool graceful) {
+      [this](close_link_atom, const error& why, bool graceful) {
         if (graceful && link_.state() == link_state::up) {
           outbox_.stop_pacing();
           send_waiting(true); // the last messages
@@ -77,7 +77,7 @@ link_actor::behavior_type link_shell::make_behavior() {
         flush_sent_ = false;
         if (!ended_) send_waiting();
       },
-      [this](remove_atom) { leave(); },
+      [this](drained_atom) { leave(); },
   };
 }
 
@@ -194,7 +194,7 @@ void link_shell::open_payload(shared_bytes payload, std::vector<inbound>& messag
     spend(refusal_cost_ms);
     services_->log(log_level::warning, "payload_refused",
                    {{"peer", to_short_string(peer_)}, {"reason", to_string(opened.error())}});
-    compat::send(self_, peers_.router, measure_atom_v, peer_);
+    compat::send(self_, peers_.router, misbehaved_atom_v, peer_);
     return services_->counters.drop(opened.code(), count);
   }
   remember(read->root);
@@ -344,7 +344,7 @@ void link_shell::measure() {
                        outbox_.size_bytes(),
                        now,
                        link_.role() == link_role::acceptor};
-  compat::send(self_, peers_.router, measure_atom_v, peer_, measured, load);
+  compat::send(self_, peers_.router, link_measured_atom_v, peer_, measured, load);
 }
 
 void link_shell::end(const error& why) {
@@ -357,9 +357,9 @@ void link_shell::end(const error& why) {
   services_->log(is_grave ? log_level::error : log_level::info, "link_closed",
                  {{"peer", to_short_string(peer_)}, {"reason", to_string(why)}});
   if (!peer_) services_->counters.drop(why.code); // a handshake that failed
-  compat::send(self_, peers_.transport, closed_atom_v, id_);
+  compat::send(self_, peers_.transport, link_ended_atom_v, id_);
   // The router must know before this actor ends. Otherwise, messages in its mailbox would be lost.
-  auto last = [this] { compat::send(self_, self_, remove_atom_v); }; // after everything that was sent here
+  auto last = [this] { compat::send(self_, self_, drained_atom_v); }; // after everything that was sent here
   compat::request(self_, peers_.router, caf::infinite, link_down_atom_v, id_, why)
       .then(last, [last](const caf::error&) { last(); });
 }
@@ -369,7 +369,7 @@ void link_shell::leave() {
   give_back_unsent();
   if (!socket_ || std::exchange(leaving_, true)) return self_->quit();
   wait_for_socket();
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{last_bytes_ms}, remove_atom_v);
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{last_bytes_ms}, drained_atom_v);
 }
 
 } // namespace hanse

@@ -44,9 +44,9 @@ void dial_in_background(caf::blocking_actor* self, transport_actor transport, li
                                      : connect_tcp(address.host, address.port, timeout_ms, cancelled, private_allowed);
   self->demonitor(transport);
   if (fd)
-    compat::anon_send(transport, connected_atom_v, id, fd->release(), error{});
+    compat::anon_send(transport, dialled_atom_v, id, fd->release(), error{});
   else
-    compat::anon_send(transport, connected_atom_v, id, -1, fd.error());
+    compat::anon_send(transport, dialled_atom_v, id, -1, fd.error());
 }
 
 } // namespace
@@ -62,22 +62,22 @@ transport_actor::behavior_type transport_shell::make_behavior() {
   return {
       [this](listen_atom, const std::string& text) { return answer_of(listen(text)); },
       [this](dial_atom, const pool_effects::dial_request& request) { dial(request); },
-      [this](connected_atom, link_id id, int fd, const error& why) { dialled(id, fd, why); },
-      [this](accepted_atom, std::uint64_t listener) { accept_next(listener); },
-      [this](accepted_atom, const caf::strong_actor_ptr& far) -> caf::result<caf::strong_actor_ptr> {
+      [this](dialled_atom, link_id id, int fd, const error& why) { dialled(id, fd, why); },
+      [this](accept_ready_atom, std::uint64_t listener) { accept_next(listener); },
+      [this](memory_dial_atom, const caf::strong_actor_ptr& far) -> caf::result<caf::strong_actor_ptr> {
         auto promise = self_->make_response_promise<caf::strong_actor_ptr>();
-        compat::request(self_, *router_, caf::infinite, accepted_atom_v, std::string{})
+        compat::request(self_, *router_, caf::infinite, accept_link_atom_v, std::string{})
             .then(
                 [this, far, promise](link_id id) mutable {
                   auto link = spawn_link(id, link_role::acceptor, std::nullopt);
-                  compat::send(self_, link, connected_atom_v, far);
+                  compat::send(self_, link, start_link_atom_v, far);
                   promise.deliver(caf::actor_cast<caf::strong_actor_ptr>(link));
                 },
                 [promise](const caf::error& why) mutable { promise.deliver(why); });
         return promise;
       },
-      [this](stop_atom, link_id id, const error& why, bool graceful) { close(id, why, graceful); },
-      [this](closed_atom, link_id id) {
+      [this](close_link_atom, link_id id, const error& why, bool graceful) { close(id, why, graceful); },
+      [this](link_ended_atom, link_id id) {
         links_.erase(id);
         if (stopping_ && links_.empty()) self_->quit();
       },
@@ -126,7 +126,7 @@ const std::shared_ptr<socket_poller>& transport_shell::poller() {
 
 void transport_shell::listen_on(socket_fd fd) {
   const auto id = poller()->add(fd.get(), [me = transport_actor{self_}](std::uint64_t listener) {
-    compat::anon_send(me, accepted_atom_v, listener);
+    compat::anon_send(me, accept_ready_atom_v, listener);
   });
   poller_->wait(id, fd.get(), true, false);
   listeners_.emplace(id, std::move(fd));
@@ -145,16 +145,16 @@ void transport_shell::accept_next(std::uint64_t listener) {
   auto fd = accept_from(i->second);
   if (!fd) {
     services_->log(log_level::error, "accept_failed", {{"reason", to_string(fd.error())}});
-    return compat::delayed_send_to_self(self_, accept_again, accepted_atom_v, listener);
+    return compat::delayed_send_to_self(self_, accept_again, accept_ready_atom_v, listener);
   }
   if (!*fd) return poller_->wait(listener, i->second.get(), true, false);
   const auto source = source_network(**fd);
   const auto socket = std::make_shared<socket_fd>(std::move(**fd));
-  compat::request(self_, *router_, caf::infinite, accepted_atom_v, source)
+  compat::request(self_, *router_, caf::infinite, accept_link_atom_v, source)
       .then(
           [this, listener, socket](link_id id) {
-            compat::send(self_, spawn_link(id, link_role::acceptor, std::nullopt, std::move(*socket)), connected_atom_v,
-                         caf::strong_actor_ptr{});
+            compat::send(self_, spawn_link(id, link_role::acceptor, std::nullopt, std::move(*socket)),
+                         start_link_atom_v, caf::strong_actor_ptr{});
             accept_next(listener);
           },
           [this, listener, socket](const caf::error& why) {
@@ -178,7 +178,7 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   }
   auto far = options_.memory ? options_.memory->find(request.address.host) : transport_actor{};
   if (!far) {
-    compat::send(self_, self_, connected_atom_v, request.link, -1, error{errc::unreachable, "nobody listens there"});
+    compat::send(self_, self_, dialled_atom_v, request.link, -1, error{errc::unreachable, "nobody listens there"});
     return;
   }
   auto link = spawn_link(request.link, link_role::dialer, request.peer);
@@ -186,13 +186,13 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   auto here = mem_names_.empty() ? std::string{} : mem_names_.front();
   auto there = request.address.host;
   auto back = options_.memory->between(there, here, caf::actor_cast<caf::strong_actor_ptr>(link));
-  compat::request(self_, far, caf::infinite, accepted_atom_v, back)
+  compat::request(self_, far, caf::infinite, memory_dial_atom_v, back)
       .then(
           [this, link, here, there](const caf::strong_actor_ptr& other) {
-            compat::send(self_, link, connected_atom_v, options_.memory->between(here, there, other));
+            compat::send(self_, link, start_link_atom_v, options_.memory->between(here, there, other));
           },
           [this, link](const caf::error& why) {
-            compat::send(self_, link, stop_atom_v, error{errc::unreachable, to_string(why)}, false);
+            compat::send(self_, link, close_link_atom_v, error{errc::unreachable, to_string(why)}, false);
           });
 }
 
@@ -205,7 +205,7 @@ void transport_shell::dialled(link_id id, int fd, const error& why) {
   auto peer = i->second;
   dialling_.erase(i);
   if (fd < 0) return compat::send(self_, *router_, link_down_atom_v, id, why);
-  compat::send(self_, spawn_link(id, link_role::dialer, peer, socket_fd{fd}), connected_atom_v,
+  compat::send(self_, spawn_link(id, link_role::dialer, peer, socket_fd{fd}), start_link_atom_v,
                caf::strong_actor_ptr{});
 }
 
@@ -223,7 +223,7 @@ link_actor transport_shell::spawn_link(link_id id, link_role role, const std::op
 
 void transport_shell::close(link_id id, const error& why, bool graceful) {
   if (const auto i = links_.find(id); i != links_.end())
-    compat::send(self_, i->second, stop_atom_v, why, graceful);
+    compat::send(self_, i->second, close_link_atom_v, why, graceful);
   else if (dialling_.erase(id) > 0)
     compat::send(self_, *router_, link_down_atom_v, id, why);
 }

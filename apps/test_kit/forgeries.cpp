@@ -12,7 +12,7 @@ expected<unit> forge_messages(node& from, const identity& target, std::string_vi
                               const identity& claim) {
   using hanse::internal::ask;
   const auto& core = *from.core();
-  HANSE_TRY(const auto link, ask<caf::strong_actor_ptr>(core, core.router, connected_atom_v, target));
+  HANSE_TRY(const auto link, ask<caf::strong_actor_ptr>(core, core.router, get_link_atom_v, target));
   const auto stranger = key_pair::generate(core.services->random());
   outbound m;
   m.signer = kind == "impostor" ? stranger : *core.key;

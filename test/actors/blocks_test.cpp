@@ -346,7 +346,7 @@ TEST_CASE_FIXTURE(block_fixture, "a domain can use a storage protocol that the p
   }));
   auto a = host(216, options), b = host(217, options);
   const auto learn = [&](std::uint64_t topic, std::vector<identity> neighbours) {
-    compat::anon_send(a->blocks->handle(), learn_atom_v,
+    compat::anon_send(a->blocks->handle(), set_tree_atom_v,
                       topic_tree{key_of(257).identity(), key_of(topic).identity(), std::move(neighbours)});
   };
   learn(270, {b->n->id()}); // before the domain is there

@@ -26,7 +26,7 @@ inline hanse::expected<hanse::unit> claim(hanse::node& n, const hanse::identity&
 
 /// Sets the members of a domain, as the domains of a node do.
 inline hanse::expected<hanse::unit> set_members(hanse::node& n, hanse::domain_members d) {
-  return hanse::internal::ask<hanse::unit>(*n.core(), n.core()->router, hanse::domain_atom_v, std::move(d));
+  return hanse::internal::ask<hanse::unit>(*n.core(), n.core()->router, hanse::set_members_atom_v, std::move(d));
 }
 
 struct node_fixture {

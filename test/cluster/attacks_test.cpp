@@ -285,7 +285,7 @@ struct node_pair {
 
   /// Why the node here cannot reach another one, once it has been told to.
   error trouble_with(const identity& other) const {
-    compat::anon_send(honest->core()->router, dial_atom_v, other, std::string{});
+    compat::anon_send(honest->core()->router, keep_link_atom_v, other, std::string{});
     const auto peers = *honest->peers();
     const auto found = std::ranges::find(peers, other, &peer_info::id);
     return found == peers.end() ? error{} : found->trouble;

@@ -18,14 +18,14 @@ inline bool is_about_value(const domain_change& change) {
 /// `known()` that the node has left. Both run later in the actor `self`, but not if the node stops.
 template <class Self, class Known, class Take, class Gone>
 void look_at_member_domains(Self self, const domain_actor& domains, Known known, Take take, Gone gone) {
-  compat::request(self, domains, caf::infinite, resolve_atom_v)
+  compat::request(self, domains, caf::infinite, list_summaries_atom_v)
       .then(
           [self, domains, known, take, gone](const std::vector<domain_report>& all) {
             std::set<identity> left = known();
             for (const auto& r : all) {
               if (r.role != domain_role::member) continue;
               left.erase(r.domain);
-              compat::request(self, domains, caf::infinite, list_atom_v, r.domain)
+              compat::request(self, domains, caf::infinite, list_members_atom_v, r.domain)
                   .then([take, r](const std::vector<domain_member>& members) { take(r, members); },
                         [](const caf::error&) {}); // the node has just left it
             }

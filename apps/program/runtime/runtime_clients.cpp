@@ -304,7 +304,7 @@ expected<key_pair> program_key(runtime_backend& n, const std::string& name, byte
     auto key = key_pair::from_seed(seed.first<32>());
     const auto& core = *n.parts.node->core();
     if (key.identity() == n.parts.node->id() ||
-        internal::ask<engine_entry>(core, core.router, load_atom_v, key.identity()))
+        internal::ask<engine_entry>(core, core.router, get_engine_atom_v, key.identity()))
       return error{errc::already_exists, "an engine with this seed runs on this node"};
     return key;
   }
@@ -355,7 +355,7 @@ control_result host_engine(runtime_backend& n, control_request& r) {
   client_engine engine{core, *n.parts.topics, id, r, as_msgpack};
   const auto actor = engine.spawn();
   e.gateway = e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
-  const auto done = internal::ask<unit>(core, core.router, register_atom_v, std::move(e));
+  const auto done = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(e));
   one_at_a_time.unlock();
   if (done) engine.announce(n.parts.node->address_of(id));
   const auto why = done ? engine.pass_lines() : done.error();

@@ -209,7 +209,7 @@ control_result send(runtime_backend& n, control_request& r) {
   n.parts.node->services().random().fill(m.trace.bytes);
   HANSE_TRY(const auto known, n.parts.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
   if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
-    compat::anon_send(n.parts.domains->handle(), find_atom_v, m.destination);
+    compat::anon_send(n.parts.domains->handle(), find_domain_atom_v, m.destination);
   json result = HANSE_MEMBERS(m, trace, destination);
   const auto reliable = p.reliable;
   const auto began = steady_now();

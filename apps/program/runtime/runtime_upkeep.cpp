@@ -32,7 +32,7 @@ control_result drain(runtime_backend& n, control_request& r) {
   HANSE_CHECK(r.check());
   n.ready = false;
   const auto& core = *n.parts.node->core();
-  HANSE_CHECK(internal::ask<unit>(core, core.router, leave_atom_v));
+  HANSE_CHECK(internal::ask<unit>(core, core.router, retire_atom_v));
   const auto end = steady_now() + patience;
   HANSE_TRY(auto open, count_open_requests(n));
   while (open > 0 && steady_now() < end && !n.ending) {
@@ -53,7 +53,7 @@ control_result backup(runtime_backend& n, control_request& r) {
   const auto& core = *n.parts.node->core();
   for (const auto& [name, place] : files_to_back_up(n.config)) {
     if (name == "node.db")
-      HANSE_CHECK(internal::ask<unit>(core, core.store, write_atom_v, (directory / name).string()));
+      HANSE_CHECK(internal::ask<unit>(core, core.store, back_up_atom_v, (directory / name).string()));
     else if (fs::copy(place, directory / name, fs::copy_options::recursive, failed); failed)
       return error{errc::io_error, place.string() + ": " + failed.message()};
   }
