@@ -155,6 +155,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto core = std::make_shared<node_core>(system);
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
+  HANSE_CHECK(internal::apply_limits(options, tuning));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
   HANSE_TRY(auto parts, internal::part_owner::make(core, options, tuning));
   core->key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);

@@ -37,6 +37,17 @@ struct content_settings {
   std::map<identity, std::uint64_t> quotas = {}; ///< by domain, in bytes; 0: store nothing
 };
 
+/// The limits of a node's links and queues.
+struct limit_settings {
+  std::uint64_t handshakes = 64; ///< under way at once
+  std::uint64_t handshake_timeout_ms = 10'000;
+  std::uint64_t links = 4096;            ///< handshakes included
+  std::uint64_t idle_close_ms = 300'000; ///< a link that is not permanent is closed after this time without messages
+  std::uint64_t heartbeat_ms = 5'000;    ///< silence before a ping; a link ends after three times as long
+  std::uint64_t queue_messages = 4096;   ///< that wait for one peer
+  std::uint64_t queue_bytes = 16 << 20;  ///< that wait for one peer
+};
+
 struct node_options {
   std::optional<key_pair> key = {}; ///< the node's identity; none: a new one, which is kept in `data_dir`
   std::string name = {};            ///< for people, at most 64 bytes
@@ -59,7 +70,9 @@ struct node_options {
   std::vector<identity> permanent_links = {};      ///< nodes to which a link is always kept
   relay_settings relay = {};
   spool_settings spool = {};
-  bool dials_datagrams = false; ///< sends to dtls:// addresses even if `listen` has none
+  /// The ways that the node may use. With "dtls", it sends datagrams even if `listen` has no such address.
+  std::vector<std::string> schemes = {"tls", "unix", "relay", "spool"};
+  limit_settings limits = {};
   content_settings blocks = {};
   /// Your own protocols for domains, topics and content (node_parts.hpp). If set, these parts start with the node.
   /// Otherwise they start with its first domain.

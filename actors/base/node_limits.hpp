@@ -1,16 +1,38 @@
-// The limits of a node's links and queues, unless its configuration has others. It does not need CAF.
+// What `schemes` and `limits` of node_options mean for the machines of a node. It does not need CAF.
 #pragma once
 
+#include "hanse/actors/node_options.hpp"
 #include "hanse/transport/pool/pool.hpp"
+
+#include <array>
 
 namespace hanse {
 
-inline pool_config default_node_limits() {
-  pool_config limits;
-  limits.idle_ms = 300'000;
-  limits.queue_messages_max = 4096;
-  limits.queue_bytes_max = 16 << 20;
-  return limits;
-}
+/// One member of limit_settings, with its name and the values that it may have.
+struct limit_range {
+  const char* key;
+  std::uint64_t limit_settings::*member;
+  std::uint64_t min, max;
+};
+
+inline constexpr std::array<limit_range, 7> limit_ranges{{
+    {"handshakes", &limit_settings::handshakes, 1, 4096},
+    {"handshake_timeout_ms", &limit_settings::handshake_timeout_ms, 100, 600'000},
+    {"links", &limit_settings::links, 1, 100'000},
+    {"idle_close_ms", &limit_settings::idle_close_ms, 1'000, 86'400'000},
+    {"heartbeat_ms", &limit_settings::heartbeat_ms, 100, 3'600'000},
+    {"queue_messages", &limit_settings::queue_messages, 1, 1'000'000},
+    {"queue_bytes", &limit_settings::queue_bytes, 1 << 20, 1 << 30},
+}};
+
+inline constexpr std::array<std::string_view, 6> known_schemes{"tls", "unix", "mem", "relay", "spool", "dtls"};
+
+/// Returns the configuration of the connection pool for the default limit_settings.
+pool_config default_node_limits();
+
+namespace internal {
+/// Copies `schemes` and each of the `limits` to `tuning`, unless it has its default. Errors: `bad_config`.
+expected<unit> apply_limits(const node_options& options, node_tuning& tuning);
+} // namespace internal
 
 } // namespace hanse

@@ -78,7 +78,8 @@ expected<std::shared_ptr<part_owner>> part_owner::make(std::shared_ptr<node_core
   if (owner->has_relay_) add_protocols(options.speaks, relay_node_protocols());
   for (auto& address : relay_addresses(options.relay.through)) options.advertise_too.push_back(std::move(address));
 
-  if (const auto udp = owner->options_.listen_at("dtls"); !udp.empty() || options.dials_datagrams) {
+  if (const auto udp = owner->options_.listen_at("dtls");
+      !udp.empty() || std::ranges::count(options.schemes, "dtls") > 0) {
     for (const auto& text : udp)
       if (auto a = parse_transport_address(text);
           a && classify(*a) == address_range::unusable && options.advertise.empty())

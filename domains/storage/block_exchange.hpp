@@ -43,19 +43,18 @@ struct block_exchange_config {
   std::uint32_t early_ms = 2000;      ///< how long they are kept; a new member is usually known here within 50 ms
   std::size_t flood_max = 4096;       ///< dropped names, or searches, per second before a member is reported
   std::uint32_t searches_per_s = 200; ///< searches forwarded per second for one member
-
-  static constexpr std::size_t members_max = 4096;                  ///< further ones are ignored
-  static constexpr std::size_t trees_max = 256;                     ///< topics whose trees are used for searches
-  static constexpr std::uint32_t slow_link_bytes_per_s = 32 * 1024; ///< assumed for a link until its first answer
-  static constexpr std::uint32_t rest_ms = 5000;       ///< first pause for a member that does not answer; doubles
-  static constexpr std::uint64_t penalty_ms = 600'000; ///< how long a member that sent wrong data is not used
-  static constexpr std::size_t nonces_max = 4096;      ///< searches that are remembered, to drop copies
-  static constexpr std::size_t pushes_max = 8;         ///< puts under way to one member
-  static constexpr std::size_t push_bytes_initial = 64 * 1024; ///< their bytes, at first: two blocks
-  static constexpr std::size_t push_bytes_max = 4 * message_bytes_max;
-  static constexpr std::uint32_t push_tries_max = 5;
-  static constexpr std::size_t recent_max = 256; ///< fetched blocks kept in memory for readers: 8 MiB
-  static constexpr std::size_t acks_max = 256;   ///< puts of others that wait for the commit; more are refused
+  std::size_t members_max = 4096;     ///< further ones are ignored
+  std::size_t trees_max = 256;        ///< topics whose trees are used for searches
+  std::uint32_t slow_link_bytes_per_s = 32 * 1024; ///< assumed for a link until its first answer
+  std::uint32_t rest_ms = 5000;                    ///< first pause for a member that does not answer; doubles
+  std::uint64_t penalty_ms = 600'000;              ///< how long a member that sent wrong data is not used
+  std::size_t nonces_max = 4096;                   ///< searches that are remembered, to drop copies
+  std::size_t pushes_max = 8;                      ///< puts under way to one member
+  std::size_t push_bytes_initial = 64 * 1024;      ///< their bytes, at first: two blocks
+  std::size_t push_bytes_max = 4 * message_bytes_max;
+  std::uint32_t push_tries_max = 5;
+  std::size_t recent_max = 256; ///< fetched blocks kept in memory for readers: 8 MiB
+  std::size_t acks_max = 256;   ///< puts of others that wait for the commit; more are refused
 };
 
 /// storage_protocol documents the functions of the interface.

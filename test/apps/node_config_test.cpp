@@ -3,6 +3,7 @@
 #include "hanse/program/config/node_config.hpp"
 #include "kit/temporary_directory.hpp"
 
+#include "hanse/actors/base/node_limits.hpp"
 #include "hanse/crypto/keys.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 
@@ -44,7 +45,20 @@ TEST_CASE("the default configuration is valid and has the documented defaults") 
   CHECK(!config->control.testing);
   REQUIRE(config->engines.size() == 1);
   CHECK(config->engines[0].parameters == "{}");
-  CHECK(config->pool.handshakes_max == 64);
+  CHECK(config->limits.handshakes == 64);
+}
+
+TEST_CASE("a file without a key has the default of node_options, except for the two that 0.2 documented") {
+  const auto config = parse_node_config(R"({"name": "n", "key_file": "k"})", "config.json");
+  REQUIRE(config);
+  const node_options defaults;
+  CHECK(config->schemes == defaults.schemes);
+  for (const auto& range : limit_ranges) CHECK(config->limits.*range.member == defaults.limits.*range.member);
+  CHECK(config->relay.bytes_per_minute == defaults.relay.bytes_per_minute);
+  CHECK(config->spool.life_s == defaults.spool.life_s);
+  CHECK(config->blocks.quota_bytes == defaults.blocks.quota_bytes);
+  CHECK(config->log == log_level::info);
+  CHECK(config->allow_private == false);
 }
 
 TEST_CASE("every key of a configuration is read") {
@@ -81,7 +95,7 @@ TEST_CASE("every key of a configuration is read") {
   CHECK(config->log == log_level::debug);
   CHECK(config->log_file == "/etc/hanse/n.log");
   CHECK(config->metrics.port == 9100);
-  CHECK(config->pool.links_max == 10);
+  CHECK(config->limits.links == 10);
   CHECK(config->blocks.quota_bytes == 5'000'000'000);
   CHECK(config->blocks.quotas == std::map<identity, std::uint64_t>{{some_key(1).identity(), 0}});
   CHECK(config->engines[0].key_file == "/etc/hanse/e.key");

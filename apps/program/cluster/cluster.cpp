@@ -181,7 +181,7 @@ expected<unit> cluster::make_keys(node& n) {
     const auto place = endpoint{n.name, engine.name}.text();
     if (!plan_.named_at_start.contains(place)) continue;
     HANSE_CHECK(make_private_directory(config.data_dir));
-    const auto usual_file = config.data_dir / "engines" / (engine.name + ".key");
+    const auto usual_file = config.data_path() / "engines" / (engine.name + ".key");
     HANSE_TRY(const auto identity, provide_key(engine.key_file.empty() ? usual_file : engine.key_file, random()));
     identities_.put(place, identity);
   }

@@ -1,5 +1,6 @@
 #include "hanse/program/config/node_config.hpp"
 
+#include "hanse/actors/base/node_limits.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/control/object_reader.hpp"
@@ -21,8 +22,6 @@ constexpr std::size_t name_size_max = 64; // bytes, as in the adverts
 constexpr std::size_t engines_max = 1024;
 constexpr std::size_t plugins_max = 64;
 constexpr std::size_t domains_max = 64;
-const std::vector<std::string> known_schemes{"tls", "unix", "mem", "relay", "spool", "dtls"};
-const std::vector<std::string> default_schemes{"tls", "unix", "relay", "spool"};
 constexpr std::uint64_t relay_bytes_max = 1ull << 40; // per minute; a larger number is a typing error
 
 std::string bracket(const std::string& key, std::size_t index) {
@@ -59,13 +58,12 @@ void check_addresses(object_reader& in, const std::string& key, const std::vecto
   }
 }
 
-std::vector<std::string> read_schemes(object_reader& in) {
-  const auto schemes = in.find("schemes") ? in.texts("schemes") : default_schemes;
+void read_schemes(object_reader& in, std::vector<std::string>& schemes) {
+  if (in.find("schemes")) schemes = in.texts("schemes");
   for (std::size_t i = 0; i < schemes.size(); ++i) {
     if (std::find(known_schemes.begin(), known_schemes.end(), schemes[i]) == known_schemes.end())
       in.problem(bracket("schemes", i), "expected tls, unix, relay, spool, dtls or mem, found \"" + schemes[i] + "\"");
   }
-  return schemes;
 }
 
 /// Reads the list of identities at `key`. With `nodes_only`, groups are refused.
@@ -171,7 +169,6 @@ void read_spool(object_reader& in, node_config& config) {
 
 void read_log_and_metrics(object_reader& in, node_config& config, const fs::path& base) {
   const std::vector<std::string> levels{"quiet", "error", "warning", "info", "debug", "trace"};
-  config.log = log_level::info; // this log is the program's main output
   in.object("log", [&](object_reader& log) {
     if (log.find("level"))
       config.log = static_cast<log_level>(std::ranges::find(levels, log.choice("level", levels)) - levels.begin());
@@ -183,21 +180,11 @@ void read_log_and_metrics(object_reader& in, node_config& config, const fs::path
   });
 }
 
-/// Reads what an operator may want to change.
-void read_limits(object_reader& in, pool_config& pool, link_config& link) {
+void read_limits(object_reader& in, limit_settings& limits) {
   in.object("limits", [&](object_reader& l) {
-    const auto read = [&](const char* key, std::uint64_t min, std::uint64_t max, auto& value) {
-      value = l.number(key, min, max, value);
-    };
-    read("handshakes", 1, 4096, pool.handshakes_max);
-    read("handshake_timeout_ms", 100, 600'000, link.handshake_ms);
-    read("links", 1, 100'000, pool.links_max);
-    read("idle_close_ms", 1'000, 86'400'000, pool.idle_ms);
-    read("heartbeat_ms", 100, 3'600'000, link.ping_ms);
-    read("queue_messages", 1, 1'000'000, pool.queue_messages_max);
-    read("queue_bytes", 1 << 20, 1 << 30, pool.queue_bytes_max);
+    for (const auto& range : limit_ranges)
+      limits.*range.member = l.number(range.key, range.min, range.max, limits.*range.member);
   });
-  link.dead_ms = 3 * link.ping_ms;
 }
 
 void read_blocks(object_reader& in, content_settings& blocks) {
@@ -212,9 +199,8 @@ void read_paths(object_reader& in, node_config& config, const fs::path& base) {
   config.key_file = resolve(in.required_text("key_file"), base);
   config.passphrase_file = resolve(in.text("passphrase_file"), base);
   config.data_dir = resolve(in.text("data_dir", "data"), base);
-  config.node_options::data_dir = config.data_dir;
   config.control.socket = resolve(in.text("control_socket"), base);
-  if (config.control.socket.empty()) config.control.socket = config.data_dir / "control.sock";
+  if (config.control.socket.empty()) config.control.socket = config.data_path() / "control.sock";
 }
 
 } // namespace
@@ -229,16 +215,18 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
 
   node_config config;
   config.file = file;
+  // Released files rely on these two values, and released C++ programs on those of node_options.
+  config.log = log_level::info;
+  config.allow_private = in.flag("allow_private", false);
   config.name = in.required_text("name");
   if (config.name.size() > name_size_max) in.problem("name", "expected at most 64 bytes");
   read_paths(in, config, base);
-  config.schemes = read_schemes(in);
+  read_schemes(in, config.schemes);
   config.listen = in.texts("listen");
   config.advertise = in.texts("advertise");
   check_addresses(in, "listen", config.listen, config.schemes);
   check_addresses(in, "advertise", config.advertise, config.schemes);
   read_peers(in, config);
-  config.allow_private = in.flag("allow_private");
   config.lan = in.text("lan");
   config.control.testing = in.flag("testing");
   config.control.clock_ahead_s = in.number("clock_ahead_s", 0, 86'400, 0);
@@ -250,8 +238,7 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   config.control.operators = read_identities(in, "operators", "node (hk1…)", true);
   read_relay(in, config.relay);
   read_spool(in, config);
-  config.dials_datagrams = std::ranges::find(config.schemes, "dtls") != config.schemes.end();
-  read_limits(in, config.pool, config.link);
+  read_limits(in, config.limits);
   read_blocks(in, config.blocks);
   in.finish();
   if (!problems.empty()) return problems.to_error();
@@ -280,10 +267,10 @@ std::string default_node_config(std::string_view name, std::string_view listen) 
 
 std::vector<std::pair<std::string, fs::path>> files_to_back_up(const node_config& config) {
   std::vector<std::pair<std::string, fs::path>> files{
-      {"config.json", config.file}, {"node.key", config.key_file}, {"engines", config.data_dir / "engines"}};
+      {"config.json", config.file}, {"node.key", config.key_file}, {"engines", config.data_path() / "engines"}};
   for (const auto& e : config.engines)
     if (!e.key_file.empty()) files.emplace_back("engine-" + e.name + ".key", e.key_file);
-  files.emplace_back("node.db", config.data_dir / "node.db");
+  files.emplace_back("node.db", config.data_path() / "node.db");
   return files;
 }
 

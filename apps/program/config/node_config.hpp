@@ -2,9 +2,7 @@
 // open the files that are named.
 #pragma once
 
-#include "hanse/actors/base/node_limits.hpp"
 #include "hanse/actors/node_options.hpp"
-#include "hanse/transport/link/link.hpp"
 
 #include <filesystem>
 #include <map>
@@ -41,13 +39,13 @@ struct metrics_config {
   std::uint16_t port = 0; ///< 0: off
 };
 
-/// The options of the node, and what only the program needs. The program fills in the key, the log's sink and `tuning`.
+/// The options of the node, and what the program does around it: it opens files, loads plug-ins, starts engines by name
+/// and serves sockets.
 struct node_config : node_options {
   std::filesystem::path file; ///< where it was read from; relative paths in it start at its directory
 
   std::filesystem::path key_file;        ///< the node's key
   std::filesystem::path passphrase_file; ///< empty: HANSE_PASSPHRASE or the terminal, if the key has one
-  std::filesystem::path data_dir;        ///< that of the options, as a path for the program's own files
   std::filesystem::path log_file;        ///< empty: standard error
   control_config control;
 
@@ -57,10 +55,7 @@ struct node_config : node_options {
   std::string lan; ///< the address of a network interface on which nodes find each other; empty: they don't
   metrics_config metrics;
 
-  // For `tuning`, whose type needs CAF.
-  std::vector<std::string> schemes;         ///< allowed transports: tls, unix, relay, spool, dtls (mem is for tests)
-  pool_config pool = default_node_limits(); ///< the limits of links and queues
-  link_config link;                         ///< the timeouts of a link
+  std::filesystem::path data_path() const { return data_dir; }
 };
 
 /// Reads and checks a configuration file. Errors: `io_error`; `bad_config` with every problem on a line of its own, as

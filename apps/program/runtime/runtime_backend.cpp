@@ -125,14 +125,14 @@ expected<unit> runtime_backend::start() {
   HANSE_CHECK(enter_domains());
   if (simulate) return ok(); // the rest needs sockets
   HANSE_CHECK(serve_operators(*this));
-  auto server = control_server::start(config.data_dir / "client.sock", *this, true);
+  auto server = control_server::start(config.data_path() / "client.sock", *this, true);
   if (server)
     programs = *std::move(server);
   else if (server.error() == errc::too_long) // a long data_dir; the node can work without this socket
     parts.node->services().log(log_level::warning, "no_client_socket", {{"reason", server.error().detail}});
   else
     return server.error();
-  if (const auto linked = programs ? programs->link_into(config.data_dir / "clients") : ok(); !linked)
+  if (const auto linked = programs ? programs->link_into(config.data_path() / "clients") : ok(); !linked)
     parts.node->services().log(log_level::warning, "no_client_folder", {{"reason", linked.error().detail}});
   HANSE_TRY(lan, config.lan.empty() ? lan : find_lan_nodes(*parts.node, config.lan));
   ready = true;
@@ -147,9 +147,6 @@ expected<node_options> runtime_backend::options() {
   o.parts = std::make_shared<part_options>(); // a node without domains also helps others to find theirs
   o.on_start = [this](node& n) { return start_engines(n); };
   auto tuning = std::make_shared<node_tuning>();
-  tuning->schemes = {config.schemes.begin(), config.schemes.end()};
-  tuning->pool = config.pool;
-  tuning->link = config.link;
   if (config.control.clock_ahead_s > 0) {
     const auto begin_ms = wall_clock_ms() + 1000 * config.control.clock_ahead_s;
     tuning->environment.now_us = [begin_ms, begin = steady_now()] {

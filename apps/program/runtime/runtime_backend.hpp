@@ -65,7 +65,7 @@ struct runtime_backend final : control_backend {
   expected<key_pair> engine_key(node& n, const std::filesystem::path& file);
   expected<identity> spawn(node& n, const engine_config& engine, engine_options options);
   expected<unit> start_engines(node& n);
-  std::filesystem::path engines_dir() const { return config.data_dir / "engines"; }
+  std::filesystem::path engines_dir() const { return config.data_path() / "engines"; }
 
   expected<node_options> options();
   expected<unit> enter_domains();

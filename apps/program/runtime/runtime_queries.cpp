@@ -92,7 +92,7 @@ control_result status(runtime_backend& n) {
               {"peers", peers.size()},
               {"links", std::ranges::count_if(peers, [](auto& p) { return p.connected; })},
               {"control_socket", n.config.control.socket.string()},
-              {"data_dir", n.config.data_dir.string()}};
+              {"data_dir", n.config.data_dir}};
 }
 
 json json_of(const peer_info& p) {

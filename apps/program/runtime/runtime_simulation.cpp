@@ -21,7 +21,6 @@ expected<node_config> simulated_config(const std::string& text, const std::files
     return error{errc::bad_config,
                  directory.filename().string() + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
   std::erase(config.schemes, "dtls");
-  config.dials_datagrams = false;
   config.advertise.clear();
   config.log_file = directory / "node.log";
   for (auto& e : config.engines) { // a process would run in the node's directory

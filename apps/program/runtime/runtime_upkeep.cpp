@@ -86,7 +86,7 @@ json examine_disk(const runtime_backend& n) {
   std::error_code failed;
   const auto space = fs::space(n.config.data_dir, failed);
   return finding("disk", !failed && space.available >= disk_free_min,
-                 failed ? failed.message() : size_text(space.available) + " free in " + n.config.data_dir.string(),
+                 failed ? failed.message() : size_text(space.available) + " free in " + n.config.data_dir,
                  "Make room on that disk: a node stops when it is full.");
 }
 
@@ -94,9 +94,9 @@ json examine_descriptors(const runtime_backend& n) {
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);
   const auto used = std::distance(fs::directory_iterator{"/proc/self/fd"}, {});
-  return finding("descriptors", limit.rlim_cur >= n.config.pool.links_max + 100,
+  return finding("descriptors", limit.rlim_cur >= n.config.limits.links + 100,
                  std::to_string(used) + " of " + std::to_string(limit.rlim_cur) + " in use, for up to " +
-                     std::to_string(n.config.pool.links_max) + " links",
+                     std::to_string(n.config.limits.links) + " links",
                  "Raise the limit (ulimit -n, or LimitNOFILE= of the service), or lower limits.links.");
 }
 

@@ -26,7 +26,7 @@ public:
   fake_node(const node_config& config, const identity& id, end_handler on_end)
       : config_(config), identity_(to_string(id)) {
     for (const auto& e : config_.engines) engines_[e.name] = {e.name, e.type, identity_of(config_.name, e.name)};
-    std::ifstream saved{config_.data_dir / "peers"};
+    std::ifstream saved{config_.data_path() / "peers"};
     for (std::string who, socket; saved >> who >> socket;) peers_[who] = socket;
 
     const auto add = [this](const char* name, control_result (fake_node::*answer)(const json&)) {
@@ -118,7 +118,7 @@ private:
       if (!peers_.emplace(who, socket).second) return json{{"identity", who}, {"name", "peer"}, {"fresh", false}};
       std::string saved;
       for (const auto& [peer, at] : peers_) saved += peer + " " + at + "\n";
-      (void)replace_file(config_.data_dir / "peers", saved);
+      (void)replace_file(config_.data_path() / "peers", saved);
     }
     HANSE_CHECK(ask_node(socket, {{"command", "add"}, {"ticket", ticket()}}, 2s));
     return json{{"identity", who}, {"name", "peer"}, {"fresh", true}};
@@ -178,7 +178,7 @@ private:
       return json{hash, original.size, 1};
     }
     if (e.type == "file_receiver" && body.at(0) == "put") {
-      const auto copy = config_.data_dir / "received";
+      const auto copy = config_.data_path() / "received";
       std::filesystem::copy_file(body.at(1).get<std::string>(), copy,
                                  std::filesystem::copy_options::overwrite_existing);
       std::lock_guard lock{mutex_};

@@ -1,0 +1,46 @@
+#include "hanse/actors/base/node_limits.hpp"
+
+#include "hanse/actors/base/node_core.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+pool_config default_node_limits() {
+  const limit_settings limits;
+  pool_config pool;
+  pool.handshakes_max = limits.handshakes;
+  pool.links_max = limits.links;
+  pool.idle_ms = limits.idle_close_ms;
+  pool.queue_messages_max = limits.queue_messages;
+  pool.queue_bytes_max = limits.queue_bytes;
+  return pool;
+}
+
+expected<unit> internal::apply_limits(const node_options& options, node_tuning& tuning) {
+  for (const auto& scheme : options.schemes)
+    if (std::ranges::find(known_schemes, scheme) == known_schemes.end())
+      return error{errc::bad_config,
+                   "schemes: expected tls, unix, relay, spool, dtls or mem, found \"" + scheme + "\""};
+  for (const auto& range : limit_ranges)
+    if (const auto value = options.limits.*range.member; value < range.min || value > range.max)
+      return error{errc::bad_config, std::string{"limits."} + range.key + ": expected " + std::to_string(range.min) +
+                                         " to " + std::to_string(range.max) + ", found " + std::to_string(value)};
+
+  const node_options defaults;
+  if (options.schemes != defaults.schemes) tuning.schemes = {options.schemes.begin(), options.schemes.end()};
+  const auto copy = [&](std::uint64_t limit_settings::*limit, auto& setting, std::uint64_t factor = 1) {
+    if (options.limits.*limit != defaults.limits.*limit) setting = factor * (options.limits.*limit);
+  };
+  copy(&limit_settings::handshakes, tuning.pool.handshakes_max);
+  copy(&limit_settings::handshake_timeout_ms, tuning.link.handshake_ms);
+  copy(&limit_settings::links, tuning.pool.links_max);
+  copy(&limit_settings::idle_close_ms, tuning.pool.idle_ms);
+  copy(&limit_settings::heartbeat_ms, tuning.link.ping_ms);
+  copy(&limit_settings::heartbeat_ms, tuning.link.dead_ms, 3);
+  copy(&limit_settings::queue_messages, tuning.pool.queue_messages_max);
+  copy(&limit_settings::queue_bytes, tuning.pool.queue_bytes_max);
+  return ok();
+}
+
+} // namespace hanse
