@@ -11,6 +11,7 @@
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/store_shell.hpp"
+#include "hanse/actors/transport/transport_shell.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/transport/router/start_notices.hpp"
 

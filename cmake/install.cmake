@@ -1,5 +1,5 @@
 # What `cmake --install` and CPack install, in two components: `runtime` (the program, and CAF's libraries if they are
-# not installed system-wide) and `development` (headers without internal/, archives, CMake and pkg-config files).
+# not installed system-wide) and `development` (public headers, archives, CMake and pkg-config files).
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
@@ -46,12 +46,13 @@ if(HANSE_BUNDLE_CAF)
   endif()" COMPONENT runtime)
 endif()
 
-# The layers, without headers in folders called internal.
+# The layers, without the headers that only Hanse needs: folders called internal, its own actors, and old formats.
 foreach(layer IN LISTS HANSE_INSTALLED_LAYERS)
   install(TARGETS hanse_${layer} EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
   file(REAL_PATH ${HANSE_INCLUDE_DIR}/hanse/${layer} folder) # CMake would install the link itself
   install(DIRECTORY ${folder}/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/${layer}
-    COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN internal EXCLUDE)
+    COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN internal EXCLUDE
+    PATTERN "*_shell.hpp" EXCLUDE PATTERN "*_0_1.hpp" EXCLUDE)
 endforeach()
 install(FILES ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp ${HANSE_INCLUDE_DIR}/hanse/hanse.hpp
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse COMPONENT development)

@@ -5,11 +5,19 @@
 #include "hanse/actors/base/interfaces.hpp"
 #include "hanse/actors/base/node_limits.hpp"
 #include "hanse/actors/base/services.hpp"
+#include "hanse/actors/base/tick_timer.hpp"
 #include "hanse/actors/node.hpp"
-#include "hanse/actors/transport/transport_shell.hpp"
+#include "hanse/actors/transport/mem_network.hpp"
+#include "hanse/actors/transport/stream_socket.hpp"
+#include "hanse/transport/link/link.hpp"
+#include "hanse/transport/link/link_debt.hpp"
+#include "hanse/transport/link/outbox.hpp"
+#include "hanse/transport/session/tls_session.hpp"
 
 #include <caf/event_based_actor.hpp>
 
+#include <atomic>
+#include <deque>
 #include <future>
 #include <set>
 #include <unordered_map>

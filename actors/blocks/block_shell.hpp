@@ -5,7 +5,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
-#include "hanse/actors/blocks/own_content.hpp"
+#include "hanse/actors/blocks/internal/own_content.hpp"
 
 #include <caf/stateful_actor.hpp>
 #include <caf/typed_response_promise.hpp>

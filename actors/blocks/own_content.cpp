@@ -1,6 +1,6 @@
 // The ledger and the store are two files. They are committed in an order in which a crash between them may keep a block
 // too long, but never loses one.
-#include "hanse/actors/blocks/own_content.hpp"
+#include "hanse/actors/blocks/internal/own_content.hpp"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // The root of a put is NULL while it is unfinished, and empty for the puts that stand for unrecorded leases.
-#include "hanse/actors/blocks/put_ledger.hpp"
+#include "hanse/actors/blocks/internal/put_ledger.hpp"
 
 namespace hanse {
 

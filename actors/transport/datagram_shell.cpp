@@ -2,7 +2,7 @@
 
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
-#include "hanse/actors/transport/owner_watch.hpp"
+#include "hanse/actors/transport/internal/owner_watch.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/pool/address.hpp"
 

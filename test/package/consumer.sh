@@ -4,7 +4,8 @@ set -euo pipefail
 prefix=$1 work=$2 caf=$3 cxx=$4
 here=$(cd "$(dirname "$0")" && pwd)
 rm -rf "$work"
-! find "$prefix" -path '*internal*' | grep . || { echo "internal headers are installed"; exit 1; }
+! find "$prefix" -path '*internal*' -o -name '*_shell.hpp' | grep . || { echo "internal headers are installed"; exit 1; }
+grep -rhoP '^#include "\Khanse/[^"]+' "$prefix/include" | sort -u | (cd "$prefix/include" && xargs ls >/dev/null)
 cmake -S "$here/consumer" -B "$work" -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS=-O0 \
   -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
 cmake --build "$work"

@@ -2,7 +2,7 @@
 // and content can be removed without damage to other content that shares blocks with it.
 #pragma once
 
-#include "hanse/actors/blocks/put_ledger.hpp"
+#include "hanse/actors/blocks/internal/put_ledger.hpp"
 #include "hanse/domains/storage/block_store.hpp"
 
 #include <filesystem>
