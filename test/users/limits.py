@@ -93,7 +93,7 @@ class Limits(Lab):
         send = "send", "echo", "--protocol", "echo/1.0"
         self.beyond("body of a message", *send, "--body", "@" + write("body", text_body(960 * KIB + 1)))
         self.beyond("event of a topic", "pub", "news", "--stdin", input=text_body(4 * MIB + 1).encode())
-        for depth in 17, 100_000:
+        for depth in 321, 100_000:
             self.beyond("nesting of a body", *send, "--body", "@" + write("body", nested(depth)))
             self.beyond("nesting of a body", "pub", "news", "--stdin", input=nested(depth).encode())
         self.beyond("whole number in a body", *send, "--body", f"[{2 ** 64}]")

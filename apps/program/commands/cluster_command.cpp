@@ -87,7 +87,7 @@ struct relay_options {
 
 void cluster_relay_command(const relay_options& o) {
   if (o.request.empty()) return socket_relay::serve(o.directory, unique_fd{STDIN_FILENO}, unique_fd{STDOUT_FILENO});
-  const auto request = parse_json(o.request);
+  const auto request = parse_json(o.request, request_depth_max);
   const auto answer = request ? ask_node(control_socket_of(o.directory, o.node), *request, std::chrono::hours{24},
                                          nullptr, o.file == "output" ? STDOUT_FILENO : STDIN_FILENO)
                               : request;

@@ -19,10 +19,10 @@ using nlohmann::json;
 constexpr std::string_view handler_mark = "h:"; ///< begins the name of a handler; see actors/engine/body.hpp
 
 /// A "$map" takes three levels of JSON for one of the body, and a spelling such as "$bytes" takes one more.
-constexpr std::size_t body_text_depth_max = 3 * codec_depth_max + 1;
+constexpr std::size_t body_text_depth_max = 3 * arguments_depth_max + 1;
 
 error body_too_deep() {
-  return {errc::too_deep, "a body has at most " + std::to_string(codec_depth_max) + " levels of lists and maps"};
+  return {errc::too_deep, "a body has at most " + std::to_string(arguments_depth_max) + " levels of lists and maps"};
 }
 
 /// Finds what a JSON parser would change in silence: duplicate keys, and numbers that it cannot hold.
@@ -267,8 +267,27 @@ expected<bytes> body_from_text(std::string_view text, std::string_view handler) 
   return std::move(out).take();
 }
 
-expected<json> body_to_json(byte_view body) {
+expected<unit> check_values(byte_view body) {
   msgpack_reader in{body, body.size()};
+  in.allow_arguments();
+  std::size_t announced = 1;
+  for (std::size_t seen = 0; seen < announced && in.good(); ++seen) {
+    const auto kind = in.peek();
+    if (kind == token_kind::array)
+      announced += in.array(codec_tokens_max);
+    else if (kind == token_kind::map)
+      announced += 2 * in.map(codec_tokens_max);
+    else
+      in.raw();
+    if (announced > codec_tokens_max) return errc::too_long;
+  }
+  return in.finish();
+}
+
+expected<json> body_to_json(byte_view body) {
+  HANSE_CHECK(check_values(body));
+  msgpack_reader in{body, body.size()};
+  in.allow_arguments();
   auto value = read_spelt(in);
   HANSE_CHECK(in.finish());
   return value;
@@ -276,6 +295,7 @@ expected<json> body_to_json(byte_view body) {
 
 byte_view arguments_of(byte_view body) {
   msgpack_reader in{body, body.size()};
+  in.allow_arguments();
   if (in.array(2) != 2 || in.peek() != token_kind::blob) return body;
   if (!as_text(in.blob(body.size())).starts_with(handler_mark) || in.peek() != token_kind::array) return body;
   const auto arguments = in.raw();
@@ -289,10 +309,9 @@ expected<unit> check_body(byte_view body, std::size_t size_max) {
     return error{errc::too_long, "the body has " + std::to_string(body.size()) + " bytes and may have " + limit +
                                      "; send larger data as content"};
   }
-  msgpack_reader in{body, size_max};
-  if (in.peek() != token_kind::array) return error{errc::bad_type, "a body is a list of arguments"};
-  in.raw();
-  const auto read = in.finish();
+  if (msgpack_reader{body, size_max}.peek() != token_kind::array)
+    return error{errc::bad_type, "a body is a list of arguments"};
+  const auto read = check_values(body);
   if (read) return ok();
   if (read.error() == errc::too_deep) return body_too_deep();
   if (read.error() == errc::too_long)

@@ -24,6 +24,10 @@ void write_json_scalar(msgpack_writer& out, const nlohmann::json& value);
 /// Returns the list of arguments of a call or an event, without the name of a handler if it has one.
 byte_view arguments_of(byte_view body);
 
+/// Checks that `body` is canonical msgpack with at most `arguments_depth_max` levels, as C++ engines may send, and at
+/// most `codec_tokens_max` values, which bounds the memory for its JSON. Errors: those of msgpack_reader.
+expected<unit> check_values(byte_view body);
+
 /// Checks that `body` is a list in canonical msgpack of at most `size_max` bytes. The error names the limit.
 expected<unit> check_body(byte_view body, std::size_t size_max);
 

@@ -64,7 +64,7 @@ std::string encode_reply(const control_result& result, std::uint64_t channel) {
 }
 
 std::optional<control_result> decode_reply(const std::string& line) {
-  const auto parsed = parse_json(line, 4 * json_depth_max); // an answer wraps what a request has brought
+  const auto parsed = parse_json(line, 2 * request_depth_max); // an answer wraps what a request has brought
   const auto reply = parsed ? *parsed : json{};
   if (!reply.is_object()) return control_result{error{errc::bad_value, "the node's answer is no JSON object"}};
   if (reply.value("done", json{}) != true) return std::nullopt;

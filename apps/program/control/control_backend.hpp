@@ -9,11 +9,15 @@
 #pragma once
 
 #include "hanse/program/control/object_reader.hpp"
+#include "hanse/protocols/wire/codec.hpp"
 
 #include <chrono>
 #include <nlohmann/json.hpp>
 
 namespace hanse::app {
+
+/// The levels of JSON in a request, which may contain a body.
+inline constexpr std::size_t request_depth_max = json_depth_max + arguments_depth_max;
 
 /// An answer: a JSON object, or an error.
 using control_result = expected<nlohmann::json>;

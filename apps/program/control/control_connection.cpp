@@ -52,7 +52,7 @@ void control_connection::serve() {
     auto line = read(steady_now() + idle_max);
     if (!line && line.error() == errc::timed_out && has_channels) continue;
     if (!line) return;
-    auto parsed = parse_json(*line);
+    auto parsed = parse_json(*line, request_depth_max);
     const auto number = channel_of(parsed);
     has_channels = has_channels || number != 0;
     if (number == 0) {
@@ -68,7 +68,7 @@ void control_connection::serve() {
 void control_connection::serve_once() {
   const auto line = read(steady_now() + reserve_max);
   if (!line) return;
-  if (channel_of(parse_json(*line)) == 0) {
+  if (channel_of(parse_json(*line, request_depth_max)) == 0) {
     const auto file = lines_.take_file();
     const auto progress = [this](json note) { return write(encode_progress(std::move(note), 0)); };
     if (!write(encode_reply(service_.backend.answer(*line, file.get(), progress)))) return;

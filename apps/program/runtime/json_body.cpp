@@ -17,9 +17,9 @@ bool is_hex(std::string_view text) {
          text.find_first_not_of("0123456789abcdefABCDEF", 2) == text.npos;
 }
 
-/// Returns false if the value is nested deeper than codec_depth_max, which bounds the recursion.
+/// Returns false if the value is nested deeper than arguments_depth_max, which bounds the recursion.
 bool write(msgpack_writer& out, const json& value, std::size_t depth) {
-  if (depth > codec_depth_max) return false;
+  if (value.is_structured() && depth > arguments_depth_max) return false;
   if (value.is_array()) {
     out.array(value.size());
     return std::ranges::all_of(value, [&](const json& item) { return write(out, item, depth + 1); });
@@ -39,10 +39,11 @@ bool write(msgpack_writer& out, const json& value, std::size_t depth) {
   return true;
 }
 
-json read(msgpack_reader& in, std::size_t depth) {
+/// The reader bounds the recursion.
+json read(msgpack_reader& in) {
   auto kind = in.peek();
-  if (!kind || depth > codec_depth_max) {
-    in.fail(kind ? errc::too_deep : errc::truncated);
+  if (!kind) {
+    in.fail(errc::truncated);
     return nullptr;
   }
   switch (*kind) {
@@ -67,14 +68,14 @@ json read(msgpack_reader& in, std::size_t depth) {
   }
   case token_kind::array: {
     auto result = json::array();
-    for (auto left = in.array(codec_tokens_max); left > 0 && in.good(); --left) result.push_back(read(in, depth + 1));
+    for (auto left = in.array(codec_tokens_max); left > 0 && in.good(); --left) result.push_back(read(in));
     return result;
   }
   case token_kind::map: {
     auto result = json::object();
     for (auto left = in.map(codec_tokens_max); left > 0 && in.good(); --left) {
       auto key = std::string{in.text(codec_size_max)};
-      result[key] = read(in, depth + 1);
+      result[key] = read(in);
     }
     return result;
   }
@@ -91,8 +92,10 @@ expected<bytes> encode_json_body(const json& list) {
 }
 
 expected<json> decode_json_body(byte_view body) {
+  HANSE_CHECK(check_values(body));
   msgpack_reader in{body, body.size()};
-  auto value = read(in, 1);
+  in.allow_arguments();
+  auto value = read(in);
   HANSE_CHECK(in.finish());
   return value;
 }

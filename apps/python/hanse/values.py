@@ -19,7 +19,7 @@ except ImportError:
     except ImportError:
         raise ImportError("hanse needs msgpack: `apt install python3-msgpack` or `pip install msgpack`") from None
 
-DEPTH_MAX = 16  # levels of lists and dicts, with the list of arguments
+DEPTH_MAX = 320  # levels of lists and dicts, with the list of arguments; as in C++
 MESSAGE_BYTES_MAX = 960 << 10
 EVENT_BYTES_MAX = 4 << 20
 
@@ -71,6 +71,9 @@ def pack_results(values: Sequence[Any], size_max: int = MESSAGE_BYTES_MAX) -> by
         _write(values, msgpack.Packer(), parts, 1)
     except UnicodeEncodeError as e:
         raise _no_text(e) from None
+    except RecursionError:
+        raise BadValue("too_deep", "the value has more levels than Python's stack has room for; raise the limit with "
+                                   "sys.setrecursionlimit()") from None
     body = b"".join(parts)
     if len(body) > size_max:
         limit = f"{size_max >> 10} KiB" if size_max % (1 << 20) else f"{size_max >> 20} MiB"
