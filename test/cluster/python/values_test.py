@@ -224,6 +224,22 @@ class ValuesSurvive(NodeTest):
         self.assertEqual((await self.error_of(self.python.reflect([value]))).code, "too_deep")
         self.assertIn("levels", await self.send("python", ["reflect", [value]], fails=True))
 
+    async def test_a_tree_of_64_levels_arrives_from_python_and_the_shell(self):
+        tree = None
+        for level in range(64):
+            tree = {level: [tree]}
+        self.assertEqual(await self.python.reflect(tree), tree)
+        self.assertEqual(await self.send("python", ["reflect", tree]), [tree])
+
+    async def test_a_value_of_64_levels_arrives_as_plain_json(self):
+        value = json.loads("[" * 64 + "]" * 64)
+        reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
+        call = {"id": 1, "to": self.engine.identity, "protocol": "mirror/1.0", "body": ["reflect", value]}
+        writer.write(b'{"command": "host_engine"}\n' + json.dumps({"calls": [call]}).encode() + b"\n")
+        await reader.readline()
+        self.assertEqual(json.loads(await reader.readline())["answers"], [{"id": 1, "body": [value]}])
+        writer.close()
+
     async def test_clients_with_plain_json_bodies_keep_their_spelling(self):
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
         call = {"id": 1, "to": self.engine.identity, "protocol": "mirror/1.0", "body": ["0x01FF", {"a": 1}]}

@@ -32,6 +32,13 @@ TEST_CASE("nodes that are not trusted members get nothing") {
   CHECK(f.out.empty());
 }
 
+TEST_CASE("members beyond the configured number get nothing") {
+  fixture f{{.members_max = 2}};
+  const auto here = f.keep(1);
+  CHECK(f.hear(2, blocks_get{{here}}));
+  CHECK(f.hear(3, blocks_get{{here}}).code() == errc::untrusted);
+}
+
 TEST_CASE("a member that floods us with requests is limited and reported, and others are still served") {
   fixture f{{.serve_names_max = 100, .serve_bytes_step = 64 * 1024, .flood_max = 1000}};
   std::vector<digest> names;
