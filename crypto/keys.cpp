@@ -1,31 +1,28 @@
-// Ed25519 by libsodium. Secrets are in memory from sodium_malloc (guard pages, locked if the system allows it).
+// Ed25519 by libsodium. Secrets are in guarded memory; see keys/internal/secret_slots.hpp.
 #include "hanse/crypto/keys.hpp"
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/internal/sodium.hpp"
+#include "hanse/crypto/keys/internal/secret_slots.hpp"
+#include "hanse/crypto/keys/internal/signature_scheme.hpp"
 #include "hanse/crypto/keys/secret_bytes.hpp"
 
-#include <new>
+#include <utility>
 
 namespace hanse {
 
-/// The 64 bytes that libsodium signs with (seed, then public key), read-only once they are written.
-struct key_pair::secret {
-  explicit secret(std::span<const std::byte, 32> seed) {
-    internal::ensure_sodium();
-    raw = static_cast<std::uint8_t*>(sodium_malloc(crypto_sign_SECRETKEYBYTES));
-    if (raw == nullptr) throw std::bad_alloc{};
-    std::array<std::byte, crypto_sign_PUBLICKEYBYTES> public_key{};
-    crypto_sign_seed_keypair(as_uint8(std::span{public_key}), raw, as_uint8(byte_view{seed}));
-    sodium_mprotect_readonly(raw);
-    id = hanse::identity::trusted(identity_kind::individual, public_key);
-  }
-  ~secret() { sodium_free(raw); } // wipes
-  secret(const secret&) = delete;
-  secret& operator=(const secret&) = delete;
+static_assert(internal::secret_slot::size_bytes == crypto_sign_SECRETKEYBYTES);
 
-  std::uint8_t* raw = nullptr;
+struct key_pair::secret {
+  explicit secret(std::span<const std::byte, 32> seed)
+      : slot([&](std::uint8_t* raw) {
+          std::array<std::byte, crypto_sign_PUBLICKEYBYTES> public_key{};
+          crypto_sign_seed_keypair(as_uint8(std::span{public_key}), raw, as_uint8(byte_view{seed}));
+          id = hanse::identity::trusted(identity_kind::individual, public_key);
+        }) {}
+
   hanse::identity id;
+  internal::secret_slot slot; ///< the 64 bytes that libsodium signs with: the seed, then the public key
 };
 
 namespace {
@@ -51,7 +48,30 @@ bool is_good(std::initializer_list<byte_view> checked, Check check) noexcept {
   return true;
 }
 
+signature_bytes sign_ed25519(const std::uint8_t* secret, const identity& signer, byte_view message) {
+  signature_bytes sig{};
+  crypto_sign_detached(as_uint8(std::span{sig}), nullptr, as_uint8(message), message.size(), secret);
+  const auto hash = blake2b_256({signer.bytes(), sig, message}); // as below: simulated nodes share a thread
+  place_of(hash) = hash;
+  return sig;
+}
+
+bool verify_ed25519(const identity& signer, byte_view message, const signature_bytes& sig) {
+  internal::ensure_sodium();
+  return is_good({signer.bytes(), sig, message}, [&] { // the first two have a fixed length
+    return crypto_sign_verify_detached(as_uint8(byte_view{sig}), as_uint8(message), message.size(),
+                                       as_uint8(byte_view{signer.bytes()})) == 0;
+  });
+}
+
+constexpr internal::signature_scheme ed25519_scheme{sign_ed25519, verify_ed25519};
+thread_local const internal::signature_scheme* current_scheme = &ed25519_scheme;
+
 } // namespace
+
+const internal::signature_scheme* internal::exchange_signature_scheme(const signature_scheme* scheme) noexcept {
+  return std::exchange(current_scheme, scheme);
+}
 
 expected<unit> check_public_key(std::span<const std::byte, 32> data) {
   internal::ensure_sodium();
@@ -61,12 +81,7 @@ expected<unit> check_public_key(std::span<const std::byte, 32> data) {
 }
 
 bool verify_raw(const identity& signer, byte_view message, const signature_bytes& sig) noexcept {
-  if (signer.kind() != identity_kind::individual) return false;
-  internal::ensure_sodium();
-  return is_good({signer.bytes(), sig, message}, [&] { // the first two have a fixed length
-    return crypto_sign_verify_detached(as_uint8(byte_view{sig}), as_uint8(message), message.size(),
-                                       as_uint8(byte_view{signer.bytes()})) == 0;
-  });
+  return signer.kind() == identity_kind::individual && current_scheme->verify(signer, message, sig);
 }
 
 key_pair key_pair::generate(random_source& random) {
@@ -86,15 +101,11 @@ const identity& key_pair::identity() const noexcept {
 }
 
 signature_bytes key_pair::sign_bytes(byte_view message) const {
-  signature_bytes sig{};
-  crypto_sign_detached(as_uint8(std::span{sig}), nullptr, as_uint8(message), message.size(), secret_->raw);
-  const auto hash = blake2b_256({secret_->id.bytes(), sig, message}); // as verify_raw: simulated nodes share a thread
-  place_of(hash) = hash;
-  return sig;
+  return current_scheme->sign(secret_->slot.data(), secret_->id, message);
 }
 
 std::span<const std::byte, 32> key_pair::seed() const noexcept {
-  return std::as_bytes(std::span<const std::uint8_t, 32>{secret_->raw, 32});
+  return std::as_bytes(std::span<const std::uint8_t, 32>{secret_->slot.data(), 32});
 }
 
 } // namespace hanse
