@@ -187,8 +187,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     std::ranges::move(more, std::back_inserter(stored));
   }
 
-  HANSE_TRY(auto tls, tls_context::make(*core->key));
   transport_options t;
+  HANSE_TRY(t.sessions, tuning.sessions ? std::move(tuning.sessions) : tls_sessions(*core->key));
   auto pool = std::move(tuning.pool);
   pool.self = self;
   if (options.memory) tuning.schemes.insert("mem");
@@ -202,7 +202,6 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   t.link = std::move(tuning.link);
   t.link.self = self;
   HANSE_TRY(t.link.ours.id_floor, internal::floor_since_start(*core));
-  t.tls = std::make_shared<const tls_context>(std::move(tls));
   t.memory = options.memory;
 
   auto router = std::make_shared<router_actor>();
@@ -212,6 +211,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.share_adverts = tuning.share_adverts;
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
+  if (tuning.adjust_directory) tuning.adjust_directory(directory);
   core->posts = std::make_shared<post_queue>(router);
   core->transport = system.spawn<transport_actor::stateful_impl<transport_shell>>(core->services, std::move(t), router);
   core->router = system.spawn<router_actor::stateful_impl<router_shell>>(core->services, *core->key,

@@ -25,6 +25,7 @@
 namespace hanse {
 
 class database;
+class record_store;
 
 namespace internal {
 class change_signal;
@@ -43,7 +44,10 @@ struct node_tuning {
   pool_config pool = default_node_limits();
   link_config link = {};
   node_environment environment = {};
-  std::shared_ptr<database> store = {}; ///< used instead of the one in `data_dir`; must outlive the node
+  std::shared_ptr<record_store> store = {}; ///< used instead of the one in `data_dir`; must outlive the node
+  session_maker sessions = {};              ///< of links; empty: TLS with the node's key
+  /// Changes how the router treats other nodes and their adverts.
+  std::function<void(directory_options&)> adjust_directory = {};
 };
 
 class post_queue;

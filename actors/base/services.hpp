@@ -17,6 +17,14 @@
 
 namespace hanse {
 
+class node_observer;
+class secure_session;
+struct link_config;
+enum class link_role : std::uint8_t;
+
+/// Makes the session of a new link. Called from any thread.
+using session_maker = std::function<std::unique_ptr<secure_session>(link_role, const link_config&)>;
+
 inline constexpr std::size_t trace_events_max = 16384; ///< remembered per node; about 4 MiB
 inline constexpr std::uint32_t log_window_ms = 10'000;
 inline constexpr std::uint64_t log_lines_max = 50; ///< per event and window, because other nodes can cause most events
@@ -28,6 +36,7 @@ struct node_environment {
   std::shared_ptr<random_source> random = {}; ///< of this node alone
   /// Called before a function of `node` waits. Must let actors work until `done` returns true.
   std::function<void(const std::function<bool()>& done)> run_actors = {};
+  std::vector<node_observer*> observers = {}; ///< must outlive the node
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -69,6 +78,7 @@ public:
   time_ms now_ms() const { return now_us() / 1000; }
 
   random_source& random() const noexcept { return *environment_.random; }
+  const std::vector<node_observer*>& observers() const noexcept { return environment_.observers; }
 
   /// Returns false outside of the test kit, where actors run by themselves; see node_environment.
   bool run_actors(const std::function<bool()>& done) const {

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/domains/domain_message.hpp"
 
@@ -182,6 +183,7 @@ void domain_shell::keep_keys(const identity& domain, bool is_inside) {
 }
 
 void domain_shell::perform(domain_effects effects) {
+  for (auto* observer : core_->services->observers()) observer->performs(node(), effects);
   std::vector<post> posts;
   for (auto& effect : effects) {
     if (auto* m = std::get_if<domain_message>(&effect)) {

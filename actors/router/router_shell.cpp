@@ -1,6 +1,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 
 namespace hanse {
@@ -65,6 +66,7 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](std::vector<post>& posts) { run([&] { router_.posted(std::move(posts)); }); },
       [this](const std::vector<handled>& done) { run([&] { router_.handled(done); }); },
       [this](received_atom, const identity& peer, std::vector<inbound>& messages) {
+        for (auto* observer : services_->observers()) observer->received(peer, messages);
         run([&] { router_.received(peer, std::move(messages)); });
       },
       [this](unsent_atom, std::vector<outbound>& messages, const error& why) {
@@ -187,6 +189,7 @@ router_actor::behavior_type router_shell::make_behavior() {
 
 void router_shell::finish() {
   auto out = router_.finish();
+  for (auto* observer : services_->observers()) observer->performs(router_, out);
   for (auto& batch : out.writes) save(std::move(batch));
   for (auto& news : out.adverts) {
     const auto message = caf::make_message(adverts_atom_v, std::move(news.wires));
@@ -288,6 +291,7 @@ void router_shell::stop() {
 // --- router_observer ---
 
 void router_shell::dropped(const envelope* message, const error& why) {
+  for (auto* observer : services_->observers()) observer->dropped(message, why);
   services_->counters.drop(why.code);
   if (message && message->trace) services_->trace(*message, "drop", to_string(why));
   if (message && message->kind == message_kind::tell && !message->stream && is_call(*message)) {
@@ -312,6 +316,7 @@ void router_shell::traced(const envelope& message, std::string_view event, const
 }
 
 void router_shell::learned(const identity& subject, std::uint64_t version) {
+  for (auto* observer : services_->observers()) observer->learned(subject, version);
   if (services_->logs(log_level::debug))
     services_->log(log_level::debug, "advert_learned",
                    {{"subject", to_short_string(subject)}, {"version", std::to_string(version)}});

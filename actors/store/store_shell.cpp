@@ -5,7 +5,7 @@
 
 namespace hanse {
 
-store_shell::store_shell(pointer self, std::shared_ptr<database> db, services_ptr services)
+store_shell::store_shell(pointer self, std::shared_ptr<record_store> db, services_ptr services)
     : self_(self), db_(std::move(db)), services_(std::move(services)) {
   compat::ignore_stray_errors(self_);
 }

@@ -18,7 +18,7 @@ public:
   static inline const char* name = "hanse.store";
 
   /// Without a database, writes are accepted but not stored, for nodes without durable state.
-  store_shell(pointer self, std::shared_ptr<database> db, services_ptr services);
+  store_shell(pointer self, std::shared_ptr<record_store> db, services_ptr services);
 
   store_actor::behavior_type make_behavior();
 
@@ -27,7 +27,7 @@ private:
   expected<unit> copy_database(const std::string& file);
 
   pointer self_;
-  std::shared_ptr<database> db_;
+  std::shared_ptr<record_store> db_;
   services_ptr services_;
   std::vector<record> pending_;
   std::vector<caf::typed_response_promise<void>> waiting_;

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/member_domains.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/domains/topic_view.hpp"
@@ -123,6 +124,7 @@ void topic_shell::receive(inbound& in, topics_effects& out) {
 }
 
 void topic_shell::perform(topics_effects effects) {
+  for (auto* observer : core_->services->observers()) observer->performs(machine(), effects);
   std::vector<post> posts;
   std::vector<identity> joined;
   for (std::size_t i = 0; i < effects.size(); ++i) { // `effects` may grow
@@ -327,6 +329,7 @@ void topic_shell::look_at_domains() {
         topics_effects out;
         for (const auto& domain : left) {
           machine().domain_left(domain, now(), out);
+          for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
           in_.erase(domain);
           settings_.erase(domain);
         }
@@ -343,6 +346,7 @@ void topic_shell::take_domain(const domain_report& report, const std::vector<dom
   auto done = machine().domain_changed(report.domain, std::move(d), now(), out);
   core_->changes->raise();
   if (done) {
+    for (auto* observer : core_->services->observers()) observer->topics_follow(report.domain, true);
     in_.insert(report.domain);
     settings.refusal = {};
   } else if (auto& why = settings.refusal; why.code != done.code() || why.detail != done.error().detail) {

@@ -21,16 +21,20 @@ byte_view view_of(const caf::byte_buffer& data) {
   return {reinterpret_cast<const std::byte*>(data.data()), data.size()};
 }
 
-std::unique_ptr<secure_session> make_session(link_role role, const tls_context& tls, const link_config& config) {
-  return role == link_role::dialer ? tls.dial(config.expected_peer) : tls.accept();
-}
-
 } // namespace
 
-link_shell::link_shell(pointer self, services_ptr services, link_role role, std::shared_ptr<const tls_context> tls,
+expected<session_maker> tls_sessions(const key_pair& key) {
+  HANSE_TRY(auto context, tls_context::make(key));
+  return session_maker{
+      [tls = std::make_shared<const tls_context>(std::move(context))](link_role role, const link_config& config) {
+        return role == link_role::dialer ? tls->dial(config.expected_peer) : tls->accept();
+      }};
+}
+
+link_shell::link_shell(pointer self, services_ptr services, link_role role, const session_maker& sessions,
                        link_config config, link_wire wire, link_peers peers)
     : self_(self), services_(std::move(services)), id_(wire.id), peers_(std::move(peers)),
-      link_(role, make_session(role, *tls, config), config, services_->random()) {
+      link_(role, sessions(role, config), config, services_->random()) {
   compat::ignore_stray_errors(self_);
   if (wire.fd < 0) return;
   socket_.emplace(std::move(wire.poller), socket_fd{wire.fd},

@@ -24,6 +24,9 @@ inline constexpr std::size_t link_under_way_max = 4 << 20; ///< bytes received b
 inline constexpr std::size_t recent_payloads_max = 1024;   ///< payloads remembered to recognise replays quickly
 inline constexpr std::uint32_t last_bytes_ms = 5000;       ///< how long a link that has ended may still write
 
+/// Makes TLS sessions that prove `key`. Errors: those of tls_context::make.
+expected<session_maker> tls_sessions(const key_pair& key);
+
 /// The connection to the peer.
 struct link_wire {
   std::uint64_t id = 0; ///< of the link
@@ -41,8 +44,8 @@ public:
   using pointer = link_actor::pointer;
   static inline const char* name = "hanse.link";
 
-  link_shell(pointer self, services_ptr services, link_role role, std::shared_ptr<const tls_context> tls,
-             link_config config, link_wire wire, link_peers peers);
+  link_shell(pointer self, services_ptr services, link_role role, const session_maker& sessions, link_config config,
+             link_wire wire, link_peers peers);
 
   link_actor::behavior_type make_behavior();
 

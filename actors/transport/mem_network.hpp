@@ -9,6 +9,19 @@
 
 namespace hanse {
 
+/// Carries the bytes of mem:// links through a simulated network. A wire is an actor that stands in for the peer's
+/// link.
+class mem_wires {
+public:
+  virtual ~mem_wires() = default;
+
+  /// Connects a link that dials. The link later gets its wire, or is stopped.
+  virtual void dial(const std::string& from, const std::string& to, const link_actor& link) = 0;
+
+  /// Returns where the connection of a wire comes from.
+  virtual std::string source_of(const caf::strong_actor_ptr& wire) const = 0;
+};
+
 /// The network behind mem://, within one process: names and their transports. Thread-safe. Shared by its nodes.
 class mem_network {
 public:
@@ -18,11 +31,7 @@ public:
   /// Null if no node listens there.
   transport_actor find(const std::string& name) const;
 
-  /// For tests: returns the link_actor to which a link at `from` writes instead of the link `target` at `to`. It must
-  /// pass on bytes and the end. Set it before the first node starts. By default, it returns the target itself.
-  using wire = std::function<caf::strong_actor_ptr(const std::string& from, const std::string& to,
-                                                   const caf::strong_actor_ptr& target)>;
-  wire between = [](auto&, auto&, auto& target) { return target; };
+  mem_wires* wires = nullptr; ///< set it before the first node starts; null: links write to each other directly
 
 private:
   mutable std::mutex mutex_;

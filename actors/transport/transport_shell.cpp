@@ -66,14 +66,19 @@ transport_actor::behavior_type transport_shell::make_behavior() {
       [this](accept_ready_atom, std::uint64_t listener) { accept_next(listener); },
       [this](memory_dial_atom, const caf::strong_actor_ptr& far) -> caf::result<caf::strong_actor_ptr> {
         auto promise = self_->make_response_promise<caf::strong_actor_ptr>();
-        compat::request(self_, *router_, caf::infinite, accept_link_atom_v, std::string{})
+        const auto* wires = options_.memory->wires;
+        compat::request(self_, *router_, caf::infinite, accept_link_atom_v,
+                        wires ? wires->source_of(far) : std::string{})
             .then(
                 [this, far, promise](link_id id) mutable {
                   auto link = spawn_link(id, link_role::acceptor, std::nullopt);
                   compat::send(self_, link, start_link_atom_v, far);
                   promise.deliver(caf::actor_cast<caf::strong_actor_ptr>(link));
                 },
-                [promise](const caf::error& why) mutable { promise.deliver(why); });
+                [this, promise](const caf::error& why) mutable {
+                  services_->counters.drop(to_hanse(why).code);
+                  promise.deliver(why);
+                });
         return promise;
       },
       [this](close_link_atom, link_id id, const error& why, bool graceful) { close(id, why, graceful); },
@@ -176,6 +181,11 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
                                options_.dial_timeout_ms, request.private_allowed);
     return;
   }
+  if (auto* wires = options_.memory ? options_.memory->wires : nullptr) {
+    dialling_.erase(request.link);
+    return wires->dial(mem_names_.empty() ? std::string{} : mem_names_.front(), request.address.host,
+                       spawn_link(request.link, link_role::dialer, request.peer));
+  }
   auto far = options_.memory ? options_.memory->find(request.address.host) : transport_actor{};
   if (!far) {
     compat::send(self_, self_, dialled_atom_v, request.link, -1, error{errc::unreachable, "nobody listens there"});
@@ -183,17 +193,11 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   }
   auto link = spawn_link(request.link, link_role::dialer, request.peer);
   dialling_.erase(request.link);
-  auto here = mem_names_.empty() ? std::string{} : mem_names_.front();
-  auto there = request.address.host;
-  auto back = options_.memory->between(there, here, caf::actor_cast<caf::strong_actor_ptr>(link));
-  compat::request(self_, far, caf::infinite, memory_dial_atom_v, back)
-      .then(
-          [this, link, here, there](const caf::strong_actor_ptr& other) {
-            compat::send(self_, link, start_link_atom_v, options_.memory->between(here, there, other));
-          },
-          [this, link](const caf::error& why) {
-            compat::send(self_, link, close_link_atom_v, error{errc::unreachable, to_string(why)}, false);
-          });
+  compat::request(self_, far, caf::infinite, memory_dial_atom_v, caf::actor_cast<caf::strong_actor_ptr>(link))
+      .then([this, link](const caf::strong_actor_ptr& other) { compat::send(self_, link, start_link_atom_v, other); },
+            [this, link](const caf::error& why) {
+              compat::send(self_, link, close_link_atom_v, error{errc::unreachable, to_string(why)}, false);
+            });
 }
 
 void transport_shell::dialled(link_id id, int fd, const error& why) {
@@ -215,8 +219,9 @@ link_actor transport_shell::spawn_link(link_id id, link_role role, const std::op
   config.ours.life = life_;
   link_wire wire{id, fd.release(), nullptr};
   if (wire.fd >= 0) wire.poller = poller();
-  auto link = self_->spawn<link_actor::stateful_impl<link_shell>>(
-      services_, role, options_.tls, std::move(config), std::move(wire), link_peers{*router_, transport_actor{self_}});
+  auto link = self_->spawn<link_actor::stateful_impl<link_shell>>(services_, role, options_.sessions, std::move(config),
+                                                                  std::move(wire),
+                                                                  link_peers{*router_, transport_actor{self_}});
   links_[id] = link;
   return link;
 }

@@ -11,7 +11,7 @@ namespace hanse {
 
 struct transport_options {
   link_config link; ///< for every link, except its peer and the `life` of its hello
-  std::shared_ptr<const tls_context> tls;
+  session_maker sessions;
   std::shared_ptr<mem_network> memory; ///< null: no mem://
   int dial_timeout_ms = 10'000;
 };

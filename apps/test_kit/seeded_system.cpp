@@ -162,13 +162,14 @@ void seeded_system::kill(std::size_t job) {
   run(job);
 }
 
-void seeded_system::set_aside(std::size_t job) {
-  aside_.push_back(std::exchange(impl_->jobs[job], impl_->jobs.back()));
+void seeded_system::set_aside(std::size_t job, std::uint64_t group) {
+  aside_[group].push_back(std::exchange(impl_->jobs[job], impl_->jobs.back()));
   impl_->jobs.pop_back();
 }
 
-void seeded_system::put_back() {
-  for (auto* job : std::exchange(aside_, {})) impl_->jobs.push_back(job);
+void seeded_system::put_back(std::uint64_t group) {
+  if (const auto held = aside_.extract(group))
+    for (auto* job : held.mapped()) impl_->jobs.push_back(job);
 }
 
 std::uint64_t seeded_system::now_us() const noexcept {

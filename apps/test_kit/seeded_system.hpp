@@ -4,6 +4,7 @@
 
 #include <caf/actor_system.hpp>
 
+#include <map>
 #include <memory>
 
 namespace hanse::test {
@@ -27,9 +28,9 @@ public:
   /// Ends an actor before it handles anything else.
   void kill(std::size_t job);
 
-  /// Takes a job out of the list until `put_back`, which returns all such jobs.
-  void set_aside(std::size_t job);
-  void put_back();
+  /// Takes a job out of the list until `put_back`, which returns all jobs of that group.
+  void set_aside(std::size_t job, std::uint64_t group = 0);
+  void put_back(std::uint64_t group = 0);
 
   std::uint64_t now_us() const noexcept;
   std::uint64_t next_timer_us() const noexcept; ///< UINT64_MAX: none
@@ -38,7 +39,7 @@ public:
 private:
   class impl;
   std::unique_ptr<impl> impl_;
-  std::vector<caf::resumable*> aside_;
+  std::map<std::uint64_t, std::vector<caf::resumable*>> aside_; ///< by group
 };
 
 } // namespace hanse::test

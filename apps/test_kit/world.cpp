@@ -1,6 +1,10 @@
 #include "hanse/test/world.hpp"
 
-#include "hanse/actors/store/database.hpp"
+#include "hanse/actors/base/node_observer.hpp"
+#include "hanse/protocols/wire/message_batch.hpp"
+#include "hanse/test/disk.hpp"
+#include "hanse/test/wiring.hpp"
+#include "hanse/transport/session/plain_session.hpp"
 
 #include <caf/system_messages.hpp>
 
@@ -11,8 +15,9 @@ namespace hanse::test {
 namespace {
 
 constexpr std::uint64_t wall_start_us = 1'800'000'000'000'000;
-constexpr time_ms answer_ms = 120'000; ///< longer than any call to a node waits
-constexpr time_ms end_ms = 3'600'000;  ///< by then, the last timers of ended actors are due
+constexpr time_ms answer_ms = 120'000;           ///< longer than any call to a node waits
+constexpr std::uint64_t disk_group = 1ULL << 32; ///< for stores that wait; actors of a paused life wait by its number
+constexpr time_ms end_ms = 3'600'000;            ///< by then, the last timers of ended actors are due
 
 void end_at_once(const caf::strong_actor_ptr& actor) {
   if (actor)
@@ -22,29 +27,60 @@ void end_at_once(const caf::strong_actor_ptr& actor) {
 
 } // namespace
 
+/// Turns what one node reports into sightings.
+class world::tap final : public node_observer {
+public:
+  tap(const world& w, std::string name) : world_(w), name_(std::move(name)) {}
+
+  using node_observer::performs;
+  void performs(const router&, const router_effects& out) override {
+    for (const auto& batch : out.to_links)
+      for (const auto& m : batch.messages) show(sighting::kind::sent, batch.node, m.message);
+  }
+  void received(const identity& peer, const std::vector<inbound>& messages) override {
+    for (const auto& m : messages) show(sighting::kind::received, peer, m.message);
+  }
+  void dropped(const envelope* message, const error& why) override {
+    if (message) world_.observer_({sighting::kind::refused, name_, {}, *message, why.code});
+  }
+
+private:
+  void show(sighting::kind what, const identity& peer, const envelope& message) const {
+    const auto known = world_.names_.find(peer);
+    world_.observer_({what, name_, known == world_.names_.end() ? std::string_view{} : known->second, message});
+  }
+
+  const world& world_;
+  const std::string name_;
+};
+
 /// A node over all its lives.
 struct world::host {
   set_up engines;
   node_options options;
-  std::shared_ptr<database> disk;
+  std::shared_ptr<disk> records = std::make_shared<disk>();
   std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
+  sim::range commit_ms{1, 8}; ///< as on an SSD
+  std::int64_t clock_ahead_ms = 0;
+  std::unique_ptr<tap> observer;
   std::uint32_t life = 0;
   time_ms down_until = 0;         ///< when the last of the planned crashes ends
   std::optional<member_node> now; ///< empty while it is down
 };
 
 world::world(std::uint64_t seed, const sim_path& path)
-    : seed_(seed), random_(seed), net_(random_.next_u64(), path), memory_(make_mem_network()), spawned_{{0, 0}} {
-  memory_->between = [this](auto& from, auto& to, auto& target) { return wire(from, to, target); };
-}
+    : seed_(seed), random_(seed), net_(random_.next_u64(), path), memory_(make_mem_network()),
+      wires_(std::make_unique<wiring>(~seed, net_, *memory_)), spawned_{{0, 0}} {}
 
 world::~world() {
   agenda_ = {};
+  observer_ = [](const sighting&) {};
+  wires_->rewrite = {};
   for (auto& [name, h] : hosts_) pause(name, false);
   for (auto& [name, h] : hosts_) h.now.reset();
   end_crashed_actors();
-  targets_.clear();
-  run(now_ms() + end_ms, [this] { return system_.jobs() == 0 && system_.next_timer_us() == UINT64_MAX; });
+  run(now_ms() + end_ms,
+      [this] { return is_idle() && commits_.next() == UINT64_MAX && system_.next_timer_us() == UINT64_MAX; });
 }
 
 // --- nodes ---
@@ -74,30 +110,46 @@ void world::restart(const std::string& name) {
 
 node_tuning& world::power_on(const std::string& name, node_options& o) {
   auto& h = hosts_[name];
-  if (!h.disk) {
-    auto disk = database::open(":memory:");
-    expect(disk.has_value(), "there is memory for a disk");
-    h.disk = std::make_shared<database>(std::move(*disk));
-  }
-  h.life = ++lives_;
+  h.life = static_cast<std::uint32_t>(lives_.size());
+  lives_.push_back({&h, now_ms()});
   spawn_for(h.life);
   net_.listen(name);
   o.listen = {"mem://" + name};
   o.memory = memory_;
   auto tuning = std::make_shared<node_tuning>(o.tuning ? *o.tuning : node_tuning{});
-  tuning->environment.now_us = [this] { return wall_start_us + system_.now_us(); };
-  tuning->environment.random = std::make_shared<seeded_random>(random_.next_u64());
-  tuning->environment.run_actors = [this](const auto& done) { run(now_ms() + answer_ms, done); };
-  tuning->store = h.disk;
+  auto& environment = tuning->environment;
+  environment.now_us = [this, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms)] {
+    return start + system_.now_us();
+  };
+  environment.random = std::make_shared<seeded_random>(random_.next_u64());
+  environment.run_actors = [this](const auto& done) { run(now_ms() + answer_ms, done); };
+  if (observer_ && !h.observer) h.observer = std::make_unique<tap>(*this, name);
+  if (h.observer) environment.observers.push_back(h.observer.get());
+  tuning->store = h.records;
+  tuning->sessions = [](link_role role, const link_config& link) {
+    return make_plain_session(role, link.self, link.expected_peer);
+  };
+  o.on_start = [this, name, number = h.life, next = std::move(o.on_start)](node& n) {
+    lives_[number].store = n.core()->store->id();
+    names_[n.id()] = name;
+    return next ? next(n) : ok();
+  };
   o.tuning = tuning;
   return *tuning;
 }
 
 void world::power_off(const std::string& name) {
-  net_.crash(name, now_ms());
-  memory_->forget(name);
-  dead_.insert(hosts_.at(name).life);
+  if (!has_power(name)) return;
+  wires_->crash(name);
+  const auto number = hosts_.at(name).life;
+  lives_[number].is_dead = true;
   pause(name, false);
+  system_.put_back(disk_group + number);
+}
+
+bool world::has_power(const std::string& name) const {
+  const auto i = hosts_.find(name);
+  return i != hosts_.end() && i->second.life != 0 && !lives_[i->second.life].is_dead;
 }
 
 void world::work_for(const std::string& name) {
@@ -105,12 +157,13 @@ void world::work_for(const std::string& name) {
 }
 
 void world::pause(const std::string& name, bool paused) {
-  if (paused) paused_.insert(hosts_.at(name).life);
-  if (!paused && paused_.erase(hosts_.at(name).life) > 0) system_.put_back();
+  const auto number = hosts_.at(name).life;
+  lives_[number].is_paused = paused && has_power(name);
+  if (!paused) system_.put_back(number);
 }
 
 bool world::is_paused(const std::string& name) const {
-  return paused_.contains(hosts_.at(name).life);
+  return lives_[hosts_.at(name).life].is_paused;
 }
 
 void world::boot(const std::string& name, host& h) {
@@ -223,12 +276,13 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
   for (;;) {
     while (!(is_done = done && done()) && system_.jobs() > 0) step();
     if (is_done || now_ms() >= until) break;
-    auto next = std::min(until, net_.next_event_time());
+    auto next = std::min({until, wires_->next_event_time(), commits_.next()});
     if (depth_ == 1) next = std::min(next, agenda_.next());
     if (const auto timer = system_.next_timer_us(); timer != UINT64_MAX) next = std::min(next, (timer + 999) / 1000);
     const auto now = system_.now_us();
     system_.advance_us(next * 1000 > now ? next * 1000 - now : 1);
-    for (auto& e : net_.advance(now_ms())) arrive(e);
+    wires_->advance(now_ms());
+    while (commits_.next() <= now_ms()) commits_.take()();
     while (depth_ == 1 && agenda_.next() <= now_ms()) {
       spawn_for(caller); // otherwise its actors would crash with the node that happened to run last
       agenda_.take()();
@@ -241,11 +295,29 @@ bool world::run(time_ms until, const std::function<bool()>& done) {
 
 void world::step() {
   const auto job = random_.below(system_.jobs()); // CAF guarantees no order between actors
-  if (is_dead(job)) return system_.kill(job);
-  const auto life = life_of(system_.actor_of(job));
-  if (paused_.contains(life)) return system_.set_aside(job);
-  spawn_for(life);
+  const auto actor = system_.actor_of(job);
+  const auto number = life_of(actor);
+  if (lives_[number].is_dead || dead_engines_.contains(actor)) return system_.kill(job);
+  if (lives_[number].is_paused) return system_.set_aside(job, number);
+  if (actor != 0 && actor == lives_[number].store && waits_for_disk(number))
+    return system_.set_aside(job, disk_group + number);
+  ++steps_;
+  spawn_for(number);
   system_.run(job);
+}
+
+/// Returns whether the store of a life must wait before it runs. A real store blocks while it commits. This one waits
+/// first and then commits at once, which looks the same from outside. A node starts without delay.
+bool world::waits_for_disk(std::uint32_t number) {
+  auto& l = lives_[number];
+  const auto now = now_ms();
+  if (now == l.born_ms || (now == l.commit_ms && l.commits == l.of->records->commits)) return false;
+  const auto [least, most] = l.of->commit_ms;
+  l.commit_ms = now + least + random_.below(most - least + 1);
+  l.commits = l.of->records->commits;
+  if (l.commit_ms == now) return false;
+  commits_.at(l.commit_ms, [this, number] { system_.put_back(disk_group + number); });
+  return true;
 }
 
 /// Assigns the actors that are spawned from now on to a life of a node.
@@ -263,16 +335,14 @@ std::uint32_t world::life_of(caf::actor_id actor) const {
   return std::prev(after)->second;
 }
 
-bool world::is_dead(std::size_t job) const {
-  if (dead_.empty()) return false;
-  const auto actor = system_.actor_of(job);
-  return dead_.contains(life_of(actor)) || dead_engines_.contains(actor);
+bool world::is_dead(caf::actor_id actor) const {
+  return lives_[life_of(actor)].is_dead || dead_engines_.contains(actor);
 }
 
 /// Ends the actors of crashed nodes.
 void world::end_crashed_actors() {
   for (std::size_t job = 0; job < system_.jobs();) {
-    if (!is_dead(job)) {
+    if (!is_dead(system_.actor_of(job))) {
       ++job;
       continue;
     }
@@ -281,39 +351,20 @@ void world::end_crashed_actors() {
   }
 }
 
-// --- the network ---
-
-/// Creates one direction of a link: a stream of the simulated network, and an actor that writes to it.
-caf::strong_actor_ptr world::wire(const std::string& from, const std::string& to, const caf::strong_actor_ptr& target) {
-  const auto stream = net_.connect(from, to, now_ms());
-  targets_[stream + 1] = target;
-  auto write = [this, stream](const caf::byte_buffer& data) {
-    (void)net_.send(stream, {reinterpret_cast<const std::byte*>(data.data()), data.size()}, now_ms());
-  };
-  auto close = [this, stream] { net_.close(stream, now_ms()); };
-  auto actor = actors().spawn([write, close](caf::event_based_actor* self) -> caf::behavior {
-    return {write, [close, self](closed_atom, const std::string&) {
-              close();
-              self->quit();
-            }};
-  });
-  return caf::actor_cast<caf::strong_actor_ptr>(actor);
-}
-
-void world::arrive(const sim_event& e) {
-  const auto target = targets_.find(e.endpoint);
-  if (target == targets_.end()) return;
-  const auto link = caf::actor_cast<link_actor>(target->second);
-  if (e.what == sim_event::kind::data) {
-    const auto* first = reinterpret_cast<const compat::byte_type*>(e.bytes.data());
-    compat::anon_send(link, caf::byte_buffer{first, first + e.bytes.size()});
-  } else if (e.what == sim_event::kind::closed) {
-    targets_.erase(target);
-    compat::anon_send(link, closed_atom_v, std::string{"the simulated stream has ended"});
-  }
-}
-
 // --- faults ---
+
+disk& world::disk_of(const std::string& name) {
+  return *hosts_[name].records;
+}
+
+void world::set_commit_time(const std::string& name, time_ms least, time_ms most) {
+  expect(least <= most, "the time of a commit is a range");
+  hosts_[name].commit_ms = {least, most};
+}
+
+void world::set_clock(const std::string& name, std::int64_t ahead_ms) {
+  hosts_[name].clock_ahead_ms = ahead_ms;
+}
 
 void world::cut_off(const std::string& name) {
   std::set<std::string> others;
@@ -370,6 +421,14 @@ void world::run_with(const faults& f, time_ms duration) {
 
 void world::expect(bool holds, const std::string& what) {
   if (!holds) throw failure{what};
+}
+
+void world::observe(std::function<void(const sighting&)> observer) {
+  observer_ = std::move(observer);
+  wires_->on_loss = [this](const std::string& from, const std::string& to, byte_view payload) {
+    if (const auto opened = open(shared_bytes{to_bytes(payload)}))
+      for (const auto& message : opened->messages) observer_({sighting::kind::lost, from, to, message});
+  };
 }
 
 void world::note(const std::string& line) {

@@ -41,6 +41,18 @@ struct failure : std::runtime_error {
 template <class T>
 using reply = std::shared_ptr<std::optional<caf::expected<T>>>;
 
+/// A message on its way between nodes, for `world::observe`. Its source and id identify it.
+struct sighting {
+  enum class kind : std::uint8_t { sent, received, lost, refused };
+  kind what{};
+  std::string_view node; ///< where it happened; a lost message left this node
+  std::string_view peer; ///< the node at the other end of the link; empty if the message was refused
+  const envelope& message;
+  errc why = errc::none; ///< if it was refused
+};
+
+class disk;
+class wiring;
 struct finding;
 using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullopt: all
 
@@ -83,7 +95,8 @@ public:
   /// Begins a life of a node, and gives `options` its clock, randomness, network and disk. Returns their tuning.
   node_tuning& power_on(const std::string& name, node_options& options);
   void power_off(const std::string& name); ///< its actors handle nothing more, and its links break
-  void work_for(const std::string& name);  ///< the actors that the caller spawns next belong to this node
+  bool has_power(const std::string& name) const;
+  void work_for(const std::string& name); ///< the actors that the caller spawns next belong to this node
 
   // --- requests ---
 
@@ -113,6 +126,7 @@ public:
 
   time_ms now_ms() const noexcept { return system_.now_us() / 1000; } ///< since the world began
   bool is_idle() const noexcept { return system_.jobs() == 0; }       ///< no actor has work until time passes
+  std::uint64_t steps() const noexcept { return steps_; }             ///< how many messages its actors have handled
   void run_for(time_ms duration);
   bool run_until(const std::function<bool()>& done, time_ms timeout_ms = 60'000);
   void after(time_ms delay, std::function<void()> action); ///< while the world runs
@@ -123,12 +137,26 @@ public:
   void run_with(const faults& f, time_ms duration);
   void cut_off(const std::string& name); ///< until `heal`
   void heal();
+
+  /// Lets each commit of a node take a time in this range, instead of 1 to 8 ms. A crash meanwhile loses the commit.
+  void set_commit_time(const std::string& name, time_ms least, time_ms most);
+
+  /// Makes the clock of a node wrong by this much, from its next start on.
+  void set_clock(const std::string& name, std::int64_t ahead_ms);
+
+  /// These are for faults of streams, of single messages (wiring.hpp) and of commits (disk.hpp). fault_driver.hpp
+  /// performs those of a schedule.
   sim_network& network() noexcept { return net_; }
+  wiring& wires() noexcept { return *wires_; }
+  disk& disk_of(const std::string& name);
 
   // --- results ---
 
   /// Fails the test unless `holds`.
   void expect(bool holds, const std::string& what);
+
+  /// Shows the messages of nodes that start from now on to `observer`. It must not call the world.
+  void observe(std::function<void(const sighting&)> observer);
 
   /// Adds a line to the trace, which is the same for the same seed.
   void note(const std::string& line);
@@ -142,16 +170,26 @@ private:
   friend std::optional<finding> run_once(const std::function<void(world&)>&, std::uint64_t, const sim_path&,
                                          const kept_faults&);
   struct host;
+  class tap;
+
+  /// The time from a start of a node until it stops.
+  struct life {
+    host* of = nullptr; ///< null for the test itself
+    time_ms born_ms = 0;
+    caf::actor_id store = 0;
+    time_ms commit_ms = 0;     ///< when the store's next commit is complete
+    std::uint64_t commits = 0; ///< of its disk, when that commit began
+    bool is_dead = false, is_paused = false;
+  };
 
   void boot(const std::string& name, host& h);
   bool run(time_ms until, const std::function<bool()>& done);
   void step();
   void spawn_for(std::uint32_t life);
   std::uint32_t life_of(caf::actor_id actor) const;
-  bool is_dead(std::size_t job) const;
+  bool is_dead(caf::actor_id actor) const;
+  bool waits_for_disk(std::uint32_t number);
   void end_crashed_actors();
-  caf::strong_actor_ptr wire(const std::string& from, const std::string& to, const caf::strong_actor_ptr& target);
-  void arrive(const sim_event& e);
   void plan_fault(const std::string& kind, const std::string& name, time_ms delay, time_ms length);
 
   const std::uint64_t seed_;
@@ -159,15 +197,18 @@ private:
   sim_network net_;
   std::vector<std::string> trace_, faults_;
   std::shared_ptr<mem_network> memory_;
-  std::map<endpoint_id, caf::strong_actor_ptr> targets_; ///< by the accepting end of a stream
-  sim::agenda agenda_;
+  std::unique_ptr<wiring> wires_;
+  std::function<void(const sighting&)> observer_;
+  std::map<identity, std::string> names_; ///< of nodes
+  sim::agenda agenda_, commits_;
   seeded_system system_; ///< its last actors use the members above
   std::map<std::string, host> hosts_;
   std::map<std::string, key_pair> keys_;
   std::vector<std::pair<caf::actor_id, std::uint32_t>> spawned_; ///< life of a node by its first actor; 0: the test
-  std::set<std::uint32_t> dead_, paused_;                        ///< lives
+  std::vector<life> lives_{1};
   std::set<caf::actor_id> dead_engines_;
-  std::uint32_t lives_ = 0, depth_ = 0;
+  std::uint32_t depth_ = 0;
+  std::uint64_t steps_ = 0;
   kept_faults kept_faults_;
 };
 

@@ -1,0 +1,29 @@
+// The disk of a simulated node. It outlasts crashes, and its commits can be lost or fail.
+#pragma once
+
+#include "hanse/actors/store/record_store.hpp"
+
+#include <functional>
+#include <map>
+
+namespace hanse::test {
+
+enum class commit_fate : std::uint8_t {
+  written,
+  lost,   ///< the node has crashed during the commit
+  failed, ///< with `io_error`
+};
+
+class disk final : public record_store {
+public:
+  expected<unit> write(const std::vector<record>& records) override;
+  expected<std::vector<record>> load(std::string_view table) override;
+  expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to, std::size_t limit);
+  expected<unit> copy_to(const std::string& path) override;
+
+  std::map<std::string, std::map<bytes, bytes>, std::less<>> tables;
+  std::function<commit_fate(std::size_t records)> on_commit; ///< decides on each commit; empty: all are written
+  std::uint64_t commits = 0;                                 ///< that were begun
+};
+
+} // namespace hanse::test
