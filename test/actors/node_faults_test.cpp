@@ -3,6 +3,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/store/database.hpp"
+#include "hanse/actors/transport/link_shell.hpp"
 #include "hanse/test/forgeries.hpp"
 
 namespace node_faults_test {

@@ -1,6 +1,8 @@
 // Whole runs: the same seed gives the same run, faults do happen, and what goes wrong is found.
 #include "sim/scenarios.hpp"
 
+#include "hanse/crypto/keys.hpp"
+
 #include <doctest/doctest.h>
 #include <sstream>
 
