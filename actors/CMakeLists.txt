@@ -3,6 +3,7 @@ set(HANSE_TYPE_ID_START "" CACHE STRING "First CAF type id of Hanse's block; emp
 hanse_layer(actors
   USES hanse::transport hanse::domains hanse::protocols CAF::core Threads::Threads
   USES_PRIVATE SQLite::SQLite3 ${CMAKE_DL_LIBS})
+target_link_libraries(hanse_actors PRIVATE $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>) # only headers
 hanse_compile_quickly(hanse_actors)
 
 if(HANSE_TYPE_ID_START)

@@ -16,6 +16,7 @@
 #pragma once
 
 #include "hanse/actors/domain_handle.hpp"
+#include "hanse/actors/durable.hpp"
 #include "hanse/actors/node.hpp"
 #include "hanse/actors/topic_handle.hpp"
 

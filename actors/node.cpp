@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
@@ -105,6 +106,7 @@ void node_core::own(const caf::strong_actor_ptr& actor) const {
 }
 
 void node_core::end_owned() {
+  if (durable) durable->close_all();
   if (handles) handles->close();
   std::unique_lock guard{mutex_};
   const auto all = std::exchange(owned_, {});
@@ -141,14 +143,6 @@ key_pair internal::new_key(const node_core& core) {
   return key_pair::generate(core.services->random());
 }
 
-std::uint8_t engine_context::level_of(const caller_info& who, const identity& domain) const {
-  return core_->level_of(domain, who.node ? who.node : who.id);
-}
-
-const identity& engine_context::node() const noexcept {
-  return core_->services->self;
-}
-
 expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_options options) {
   if (!internal::functions_of(caf::type_id_v<tick_atom>))
     return error{errc::bad_config, "Hanse's type ids are not registered; call hanse::init_global_meta_objects() before "
@@ -173,6 +167,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     HANSE_TRY(auto opened, database::open(std::filesystem::path{options.data_dir} / "node.db"));
     db = std::make_shared<database>(std::move(opened));
   }
+  core->durable = std::make_shared<internal::durable_engines>(db);
   using store_impl = store_actor::stateful_impl<store_shell>;
   core->store = waits_for_disk ? store_actor{system.spawn<store_impl, caf::detached>(db, core->services)}
                                : store_actor{system.spawn<store_impl>(db, core->services)};
@@ -338,32 +333,36 @@ void internal::run_in_background(caf::actor_system& system, std::function<void()
 
 expected<identity> internal::host_engine(const std::shared_ptr<node_core>& shared, const caf::strong_actor_ptr& engine,
                                          const engine_interface& interface, engine_options options, hosting how,
-                                         std::function<caf::strong_actor_ptr()> again) {
+                                         std::function<caf::strong_actor_ptr()> again,
+                                         const std::shared_ptr<durable_engine>& durable) {
   auto& core = *shared;
   if (!options.key) options.key = new_key(core);
   if (options.protocols.empty())
     if (auto parsed = parse_protocol_id(interface.protocol)) options.protocols.push_back(std::move(*parsed));
   const auto id = options.key->identity();
   engine_advert advert{id, core.services->self, 1, options.protocols, options.name};
+  if (durable) advert.protocols.push_back(durable_protocol());
   if (auto fine = check(advert); !fine)
     return error{errc::bad_config, "the engine's advert: " + to_string(fine.error())};
   HANSE_TRY(const auto unsafe, internal::check_types(interface.handlers));
   if (!unsafe.empty()) // the engine may have handlers that only local actors use
     core.services->log(log_level::warning, "types_cannot_travel", {{"engine", options.name}, {"types", unsafe}});
-  engine_entry e{
-      id,
-      options.name,
-      options.type,
-      *options.key,
-      std::move(options.protocols),
-      make_gateway(core, engine, interface.handlers, id, {std::move(options.supervisors), how == hosting::leased}),
-      engine,
-      options.advert_version,
-      std::move(options.serves)};
+  engine_entry e{id,
+                 options.name,
+                 options.type,
+                 *options.key,
+                 std::move(options.protocols),
+                 make_gateway(core, engine, interface.handlers, id,
+                              {std::move(options.supervisors), how == hosting::leased, durable}),
+                 engine,
+                 options.advert_version,
+                 std::move(options.serves)};
   e.is_leased = how == hosting::leased;
   e.reads_call_headers = true;
+  if (durable) durable->describe(e);
   if (again)
-    e.restart = [core = std::weak_ptr{shared}, id, gateway = e.gateway, again = std::move(again)]() -> receiver {
+    e.restart = [core = std::weak_ptr{shared}, id, gateway = e.gateway, again = std::move(again),
+                 durable]() -> receiver {
       const auto alive = core.lock();
       const auto next = alive ? again() : nullptr;
       if (!next) return {};
@@ -371,6 +370,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
       alive->set_local(id, next);
       compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(), caf::make_message(next),
                       nullptr);
+      if (durable) durable->start();
       return next;
     };
   if (how == hosting::waits)
@@ -378,13 +378,19 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);
+  if (durable) durable->start();
   return id;
 }
 
 expected<engine_entry> node::release(const identity& engine, bool moves) {
   auto reason = moves ? error{} : error{errc::engine_down, "stopped"};
+  const auto durable = core_->durable->find(engine);
+  if (durable) HANSE_CHECK(internal::drain(*core_, *durable));
   auto entry = ask<engine_entry>(*core_, core_->router, remove_engine_atom_v, engine, reason);
   if (entry) core_->forget_local(engine, entry->engine.as<caf::strong_actor_ptr>());
+  if (!durable) return entry;
+  durable->close();
+  HANSE_CHECK(internal::drain(*core_, *durable));
   return entry;
 }
 

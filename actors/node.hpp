@@ -18,6 +18,7 @@
 
 #include "hanse/actors/base/service_actors.hpp"
 #include "hanse/actors/domain_options.hpp"
+#include "hanse/actors/engine/event_field.hpp"
 #include "hanse/actors/engine/interface.hpp"
 #include "hanse/actors/node_options.hpp"
 #include "hanse/crypto/keys.hpp"
@@ -31,6 +32,8 @@
 namespace hanse {
 
 // These types are defined in actors/base/node_core.hpp and actors/base/messages.hpp. Include them where you use one.
+class durable_engine;
+class engine_context;
 class node_services;
 struct answer_future;
 struct engine_entry;
@@ -57,6 +60,8 @@ struct engine_options {
   std::uint64_t advert_version = 0;        ///< of an engine that moved here: its last version
   std::vector<identity> serves = {};       ///< domains whose messages it takes
   std::vector<identity> supervisors = {};  ///< engines or nodes that may end it, by `send_exit`, a link or an error
+  std::map<std::string, identity> peers = {};   ///< other engines by name, for engine_context::peers
+  std::uint64_t store_quota_bytes = 1ULL << 30; ///< of a durable engine's keys, values and timers
 };
 
 /// The answer of one member of a group.
@@ -128,12 +133,19 @@ enum class hosting {
 };
 expected<identity> host_engine(const std::shared_ptr<node_core>& core, const caf::strong_actor_ptr& engine,
                                const engine_interface& interface, engine_options options, hosting how,
-                               std::function<caf::strong_actor_ptr()> again = {});
+                               std::function<caf::strong_actor_ptr()> again = {},
+                               const std::shared_ptr<durable_engine>& durable = {});
 template <class Interface, class State, class... Args>
 expected<hosted<Interface>> spawn_engine(const std::shared_ptr<node_core>& core, hosting how, engine_options options,
                                          Args&&... args);
 template <class Interface, class State, class... Args>
-Interface spawn_state(const std::shared_ptr<node_core>& core, const identity& id, Args&&... args);
+Interface spawn_state(const std::shared_ptr<node_core>& core, const engine_options& options, Args&&... args);
+
+// Durable engines are defined in <hanse/actors/durable.hpp>.
+struct durable_parts;
+template <class Interface, class State, class... Args>
+expected<hosted<Interface>> spawn_durable(const std::shared_ptr<node_core>& core, hosting how, std::uint32_t restarts,
+                                          engine_options options, Args... args);
 } // namespace internal
 
 /// The sender of the message that `self` handles now. An actor of this process that is no engine counts as the node
@@ -166,9 +178,24 @@ void when_handled(Self* self, const Handle& receiver, std::function<void(const c
 class engine_context {
 public:
   engine_context(std::shared_ptr<node_core> core, identity self) : core_(std::move(core)), self_(self) {}
+  engine_context(std::shared_ptr<node_core> core, const engine_options& options); ///< they must have a key
 
   const identity& self() const noexcept { return self_; }
   const identity& node() const noexcept;
+
+  /// Other engines by name, as engine_options::peers or the configuration lists them.
+  const std::map<std::string, identity>& peers() const noexcept;
+
+  /// The node's clock, in milliseconds since the Unix epoch. It never goes back, and it is virtual in a simulation.
+  time_ms now_ms() const;
+
+  /// The system's cryptographic randomness. In a simulation, it follows from the seed.
+  random_source& random() const noexcept;
+
+  /// Reports what the engine has done to the node's log (level `info`), metrics and traces:
+  ///   context.event("leader", {{"term", 7}});
+  /// A durable engine reports it when the turn has committed.
+  void event(std::string name, std::vector<event_field> fields = {}) const;
 
   /// The level of a caller's node in a domain of this node, from 0 for the owner to 254. It is 255 if the node is no
   /// member, or is not known (see caller_info).
@@ -204,9 +231,30 @@ public:
   pending<async_domain> domain(caf::local_actor* self, const std::string& name) const;
 
 private:
+  struct profile;
+
   std::shared_ptr<node_core> core_;
   identity self_;
+  std::shared_ptr<const profile> profile_; ///< null if the engine has no name and no peers
 };
+
+namespace internal {
+/// What a durable_context is made from.
+struct durable_parts {
+  engine_context context;
+  std::shared_ptr<durable_engine> engine;
+  std::span<const handler_types> handlers;
+};
+
+/// Whether the constructor of `State` takes this context, and then these arguments.
+template <class Interface, class State, class Context, class... Args>
+inline constexpr bool takes_v =
+    std::is_constructible_v<State, typename Interface::template stateful_impl<State>*, Context, Args...>;
+
+template <class Interface, class State, class... Args>
+inline constexpr bool is_durable_v =
+    !takes_v<Interface, State, engine_context, Args...> && takes_v<Interface, State, durable_parts, Args...>;
+} // namespace internal
 
 /// A running node. It owns its engines, links, domains, topics and content, and stops them in the right order.
 /// Thread-safe. The functions below wait for answers, so actors must not call them, except `remote`, `id` and `system`,
@@ -258,7 +306,7 @@ public:
   expected<node_parts> parts();
 
   /// Spawns `State` as a typed actor and hosts it. Its constructor takes (pointer self, args…), or (pointer self,
-  /// engine_context, args…).
+  /// engine_context, args…). With a durable_context in that place, the engine is durable (durable.hpp).
   template <class Interface, class State, class... Args>
   expected<hosted<Interface>> spawn_engine(engine_options options, Args&&... args) {
     return internal::spawn_engine<Interface, State>(core_, internal::hosting::waits, std::move(options),
@@ -270,16 +318,21 @@ public:
   template <class Interface, class State, class... Args>
   expected<hosted<Interface>> supervise_engine(std::uint32_t restarts, engine_options options, const Args&... args) {
     if (!options.key) options.key = internal::new_key(*core_);
-    auto make = [core = std::weak_ptr{core_}, id = options.key->identity(), restarts, args...]() mutable {
-      const auto alive = core.lock();
-      if (!alive || restarts-- == 0) return caf::strong_actor_ptr{};
-      return caf::actor_cast<caf::strong_actor_ptr>(internal::spawn_state<Interface, State>(alive, id, args...));
-    };
-    auto handle = internal::spawn_state<Interface, State>(core_, options.key->identity(), args...);
-    auto id = internal::host_engine(core_, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
-                                    std::move(options), internal::hosting::waits, std::move(make));
-    if (!id) return id.error();
-    return hosted<Interface>{std::move(handle), *id};
+    if constexpr (internal::is_durable_v<Interface, State, const Args&...>) {
+      return internal::spawn_durable<Interface, State>(core_, internal::hosting::waits, restarts, std::move(options),
+                                                       args...);
+    } else {
+      auto make = [core = std::weak_ptr{core_}, options, restarts, args...]() mutable {
+        const auto alive = core.lock();
+        if (!alive || restarts-- == 0) return caf::strong_actor_ptr{};
+        return caf::actor_cast<caf::strong_actor_ptr>(internal::spawn_state<Interface, State>(alive, options, args...));
+      };
+      auto handle = internal::spawn_state<Interface, State>(core_, options, args...);
+      auto id = internal::host_engine(core_, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
+                                      std::move(options), internal::hosting::waits, std::move(make));
+      if (!id) return id.error();
+      return hosted<Interface>{std::move(handle), *id};
+    }
   }
 
   /// Makes a running typed actor reachable from other nodes. Returns when it is advertised.
@@ -328,7 +381,8 @@ public:
   }
 
   /// Removes an engine from this node. Its actor stops unless the program holds a handle to it. With `moves`, its
-  /// advert stays until the engine's next node advertises it. Errors: `not_found`.
+  /// advert stays until the engine's next node advertises it. A durable engine commits its last turns first, and its
+  /// data stays. Errors: `not_found`.
   expected<engine_entry> release(const identity& engine, bool moves);
 
   /// Sends one message with an encoded body, in the name of `post.message.source` (none: the node).
@@ -361,12 +415,12 @@ private:
 };
 
 template <class Interface, class State, class... Args>
-Interface internal::spawn_state(const std::shared_ptr<node_core>& core, const identity& id, Args&&... args) {
+Interface internal::spawn_state(const std::shared_ptr<node_core>& core, const engine_options& options, Args&&... args) {
   using impl = typename Interface::template stateful_impl<State>;
   caf::strong_actor_ptr engine; // because spawn returns another spelling of the handle's type in CAF 1.1
-  if constexpr (std::is_constructible_v<State, impl*, engine_context, Args&&...>)
+  if constexpr (takes_v<Interface, State, engine_context, Args&&...>)
     engine = caf::actor_cast<caf::strong_actor_ptr>(
-        system_of(*core).template spawn<impl>(engine_context{core, id}, std::forward<Args>(args)...));
+        system_of(*core).template spawn<impl>(engine_context{core, options}, std::forward<Args>(args)...));
   else
     engine = caf::actor_cast<caf::strong_actor_ptr>(system_of(*core).template spawn<impl>(std::forward<Args>(args)...));
   own(*core, engine);
@@ -377,11 +431,15 @@ template <class Interface, class State, class... Args>
 expected<hosted<Interface>> internal::spawn_engine(const std::shared_ptr<node_core>& core, hosting how,
                                                    engine_options options, Args&&... args) {
   if (!options.key) options.key = new_key(*core);
-  auto handle = spawn_state<Interface, State>(core, options.key->identity(), std::forward<Args>(args)...);
-  auto id = host_engine(core, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
-                        std::move(options), how);
-  if (!id) return id.error();
-  return hosted<Interface>{std::move(handle), *id};
+  if constexpr (is_durable_v<Interface, State, Args&&...>) {
+    return spawn_durable<Interface, State>(core, how, UINT32_MAX, std::move(options), std::forward<Args>(args)...);
+  } else {
+    auto handle = spawn_state<Interface, State>(core, options, std::forward<Args>(args)...);
+    auto id = host_engine(core, caf::actor_cast<caf::strong_actor_ptr>(handle), interface_of<Interface>(),
+                          std::move(options), how);
+    if (!id) return id.error();
+    return hosted<Interface>{std::move(handle), *id};
+  }
 }
 
 } // namespace hanse

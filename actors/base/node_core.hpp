@@ -29,6 +29,7 @@ class record_store;
 
 namespace internal {
 class change_signal;
+class durable_engines;
 class handle_table;
 } // namespace internal
 
@@ -63,6 +64,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   router_actor router;
   std::shared_ptr<post_queue> posts;               ///< from engines to the router
   std::shared_ptr<internal::handle_table> handles; ///< of remote actors, and of local ones that other nodes know
+  std::shared_ptr<internal::durable_engines> durable;
   transport_actor transport;
   signed_node_advert advert;
   bool allow_private = false;                       ///< as node_options

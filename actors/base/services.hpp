@@ -89,6 +89,10 @@ public:
   /// Writes a log line. If an event comes too often, only its first lines in each window are written, and the next
   /// window begins with the number of missing lines. Debugging levels have no limit.
   void log(log_level level, std::string_view event, const log_fields& fields = {}) const;
+  /// The same without a limit, for the events of engines.
+  void log_always(log_level level, std::string_view event, const log_fields& fields) const {
+    if (logs(level) && sink_) sink_(level, event, fields);
+  }
   bool logs(log_level level) const noexcept { return level <= level_; }
 
   /// Counts a refusal, and logs it for debugging. `who`: the node, engine or topic that caused it, or none.

@@ -46,8 +46,10 @@ msgpack_reader* reader_of(caf::deserializer& f) noexcept;
 
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write,
                            bytes buffer = {});
+/// `is_stored`: an earlier version of the engine may have written it, without the last optional fields of a struct.
 expected<unit> read_body(byte_view body, std::size_t arguments,
-                         const std::function<bool(caf::deserializer&, std::size_t& read)>& read);
+                         const std::function<bool(caf::deserializer&, std::size_t& read)>& read,
+                         bool is_stored = false);
 
 /// Reads the 33 bytes of an identity, or its text, which people write in JSON.
 bool read_identity(msgpack_reader& in, identity& x);

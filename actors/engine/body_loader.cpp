@@ -42,6 +42,8 @@ public:
     body_.array_exactly(arguments);
   }
 
+  bool is_stored = false; ///< then optional fields may be missing at the end of a struct
+
   msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
 
   /// `complete`: every argument was read.
@@ -99,6 +101,10 @@ public:
   }
   bool begin_field(string_view_type name) override { return enter_field(compat::to_std(name), false); }
   bool begin_field(string_view_type name, bool& is_present) override {
+    if (is_stored && !objects_.back().named && objects_.back().fields == 0) {
+      is_present = false;
+      return true;
+    }
     if (!enter_field(compat::to_std(name), true)) return false;
     is_present = !in().nil();
     return in().good();
@@ -350,8 +356,10 @@ bool internal::read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const
 }
 
 expected<unit> internal::read_body(byte_view body, std::size_t arguments,
-                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read) {
+                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read,
+                                   bool is_stored) {
   body_loader f{body, arguments};
+  f.is_stored = is_stored;
   std::size_t done = 0;
   try {
     const bool complete = f.in().good() && read(f, done);

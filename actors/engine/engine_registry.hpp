@@ -7,6 +7,21 @@ namespace hanse {
 
 inline constexpr std::size_t engine_types_max = 1024;
 
+namespace internal {
+/// Returns a body with the JSON value as its one argument. Error: `bad_config`.
+expected<bytes> body_of_json(std::string_view text);
+} // namespace internal
+
+/// Reads a JSON object into a struct by the names in its `inspect`. A key may be missing if its field has a `.fallback`
+/// or is optional. Error: `bad_config`, which names an unknown or missing key.
+template <class Parameters>
+expected<Parameters> read_parameters(std::string_view json) {
+  HANSE_TRY(const auto body, internal::body_of_json(json));
+  auto read = decode_body<Parameters>(body);
+  if (!read) return error{errc::bad_config, "the parameters " + std::string{json} + ": " + read.error().detail};
+  return std::get<0>(std::move(*read));
+}
+
 /// Maps type names to functions that spawn engines. Not thread-safe during changes.
 class engine_registry {
 public:
@@ -18,16 +33,20 @@ public:
 
   /// Registers `State` under `type`. Its constructor takes (pointer self, engine_context, std::string parameters), or
   /// only the first of these. An optional `static expected<unit> check(const std::string& parameters)` checks them.
+  /// If `State` has a type `parameters`, the constructor takes that instead of the text; see read_parameters.
   template <class Interface, class State>
   expected<unit> add(std::string type) {
     return add(std::move(type),
                [](node& n, engine_options options, const std::string& parameters) -> expected<identity> {
                  if constexpr (requires { State::check(parameters); }) HANSE_CHECK(State::check(parameters));
-                 using impl = typename Interface::template stateful_impl<State>;
-                 if constexpr (std::is_constructible_v<State, impl*, engine_context, std::string>)
+                 if constexpr (takes_typed<Interface, State>) {
+                   HANSE_TRY(auto typed, read_parameters<typename State::parameters>(parameters));
+                   return id_of(n.spawn_engine<Interface, State>(std::move(options), std::move(typed)));
+                 } else if constexpr (takes_text<Interface, State>) {
                    return id_of(n.spawn_engine<Interface, State>(std::move(options), parameters));
-                 else
+                 } else {
                    return id_of(n.spawn_engine<Interface, State>(std::move(options)));
+                 }
                });
   }
 
@@ -39,6 +58,16 @@ public:
   std::vector<std::string> types() const;
 
 private:
+  template <class Interface, class State, class Parameters>
+  static constexpr bool takes = internal::takes_v<Interface, State, engine_context, Parameters> ||
+                                internal::is_durable_v<Interface, State, Parameters>;
+  template <class Interface, class State>
+  static constexpr bool takes_text = takes<Interface, State, std::string>;
+  template <class Interface, class State>
+  static constexpr bool takes_typed = !takes_text<Interface, State> && requires {
+    requires takes<Interface, State, typename State::parameters>;
+  };
+
   template <class Interface>
   static expected<identity> id_of(expected<hosted<Interface>> made) {
     if (!made) return made.error();

@@ -1,5 +1,6 @@
 // Delivers the messages of other nodes to one engine, or to the actors behind the references of a node. See
 // proxies.hpp.
+#include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/actors/engine/held_host.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
@@ -16,6 +17,8 @@ namespace {
 
 using internal::open_request;
 
+constexpr std::size_t numbered_senders_max = 4096; ///< durable senders whose repetitions a gateway recognises
+
 bool is_stream_message(std::string_view types) {
   return types.starts_with("caf::stream_") && types.ends_with("_msg") && types.find(';') == types.npos;
 }
@@ -24,8 +27,8 @@ class engine_gateway final : public compat::proxy {
 public:
   engine_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr engine,
                  std::span<const handler_types> handlers, const identity& id, gateway_options options)
-      : compat::proxy(config), requests(core.handles, core.router, id, ctrl()), core_(core.weak_from_this()),
-        table_(core.handles), handlers_(handlers), id_(id), options_(std::move(options)) {
+      : compat::proxy(config), requests(core.handles, core.router, id, ctrl(), options.durable),
+        core_(core.weak_from_this()), table_(core.handles), handlers_(handlers), id_(id), options_(std::move(options)) {
     replace(std::move(engine));
   }
   ~engine_gateway() override { replace(nullptr); }
@@ -34,12 +37,15 @@ public:
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
     auto& content = what->payload;
-    if (content.match_elements<std::vector<inbound>>())
+    const bool is_queued = options_.durable && durable_engine::current() != options_.durable.get();
+    if (content.match_elements<std::vector<inbound>>() && is_queued)
+      options_.durable->push(std::move(content.get_mutable_as<std::vector<inbound>>(0)));
+    else if (content.match_elements<std::vector<inbound>>())
       take(content.get_mutable_as<std::vector<inbound>>(0), host);
     else if (content.match_elements<caf::strong_actor_ptr>()) // the engine was restarted
       replace(content.get_as<caf::strong_actor_ptr>(0));
     else if (content.match_elements<stop_atom, caf::error>())
-      replace(nullptr);
+      stop();
     else if (content.match_elements<tick_atom>())
       requests.expire(is_for_references() || engine(), host);
     return true;
@@ -82,6 +88,23 @@ private:
     if (!engine) return;
     internal::unlist_engine(engine, id_);
     if (const auto core = core_.lock()) core->forget_local(id_, engine);
+  }
+
+  void stop() {
+    if (options_.durable) options_.durable->close();
+    replace(nullptr);
+  }
+
+  /// Returns the result for a durable sender if the engine must not get its message. A durable engine decides that
+  /// itself.
+  std::optional<errc> screen(const inbound& in, const outbox_position& position) {
+    if (position.number == 0 || !in.delivery || options_.durable) return std::nullopt;
+    if (last_numbers_.size() >= numbered_senders_max && !last_numbers_.contains(in.message.source))
+      last_numbers_.erase(last_numbers_.begin());
+    auto& last = last_numbers_[in.message.source];
+    const auto result = screen_number(in.message.kind, position, last);
+    if (!result) last = position.number;
+    return result;
   }
 
   void take(std::vector<inbound>& messages, compat::host_type* next) {
@@ -156,6 +179,8 @@ private:
     const auto kind = to.header->kind;
     if (!to.receiver && kind != call_kind::probe && kind < call_kind::hold)
       return refuse({errc::engine_down, "the engine has ended"});
+    if (const auto result = screen(in, to.header->position))
+      return requests.report_handled(as_request(), *result, host);
     if (kind == call_kind::barrier) return answer_after_mailbox(to.receiver, as_request(), host);
     if (kind != call_kind::call) {
       const auto done = take_control(to, payload, host);
@@ -273,6 +298,7 @@ private:
   const std::span<const handler_types> handlers_;
   const identity id_;
   const gateway_options options_;
+  std::map<identity, std::uint64_t> last_numbers_; ///< by sender; only the router's thread uses it
   std::mutex mutex_; ///< guards the engine
   caf::strong_actor_ptr engine_;
 };
@@ -289,6 +315,10 @@ caf::strong_actor_ptr make_gateway(const node_core& core, caf::strong_actor_ptr 
 std::size_t open_requests(const caf::strong_actor_ptr& gateway) {
   auto* known = gateway ? dynamic_cast<engine_gateway*>(gateway->get()) : nullptr;
   return known ? known->requests.size() : 0; // an engine in a client counts its own
+}
+
+void internal::forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request) {
+  static_cast<engine_gateway*>(gateway->get())->requests.forget(request.request_id().integer_value());
 }
 
 void internal::answer_through(const caf::weak_actor_ptr& gateway, caf::mailbox_element& response,

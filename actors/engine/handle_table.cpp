@@ -1,6 +1,7 @@
 // See internal/handle_table.hpp.
 #include "hanse/actors/engine/internal/handle_table.hpp"
 
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
@@ -46,10 +47,13 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
                                                         const identity& source, const remote_options& options,
                                                         const identity& peer) {
   const bool is_plain = options == remote_options{};
-  if (address.ref && address.at == services_->self)
-    if (auto own = actor_of(address.ref)) return own;
-  if (const auto core = core_.lock(); core && is_plain && !address.ref)
-    if (auto own = core->local(address.at)) return own;
+  if (const auto core = core_.lock()) {
+    caf::strong_actor_ptr own;
+    if (address.ref && address.at == services_->self) own = actor_of(address.ref);
+    if (is_plain && !address.ref) own = core->local(address.at);
+    // What a durable engine sends or answers must wait for its commit, so it never takes the direct way.
+    if (own && !core->durable->find(source) && !core->durable->find(address.at)) return own;
+  }
   caf::strong_actor_ptr handle;
   {
     const std::lock_guard guard{mutex_};

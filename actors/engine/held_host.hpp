@@ -40,6 +40,9 @@ public:
     woken_.push_back(job);
   }
 #endif
+  void wake(caf::resumable* job) {
+    woken_.push_back(job);
+  }
   held_host(const held_host&) = delete;
   held_host& operator=(const held_host&) = delete;
 

@@ -13,6 +13,7 @@ inline constexpr std::size_t kept_requests_max = 1024;   ///< per caller, kept f
 struct gateway_options {
   std::vector<identity> supervisors = {}; ///< as in engine_options
   bool is_leased = false;                 ///< as in engine_entry
+  std::shared_ptr<durable_engine> durable = {}; ///< if set, it queues the messages, and passes each back in its turn
 };
 
 /// Makes a gateway_actor, which takes messages from other nodes for a local engine, and returns its answers. The
@@ -37,6 +38,9 @@ expected<unit> start_handles(node_core& core);
 /// Calls `done` when a local actor has handled the messages that it has now, or has ended before.
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
                    compat::host_type* host);
+
+/// Closes a request that came through `gateway` without an answer, because its turn is undone.
+void forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request);
 
 /// An actor has answered a request that came through `gateway`.
 void answer_through(const caf::weak_actor_ptr& gateway, caf::mailbox_element& response, compat::host_type* host);

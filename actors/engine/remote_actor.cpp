@@ -1,6 +1,7 @@
 // See internal/remote_actor.hpp.
 #include "hanse/actors/engine/internal/remote_actor.hpp"
 
+#include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
@@ -154,6 +155,10 @@ void remote_actor::when_handled(caf::strong_actor_ptr sender, std::function<void
 // --- sending ---
 
 bool remote_actor::send(outgoing message, compat::host_type* host) {
+  if (auto* turn = durable_engine::current()) {
+    send_in_turn(*turn, std::move(message));
+    return true;
+  }
   if (!where.at) {
     // The error of a one-way message has nowhere to go.
     if (message.kind == call_kind::call && !message.content.match_elements<caf::error>())
@@ -178,6 +183,20 @@ bool remote_actor::send(outgoing message, compat::host_type* host) {
   return transmit(std::move(message), host);
 }
 
+/// A reliable call becomes part of the turn's commit. Anything else is sent after it.
+void remote_actor::send_in_turn(durable_engine& turn, outgoing message) {
+  if (!options_.reliable || message.kind != call_kind::call || !where.at)
+    return turn.defer([this, alive = caf::strong_actor_ptr{ctrl()},
+                       held = std::make_shared<outgoing>(std::move(message))] { send(std::move(*held), nullptr); });
+  handle_scope scope{*table_, source_};
+  auto arguments = hanse::encode_message(message.content);
+  if (!arguments) return turn.spoil(arguments.error());
+  const auto& how = plan_for(message);
+  if (how.handler && !where.ref) name_if_ambiguous(*arguments, *how.handler, how.by->interface.handlers);
+  message.content = {};
+  post_whole(std::move(message), how, *arguments, nullptr);
+}
+
 bool remote_actor::transmit(outgoing message, compat::host_type* host) {
   if (has_ended_ && (message.request || message.done)) {
     fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
@@ -188,7 +207,7 @@ bool remote_actor::transmit(outgoing message, compat::host_type* host) {
   scope.knows_references = reader_ != reader_kind::without_headers;
   thread_local bytes buffer;
   expected<bytes> arguments = bytes{};
-  if (message.kind == call_kind::call) arguments = encode_message(message.content, std::exchange(buffer, {}));
+  if (message.kind == call_kind::call) arguments = hanse::encode_message(message.content, std::exchange(buffer, {}));
   if (message.kind == call_kind::exit) arguments = encode_error(message.content.get_as<caf::error>(0));
   if (!arguments) {
     fail(std::move(message), to_caf(arguments.error()), host);
@@ -306,6 +325,10 @@ bool remote_actor::post_whole(outgoing message, const plan& how, byte_view argum
     p.reply_to = caf::strong_actor_ptr{ctrl()};
     pending_.emplace(p.token, pending{std::move(message), how.by, how.handler});
   }
+  if (auto* turn = durable_engine::current()) {
+    turn->send(std::move(p));
+    return true;
+  }
   const auto token = p.token;
   if (table_->posts().add(std::move(p), host)) return true;
   settle(failed(token, fault_of({errc::cancelled, "the node has stopped"})), host);
@@ -379,9 +402,9 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
     HANSE_TRY(large, table_->pieces.take(header.transfer));
     results = large;
   }
-  if (request.handler && !header.types) return decode_message(request.handler->results, results);
+  if (request.handler && !header.types) return hanse::decode_message(request.handler->results, results);
   HANSE_TRY(const auto types, types_named(header.types.value_or("")));
-  return decode_message(types, results);
+  return hanse::decode_message(types, results);
 }
 
 /// An unexpected error ends a CAF actor. So the sender of a one-way message gets it only if it has asked for that, or

@@ -1,6 +1,7 @@
 // See internal/request_book.hpp.
 #include "hanse/actors/engine/internal/request_book.hpp"
 
+#include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
@@ -26,6 +27,15 @@ post answer_lost_post(const identity& self, const envelope& request, const error
   return fault_post(self, request, fault_of(lost));
 }
 
+void send_answer(handle_table& table, durable_engine* durable, post p, compat::host_type* host) {
+  if (!durable)
+    table.posts().add(std::move(p), host);
+  else if (durable == durable_engine::current())
+    durable->send(std::move(p));
+  else
+    durable->send_between_turns(std::move(p));
+}
+
 } // namespace
 
 std::uint64_t request_book::open(open_request r) {
@@ -36,6 +46,11 @@ std::uint64_t request_book::open(open_request r) {
   open_.emplace_hint(open_.end(), number, std::move(r));
   if (!std::exchange(is_ticking_, true)) tick_later();
   return number;
+}
+
+void request_book::forget(std::uint64_t number) {
+  const std::lock_guard guard{mutex_};
+  open_.erase(number);
 }
 
 std::size_t request_book::size() {
@@ -66,48 +81,56 @@ void request_book::finish(const open_request& r, const caf::message& content, co
 
 void request_book::fail(const open_request& r, const error& why, compat::host_type* host) {
   const bool is_ask = r.message.kind == message_kind::ask;
-  if (is_ask) table_->posts().add(fault_post(self_, r.message, fault_of(why)), host);
+  if (is_ask) send_answer(*table_, durable_.get(), fault_post(self_, r.message, fault_of(why)), host);
   report_handled(r, is_ask ? errc::none : why.code, host); // the caller of a request gets the error in the answer
 }
 
 void request_book::reply(const open_request& r, const caf::message& content, compat::host_type* host) {
-  auto& posts = table_->posts();
+  const auto send = [&](post p) { send_answer(*table_, durable_.get(), std::move(p), host); };
   handle_scope scope{*table_, self_};
   scope.knows_references = r.has_header;
   if (content.match_elements<caf::error>()) {
     const auto& why = content.get_as<caf::error>(0);
     if (!why) return reply(r, {}, host);
-    if (!r.has_header || fits_fault(why)) return void(posts.add(fault_post(self_, r.message, from_caf(why)), host));
+    if (!r.has_header || fits_fault(why)) return send(fault_post(self_, r.message, from_caf(why)));
     auto body = encode(call_header{.kind = call_kind::failure});
     append(body, encode_error(why));
-    return void(posts.add(answer_post(self_, r.message, message_kind::reply, std::move(body)), host));
+    return send(answer_post(self_, r.message, message_kind::reply, std::move(body)));
   }
-  auto results = encode_message(content);
-  if (!results) return void(posts.add(answer_lost_post(self_, r.message, results.error()), host));
+  auto results = hanse::encode_message(content);
+  if (!results) return send(answer_lost_post(self_, r.message, results.error()));
   call_header header;
   if (r.wants_types) header.types = names_of(content.types(), ";");
   auto body = r.wants_types ? encode(header) : bytes{};
   if (body.size() + results->size() <= body_size_max) {
     if (r.wants_types) append(body, *results);
-    posts.add(answer_post(self_, r.message, message_kind::reply, std::move(r.wants_types ? body : *results)), host);
+    send(answer_post(self_, r.message, message_kind::reply, std::move(r.wants_types ? body : *results)));
   } else if (!r.has_header) {
     const error why{errc::too_long, "it has " + std::to_string(results->size()) + " bytes, and this caller takes " +
                                         std::to_string(body_size_max)};
-    posts.add(answer_lost_post(self_, r.message, why), host);
+    send(answer_lost_post(self_, r.message, why));
   } else {
-    auto proceed = [table = table_, self = self_, request = r.message, header](const expected<reference>& transfer,
-                                                                               compat::host_type* later) mutable {
+    auto proceed = [table = table_, durable = durable_, self = self_, request = r.message,
+                    header](const expected<reference>& transfer, compat::host_type* later) mutable {
       if (transfer) header.transfer = *transfer;
-      table->posts().add(transfer ? answer_post(self, request, message_kind::reply, encode(header))
-                                  : answer_lost_post(self, request, transfer.error()),
-                         later);
+      send_answer(*table, durable.get(),
+                  transfer ? answer_post(self, request, message_kind::reply, encode(header))
+                           : answer_lost_post(self, request, transfer.error()),
+                  later);
     };
-    send_in_pieces(*table_, reply_to(self_, r.message, {}).message, std::move(*results), std::move(proceed), host);
+    auto begin = [table = table_, like = reply_to(self_, r.message, {}).message, arguments = std::move(*results),
+                  proceed = std::move(proceed)]() mutable {
+      send_in_pieces(*table, like, std::move(arguments), std::move(proceed), nullptr);
+    };
+    if (auto* turn = durable_engine::current()) return turn->defer(std::move(begin));
+    begin();
   }
 }
 
 void request_book::report_handled(const open_request& r, errc result, compat::host_type* host) {
-  if (r.delivery)
+  if (r.delivery && durable_)
+    durable_->set_result(*r.delivery, result);
+  else if (r.delivery)
     compat::deliver(router_, nullptr, caf::make_message_id(),
                     caf::make_message(std::vector<handled>{handled{*r.delivery, result}}), host);
 }

@@ -1,4 +1,5 @@
 // Creates, joins and opens domains, for a node and for an engine's context.
+#include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 
 #include <algorithm>
@@ -9,6 +10,8 @@ namespace internal {
 
 void begin_operation(const std::shared_ptr<part_owner>& parts, std::function<void(const error&)> fail,
                      std::function<void(const operation&)> step) {
+  if (auto* turn = durable_engine::current()) // it must not act before the turn has committed
+    return turn->defer([parts, fail = std::move(fail), step = std::move(step)] { begin_operation(parts, fail, step); });
   const auto explain = [parts, fail = std::move(fail)](const error& why) {
     fail(parts->has_stopped() ? error{errc::cancelled, "the node has stopped"} : why);
   };

@@ -1,4 +1,5 @@
 // The operations of a topic's handle.
+#include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 
@@ -76,7 +77,10 @@ template <class Mode>
 auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<unit> {
   topic_publication event{id(), {}, body ? shared_bytes{std::move(*body)} : shared_bytes{}};
   if constexpr (std::is_same_v<Mode, non_blocking>) event.source = caller_of(mode_.self.lock(), mode_.self.lock()).id;
-  const auto refusal = body ? error{} : body.error();
+  const auto refusal = body ? state_->refusal : body.error();
+  if constexpr (std::is_same_v<Mode, non_blocking>)
+    if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none)
+      return publish_in_turn(*turn, state_->parts->core(), mode_.self.lock(), id(), event.body);
   return perform_on_topic<unit>(
       mode_, state_, [topic = state_, event, refusal](const operation& op, const finish<unit>& done) {
         if (refusal.code != errc::none) return op.fail(refusal);
@@ -99,12 +103,15 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
     request.on_gap = [subscriber, on_gap = std::move(options.on_gap)](std::uint64_t missed) {
       run_in(subscriber, [on_gap, missed] { on_gap(missed); });
     };
+  std::function<void()> forget;
+  if (auto* turn = durable_engine::current(); turn && subscriber && state_->refusal.code == errc::none)
+    forget = subscribe_in_turn(*turn, state_->parts->core(), subscriber, request);
   return perform_on_topic<subscription>(
       mode_, state_, [=](const operation& op, const finish<subscription>& done) mutable {
         if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
-        request.listener = make_event_gateway(op.core(), subscriber, handlers);
+        if (!request.listener) request.listener = make_event_gateway(op.core(), subscriber, handlers);
         op.ask<std::uint64_t>(op.actors().topics, std::tuple{add_subscriber_atom_v, request},
-                              [op, subscriber, done, topic = request.topic](auto token) {
+                              [op, subscriber, done, forget, topic = request.topic](auto token) {
                                 const subscription made{[topics = op.actors().topics, token] {
                                   compat::anon_send(topics, remove_subscriber_atom_v, token);
                                 }};
@@ -114,7 +121,12 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
                                   made.cancel();
                                   op.fail(why);
                                 };
-                                await_joined(joining, topic, [done, made] { done(made); });
+                                await_joined(joining, topic, [done, made, forget] {
+                                  done(!forget ? made : subscription{[made, forget] {
+                                    made.cancel();
+                                    forget();
+                                  }});
+                                });
                               });
       });
 }

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/node_observer.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 
 namespace hanse {
@@ -17,6 +18,7 @@ Actor actor_of(const receiver& r) {
 void follow(const router_actor& router, const identity& id, const caf::strong_actor_ptr& engine,
             const std::function<receiver()>& restart) {
   compat::on_termination(engine, [router, id, restart](const caf::error& why) {
+    if (internal::is_closed_reason(why)) return;
     if (restart && why == caf::sec::runtime_error) // CAF's reason after an exception
       if (const auto next = restart()) return follow(router, id, next.as<caf::strong_actor_ptr>(), restart);
     const auto reason = why ? ": " + to_string(why) : std::string{};

@@ -1,9 +1,11 @@
-// Durable key-value tables in one SQLite file. Not thread-safe: store_shell owns it.
+// Durable key-value tables in one SQLite file. One connection writes, and another one reads meanwhile.
 #pragma once
 
 #include "hanse/actors/base/messages.hpp"
 #include "hanse/actors/store/record_store.hpp"
 #include "hanse/actors/store/sqlite_file.hpp"
+
+#include <mutex>
 
 namespace hanse {
 
@@ -15,15 +17,21 @@ public:
   /// Writes all records in one transaction; durable when it returns. Error: `io_error`.
   expected<unit> write(const std::vector<record>& records) override;
 
-  expected<unit> copy_to(const std::string& path) override { return file_.copy_to(path); }
+  expected<unit> copy_to(const std::string& path) override;
 
   /// All records of a table, ascending by key. Error: `io_error`.
   expected<std::vector<record>> load(std::string_view table) override;
 
+  expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to, std::size_t limit) override;
+
 private:
-  explicit database(sqlite_file file) : file_(std::move(file)) {}
+  struct reader;
+
+  database(sqlite_file file, std::shared_ptr<reader> r) : file_(std::move(file)), reader_(std::move(r)) {}
+  std::unique_lock<std::mutex> lock_if_shared();
 
   sqlite_file file_;
+  std::shared_ptr<reader> reader_;
 };
 
 } // namespace hanse

@@ -5,7 +5,7 @@
 
 namespace hanse {
 
-/// Not thread-safe: store_shell owns it. Errors: `io_error`.
+/// Not thread-safe, except for `scan`: store_shell owns it. Errors: `io_error`.
 class record_store {
 public:
   virtual ~record_store() = default;
@@ -15,6 +15,11 @@ public:
 
   /// Returns all records of a table, ascending by key.
   virtual expected<std::vector<record>> load(std::string_view table) = 0;
+
+  /// Returns at most `limit` committed records with `from` <= key < `to`, ascending. Any thread may call it, and it
+  /// does not wait for a write.
+  virtual expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to,
+                                             std::size_t limit) = 0;
 
   /// Writes everything to a new file that database::open can read.
   virtual expected<unit> copy_to(const std::string& path) = 0;

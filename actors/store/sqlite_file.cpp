@@ -47,6 +47,7 @@ expected<int> sqlite_file::read_number(const char* pragma) {
 
 expected<sqlite_file> sqlite_file::open(const std::filesystem::path& path, const sqlite_format& format,
                                         const char* vfs) {
+  if (!vfs && format.has_readers) vfs = "unix-excl"; // locks the file for the process, not for the connection
   sqlite3* raw = nullptr;
   const auto status =
       sqlite3_open_v2(path.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, vfs);
@@ -62,7 +63,7 @@ expected<sqlite_file> sqlite_file::open(const std::filesystem::path& path, const
 /// Returns 0 for a new file. Writes nothing, so that a file that is refused stays as it is.
 expected<int> sqlite_file::read_version(const sqlite_format& format) {
   sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
-  HANSE_CHECK(execute("PRAGMA locking_mode=EXCLUSIVE"));
+  if (!format.has_readers) HANSE_CHECK(execute("PRAGMA locking_mode=EXCLUSIVE"));
   HANSE_TRY(const auto version, read_number("PRAGMA user_version"));
   HANSE_TRY(const auto application, read_number("PRAGMA application_id"));
   if (version != 0 && application != format.application_id) return error{errc::io_error, "another kind of database"};

@@ -28,6 +28,7 @@ struct sqlite_format {
   const char* schema = "";                       ///< run once, in a transaction
   std::vector<const char*> statements;           ///< named by their index
   std::vector<sqlite_migration> migrations = {}; ///< oldest first; all that a file needs run in one transaction
+  bool has_readers = false;                      ///< this process may open it several times
 };
 
 /// After the first I/O error, every call returns that error, because it is unknown which data is durable.

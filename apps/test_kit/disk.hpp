@@ -18,7 +18,7 @@ class disk final : public record_store {
 public:
   expected<unit> write(const std::vector<record>& records) override;
   expected<std::vector<record>> load(std::string_view table) override;
-  expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to, std::size_t limit);
+  expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to, std::size_t limit) override;
   expected<unit> copy_to(const std::string& path) override;
 
   std::map<std::string, std::map<bytes, bytes>, std::less<>> tables;

@@ -39,6 +39,7 @@ in_stream* reliable_receiver::open(const stream_key& key, std::uint64_t epoch, c
   s.from = from;
   s.serial = ++serials_;
   s.epoch = epoch;
+  s.has_durable_engine = durable_engines_.contains(key.destination);
   by_destination_[key.destination].insert(key.source);
   stats_.streams_in = streams_.size();
   return &s;
@@ -229,10 +230,14 @@ bool reliable_receiver::step(in_stream& s, envelope& m, time_ms now, unicast_eff
 
 void reliable_receiver::release(in_stream& s, envelope m, time_ms now, unicast_effects& out) {
   pasts_.absorb(m.destination, m.stream->deps, now);
-  s.set_state(s.next, in_state::marking);
+  s.set_state(s.next, s.has_durable_engine ? in_state::delivered : in_state::marking);
   s.cost(s.next) = open_.take(s.from.node, open_cost(m), s.from.established) ? open_cost(m) : 0;
   ++s.next;
   ++stats_.open;
+  if (s.has_durable_engine) {
+    ++stats_.delivered;
+    return out.push_back(unicast_deliver{std::move(m)});
+  }
   make_dirty(s, now);
   releasing_.push_back(std::move(m));
   if (releasing_.size() >= config_.batch_max) close_commit(out);

@@ -12,6 +12,7 @@ void reliable_receiver::retain(in_stream& s, time_ms expires_ms, time_ms now) {
 }
 
 void reliable_receiver::make_dirty(in_stream& s, time_ms now) {
+  if (s.has_durable_engine) return;
   if (!s.dirty_queued) {
     s.dirty_queued = true;
     dirty_.push_back(s.key);
@@ -92,12 +93,43 @@ void reliable_receiver::close(const in_stream& s, std::uint8_t cost) {
   if (cost != 0) open_.give_back(s.from.node, cost);
 }
 
+/// Forgets a stream at once, without an outcome for the messages that its engine has not handled.
+void reliable_receiver::abandon(in_stream& s, time_ms now, unicast_effects& out) {
+  drop_pending(s, UINT64_MAX, errc::engine_down, out);
+  for (auto seq = s.settled + 1; seq < s.next; ++seq)
+    if (s.state(seq) != in_state::settled) close(s, s.cost(seq));
+  for (const auto& [message, cost] : s.old_open) close(s, cost);
+  forget(s, now);
+}
+
+void reliable_receiver::host_durable(const identity& engine, const std::vector<key_value_write>& streams, time_ms now,
+                                     unicast_effects& out) {
+  durable_engines_.insert(engine);
+  for (const auto& [key, value] : streams) {
+    const auto stream = decode_record_key(key);
+    auto* known = stream ? find(*stream) : nullptr;
+    if (known) abandon(*known, now, out);
+    (void)restore(key, *value); // if there is no room, the engine recognises repetitions itself
+  }
+  if (const auto sources = by_destination_.find(engine); sources != by_destination_.end())
+    for (const auto& source : sources->second) find({source, engine})->has_durable_engine = true;
+  run_ready(now, out);
+}
+
+void reliable_receiver::release_durable(const identity& engine, time_ms now, unicast_effects& out) {
+  for (auto it = by_destination_.find(engine); it != by_destination_.end(); it = by_destination_.find(engine))
+    abandon(*find({*it->second.begin(), engine}), now, out);
+  run_ready(now, out);
+}
+
 void reliable_receiver::engine_removed(const identity& engine, time_ms now, unicast_effects& out) {
+  durable_engines_.erase(engine);
   const auto it = by_destination_.find(engine);
   if (it == by_destination_.end()) return;
   std::set<identity> senders;
   for (const auto& source : it->second) {
     auto& s = *find({source, engine});
+    s.has_durable_engine = false;
     senders.insert(s.from.node);
     drop_pending(s, UINT64_MAX, errc::engine_down, out);
     stop_waiting(s);
@@ -131,6 +163,7 @@ bool reliable_receiver::is_delivered(const causal_dep& dep) const {
   const auto it = streams_.find({dep.source, dep.destination});
   if (it == streams_.end()) return false;
   const auto& s = it->second;
+  if (s.has_durable_engine) return s.epoch > dep.epoch || (s.epoch == dep.epoch && s.settled >= dep.seq);
   return s.durable_epoch > dep.epoch || (s.durable_epoch == dep.epoch && s.durable_next > dep.seq);
 }
 

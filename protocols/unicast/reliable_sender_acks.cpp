@@ -247,12 +247,12 @@ std::vector<out_stream*> reliable_sender::streams_to(const identity& destination
   return list;
 }
 
-void reliable_sender::reachable(const identity& destination, time_ms now, unicast_effects& out) {
+void reliable_sender::reachable(const identity& destination, time_ms now, unicast_effects& out, bool has_moved) {
   for (auto* s : streams_to(destination)) {
     bool was_held = false; // a destination that has restarted holds nothing any more
     for (auto& m : s->messages)
       if (m.state == out_state::held) m.state = out_state::in_flight, was_held = true;
-    if (s->rtt.backoff == 0 && !was_held) continue; // acks are arriving
+    if (s->rtt.backoff == 0 && !was_held && !has_moved) continue; // acks are arriving
     s->rtt.backoff = 0;
     if (s->skip_due) send_skip(*s, now, out);
     for (auto seq = s->base; seq < s->next_tx; ++seq)

@@ -41,6 +41,19 @@ void reliable_unicast::destination_moved(const identity& destination, time_ms no
   impl_->sender.moved(destination, now, out);
 }
 
+void reliable_unicast::durable_destination_moved(const identity& destination, time_ms now, unicast_effects& out) {
+  impl_->sender.reachable(destination, now, out, true);
+}
+
+void reliable_unicast::host_durable(const identity& engine, const std::vector<key_value_write>& streams, time_ms now,
+                                    unicast_effects& out) {
+  impl_->receiver.host_durable(engine, streams, now, out);
+}
+
+void reliable_unicast::release_durable(const identity& engine, time_ms now, unicast_effects& out) {
+  impl_->receiver.release_durable(engine, now, out);
+}
+
 bool reliable_unicast::is_under_way(const envelope& m) const {
   return impl_->sender.find({m.source, m.destination}, m.id) != nullptr;
 }

@@ -29,6 +29,10 @@
 // If a destination engine moves to another node (`destination_moved`), the new node has no marks. Messages that were
 // transmitted but not acknowledged become `in_doubt`. Those that were never transmitted go to the new node in the same
 // stream.
+//
+// A *durable* engine (`host_durable`) commits the marks of its messages itself, together with their effects, and takes
+// them along when it moves. So its messages are delivered without a commit, are delivered again unless they were
+// handled, and are never in doubt.
 #pragma once
 
 #include "hanse/crypto/random.hpp"
@@ -165,6 +169,9 @@ public:
   /// The engine `destination` has moved to another node. The top of this file says what becomes of its messages.
   void destination_moved(const identity& destination, time_ms now, unicast_effects& out);
 
+  /// The same for a durable engine: all messages without an outcome go to its new node.
+  void durable_destination_moved(const identity& destination, time_ms now, unicast_effects& out);
+
   /// Whether a message that was sent has no outcome yet. If it has one, a copy need not be sent any more.
   bool is_under_way(const envelope& message) const;
 
@@ -174,6 +181,15 @@ public:
                unicast_effects& out);
 
   // --- as receiver ---
+
+  /// A durable engine runs here from now on. `streams` are its marks, in the form of table `unicast_table`. Call
+  /// `handled` for its messages only when their marks are durable.
+  void host_durable(const identity& engine, const std::vector<key_value_write>& streams, time_ms now,
+                    unicast_effects& out);
+
+  /// A durable engine moves away. Its streams are forgotten, so that their senders repeat what has no outcome. Call
+  /// `engine_removed` next.
+  void release_durable(const identity& engine, time_ms now, unicast_effects& out);
 
   /// Accepts a message for an engine on this node. A duplicate is a success. Errors, with nothing held, and no ack due
   /// unless stated: `bad_value` (no stream position, seq 0, or a dep on its own stream), `replayed` (an older epoch;

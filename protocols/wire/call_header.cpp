@@ -32,7 +32,7 @@ bytes encode(const call_header& h) {
   bytes prefix(call_prefix_size);
   std::ranges::copy(call_magic, prefix.begin());
   auto out = msgpack_writer::appending_to(std::move(prefix));
-  out.array(call_field_count);
+  out.array(call_field_count + (h.position.number != 0 ? 2 : 0));
   out.unsigned_integer(static_cast<std::uint8_t>(h.kind));
   write_reference(out, h.target);
   if (h.sender && h.sender->at)
@@ -46,6 +46,10 @@ bytes encode(const call_header& h) {
   else
     out.nil();
   write_reference(out, h.transfer);
+  if (h.position.number != 0) {
+    out.unsigned_integer(h.position.number);
+    out.unsigned_integer(h.position.previous);
+  }
   auto body = std::move(out).take();
   const auto size = body.size() - call_prefix_size;
   body[call_magic.size()] = static_cast<std::byte>(size >> 8);
@@ -70,9 +74,17 @@ expected<call_header> decode_call_header(byte_view header) {
   h.handler = in.unsigned_integer();
   if (!in.nil()) h.types = std::string{in.text(call_types_size_max)};
   h.transfer = read_reference(in);
-  for (auto i = call_field_count; i < count; ++i) (void)in.raw();
+  const bool has_position = count >= call_field_count + 2;
+  if (has_position) h.position = {in.unsigned_integer(wire_number_max), in.unsigned_integer(wire_number_max)};
+  for (auto i = call_field_count + (has_position ? 2 : 0); i < count; ++i) (void)in.raw();
   HANSE_CHECK(in.finish());
   return h;
+}
+
+std::optional<errc> screen_number(message_kind kind, const outbox_position& position, std::uint64_t last) {
+  if (position.number <= last) return kind == message_kind::ask ? errc::replayed : errc::none;
+  if (position.previous > last) return errc::queue_full;
+  return std::nullopt;
 }
 
 call_parts split_call(byte_view body) {

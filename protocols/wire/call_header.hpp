@@ -46,6 +46,17 @@ enum class call_kind : std::uint8_t {
   piece = 10,  ///< an offset, and that part of the message `transfer`
 };
 
+/// Where a reliable message stands among those that a durable engine has sent. It stays when the message is repeated.
+struct outbox_position {
+  std::uint64_t number = 0;   ///< rises from message to message; 0: the sender is not durable
+  std::uint64_t previous = 0; ///< of the message before it to the same destination, if that has no outcome yet
+};
+
+/// Returns none if a receiver whose last number from this sender is `last` shall handle the message. Otherwise, returns
+/// the result for its sender: `none` or `replayed` for a repeated tell or ask, `queue_full` if one is missing before
+/// it.
+std::optional<errc> screen_number(message_kind kind, const outbox_position& position, std::uint64_t last);
+
 struct call_header {
   call_kind kind = call_kind::call;
   reference target = {};                    ///< the receiving actor, unless it is the engine of the envelope
@@ -53,6 +64,7 @@ struct call_header {
   std::uint64_t handler = 0;                ///< a hash of the names of the argument types; 0: none
   std::optional<std::string> types = {};    ///< these names themselves, separated by semicolons
   reference transfer = {};                  ///< the arguments came before, in pieces with this name
+  outbox_position position = {};
 };
 
 /// Returns the beginning of a body with this header. The caller appends the arguments.

@@ -493,6 +493,7 @@ std::vector<engine_info> directory::engines() const {
     const bool is_local = local_.contains(a.engine);
     const bool is_present = !a.protocols.empty() && (is_local || connected_.contains(a.node));
     result.push_back({a.engine, a.name, {}, a.node, is_local, a.protocols, a.version, is_present});
+    std::erase_if(result.back().protocols, [](const auto& p) { return p.name == durable_protocol().name; });
   }
   return result;
 }

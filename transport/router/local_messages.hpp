@@ -144,6 +144,7 @@ struct inbound {
   channel_ptr channel = {}; ///< for services: the link to `peer` when the message is delivered
   bool skip_replay_check = false; ///< it came in a bundle, which has passed the checks of time and replay
   std::size_t count = 1;          ///< above 1: a burst (protocols/wire/burst.hpp), which services never get
+  account sender_node = {};       ///< of a reliable message to a durable engine: the node that is charged for its mark
 };
 
 /// The engine has handled (or refused) a reliable delivery.
@@ -166,6 +167,14 @@ struct engine_entry {
   std::function<receiver()> restart = {}; ///< restarts it after an exception; none: it has failed too often
   bool is_leased = false;                 ///< hosted only for as long as other nodes hold its handle (watch_table.hpp)
   bool reads_call_headers = false;        ///< otherwise the router removes them (protocols/wire/call_header.hpp)
+  bool is_durable = false;                ///< it commits the marks of its reliable messages itself
+  std::vector<key_value_write> streams = {}; ///< these marks, for reliable_unicast::host_durable
 };
+
+/// The last protocol in the advert of a durable engine. Senders repeat their messages to it across its moves.
+inline const protocol_id& durable_protocol() {
+  static const protocol_id p{"hanse.durable", 1, 0};
+  return p;
+}
 
 } // namespace hanse

@@ -82,7 +82,10 @@ router_effects router::finish() {
 /// When something has changed, looks again at messages without a route and at watches without a node.
 void router::follow_directory() {
   for (const auto& moved : directory_.take_moves()) {
-    run<unicast_effects>([&](auto& fx) { unicast_.destination_moved(moved.engine, scope_.now(), fx); });
+    run<unicast_effects>([&](auto& fx) {
+      if (is_durable(moved.engine)) return unicast_.durable_destination_moved(moved.engine, scope_.now(), fx);
+      unicast_.destination_moved(moved.engine, scope_.now(), fx);
+    });
     if (watches_.is_watched(moved.engine)) watch_at(moved.engine, moved.to);
   }
   if (!directory_.take_change()) return;
@@ -280,7 +283,12 @@ void router::add_engine(engine_entry e) {
   const auto* known = directory_.adverts().engine(id);
   const auto last = std::max(e.advert_version, known ? known->value.version : 0);
   e.advert_version = last_.advert_version = next_advert_version(std::max(last, last_.advert_version), scope_.now());
-  directory_.add_own(sign(engine_advert{id, scope_.self, e.advert_version, e.protocols, e.name}, *e.key));
+  engine_advert advert{id, scope_.self, e.advert_version, e.protocols, e.name};
+  if (e.is_durable) {
+    advert.protocols.push_back(durable_protocol());
+    run<unicast_effects>([&](auto& fx) { unicast_.host_durable(id, std::exchange(e.streams, {}), scope_.now(), fx); });
+  }
+  directory_.add_own(sign(advert, *e.key));
   if (e.is_leased) watches_.lease(id, scope_.now());
   engines_.add(std::move(e));
   watches_.hosted(id);
@@ -304,6 +312,10 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
   if (!engines_.contains(engine)) return error{errc::not_found, "no such engine on this node"};
   // This needs the engine, which is removed below. Messages that it has not finished are in doubt.
   run<unicast_effects>([&](auto& fx) {
+    if (engines_.find(engine)->is_durable && reason.code == errc::none) {
+      unicast_.flush(scope_.now(), fx);
+      unicast_.release_durable(engine, scope_.now(), fx);
+    }
     unicast_.engine_removed(engine, scope_.now(), fx);
     unicast_.flush(scope_.now(), fx);
   });

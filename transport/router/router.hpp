@@ -181,6 +181,7 @@ private:
                     const transport_preferences& transport = {});
   void tell_monitor(const identity& node, monitor_message m);
   bool reads_call_headers(const identity& node) const;
+  bool is_durable(const identity& engine) const;
   const key_pair* key_of(const identity& source) const;
 
   // router_receive.cpp

@@ -150,6 +150,10 @@ void router::to_engine(inbound in) {
   if (!engine->reads_call_headers || m.protocol.name != actors_protocol().name)
     if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
       return refuse_it(spoken.error(), spoken.code());
+  if (engine->is_durable && in.delivery) {
+    const auto host = directory_.host_of(m.source);
+    in.sender_node = directory_.account_of(host ? host : m.source);
+  }
   if (m.kind == message_kind::ask && m.in_reply_to != 0 && target == m.destination)
     return to_engine_once(std::move(in));
   scope_.trace(m, "deliver");
@@ -162,6 +166,11 @@ void router::to_engine_once(inbound in) {
   const auto& m = in.message;
   auto known = idempotent_.take(m, scope_.now());
   if (known && known->is_first) {
+    if (const auto* engine = engines_.find(m.destination); engine->is_durable) {
+      scope_.write(std::move(*known->change)); // it commits before the engine's turn, which must keep its place
+      scope_.trace(m, "deliver");
+      return scope_.deliver(engine->gateway, std::move(in));
+    }
     std::vector<record> change;
     change.push_back(std::move(*known->change));
     return save(std::move(change), [this, in = std::move(in)]() mutable {

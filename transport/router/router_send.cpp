@@ -116,10 +116,12 @@ void router::admit(post p) {
 }
 
 /// Whether a reliable message stays on this node, and no earlier one is still on its way here. Otherwise it needs a
-/// stream, even from this node to itself.
+/// stream, even from this node to itself. So does a message to a durable engine, which is only handled by its commit.
 bool router::is_handed_over(const envelope& e) {
+  if (e.destination == scope_.self) return true;
   if (!is_here(e)) return false;
-  return !engines_.contains(e.destination) || unicast_.pass_context(e.source, e.destination, scope_.now());
+  const auto* engine = engines_.find(e.destination);
+  return !engine || (!engine->is_durable && unicast_.pass_context(e.source, e.destination, scope_.now()));
 }
 
 void router::start_group(post p) {
@@ -155,7 +157,7 @@ void router::fail_post(const post& p, const error& why) {
 /// Delivers the message if its destination is on this node. Returns whether it did.
 bool router::deliver_here(envelope& e) {
   if (e.destination != scope_.self && !is_here(e)) return false;
-  const bool acknowledge = e.kind == message_kind::tell;
+  const bool acknowledge = e.kind != message_kind::ask;
   const auto id = e.id;
   if (auto* r = requests_.find(id)) {
     r->handed_to = scope_.self;
@@ -291,7 +293,8 @@ void router::refuse(const envelope& e, const error& why) {
   if (!e.stream) return settle(e.id, failed(0, fault_of(why)));
   const bool is_temporary =
       why.code == errc::no_address || why.code == errc::unreachable || why.code == errc::queue_full;
-  if (const auto* r = requests_.find(e.id); r && r->copies == 0 && !is_temporary) give_up(e.id, why);
+  if (const auto* r = requests_.find(e.id); r && r->copies == 0 && !r->may_be_handled && !is_temporary)
+    give_up(e.id, why);
 }
 
 /// Ends a reliable message of this node with `why`. Its stream does not send it again.
@@ -304,6 +307,7 @@ void router::give_up(message_id id, const error& why) {
 /// one copy. Otherwise, the engine may have handled an earlier copy before it ended.
 void router::refused_there(message_id id, const fault_body& fault) {
   const bool no_engine = fault.code == errc::engine_down || fault.code == errc::wrong_recipient;
+  if (no_engine && is_durable(requests_.find(id)->destination)) return; // it is moving or starting, with its marks
   if (requests_.find(id)->copies <= 1)
     give_up(id, no_engine ? error{errc::engine_down, "the engine is not running"} : error{fault.code, fault.detail});
   else if (no_engine) // the stream reports other refusals
@@ -367,6 +371,11 @@ void router::send_control(const identity& source, const identity& destination, c
 void router::tell_monitor(const identity& node, monitor_message m) {
   if (!m.exit_reason.empty() && !reads_call_headers(node)) m.exit_reason.clear();
   send_control(scope_.self, node, monitor_protocol(), encode(m));
+}
+
+bool router::is_durable(const identity& engine) const {
+  const auto* advert = directory_.adverts().engine(engine);
+  return advert && !advert->value.protocols.empty() && advert->value.protocols.back().name == durable_protocol().name;
 }
 
 /// A node without an advert is only addressed by references, which it would not have given out otherwise.

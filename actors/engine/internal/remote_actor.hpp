@@ -86,6 +86,7 @@ private:
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
 
   bool send(outgoing message, compat::host_type* host);
+  void send_in_turn(durable_engine& turn, outgoing message);
   bool transmit(outgoing message, compat::host_type* host);
   const plan& plan_for(const outgoing& message);
   const binding& bind(const engine_interface& interface);

@@ -20,10 +20,12 @@ struct open_request {
 /// Thread-safe.
 class request_book {
 public:
-  /// `self` answers. `gateway` gets a tick_atom when `expire` is due.
+  /// `self` answers. `gateway` gets a tick_atom when `expire` is due. The answers of a `durable` engine wait for its
+  /// commit.
   request_book(std::shared_ptr<handle_table> table, router_actor router, const identity& self,
-               caf::actor_control_block* gateway)
-      : table_(std::move(table)), router_(std::move(router)), self_(self), gateway_(gateway) {}
+               caf::actor_control_block* gateway, std::shared_ptr<durable_engine> durable)
+      : table_(std::move(table)), router_(std::move(router)), self_(self), gateway_(gateway),
+        durable_(std::move(durable)) {}
 
   /// Returns the number for `answered`, which is unique in this process.
   std::uint64_t open(open_request r);
@@ -35,6 +37,9 @@ public:
   /// Ends a request that was not opened.
   void finish(const open_request& r, const caf::message& content, compat::host_type* host);
   void fail(const open_request& r, const error& why, compat::host_type* host);
+  void report_handled(const open_request& r, errc result, compat::host_type* host);
+
+  void forget(std::uint64_t number);
 
   /// `is_working`: the engine has not ended.
   void expire(bool is_working, compat::host_type* host);
@@ -43,13 +48,13 @@ public:
 
 private:
   void reply(const open_request& r, const caf::message& content, compat::host_type* host);
-  void report_handled(const open_request& r, errc result, compat::host_type* host);
   void tick_later();
 
   const std::shared_ptr<handle_table> table_;
   const router_actor router_;
   const identity self_;
   caf::actor_control_block* const gateway_; ///< owns this object
+  const std::shared_ptr<durable_engine> durable_;
   std::mutex mutex_;                        ///< guards the members below
   std::map<std::uint64_t, open_request> open_;
   bool is_ticking_ = false;

@@ -58,6 +58,7 @@ struct in_stream : timed {
   bool stalled = false;                 ///< its head waits for room, not for a dependency
   std::optional<stream_key> waiting_on; ///< the stream that its head depends on
   bool began = false;                   ///< the beginning is known, from seq 1, a skip, or a record
+  bool has_durable_engine = false;      ///< its engine stores the marks, so it has no record
   bool of_earlier_life = false;         ///< restored after a restart; retain_until_ms is by the clock from before
 
   in_state state(std::uint64_t seq) const noexcept;

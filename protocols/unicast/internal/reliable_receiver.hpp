@@ -33,6 +33,9 @@ public:
   void persisted(std::uint64_t token, time_ms now, unicast_effects& out);
   void handled(const stream_ref& message, errc result, time_ms now, unicast_effects& out);
   void engine_removed(const identity& engine, time_ms now, unicast_effects& out);
+  void host_durable(const identity& engine, const std::vector<key_value_write>& streams, time_ms now,
+                    unicast_effects& out);
+  void release_durable(const identity& engine, time_ms now, unicast_effects& out);
 
   void wind_down() { winds_down_ = true; }
   void flush(time_ms now, unicast_effects& out);
@@ -55,6 +58,7 @@ private:
   in_stream* find(const stream_key& key);
   in_stream* open(const stream_key& key, std::uint64_t epoch, const account& from);
   void forget(in_stream& s, time_ms now);
+  void abandon(in_stream& s, time_ms now, unicast_effects& out);
   void begin_epoch(in_stream& s, std::uint64_t epoch, time_ms now, unicast_effects& out);
   void retain(in_stream& s, time_ms expires_ms, time_ms now);
 
@@ -102,6 +106,7 @@ private:
   std::vector<stream_key> erased_;                     ///< records to erase with the next commit
   std::vector<envelope> releasing_;                    ///< messages of the open commit
   std::deque<commit> committing_;
+  std::set<identity> durable_engines_;
   std::uint64_t tokens_ = 0;
   time_ms write_at_ = 0; ///< when records must be written even if nothing is released; 0: nothing to write
   timer_queue<in_stream> timers_;

@@ -20,7 +20,7 @@ public:
   expected<unit> send(envelope message, time_ms now, unicast_effects& out);
   void receive_ack(const stream_key& key, const unicast_ack& ack, time_ms now, unicast_effects& out);
 
-  void reachable(const identity& destination, time_ms now, unicast_effects& out);
+  void reachable(const identity& destination, time_ms now, unicast_effects& out, bool has_moved = false);
   void moved(const identity& destination, time_ms now, unicast_effects& out);
   const out_message* find(const stream_key& key, message_id id) const; ///< null unless it is live
   void give_up(const stream_key& key, message_id id, const error& why, time_ms now, unicast_effects& out);

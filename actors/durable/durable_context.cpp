@@ -1,0 +1,111 @@
+// See ../durable.hpp.
+#include "hanse/actors/durable.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+
+namespace hanse {
+namespace {
+
+constexpr std::size_t values_per_page = 64;
+
+template <class T>
+T value_or_throw(expected<T> result) {
+  if (!result) throw store_error{result.error()};
+  return *std::move(result);
+}
+
+/// The store has a value without the array around it that a body has.
+bytes as_body(bytes value) {
+  if (!value.empty()) value.insert(value.begin(), std::byte{0x91});
+  return value;
+}
+
+/// Spawns the actor in a turn, which the actor continues with its `make_behavior`.
+expected<caf::strong_actor_ptr> spawn_in_turn(const std::shared_ptr<node_core>& core, const engine_options& options,
+                                              const std::shared_ptr<durable_engine>& engine,
+                                              std::span<const handler_types> handlers,
+                                              const internal::durable_factory& make) {
+  if (!engine->begin()) return error{errc::cancelled, "the engine has stopped"};
+  error failure;
+  try {
+    const internal::turn_scope scope{engine.get()};
+    auto actor = make(core->system, internal::durable_parts{{core, options}, engine, handlers});
+    core->own(actor);
+    return actor;
+  } catch (const store_error& e) {
+    failure = e.why;
+  } catch (const std::exception& e) {
+    failure = {errc::engine_error, std::string{"the engine's constructor threw: "} + e.what()};
+  }
+  engine->abort(failure, false);
+  return failure;
+}
+
+} // namespace
+
+std::string numbered_key(std::string_view prefix, std::uint64_t number) {
+  const auto digits = std::to_string(number);
+  return std::string{prefix}.append(20 - digits.size(), '0').append(digits);
+}
+
+void engine_store::throw_unreadable(std::string_view key, const error& why) {
+  throw store_error{{errc::schema_mismatch, "the stored value of \"" + std::string{key} +
+                                                "\" does not fit the type that reads it: " + to_string(why)}};
+}
+
+bytes engine_store::read(std::string_view key) const {
+  return as_body(value_or_throw(engine_->get(key)));
+}
+
+engine_store::page engine_store::read_page(std::string_view prefix, std::string_view from) const {
+  page values;
+  for (auto& [key, value] : value_or_throw(engine_->scan(prefix, from, values_per_page)))
+    values.emplace_back(std::move(key), as_body(std::move(value)));
+  return values;
+}
+
+void engine_store::write(std::string_view key, const expected<bytes>& body) const {
+  if (!body) throw store_error{{body.code(), "the value of \"" + std::string{key} + "\": " + body.error().detail}};
+  value_or_throw(engine_->put(key, to_bytes(byte_view{*body}.subspan(1))));
+}
+
+void engine_store::erase(std::string_view key) const {
+  value_or_throw(engine_->put(key, {}));
+}
+
+durable_context::durable_context(internal::durable_parts parts)
+    : engine_context(std::move(parts.context)), engine_(std::move(parts.engine)), handlers_(parts.handlers) {}
+
+void durable_context::start_timer(std::string_view name, std::chrono::milliseconds delay,
+                                  const caf::message& message) const {
+  const auto body = value_or_throw(internal::for_handler(encode_message(message), message.types(), handlers_));
+  if (const auto fits = decode_message(handlers_, body); !fits)
+    throw store_error{{fits.code(), "the timer \"" + std::string{name} + "\": " + fits.error().detail}};
+  value_or_throw(engine_->set_timer(name, delay.count() > 0 ? static_cast<time_ms>(delay.count()) : 0, body));
+}
+
+void durable_context::cancel_timer(std::string_view name) const {
+  value_or_throw(engine_->cancel_timer(name));
+}
+
+expected<hosted<caf::strong_actor_ptr>> internal::host_durable(const std::shared_ptr<node_core>& core, hosting how,
+                                                               std::uint32_t restarts, engine_options options,
+                                                               const engine_interface& interface,
+                                                               durable_factory make) {
+  HANSE_TRY(const auto engine, durable_engine::open(core, options));
+  const auto first = spawn_in_turn(core, options, engine, interface.handlers, make);
+  auto again = [weak = std::weak_ptr{core}, options, engine, handlers = interface.handlers, restarts,
+                make = std::move(make)]() mutable -> caf::strong_actor_ptr {
+    const auto alive = weak.lock();
+    if (!alive || restarts-- == 0 || engine->state().is_hopeless) return nullptr;
+    auto next = spawn_in_turn(alive, options, engine, handlers, make);
+    return next ? *std::move(next) : nullptr;
+  };
+  options.supervisors.push_back(core->services->self); // like the handle of any other local engine, ours may end it
+  const auto id = first ? host_engine(core, *first, interface, std::move(options), how, std::move(again), engine)
+                        : expected<identity>{first.error()};
+  if (id) return hosted<caf::strong_actor_ptr>{remote_handle(*core, interface, core->services->self, *id, {}), *id};
+  engine->close();
+  return id.error();
+}
+
+} // namespace hanse

@@ -1,0 +1,114 @@
+// See ../engine_data.hpp.
+#include "hanse/actors/engine_data.hpp"
+
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+namespace hanse {
+namespace {
+
+using internal::engine_rows;
+using internal::row_kind;
+
+constexpr std::size_t rows_per_export_read = 16; ///< each may have a megabyte
+constexpr std::size_t erased_bytes_per_commit = 4 << 20;
+
+expected<engine_rows> committed_rows(node& n, const identity& engine) {
+  HANSE_TRY(auto disk, n.core()->durable->disk());
+  return engine_rows{std::move(disk), engine};
+}
+
+expected<engine_rows> resting_rows(node& n, const identity& engine) {
+  auto& engines = *n.core()->durable;
+  if (engines.is_open(engine))
+    return error{errc::permission_denied, "the engine " + to_short_string(engine) + " runs here; stop it first"};
+  if (const auto closed = engines.find(engine)) HANSE_CHECK(internal::drain(*n.core(), *closed));
+  return committed_rows(n, engine);
+}
+
+} // namespace
+
+expected<std::vector<stored_engine>> stored_engines(node& n) {
+  HANSE_TRY(const auto weak, n.core()->durable->disk());
+  const auto disk = weak.lock();
+  if (!disk) return error{errc::cancelled, "the node has stopped"};
+  std::vector<stored_engine> engines;
+  const bytes end(identity::size_bytes + 1, std::byte{0xff});
+  for (bytes from;;) {
+    HANSE_TRY(const auto first, disk->scan(internal::state_table, from, end, 1));
+    if (first.empty()) return engines;
+    from = first.front().key;
+    from.resize(identity::size_bytes);
+    HANSE_TRY(const auto id, identity::decode_unchecked(from));
+    HANSE_TRY(const auto row, engine_rows(disk, id).get(internal::row_key(row_kind::header)));
+    HANSE_TRY(const auto header, internal::decode_engine_header(row));
+    engines.push_back({id, header.used_bytes, n.core()->durable->is_open(id)});
+    from.push_back(std::byte{0xff});
+  }
+}
+
+expected<std::vector<stored_value>> stored_values(node& n, const identity& engine, std::string_view prefix,
+                                                  std::string_view from, std::size_t limit) {
+  HANSE_TRY(const auto rows, committed_rows(n, engine));
+  return internal::scan_values(rows, prefix, from, limit);
+}
+
+expected<std::vector<set_aside_message>> set_aside_messages(node& n, const identity& engine) {
+  HANSE_TRY(const auto rows, committed_rows(n, engine));
+  HANSE_TRY(const auto stored, rows.scan(internal::row_key(row_kind::set_aside)));
+  std::map<std::uint64_t, set_aside_message> by_number;
+  for (const auto& [key, value] : stored) {
+    std::uint64_t number = 0;
+    set_aside_message m;
+    byte_view reason;
+    msgpack_reader in{value};
+    internal::read_array(in, number, m.at_ms, m.source, internal::field(reason, codec_size_max),
+                         internal::field(m.body, codec_size_max));
+    HANSE_CHECK(in.finish());
+    m.reason = as_text(reason);
+    by_number[number] = std::move(m);
+  }
+  std::vector<set_aside_message> messages;
+  for (auto& [number, m] : by_number) messages.push_back(std::move(m));
+  return messages;
+}
+
+expected<std::vector<key_value_write>> read_engine_data(node& n, const identity& engine, byte_view after,
+                                                        std::size_t bytes_max) {
+  HANSE_TRY(const auto rows, resting_rows(n, engine));
+  std::vector<key_value_write> page;
+  std::size_t size = 0;
+  for (auto from = std::string{as_text(after)} + '\0';;) {
+    HANSE_TRY(auto found, rows.scan({}, from, rows_per_export_read));
+    if (found.empty()) return page;
+    for (auto& [key, value] : found) {
+      size += key.size() + value.size();
+      if (size > bytes_max && !page.empty()) return page;
+      page.push_back({to_bytes(key), std::move(value)});
+    }
+    from = found.back().first + '\0';
+  }
+}
+
+expected<unit> write_engine_data(node& n, const identity& engine, std::vector<key_value_write> rows) {
+  HANSE_TRY(const auto resting, resting_rows(n, engine));
+  std::vector<record> records;
+  for (auto& [key, value] : rows) {
+    if (key.empty() || key.front() < std::byte{'a'} || key.front() > std::byte{'z'})
+      return error{errc::bad_value, "a row is not one that read_engine_data has returned"};
+    records.push_back(resting.record_of(as_text(key), std::move(value).value_or(bytes{})));
+  }
+  return n.core()->durable->write_and_wait(*n.core(), std::move(records));
+}
+
+expected<unit> erase_engine_data(node& n, const identity& engine) {
+  for (;;) {
+    HANSE_TRY(auto rows, read_engine_data(n, engine, {}, erased_bytes_per_commit));
+    if (rows.empty()) return ok();
+    for (auto& row : rows) row.value.reset();
+    HANSE_CHECK(write_engine_data(n, engine, std::move(rows)));
+  }
+}
+
+} // namespace hanse

@@ -1,0 +1,65 @@
+// The durable engines of a node, and the disk that they read. Thread-safe.
+#pragma once
+
+#include "hanse/actors/durable/durable_engine.hpp"
+#include "hanse/actors/store/record_store.hpp"
+
+namespace hanse::internal {
+
+class durable_engines {
+public:
+  /// `disk`: null if the node has no `data_dir`.
+  explicit durable_engines(const std::shared_ptr<record_store>& disk) : disk_(disk), has_disk_(disk != nullptr) {}
+
+  /// A node without a `data_dir` gets a database in memory when it first needs one. Error: `io_error`.
+  expected<std::weak_ptr<record_store>> disk();
+
+  /// Commits records with those of the node's other writers. Calls `done` in the store's thread.
+  void write(const node_core& core, std::vector<record> records, std::function<void(const error&)> done);
+
+  /// Like `write`, but waits. It returns after the `done` of all earlier writes.
+  expected<unit> write_and_wait(const node_core& core, std::vector<record> records);
+
+  void add(const identity& id, const std::shared_ptr<durable_engine>& engine);
+  std::shared_ptr<durable_engine> find(const identity& id) const; ///< it may be closed
+  bool is_open(const identity& id) const;
+  void close_all();
+
+private:
+  expected<unit> write_to_memory(const std::vector<record>& records);
+
+  mutable std::mutex mutex_;
+  std::weak_ptr<record_store> disk_;
+  const bool has_disk_;
+  std::shared_ptr<record_store> memory_;
+  std::map<identity, std::weak_ptr<durable_engine>> engines_;
+};
+
+/// Returns an actor without a mailbox, which calls `take` for each message in the sender's thread.
+caf::strong_actor_ptr make_sink(caf::actor_system& system, std::function<void(caf::message&)> take);
+
+/// Stops the turns of a durable engine, and waits until they have committed and their messages have left. It waits
+/// at most stop_patience_ms for an open turn.
+expected<unit> drain(const node_core& core, durable_engine& engine);
+
+/// Makes the calling thread run the turn of `engine`, or of none.
+class turn_scope {
+public:
+  explicit turn_scope(durable_engine* engine) : before_(std::exchange(durable_engine::current(), engine)) {}
+  ~turn_scope() { durable_engine::current() = before_; }
+  turn_scope(const turn_scope&) = delete;
+  turn_scope& operator=(const turn_scope&) = delete;
+
+private:
+  durable_engine* before_;
+};
+
+/// The reason with which the actor of a closed engine ends. The router has removed the engine already.
+inline caf::error closed_reason() {
+  return to_caf(error{errc::engine_down, "the durable engine has left its node"});
+}
+inline bool is_closed_reason(const caf::error& why) {
+  return why == errc::engine_down && to_hanse(why).detail == to_hanse(closed_reason()).detail;
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,18 @@
+// What the handle of a topic does in the turn of a durable engine.
+#pragma once
+
+#include "hanse/actors/durable/durable_engine.hpp"
+#include "hanse/actors/pending.hpp"
+
+namespace hanse::internal {
+
+/// Makes the event part of the turn's commit. The result continues in the actor `self`.
+pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
+                              const identity& topic, shared_bytes body);
+
+/// If `subscriber` is the engine of the turn, changes `request` so that the engine continues after the last event that
+/// it has committed. Then returns the function by which a later turn ends that.
+std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& core,
+                                        const caf::strong_actor_ptr& subscriber, subscribe_request& request);
+
+} // namespace hanse::internal

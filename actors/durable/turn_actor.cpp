@@ -1,0 +1,235 @@
+// See turn_actor.hpp.
+#include "hanse/actors/durable.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/turn_actors.hpp"
+#include "hanse/actors/engine/held_host.hpp"
+#include "hanse/actors/engine/proxies.hpp"
+
+namespace hanse::internal {
+namespace {
+
+constexpr std::size_t turns_per_run_max = 256; ///< then other actors get the worker
+
+/// Runs what CAF 1.x has planned for the end of a handler: the steps of its flows.
+template <class Actor>
+void run_planned_actions(Actor& actor) {
+  if constexpr (requires { actor.run_actions(); }) actor.run_actions();
+}
+
+struct {
+  std::mutex mutex;
+  std::map<const caf::abstract_actor*, const durable_engine*> all;
+} turn_actors;
+
+class turn_loop final : public turn_mailbox {
+public:
+  turn_loop(caf::scheduled_actor& actor, caf::error& exit_reason, std::function<bool()> awaits_response)
+      : actor_(actor), exit_reason_(exit_reason), awaits_response_(std::move(awaits_response)),
+        engine_(durable_engine::current()->share()) {
+    const std::lock_guard guard{turn_actors.mutex};
+    turn_actors.all[&actor_] = engine_.get();
+  }
+  ~turn_loop() override {
+    const std::lock_guard guard{turn_actors.mutex};
+    turn_actors.all.erase(&actor_);
+  }
+
+  bool push(caf::mailbox_element_ptr& what, compat::host_type* host) override {
+    if (taking_from_gateway == this) {
+      from_gateway_.push_back(std::move(what));
+      return true;
+    }
+    const bool is_urgent = what->mid.is_urgent_message();
+    const auto arrival = is_urgent ? 0 : engine_->next_arrival();
+    {
+      const std::lock_guard guard{mutex_};
+      if (has_ended_) return false;
+      const auto is_normal = [](const letter& l) { return l.arrival != 0; };
+      letters_.insert(is_urgent ? std::ranges::find_if(letters_, is_normal) : letters_.end(),
+                      {std::move(what), arrival});
+    }
+    wake(host);
+    return true;
+  }
+
+  void push_front(caf::mailbox_element_ptr what) override {
+    const std::lock_guard guard{mutex_};
+    letters_.push_front({std::move(what), 0});
+  }
+
+  caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) override {
+    actor_.context(host);
+    if (!std::exchange(is_launched_, true))
+      engine_->on_wake([this, weak = caf::weak_actor_ptr{actor_.ctrl()}] {
+        if (const auto alive = weak.lock()) wake(nullptr);
+      });
+    {
+      const std::lock_guard guard{mutex_};
+      is_woken_ = false;
+    }
+    const auto limit = std::min(turns_max, turns_per_run_max);
+    std::size_t turns = 0;
+    while (turns < limit && !is_ending_ && take_turn()) ++turns;
+    if (turns > 0 && !is_ending_) actor_.set_receive_timeout();
+    engine_->flush();
+    if (!is_ending_ && engine_->state().is_closed) end(closed_reason());
+    // The router removes an engine that has ended, so its last answers must have left by then.
+    if (is_ending_ && (engine_->state().is_closed || engine_->await_idle())) return finalize(host);
+    const std::lock_guard guard{mutex_};
+    is_scheduled_ = is_woken_ || (turns == limit && !is_ending_);
+    return is_scheduled_ ? caf::resumable::resume_later : caf::resumable::awaiting_message;
+  }
+
+private:
+  /// A message that CAF has delivered: a response, an action, or one of a local actor.
+  struct letter {
+    caf::mailbox_element_ptr element;
+    std::uint64_t arrival = 0; ///< 0: it comes first
+  };
+
+  void wake(compat::host_type* host) {
+    {
+      const std::lock_guard guard{mutex_};
+      is_woken_ = true;
+      if (std::exchange(is_scheduled_, true)) return;
+    }
+    caf::intrusive_ptr_add_ref(actor_.ctrl()); // for the scheduler
+    held_host{actor_.home_system(), host}.wake(&actor_);
+  }
+
+  /// Returns false if there is nothing to do.
+  bool take_turn() {
+    if (!engine_->state().may_begin) return false;
+    if (!std::exchange(is_initialized_, true)) { // the turn of the constructor is still open
+      run_turn([&] { actor_.initialize(); });
+      return true;
+    }
+    std::unique_lock guard{mutex_};
+    const auto before = letters_.empty() ? UINT64_MAX : letters_.front().arrival;
+    guard.unlock();
+    if (auto in = awaits_response_() ? std::nullopt : engine_->begin_next(before)) {
+      run_turn([&] { take_from_gateway(std::move(*in)); });
+      return true;
+    }
+    if (before == UINT64_MAX || !engine_->begin()) return false;
+    guard.lock();
+    auto element = std::move(letters_.front().element);
+    letters_.pop_front();
+    guard.unlock();
+    run_turn([&] { consume(std::move(element)); });
+    return true;
+  }
+
+  template <class F>
+  void run_turn(F handle) {
+    error failure;
+    bool may_retry = false;
+    try {
+      const turn_scope scope{engine_.get()};
+      handle();
+      run_planned_actions(actor_);
+    } catch (const store_error& e) {
+      failure = e.why;
+    } catch (const std::exception& e) {
+      failure = {errc::engine_error, std::string{"a handler threw: "} + e.what()};
+      may_retry = true;
+    } catch (...) {
+      failure = {errc::engine_error, "a handler threw"};
+      may_retry = true;
+    }
+    if (failure.code == errc::none)
+      if (const auto done = engine_->commit(); !done) failure = done.error();
+    if (failure.code != errc::none) undo(failure, may_retry);
+    request_ = {};
+    current_ = nullptr;
+    actor_.current_mailbox_element(nullptr);
+    is_ending_ |= !actor_.alive();
+  }
+
+  /// The actor's memory may be ahead of its store now, so the actor ends, and the node spawns another.
+  void undo(const error& why, bool may_retry) {
+    if (const auto gateway = engine_->gateway(); gateway && request_.is_request())
+      forget_request(gateway.as<caf::strong_actor_ptr>(), request_);
+    engine_->abort(why, may_retry);
+    const auto reason =
+        engine_->state().is_closed ? closed_reason() : caf::make_error(caf::sec::runtime_error, to_string(why));
+    if (current_ && current_->mid.is_request() && !current_->mid.is_answered() && !request_.is_request())
+      compat::respond(std::move(current_), caf::strong_actor_ptr{actor_.ctrl()}, caf::make_message(reason), nullptr);
+    end(reason);
+  }
+
+  /// Lets the gateway decode a message, and handles what it delivers.
+  void take_from_gateway(inbound in) {
+    const auto gateway = engine_->gateway();
+    if (!gateway) throw store_error{{errc::cancelled, "the engine has stopped"}};
+    taking_from_gateway = this;
+    compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
+                    caf::make_message(std::vector<inbound>{std::move(in)}), nullptr);
+    taking_from_gateway = nullptr;
+    for (auto& element : std::exchange(from_gateway_, {})) {
+      if (element->mid.is_request()) request_ = element->mid;
+      consume(std::move(element));
+    }
+  }
+
+  void consume(caf::mailbox_element_ptr element) {
+    current_ = std::move(element);
+    if (actor_.consume(*current_) == caf::invoke_message_result::skipped)
+      return skipped_.push_back(std::move(current_));
+    actor_.bhvr_stack().cleanup();
+    for (; !skipped_.empty(); skipped_.pop_back()) push_front(std::move(skipped_.back()));
+  }
+
+  void end(caf::error reason) {
+    is_ending_ = true;
+    reason_ = std::move(reason);
+  }
+
+  caf::resumable::resume_result finalize(compat::host_type* host) {
+    if (!compat::has_ended(caf::strong_actor_ptr{actor_.ctrl()})) {
+      if (engine_->state().is_closed) reason_ = closed_reason();
+      actor_.quit(reason_);
+      if (reason_) exit_reason_ = reason_; // it may have quit with another one in the turn that was undone
+      actor_.finalize();
+    }
+    std::unique_lock guard{mutex_};
+    has_ended_ = true;
+    auto unread = std::exchange(letters_, {});
+    guard.unlock();
+    for (auto& element : std::exchange(skipped_, {})) actor_.enqueue(std::move(element), host);
+    for (auto& l : unread) actor_.enqueue(std::move(l.element), host);
+    return caf::resumable::done;
+  }
+
+  static inline thread_local const turn_loop* taking_from_gateway = nullptr;
+
+  caf::scheduled_actor& actor_;
+  caf::error& exit_reason_;
+  const std::function<bool()> awaits_response_;
+  const std::shared_ptr<durable_engine> engine_;
+  std::vector<caf::mailbox_element_ptr> from_gateway_, skipped_;
+  caf::mailbox_element_ptr current_;
+  caf::message_id request_; ///< that the gateway has opened for this turn
+  caf::error reason_;       ///< if the actor has not quit by itself
+  bool is_launched_ = false, is_initialized_ = false, is_ending_ = false;
+
+  std::mutex mutex_; ///< guards the members below
+  std::deque<letter> letters_;
+  bool is_scheduled_ = true; ///< at first by CAF
+  bool is_woken_ = false, has_ended_ = false;
+};
+
+} // namespace
+
+bool is_actor_of(const durable_engine& engine, const caf::strong_actor_ptr& actor) {
+  const std::lock_guard guard{turn_actors.mutex};
+  const auto known = turn_actors.all.find(actor->get());
+  return known != turn_actors.all.end() && known->second == &engine;
+}
+
+std::unique_ptr<turn_mailbox> turn_mailbox::make(caf::scheduled_actor& actor, caf::error& exit_reason,
+                                                 std::function<bool()> awaits_response) {
+  return std::make_unique<turn_loop>(actor, exit_reason, std::move(awaits_response));
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,50 @@
+// The base of a durable engine's actor. CAF does not tell where a handler begins and ends, so this base takes the place
+// of the actor's mailbox, and runs each message as a turn of its durable_engine.
+#pragma once
+
+#include "hanse/actors/base/caf_compat.hpp"
+
+namespace hanse::internal {
+
+/// The part of a turn_actor that does not depend on its interface.
+class turn_mailbox {
+public:
+  /// Makes the mailbox for the engine whose turn this thread runs.
+  /// The last two arguments stand for protected members of the actor.
+  static std::unique_ptr<turn_mailbox> make(caf::scheduled_actor& actor, caf::error& exit_reason,
+                                            std::function<bool()> awaits_response);
+  virtual ~turn_mailbox() = default;
+
+  /// Takes `what`, unless the actor has ended. Thread-safe.
+  virtual bool push(caf::mailbox_element_ptr& what, compat::host_type* host) = 0;
+  virtual void push_front(caf::mailbox_element_ptr what) = 0;
+  virtual caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) = 0;
+};
+
+template <class Base>
+class turn_actor : public Base {
+public:
+  explicit turn_actor(caf::actor_config& config)
+      : Base(config),
+        turns_(turn_mailbox::make(*this, this->fail_state_, [this] { return !this->awaited_responses_.empty(); })) {}
+
+  bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
+    return turns_->push(what, host) || Base::enqueue(std::move(what), host); // CAF answers for an actor that has ended
+  }
+  using Base::enqueue;
+
+  caf::resumable::resume_result resume(compat::host_type* host, std::size_t turns_max) override {
+    return turns_->run(host, turns_max);
+  }
+
+private:
+#ifdef HANSE_HAS_ANON_MAIL
+  void do_unstash(caf::mailbox_element_ptr what) override {
+    turns_->push_front(std::move(what));
+  }
+#endif
+
+  const std::unique_ptr<turn_mailbox> turns_;
+};
+
+} // namespace hanse::internal

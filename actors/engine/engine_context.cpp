@@ -1,0 +1,78 @@
+// What a node gives each of its engines: peers, clock, randomness, and a way to report events.
+#include "hanse/actors/base/node_observer.hpp"
+#include "hanse/actors/durable/durable_engine.hpp"
+
+#include <caf/telemetry/metric_registry.hpp>
+
+namespace hanse {
+namespace {
+
+void report_event(const node_core& core, const identity& engine, const std::string& engine_name,
+                  const std::string& event, const std::vector<event_field>& fields) {
+  auto& services = *core.services;
+  log_fields line{{"engine", engine_name}, {"name", event}};
+  std::string detail;
+  for (const auto& field : fields) {
+    line.emplace_back(field.name, field.value);
+    detail += (detail.empty() ? "" : " ") + field.name + '=' + field.value;
+  }
+  services.log_always(log_level::info, "engine_event", line);
+  for (auto* observer : services.observers())
+    observer->engine_event(engine, engine_name, event, {line.begin() + 2, line.end()});
+
+  const auto node = to_short_string(services.self);
+  core.system.metrics()
+      .counter_family("hanse", "engine-events", {"node", "engine", "name"}, "Events that engines reported.", "1", true)
+      ->get_or_add({{"node", node}, {"engine", engine_name}, {"name", event}})
+      ->inc();
+
+  envelope step; // the events of an engine are one trace
+  step.source = step.destination = engine;
+  std::ranges::copy(byte_view{engine.wire()}.last(step.trace.bytes.size()), step.trace.bytes.begin());
+  services.trace(step, event, std::move(detail));
+}
+
+} // namespace
+
+struct engine_context::profile {
+  std::string name;
+  std::map<std::string, identity> peers;
+};
+
+engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
+    : engine_context(std::move(core), options.key->identity()) {
+  if (!options.name.empty() || !options.peers.empty())
+    profile_ = std::make_shared<profile>(profile{options.name, options.peers});
+}
+
+const identity& engine_context::node() const noexcept {
+  return core_->services->self;
+}
+
+std::uint8_t engine_context::level_of(const caller_info& who, const identity& domain) const {
+  return core_->level_of(domain, who.node ? who.node : who.id);
+}
+
+const std::map<std::string, identity>& engine_context::peers() const noexcept {
+  static const std::map<std::string, identity> none;
+  return profile_ ? profile_->peers : none;
+}
+
+time_ms engine_context::now_ms() const {
+  return core_->services->now_ms();
+}
+
+random_source& engine_context::random() const noexcept {
+  return core_->services->random();
+}
+
+void engine_context::event(std::string name, std::vector<event_field> fields) const {
+  auto report = [core = std::weak_ptr{core_}, self = self_, event = std::move(name), fields = std::move(fields),
+                 engine_name = profile_ && !profile_->name.empty() ? profile_->name : to_short_string(self_)] {
+    if (const auto alive = core.lock()) report_event(*alive, self, engine_name, event, fields);
+  };
+  if (auto* turn = durable_engine::current()) return turn->defer(std::move(report));
+  report();
+}
+
+} // namespace hanse

@@ -1,0 +1,55 @@
+// What a node stores for its durable engines, for operators: look at values, and move or erase all data of an engine.
+// These functions wait for the disk, so actors must not call them. They see committed data only. All can fail with
+// `io_error`.
+#pragma once
+
+#include "hanse/actors/node.hpp"
+#include "hanse/protocols/wire/durable.hpp"
+
+namespace hanse {
+
+struct stored_engine {
+  identity id;
+  std::uint64_t bytes = 0; ///< of its keys, values and timers, as the quota counts them
+  bool is_running = false;
+};
+
+struct stored_value {
+  std::string key;
+  bytes value; ///< one msgpack value, like an argument in a body
+};
+
+/// A message, timer or event that its engine failed on.
+struct set_aside_message {
+  time_ms at_ms = 0;
+  identity source;
+  std::string reason;
+  bytes body;
+};
+
+inline constexpr std::size_t set_aside_max = 64; ///< per engine; a new one replaces the oldest
+
+/// Returns the engines that have data on this node.
+expected<std::vector<stored_engine>> stored_engines(node& n);
+
+/// Returns at most `limit` values whose keys begin with `prefix`, in order, starting at the key `from`.
+expected<std::vector<stored_value>> stored_values(node& n, const identity& engine, std::string_view prefix,
+                                                  std::string_view from, std::size_t limit);
+
+/// Returns the messages that an engine has set aside, oldest first.
+expected<std::vector<set_aside_message>> set_aside_messages(node& n, const identity& engine);
+
+// The functions below fail with `permission_denied` while the engine runs here. node::release stops it.
+
+/// Returns about `bytes_max` of the rows after the key `after`, which is empty at first. Returns none at the end. The
+/// rows are opaque, and hold everything: values, timers, marks, subscriptions and unsent messages.
+expected<std::vector<key_value_write>> read_engine_data(node& n, const identity& engine, byte_view after,
+                                                        std::size_t bytes_max);
+
+/// Stores such rows, and returns when they are durable. Erase the engine's earlier data first.
+expected<unit> write_engine_data(node& n, const identity& engine, std::vector<key_value_write> rows);
+
+/// Erases all rows of an engine. That may take several commits, so call it again if it was interrupted.
+expected<unit> erase_engine_data(node& n, const identity& engine);
+
+} // namespace hanse

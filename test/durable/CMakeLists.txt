@@ -1,0 +1,1 @@
+hanse_test(durable_test LABEL unit USES hanse::actors hanse::test)

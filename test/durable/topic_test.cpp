@@ -1,0 +1,95 @@
+// Durable engines as subscribers and publishers of a topic.
+#include "durable/scripted.hpp"
+
+using word_actor = caf::typed_actor<caf::result<void>(std::string)>;
+
+namespace durable_test {
+namespace {
+
+/// The nodes "client" and "a" in a domain. The engine of "a" notes the events of a topic, and the gaps.
+struct topic_world {
+  explicit topic_world(std::uint64_t seed) : w{seed} {
+    w.start("client");
+    ticket = w["client"].create_domain("lab")->ticket();
+    const std::function<void(scripted&)> subscribe = [this](scripted& e) {
+      e.context.join(e.self, ticket).then([this, &e](const async_domain& lab) {
+        topic = lab.topic<word_actor>("words");
+        topic->subscribe(caf::actor_cast<word_actor>(e.self), {.on_gap = [this](auto count) { missed += count; }})
+            .then([this](const subscription&) { is_subscribed = true; });
+      });
+    };
+    const script handle = [this](scripted& e, const std::string& word) {
+      if (!word.starts_with("say ")) return e.note(word);
+      topic->publish(word.substr(4));
+      if (word == "say !") throw std::runtime_error{"undone"};
+      return std::string{};
+    };
+    w.start("a", [this, handle, subscribe](node& n) {
+      REQUIRE(n.spawn_engine<scripted_actor, scripted>({.key = w.key("engine a")}, handle, subscribe));
+    });
+    REQUIRE(words().keep());
+    await_subscription();
+  }
+
+  topic_handle<word_actor> words() { return w["client"].domain("lab")->topic<word_actor>("words"); }
+  void await_subscription() {
+    REQUIRE(w.run_until([this] { return std::exchange(is_subscribed, false); }));
+    w.run_for(3000);
+  }
+
+  std::string ticket;
+  std::uint64_t missed = 0;
+  bool is_subscribed = false;
+  world w;
+  std::optional<async_topic<word_actor>> topic;
+};
+
+} // namespace
+
+TEST_CASE("a durable subscriber continues after the last event that it committed") {
+  topic_world t{1};
+  std::string wanted;
+  for (int round = 0; round < 4; ++round) {
+    for (int i = 0; i < 6; ++i) {
+      const auto word = std::to_string(round) + std::to_string(i) + ' ';
+      REQUIRE(t.words().publish(word));
+      wanted += word;
+      t.w.run_for(t.w.random().below(40));
+      if (i == 2) t.w.crash("a");
+    }
+    t.w.restart("a");
+    t.await_subscription();
+  }
+  CHECK(run(t.w, "a", "") == wanted);
+  CHECK(t.missed == 0);
+}
+
+TEST_CASE("a durable subscriber is told how many events are gone") {
+  topic_world t{1};
+  REQUIRE(t.words().publish("first "));
+  t.w.run_for(1000);
+  t.w.crash("a");
+  REQUIRE(t.words().keep(false));
+  constexpr std::size_t count = 1100; // a node gives 1024 earlier events to one that joins
+  for (std::size_t i = 0; i < count; ++i) REQUIRE(t.words().publish("x"));
+  t.w.restart("a");
+  t.await_subscription();
+  t.w.run_for(10'000);
+  const auto seen = run(t.w, "a", "");
+  CHECK(t.missed > 0);
+  CHECK(seen == "first " + std::string(count - t.missed, 'x'));
+}
+
+TEST_CASE("an event is published by the commit of its turn") {
+  topic_world t{1};
+  std::string heard;
+  REQUIRE(t.words().subscribe([&heard](const std::string& word) { heard += word; }));
+  CHECK(mentions(run(t.w, "a", "say !"), "undone"));
+  t.await_subscription();
+  CHECK(run(t.w, "a", "say hello").empty());
+  t.w.run_for(3000);
+  CHECK(heard == "hello");
+  CHECK(run(t.w, "a", "") == "hello");
+}
+
+} // namespace durable_test
