@@ -1,13 +1,17 @@
-# The simulator, for the program, for tests and for other programs. It does not use CAF.
-hanse_layer(sim
+# The parts of the simulator that need neither nodes nor CAF: the network, scenarios, judges, and trials of protocols.
+hanse_layer(sim_core
   FOLDERS ${CMAKE_CURRENT_SOURCE_DIR}/sim
   USES hanse::crypto hanse::protocols hanse::transport hanse::domains)
 
-# The test kit for engines: whole nodes under a seed.
-hanse_layer(test
+# The simulator: whole nodes under a seed, for scenarios and for tests of engines. hanse::test is another name for it.
+hanse_layer(sim
   FOLDERS ${CMAKE_CURRENT_SOURCE_DIR}/test_kit
-  USES hanse::actors hanse::sim)
-hanse_compile_quickly(hanse_test)
+  USES hanse::actors hanse::sim_core)
+hanse_compile_quickly(hanse_sim)
+add_library(hanse_test INTERFACE)
+add_library(hanse::test ALIAS hanse_test)
+set_target_properties(hanse_test PROPERTIES EXPORT_NAME test)
+target_link_libraries(hanse_test INTERFACE hanse::sim)
 
 if(NOT HANSE_BUILD_PROGRAM)
   return()
@@ -18,7 +22,7 @@ set(folders base control config cluster watch commands)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/program/)
 hanse_layer(app
   FOLDERS ${folders}
-  USES hanse::sim hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
+  USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
   USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto PkgConfig::httplib Threads::Threads)
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 

@@ -47,6 +47,7 @@ if(HANSE_BUNDLE_CAF)
 endif()
 
 # The layers, without the headers that only Hanse needs: folders called internal, its own actors, and old formats.
+install(TARGETS hanse_sim_core EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 foreach(layer IN LISTS HANSE_INSTALLED_LAYERS)
   install(TARGETS hanse_${layer} EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
   file(REAL_PATH ${HANSE_INCLUDE_DIR}/hanse/${layer} folder) # CMake would install the link itself
@@ -74,6 +75,10 @@ install(FILES ${CMAKE_BINARY_DIR}/hanse-config.cmake ${CMAKE_BINARY_DIR}/hanse-c
 function(hanse_pkgconfig layer)
   cmake_parse_arguments(arg "" "ABOUT;CFLAGS;LIBS" "REQUIRES;REQUIRES_PRIVATE" ${ARGN})
   set(layer_name ${layer})
+  get_target_property(type hanse_${layer} TYPE)
+  if(NOT type STREQUAL INTERFACE_LIBRARY)
+    string(PREPEND arg_LIBS "-lhanse_${layer} ")
+  endif()
   list(JOIN arg_REQUIRES ", " requires)
   list(JOIN arg_REQUIRES_PRIVATE ", " requires_private)
   configure_file(${PROJECT_SOURCE_DIR}/cmake/hanse.pc.in ${CMAKE_BINARY_DIR}/pkgconfig/hanse-${layer}.pc @ONLY)
@@ -86,7 +91,7 @@ hanse_pkgconfig(protocols ABOUT "pure protocol machines" REQUIRES hanse-crypto)
 hanse_pkgconfig(transport ABOUT "TLS sessions, links, connection pool" REQUIRES hanse-protocols
   REQUIRES_PRIVATE libssl)
 hanse_pkgconfig(domains ABOUT "domains" REQUIRES hanse-protocols)
-hanse_pkgconfig(sim ABOUT "the simulator and its test kit" REQUIRES hanse-transport hanse-domains)
+hanse_pkgconfig(sim_core ABOUT "the parts of the simulator that need no nodes" REQUIRES hanse-transport hanse-domains)
 set(hanse_caf_cflags "")
 if(HANSE_TYPE_ID_START)
   set(hanse_caf_cflags "-DHANSE_TYPE_ID_START=${HANSE_TYPE_ID_START}")
@@ -97,7 +102,8 @@ if(TARGET CAF::io) # programs for Hanse 0.1 load it
 endif()
 hanse_pkgconfig(actors ABOUT "CAF actors; needs CAF's headers and libraries, name their place yourself"
   REQUIRES hanse-transport hanse-domains REQUIRES_PRIVATE sqlite3 CFLAGS "${hanse_caf_cflags}" LIBS "${hanse_caf_libs}")
-hanse_pkgconfig(test ABOUT "the test kit for engines" REQUIRES hanse-actors hanse-sim)
+hanse_pkgconfig(sim ABOUT "the simulator" REQUIRES hanse-actors hanse-sim_core)
+hanse_pkgconfig(test ABOUT "the test kit for engines, which is part of the simulator" REQUIRES hanse-sim)
 
 # Packages: cpack -G DEB (or TGZ) in the build directory.
 set(CPACK_PACKAGE_NAME hanse)

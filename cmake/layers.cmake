@@ -92,7 +92,7 @@ function(hanse_layer name)
   target_compile_features(hanse_${name} PUBLIC cxx_std_20)
   # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose
   # unoptimised copies would make them up to three times as slow.
-  if(HANSE_QUICK_BUILD AND name MATCHES "crypto|protocols|transport|domains|sim")
+  if(HANSE_QUICK_BUILD AND name MATCHES "crypto|protocols|transport|domains|sim_core")
     set(has_layers $<BOOL:$<TARGET_PROPERTY:ENABLE_EXPORTS>>) # `hanse` already links whole layers for its plug-ins
     set(is_program $<AND:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>,$<NOT:${has_layers}>>)
     set(whole "LINKER:SHELL:--whole-archive \"$<TARGET_FILE:hanse_${name}>\" --no-whole-archive")

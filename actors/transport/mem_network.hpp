@@ -31,7 +31,13 @@ public:
   /// Null if no node listens there.
   transport_actor find(const std::string& name) const;
 
-  mem_wires* wires = nullptr; ///< set it before the first node starts; null: links write to each other directly
+  /// For tests: returns the link_actor to which a link at `from` writes instead of the link `target` at `to`. It must
+  /// pass on bytes and the end. Set it before the first node starts. By default, it returns the target itself.
+  using wire = std::function<caf::strong_actor_ptr(const std::string& from, const std::string& to,
+                                                   const caf::strong_actor_ptr& target)>;
+  wire between = [](auto&, auto&, auto& target) { return target; };
+
+  mem_wires* wires = nullptr; ///< if set before the first node starts, it carries all links, and `between` is not used
 
 private:
   mutable std::mutex mutex_;

@@ -181,10 +181,10 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
                                options_.dial_timeout_ms, request.private_allowed);
     return;
   }
-  if (auto* wires = options_.memory ? options_.memory->wires : nullptr) {
+  const auto here = mem_names_.empty() ? std::string{} : mem_names_.front(), there = request.address.host;
+  if (options_.memory && options_.memory->wires) {
     dialling_.erase(request.link);
-    return wires->dial(mem_names_.empty() ? std::string{} : mem_names_.front(), request.address.host,
-                       spawn_link(request.link, link_role::dialer, request.peer));
+    return options_.memory->wires->dial(here, there, spawn_link(request.link, link_role::dialer, request.peer));
   }
   auto far = options_.memory ? options_.memory->find(request.address.host) : transport_actor{};
   if (!far) {
@@ -193,11 +193,15 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   }
   auto link = spawn_link(request.link, link_role::dialer, request.peer);
   dialling_.erase(request.link);
-  compat::request(self_, far, caf::infinite, memory_dial_atom_v, caf::actor_cast<caf::strong_actor_ptr>(link))
-      .then([this, link](const caf::strong_actor_ptr& other) { compat::send(self_, link, start_link_atom_v, other); },
-            [this, link](const caf::error& why) {
-              compat::send(self_, link, close_link_atom_v, error{errc::unreachable, to_string(why)}, false);
-            });
+  auto back = options_.memory->between(there, here, caf::actor_cast<caf::strong_actor_ptr>(link));
+  compat::request(self_, far, caf::infinite, memory_dial_atom_v, back)
+      .then(
+          [this, link, here, there](const caf::strong_actor_ptr& other) {
+            compat::send(self_, link, start_link_atom_v, options_.memory->between(here, there, other));
+          },
+          [this, link](const caf::error& why) {
+            compat::send(self_, link, close_link_atom_v, error{errc::unreachable, to_string(why)}, false);
+          });
 }
 
 void transport_shell::dialled(link_id id, int fd, const error& why) {

@@ -15,7 +15,7 @@ endforeach()
 
 foreach(example compare_gossip flood_dissemination cordial_miners)
   add_executable(${example} ${example}.cpp)
-  target_link_libraries(${example} PRIVATE hanse::sim hanse_build_options)
+  target_link_libraries(${example} PRIVATE hanse::sim_core hanse_build_options)
 endforeach()
 
 if(HANSE_BUILD_TESTS)

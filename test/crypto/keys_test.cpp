@@ -32,6 +32,21 @@ TEST_CASE("keys and signatures match tests 1 to 3 of RFC 8032") {
   }
 }
 
+TEST_CASE("a process can hold more keys than it may have memory mappings for each") {
+  seeded_random random{7};
+  std::vector<key_pair> keys;
+  for (int i = 0; i < 20'000; ++i) keys.push_back(key_pair::generate(random)); // Linux allows 65,530 mappings
+  const auto message = to_bytes("still here");
+  const auto kept = keys[301];
+  keys.clear(); // wipes its neighbours
+  keys.push_back(key_pair::generate(random));
+  for (const auto& k : {kept, keys[0]}) {
+    const auto again = k.with_seed([](auto seed) { return key_pair::from_seed(seed); });
+    CHECK(again.identity() == k.identity());
+    CHECK(verify_raw(k.identity(), message, k.sign_bytes(message)));
+  }
+}
+
 TEST_CASE("the same randomness gives the same key pair") {
   CHECK(id(1) == id(1));
   CHECK(id(1) != id(2));

@@ -96,6 +96,21 @@ TEST_CASE("only the invariants that a scenario expects are checked") {
   CHECK_FALSE(run(s, 1).violation.has_value());
 }
 
+TEST_CASE("after a run with stand-ins, the thread signs with Ed25519 again") {
+  const auto key = key_pair::from_seed(std::array<std::byte, 32>{});
+  const auto before = key.sign_bytes(to_bytes("text"));
+  signature_bytes during{};
+  run_options o;
+  o.stop = [&] {
+    during = key.sign_bytes(to_bytes("text"));
+    return true;
+  };
+  REQUIRE(run(quiet(9), 1, o).interrupted);
+  CHECK(during != before);
+  CHECK_FALSE(verify_raw(key.identity(), to_bytes("text"), during));
+  CHECK(key.sign_bytes(to_bytes("text")) == before);
+}
+
 TEST_CASE("a run can be stopped early") {
   run_options o;
   o.stop = [] { return true; };

@@ -1,1 +1,1 @@
-hanse_test(transport_test LABEL unit USES hanse::transport hanse::sim OpenSSL::SSL OpenSSL::Crypto)
+hanse_test(transport_test LABEL unit USES hanse::transport hanse::sim_core OpenSSL::SSL OpenSSL::Crypto)

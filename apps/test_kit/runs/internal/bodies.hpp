@@ -1,7 +1,8 @@
-// The bodies of messages, events and values: a number, and bytes that follow from it. Internal to the simulator.
+// The bodies of messages, events and values: a number, and bytes that follow from it.
 #pragma once
 
-#include "hanse/protocols/routing/advert.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/codec.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
 #include <algorithm>
@@ -27,26 +28,27 @@ inline std::uint64_t fingerprint(byte_view body) {
   return std::hash<std::string_view>{}(as_text(body));
 }
 
-/// The protocol of simulated engines.
-inline const protocol_id& sim_protocol() {
+/// The protocol of the engines of a run.
+inline const protocol_id& workload_protocol() {
   static const protocol_id id{"hanse.unicast.test", 1, 0};
   return id;
 }
 
-/// Packs adverts into the payloads of as few adverts frames as possible.
-inline std::vector<bytes> advert_frames(const std::vector<bytes>& wires) {
-  std::vector<bytes> frames;
-  for (auto rest = std::span{wires}; !rest.empty();) {
-    const auto part = rest.first(std::min(adverts_in_frame_max, rest.size()));
-    frames.push_back(encode_adverts(part));
-    rest = rest.subspan(part.size());
-  }
-  return frames;
+/// Encodes a body as the one argument of a message to an engine.
+inline shared_bytes as_argument(byte_view body) {
+  msgpack_writer out;
+  out.array(1);
+  out.blob(body);
+  return shared_bytes{std::move(out).take()};
 }
 
-/// Returns the number of a message between engines, or 0 for all others.
+/// Returns the number of a message between engines, or 0 for answers and all others.
 inline std::uint64_t message_number(const envelope& m) {
-  return m.protocol.name == sim_protocol().name ? number_in(m.body.view()) : 0;
+  if (m.protocol.name != workload_protocol().name || m.in_reply_to) return 0;
+  const auto [header, arguments] = split_call(m.body.view());
+  msgpack_reader in{arguments};
+  in.array_exactly(1);
+  return number_in(in.blob(body_size_max));
 }
 
 } // namespace hanse::sim

@@ -1,5 +1,4 @@
 // The domain of a run and its topics, as their owner configured them, and the checkers for both.
-// Internal to the simulator.
 #pragma once
 
 #include "hanse/sim/checks/domain_invariants.hpp"
@@ -11,14 +10,14 @@
 
 namespace hanse::sim {
 
-struct world;
+struct run_state;
 
 struct domain_setup {
   /// Precondition: `s.domain`.
   domain_setup(const scenario& s, std::uint64_t seed, checker& judge);
 
   /// Signs the domain's advert, which contains its introducers' adverts. Precondition: all nodes have started.
-  void seal(const world& w);
+  void seal(const run_state& w);
 
   const identity& domain() const { return owner.identity(); }
   bool includes(std::uint32_t node) const { return std::binary_search(nodes.begin(), nodes.end(), node); }
@@ -38,15 +37,15 @@ struct domain_setup {
 };
 
 /// Returns how the honest nodes that are up see the domain.
-std::vector<domain_view_at> domain_views(const world& w);
+std::vector<domain_view_at> domain_views(const run_state& w);
 
 /// Returns whether an honest introducer is in the domain. Without one, nobody can join.
-bool is_open(const world& w);
+bool is_open(const run_state& w);
 
 /// Returns what has not settled in the domain and its topics, and the invariant that it violates if it never does.
-std::optional<broken> unsettled(const world& w);
+std::optional<broken> unsettled(const run_state& w);
 
 /// Returns whether some node may never answer: a byzantine node, or an expelled node that `views` list as a member.
-bool has_silent_member(const world& w, const std::vector<domain_view_at>& views);
+bool has_silent_member(const run_state& w, const std::vector<domain_view_at>& views);
 
 } // namespace hanse::sim

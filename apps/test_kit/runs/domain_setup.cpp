@@ -1,6 +1,7 @@
-#include "hanse/sim/domain_setup.hpp"
+// See internal/domain_setup.hpp.
+#include "hanse/test/runs/internal/domain_setup.hpp"
 
-#include "hanse/sim/nodes/sim_node.hpp"
+#include "hanse/test/runs/internal/workload_node.hpp"
 
 namespace hanse::sim {
 
@@ -34,7 +35,7 @@ domain_setup::domain_setup(const scenario& s, std::uint64_t seed, checker& judge
   }
 }
 
-void domain_setup::seal(const world& w) {
+void domain_setup::seal(const run_state& w) {
   domain_config c;
   c.domain = domain();
   c.version = 1;
@@ -56,13 +57,13 @@ std::optional<std::size_t> domain_setup::topic_of(const identity& topic) const {
   return std::nullopt;
 }
 
-bool is_open(const world& w) {
+bool is_open(const run_state& w) {
   const auto& nodes = w.domain->nodes;
   return std::any_of(nodes.begin(), nodes.begin() + w.domain->rule.introducers,
                      [&](auto i) { return w.nodes[i]->honest() && w.domain->members.should_be_in(i); });
 }
 
-bool has_silent_member(const world& w, const std::vector<domain_view_at>& views) {
+bool has_silent_member(const run_state& w, const std::vector<domain_view_at>& views) {
   const auto is_silent = [&](const auto& node) {
     const auto lists_it = [&](const auto& view) {
       return w.domain->members.should_be_in(view.node) && view.members.contains(node->index());
@@ -72,7 +73,7 @@ bool has_silent_member(const world& w, const std::vector<domain_view_at>& views)
   return std::ranges::any_of(w.nodes, is_silent);
 }
 
-std::optional<broken> unsettled(const world& w) {
+std::optional<broken> unsettled(const run_state& w) {
   if (w.domain->returning > 0) return broken{invariant::converges, "members that left are still to come back"};
   if (!is_open(w)) return std::nullopt;
   for (const auto i : w.domain->nodes) {
@@ -84,7 +85,7 @@ std::optional<broken> unsettled(const world& w) {
   const auto views = domain_views(w);
   if (const auto what = w.domain->members.apart(views); !what.empty()) return broken{invariant::members_agree, what};
   // Events may wait for longer than the run takes if a member never answers.
-  const bool must_end = w.now < w.what.duration_ms + held_events_grace_ms || !has_silent_member(w, views);
+  const bool must_end = w.now() < w.what.duration_ms + held_events_grace_ms || !has_silent_member(w, views);
   for (const auto i : w.domain->nodes) {
     if (!w.nodes[i]->honest() || w.domain->members.is_expelled(i)) continue;
     if (const auto what = w.domain->events.missing(i); !what.empty()) return broken{invariant::no_event_lost, what};
@@ -95,7 +96,7 @@ std::optional<broken> unsettled(const world& w) {
   return std::nullopt;
 }
 
-std::vector<domain_view_at> domain_views(const world& w) {
+std::vector<domain_view_at> domain_views(const run_state& w) {
   std::vector<domain_view_at> out;
   for (const auto i : w.domain->nodes)
     if (w.nodes[i]->honest() && w.nodes[i]->alive()) out.push_back(w.nodes[i]->sight());
