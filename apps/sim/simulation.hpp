@@ -1,7 +1,7 @@
-// Runs many nodes with the production state machines in virtual time, on one thread and without CAF. Start here.
+// Runs a scenario on many hanse::node objects in virtual time and on one thread. Start here, and link hanse::sim.
 //
 //   auto s = random_scenario(7);
-//   auto result = run(s, 7);                  // the same scenario and seed: the same trace_hash, everywhere
+//   auto result = run(s, 7);                  // the same scenario and seed: the same trace_hash
 //   if (result.violation) … shrink(s, 7) …    // shrink.hpp
 #pragma once
 
@@ -18,7 +18,7 @@ namespace hanse::sim {
 /// The first violation of an invariant.
 struct violation {
   invariant what{};
-  std::uint64_t step = 0; ///< number of events handled before it
+  std::uint64_t step = 0; ///< number of messages that actors handled before it
   time_ms at_ms = 0;      ///< virtual, since the start
   std::string text;
 };
@@ -26,7 +26,7 @@ struct violation {
 struct run_result {
   std::optional<sim::violation> violation;
   digest trace_hash;        ///< of every event of the run
-  std::uint64_t steps = 0;  ///< number of events handled
+  std::uint64_t steps = 0;  ///< number of messages that actors handled
   time_ms virtual_ms = 0;   ///< duration of the run in virtual time
   time_ms converged_ms = 0; ///< from the end of the faults until everything had settled
   bool real_signatures = false;

@@ -1,0 +1,103 @@
+// The faults of the world that need more than its network: of commits, clocks and single messages.
+#include "actors/gauge.hpp"
+
+#include "hanse/test/fault_driver.hpp"
+#include "hanse/test/wiring.hpp"
+#include "hanse/test/world.hpp"
+
+#include <doctest/doctest.h>
+
+namespace world_faults_test {
+
+using namespace hanse;
+using hanse::test::sighting;
+using hanse::test::world;
+
+namespace {
+
+test::reply<void> write_note(world& w, const std::string& node) {
+  return w.call<void>(w[node].core()->store, write_atom_v,
+                      std::vector<record>{{"notes", to_bytes("k"), to_bytes("v")}});
+}
+
+bool has_note(world& w, const std::string& node) {
+  return !w.disk_of(node).load("notes")->empty();
+}
+
+} // namespace
+
+TEST_CASE("test kit: a commit takes its time, and a crash meanwhile loses it") {
+  world w{1};
+  w.start("a");
+  w.set_commit_time("a", 300, 300);
+  w.run_for(5000);
+  const auto written = write_note(w, "a");
+  w.run_for(299);
+  CHECK_FALSE(written->has_value());
+  SUBCASE("without a crash") {
+    w.run_for(2);
+    REQUIRE(written->has_value());
+    CHECK(**written);
+    CHECK(has_note(w, "a"));
+  }
+  SUBCASE("with a crash") {
+    w.crash("a");
+    w.restart("a");
+    w.run_for(5000);
+    CHECK_FALSE(has_note(w, "a"));
+  }
+}
+
+TEST_CASE("test kit: a node crashes or its disk fails at a commit, and it restarts later") {
+  for (const auto& [fault, is_kept] : {std::pair{sim::action_kind::crash, false},
+                                       {sim::action_kind::crash, true},
+                                       {sim::action_kind::disk_error, false}}) {
+    world w{2};
+    w.start("a");
+    w.run_for(5000);
+    test::fault_driver driver{w, {"a"}};
+    REQUIRE(driver.apply({.what = fault, .y = 1000, .flag = is_kept}));
+    write_note(w, "a");
+    w.run_for(500);
+    CHECK_FALSE(w.is_up("a"));
+    w.run_for(1000);
+    CHECK(w.is_up("a"));
+    CHECK(has_note(w, "a") == is_kept);
+    CHECK(driver.happened() == sim::counts{{std::string{to_string(fault)}, 1}});
+  }
+}
+
+TEST_CASE("test kit: a clock that has jumped is right again when the faults end") {
+  world w{3};
+  w.start("a");
+  w.start("b");
+  test::fault_driver driver{w, {"a", "b"}};
+  const auto ahead_ms = [&w] { return w["a"].services().now_ms() - w["b"].services().now_ms(); };
+  driver.apply({.what = sim::action_kind::clock_jump, .x = 60'000});
+  w.run_for(1000);
+  CHECK(ahead_ms() == 60'000);
+  driver.heal();
+  CHECK(ahead_ms() == 0);
+}
+
+TEST_CASE("test kit: an observer sees where a message is sent, lost and received") {
+  world w{4};
+  std::vector<std::string> seen;
+  w.observe([&seen](const sighting& s) {
+    const std::array verbs{" sent to ", " received from ", " lost to ", " refused "};
+    if (s.message.kind == message_kind::ask && s.message.protocol.name == "calculator")
+      seen.push_back(std::string{s.node} + verbs[static_cast<std::size_t>(s.what)] + std::string{s.peer});
+  });
+  w.start("a", [&w](node& n) { REQUIRE(n.spawn_engine<calculator_actor, calculator_engine>({.key = w.key("sum")})); });
+  w.start("b");
+  w.run_for(5000);
+  const auto add = [&w] {
+    return w.ask<std::int32_t>(w["b"].remote<calculator_actor>(w.key("sum").identity()), calc::add_atom_v, 1, 2);
+  };
+  CHECK(add());
+  w.wires().disturb({.from = "b", .permille = 1000});
+  CHECK_FALSE(add());
+  CHECK(seen == std::vector<std::string>{"b sent to a", "a received from b", "b sent to a", "b lost to a"});
+}
+
+} // namespace world_faults_test
