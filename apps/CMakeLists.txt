@@ -40,6 +40,7 @@ endfunction()
 hanse_embed(engine_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/engine
   CMakeLists.txt.in NAME.hpp.in NAME_engine.hpp.in README.md.in config.json.in plugin.cpp.in test.cpp.in)
 hanse_embed(python_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/python NAME.py.in README.md.in test_NAME.py.in)
+hanse_embed(durable_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/durable NAME_engine.hpp.in test.cpp.in NAME.py.in test_NAME.py.in)
 hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/program/commands/completion bash zsh fish)
 hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)

@@ -31,20 +31,22 @@ target_link_libraries(primitives PRIVATE hanse::protocols benchmark::benchmark h
 add_executable(simulation simulation.cpp)
 target_link_libraries(simulation PRIVATE hanse::sim benchmark::benchmark hanse_build_options)
 
-foreach(program blocks content topics)
+foreach(program blocks content durable topics)
   add_executable(${program} ${program}.cpp)
   target_include_directories(${program} PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(${program} PRIVATE hanse::actors hanse_build_options)
 endforeach()
 
 # With another preset than release, benchmarks are only built to see that they compile.
-hanse_compile_quickly(end_to_end lattice dissemination primitives simulation blocks topics content)
+hanse_compile_quickly(end_to_end lattice dissemination primitives simulation blocks topics content durable)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
   add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,calls,reliable,round_trip,local)
   set_tests_properties(bench_end_to_end PROPERTIES LABELS cluster TIMEOUT 240)
   add_test(NAME bench_content COMMAND content 2)
   set_tests_properties(bench_content PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "get again")
+  add_test(NAME bench_durable COMMAND durable 2000 100)
+  set_tests_properties(bench_durable PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "peak memory")
   add_test(NAME bench_blocks COMMAND blocks 8 ${CMAKE_CURRENT_BINARY_DIR})
   set_tests_properties(bench_blocks PROPERTIES LABELS cluster TIMEOUT 120)
 endif()

@@ -87,6 +87,15 @@ foreach(name experiments names_as_text networks recipes slurm)
   endif()
 endforeach()
 
+add_library(crash_at_sync MODULE crash_at_sync.cpp)
+add_test(NAME cluster_engine_data COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/engine_data.py
+  $<TARGET_FILE:hanse_program> $<TARGET_FILE:bank_plugin> $<TARGET_FILE:crash_at_sync>)
+add_test(NAME cluster_bank_report COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bank_report.sh $<TARGET_FILE:hanse_program>)
+set_tests_properties(cluster_engine_data cluster_bank_report PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
+if(NOT HANSE_PYTHON3)
+  set_tests_properties(cluster_engine_data PROPERTIES DISABLED ON)
+endif()
+
 # With python3-jsonschema; skipped elsewhere.
 add_test(NAME cluster_schema COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/schema.py $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_schema PROPERTIES LABELS cluster SKIP_RETURN_CODE 77)

@@ -28,3 +28,10 @@ grep -qx '\["hello, world"\]' answer
 "$hanse" node stop >/dev/null
 wait $node
 node=
+
+cd ..
+"$hanse" new engine --durable keeper
+cmake -S keeper -B keeper/build -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-O0 -Wall -Wextra -Werror" \
+  -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
+cmake --build keeper/build --target keeper_test
+ctest --test-dir keeper/build --output-on-failure

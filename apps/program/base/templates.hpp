@@ -14,6 +14,7 @@ struct template_file {
 
 std::vector<template_file> engine_templates();
 std::vector<template_file> python_templates();
+std::vector<template_file> durable_templates(); ///< they replace those above of the same name
 
 /// The scripts that complete command lines: bash, zsh and fish. They ask the program (manual.cpp).
 std::vector<template_file> completion_scripts();

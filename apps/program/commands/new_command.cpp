@@ -67,14 +67,30 @@ std::string replaced(std::string_view text, const std::vector<std::pair<std::str
   return result;
 }
 
-expected<unit> write_project(const std::string& name, const fs::path& directory, bool in_python) {
+struct project_options {
+  std::string name, out;
+  bool in_python = false, is_durable = false;
+};
+
+/// Returns the files of a project. A durable one has another engine and another test.
+std::vector<template_file> project_files(const project_options& o) {
+  auto files = o.in_python ? python_templates() : engine_templates();
+  if (!o.is_durable) return files;
+  for (const auto& durable : durable_templates())
+    for (auto& file : files)
+      if (file.name == durable.name) file = durable;
+  return files;
+}
+
+expected<unit> write_project(const project_options& o, const fs::path& directory) {
+  const auto& name = o.name;
   std::error_code failed;
   if (fs::exists(directory, failed)) return error{errc::already_exists, directory.string() + ": already exists"};
   fs::create_directories(directory, failed);
   if (failed) return error{errc::io_error, directory.string() + ": " + failed.message()};
-  const auto module = in_python && is_listed_in(python_names, name) ? name + "_engine" : name;
+  const auto module = o.in_python && is_listed_in(python_names, name) ? name + "_engine" : name;
   const auto type = is_listed_in(builtin_type_names, name) ? "my_" + name : name;
-  for (const auto& file : in_python ? python_templates() : engine_templates()) {
+  for (const auto& file : project_files(o)) {
     auto path = directory / replaced(file.name, {{"NAME", module}});
     auto text = replaced(file.text, {{"@NAME@", name},
                                      {"@MODULE@", module},
@@ -86,11 +102,6 @@ expected<unit> write_project(const std::string& name, const fs::path& directory,
   return ok();
 }
 
-struct project_options {
-  std::string name, out;
-  bool in_python = false;
-};
-
 void new_engine(command_context& c, const project_options& o) {
   const auto& name = o.name;
   const auto in_python = o.in_python;
@@ -100,7 +111,7 @@ void new_engine(command_context& c, const project_options& o) {
   if (name == "hanse" || name.starts_with("hk1") || name.starts_with("hg1"))
     return c.usage_error("\"hanse\" is the library's name, and hk1 and hg1 begin identities; choose another name");
   const auto directory = fs::path{o.out.empty() ? name : o.out};
-  if (auto done = write_project(name, directory, in_python); !done) return c.fail("make the project", done.error());
+  if (auto done = write_project(o, directory); !done) return c.fail("make the project", done.error());
   c.print({{"name", name}, {"directory", directory.string()}}, [&] {
     c.out << "made   " << (directory / "").string() << " with an engine and its test\n"
           << "next   cd " << shell_word(directory.string())
@@ -121,6 +132,7 @@ void add_new_commands(CLI::App& program, command_context& context) {
   e.add_option("NAME", o.name, "The engine's name: a-z, 0-9 and \"_\"")->required();
   e.add_option("--out", o.out, "The directory to make; by default ./NAME")->type_name("DIR");
   e.add_flag("--python", o.in_python, "Write the engine in Python instead of C++");
+  e.add_flag("--durable", o.is_durable, "Write an engine whose state survives a crash, and a test that crashes it");
 }
 
 } // namespace hanse::app

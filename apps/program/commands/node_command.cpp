@@ -3,6 +3,7 @@
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/engine_command.hpp"
 #include "hanse/program/commands/node_runtime.hpp"
 #include "hanse/program/commands/passphrase.hpp"
 #include "hanse/program/commands/request_command.hpp"
@@ -174,34 +175,13 @@ void end_node(command_context& c, const json& request) {
   c.print({{"stopped", true}}, [&] { c.out << "the node has stopped\n"; });
 }
 
-/// Moves all engines of a registered type to the node at `to`, a socket or the name or identity of a node.
-bool move_engines(command_context& c, const std::string& to) {
-  const auto target =
-      to.find('/') == to.npos ? fs::path{split_node_address(c.socket()).first.string() + '@' + to} : fs::path{to};
-  const auto known = c.ask("list the engines", {{"command", "engines"}});
-  if (!known) return false;
-  for (const auto& e : known->at("engines")) {
-    if (!e.value("local", false) || field(e, "type").empty()) continue;
-    const auto moved = c.ask("move the engines", {{"command", "export_engine"}, {"engine", e.at("identity")}});
-    if (!moved) return false;
-    const json arrives{{"command", "import_engine"}, {"engine", moved->at("engine")}};
-    const auto taken = ask_node(target, arrives, std::chrono::seconds{10});
-    if (taken) continue;
-    if (taken.error() != errc::timed_out) // after a timeout it may have arrived, and must not run twice
-      (void)c.ask("take the engine back", arrives);
-    c.fail("move the engine " + field(e, "name"), taken.error());
-    return false;
-  }
-  return true;
-}
-
 struct drain_options {
   std::string to;
   std::uint32_t patience_ms = 30'000;
 };
 
 void node_drain(command_context& c, const drain_options& o) {
-  if (o.to.empty() || move_engines(c, o.to)) end_node(c, {{"command", "drain"}, {"timeout_ms", o.patience_ms}});
+  if (o.to.empty() || move_all_engines(c, o.to)) end_node(c, {{"command", "drain"}, {"timeout_ms", o.patience_ms}});
 }
 
 struct restore_options {

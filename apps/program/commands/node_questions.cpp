@@ -1,5 +1,5 @@
 // The commands that ask a running node a question and print its answer: hanse add, send, ping, inject, peers, engines,
-// counters, why, trust, trace and engine ….
+// counters, why, trust and trace.
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
 #include "hanse/program/commands/request_command.hpp"
@@ -27,11 +27,6 @@ std::string short_id(const json& object, const char* key) {
 std::string micros(const json& object, const char* key) {
   const auto value = object.value(key, json{});
   return value.is_number_unsigned() ? duration_text(value.get<std::uint64_t>()) : "";
-}
-
-/// Prints the identity and the name of the engine or node that the answer is about.
-void print_name(command_context& c, const json& answer) {
-  c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
 }
 
 /// How far the clock of a peer is ahead of the node's.
@@ -310,44 +305,6 @@ void add_question_commands(CLI::App& program, command_context& context) {
       ->check(CLI::Range(1, 3'600'000));
 
   add_inject(program, context);
-}
-
-void add_engine_commands(CLI::App& program, command_context& context) {
-  auto& e = add_group(program, "engine", "Start, stop and move engines of a running node",
-                      "hanse engine spawn sums --type calculator");
-  const auto* engine_help = "The name or identity of an engine of the node";
-
-  request_command spawn(e, context, "spawn", "Start an engine by the name of its type",
-                        "hanse engine spawn sums --type calculator", "start the engine", {{"command", "spawn_engine"}},
-                        print_name);
-  spawn.add("NAME", "name", "The engine's name, unique in the node")->required();
-  spawn.add("--type", "type", "The type, as registered in the node: echo, calculator, …")->required();
-  spawn.add_json("--parameters", "parameters", json::value_t::object, "a JSON object, such as '{\"size\": 3}'",
-                 "A JSON object for the engine");
-  spawn
-      .add<std::vector<std::string>>("--serves", "serves",
-                                     "A domain, by identity or name: messages to it may reach this engine; repeatable")
-      ->allow_extra_args(false);
-  spawn.add_flag("--new-key", "new_key",
-                 "Delete the key that an engine of this name had here, so that it gets a new identity");
-
-  request_command stop(e, context, "stop", "Stop an engine but keep its key", "hanse engine stop sums",
-                       "stop the engine", {{"command", "stop_engine"}}, print_name);
-  stop.add("ENGINE", "engine", engine_help)->required();
-
-  // The node needs whole paths: it runs in another directory.
-  const auto absolute = [](const std::string& file) { return fs::absolute(file).string(); };
-  request_command move_out(e, context, "export", "Stop an engine and write it to a file, to start it at another node",
-                           "hanse engine export calculator --out calculator.engine\n"
-                           "  hanse engine import calculator.engine --socket other/data/control.sock",
-                           "export the engine", {{"command", "export_engine"}}, print_name);
-  move_out.add("ENGINE", "engine", engine_help)->required();
-  move_out.add("--out", "file", "The file to write, 0600: it holds the engine's key")->required()->transform(absolute);
-
-  request_command move_in(e, context, "import", "Start an exported engine here and remove the file",
-                          "hanse engine import calculator.engine", "import the engine", {{"command", "import_engine"}},
-                          print_name);
-  move_in.add("FILE", "file", "What `hanse engine export` wrote")->required()->transform(absolute);
 }
 
 } // namespace hanse::app

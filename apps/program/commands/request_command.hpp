@@ -42,11 +42,12 @@ class request_command {
 public:
   /// `example` is a command line. `doing` completes "hanse: cannot …". `request` has the members without an option.
   request_command(CLI::App& parent, command_context& c, const char* name, const char* about, const std::string& example,
-                  const char* doing, nlohmann::json request, answer_printer show)
+                  const char* doing, nlohmann::json request, answer_printer show,
+                  std::chrono::milliseconds timeout = std::chrono::seconds{15})
       : app_(parent.add_subcommand(name, about)), request_(std::make_shared<nlohmann::json>(std::move(request))) {
     app_->footer("Example:\n  " + example);
-    app_->callback([&c, doing, r = request_, show = std::move(show)] {
-      auto answer = c.ask(doing, *r, std::chrono::seconds{15});
+    app_->callback([&c, doing, timeout, r = request_, show = std::move(show)] {
+      auto answer = c.ask(doing, *r, timeout);
       if (!answer) return;
       if (r->contains("msgpack")) spell_out_body(*answer, "reply");
       c.print(*answer, [&] { show(c, *answer); });

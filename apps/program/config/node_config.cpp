@@ -108,10 +108,8 @@ std::vector<engine_config> read_engines(object_reader& in, const fs::path& base)
   std::set<std::string> names;
   in.each("engines", [&](object_reader& e) {
     engine_config engine;
-    engine.name = e.name("name");
-    engine.type = e.required_text("type");
+    read_engine_settings(e, engine);
     engine.key_file = resolve(e.text("key_file"), base);
-    engine.parameters = e.object_text("parameters");
     engine.serves = read_identities(e, "serves", "domain (hg1… or hk1…)", false);
     if (!names.insert(engine.name).second)
       e.problem("name", "another engine is called \"" + engine.name + "\" already");
@@ -263,6 +261,21 @@ std::string default_node_config(std::string_view name, std::string_view listen) 
   config["log"] = {{"level", "info"}};
   config["metrics"] = {{"port", 0}};
   return config.dump(2) + "\n";
+}
+
+void read_engine_settings(object_reader& in, engine_config& engine) {
+  engine.name = in.name("name");
+  engine.type = in.required_text("type");
+  engine.parameters = in.object_text("parameters");
+  engine.store_quota_bytes = in.number("store_quota_bytes", 1, INT64_MAX, 0);
+  std::map<std::string, std::string> peers;
+  in.texts_by_key("peers", peers);
+  for (const auto& [name, text] : peers) {
+    if (const auto id = identity::parse(text))
+      engine.peers.emplace(name, *id);
+    else
+      in.problem("peers", name + ": expected the identity of an engine (hk1…), found \"" + text + '"');
+  }
 }
 
 std::vector<std::pair<std::string, fs::path>> files_to_back_up(const node_config& config) {

@@ -11,12 +11,19 @@ namespace hanse::app {
 
 /// An engine that the node spawns by the name of its type in the engine registry.
 struct engine_config {
-  std::string name;               ///< unique in the node; [a-z0-9] then [a-z0-9._-], at most 64 characters
-  std::string type;               ///< as registered: "echo", "calculator", …
-  std::filesystem::path key_file; ///< empty: `<data_dir>/engines/<name>.key`, made on the first start
-  std::vector<identity> serves;   ///< messages to these domains may reach this engine
-  std::string parameters = "{}";  ///< the text of a JSON object, given to the engine type's factory
+  std::string name;                      ///< unique in the node; [a-z0-9] then [a-z0-9._-], at most 64 characters
+  std::string type;                      ///< as registered: "echo", "calculator", …
+  std::filesystem::path key_file;        ///< empty: `<data_dir>/engines/<name>.key`, made on the first start
+  std::vector<identity> serves;          ///< messages to these domains may reach this engine
+  std::string parameters = "{}";         ///< the text of a JSON object, given to the engine type's factory
+  std::map<std::string, identity> peers; ///< other engines, by name
+  std::uint64_t store_quota_bytes = 0;   ///< 0: that of engine_options
 };
+
+class object_reader;
+
+/// Reads the keys of an engine that the configuration shares with the command `spawn_engine`.
+void read_engine_settings(object_reader& in, engine_config& engine);
 
 /// A domain that the node joins when it starts, unless it is a member already.
 struct domain_entry_config {

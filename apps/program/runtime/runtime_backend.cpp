@@ -40,7 +40,7 @@ control_result reload(runtime_backend& n) {
   }
   HANSE_TRY(auto text, read_text_file(n.config.file, json_file_size_max));
   HANSE_TRY(const auto next, parse_node_config(text, n.config.file));
-  std::lock_guard guard{n.parameters_mutex};
+  std::lock_guard guard{n.reload_mutex};
   const auto needs_no_restart = [](const std::string& key) { return key == "trust" || key == "peers"; };
   auto applied = changed_keys(n.config_text, text), restart = changed_keys(n.started_config_text, text);
   std::erase_if(applied, std::not_fn(needs_no_restart));
@@ -85,9 +85,9 @@ runtime_config::runtime_config() {
 
 runtime_backend::runtime_backend(node_config c, node_secrets s, end_handler end, caf::actor_system* shared)
     : config(std::move(c)), secrets(std::move(s)), on_end(std::move(end)),
-      system(shared ? *shared : own_system.emplace(caf_config)), registry(engines::builtin()) {
-  for (const auto& table : {node_commands(), engine_commands(), domain_commands(), value_commands(), topic_commands(),
-                            block_commands(), upkeep_commands(),
+      system(shared ? *shared : own_system.emplace(caf_config)), registry(hanse::engines::builtin()) {
+  for (const auto& table : {node_commands(), engine_commands(), move_commands(), domain_commands(), value_commands(),
+                            topic_commands(), block_commands(), upkeep_commands(),
                             runtime_commands{{"dial_engine", dial_engine},
                                              {"host_engine", host_engine},
                                              {"reload", plain<reload>},

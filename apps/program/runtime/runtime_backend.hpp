@@ -6,6 +6,7 @@
 #include "hanse/program/commands/node_runtime.hpp"
 #include "hanse/program/control/control_server.hpp"
 #include "hanse/program/control/json_members.hpp"
+#include "hanse/program/runtime/engine_folder.hpp"
 
 #include <caf/actor_system_config.hpp>
 
@@ -21,6 +22,7 @@ using runtime_commands = std::map<std::string, runtime_command>;
 
 runtime_commands node_commands();
 runtime_commands engine_commands();
+runtime_commands move_commands();
 runtime_commands domain_commands();
 runtime_commands value_commands();
 runtime_commands topic_commands();
@@ -63,7 +65,10 @@ struct runtime_backend final : control_backend {
 
   /// Loads the key in `file`, or creates it if there is none.
   expected<key_pair> engine_key(node& n, const std::filesystem::path& file);
-  expected<identity> spawn(node& n, const engine_config& engine, engine_options options);
+  expected<unit> save_key(node& n, const std::filesystem::path& file, const key_pair& key);
+  expected<key_pair> key_of(const engine_record& engine) const;
+  expected<unit> run_engine(node& n, const engine_record& engine);
+  bool is_running(const identity& engine) const;
   expected<unit> start_engines(node& n);
   std::filesystem::path engines_dir() const { return config.data_path() / "engines"; }
 
@@ -88,8 +93,8 @@ struct runtime_backend final : control_backend {
   std::shared_ptr<void> lan; ///< null unless `lan` is configured
   std::mutex programs_mutex; ///< one program at a time takes a name for its engine
   std::unique_ptr<control_server> programs;
-  std::mutex parameters_mutex;
-  std::map<identity, std::string> parameters; ///< of engines spawned by type, for export
+  std::mutex reload_mutex;
+  engine_folder engines;
   const steady_time started = steady_now();
   std::shared_mutex stopping; ///< shared by every call, exclusive in stop
   bool stopped = false;
@@ -107,6 +112,18 @@ control_result plain(runtime_backend& n, control_request& request) {
 /// lists them. Errors: `not_found`, `bad_value` (several have this name).
 expected<identity> find_by_name(const std::string& name, const std::vector<std::pair<std::string, identity>>& known,
                                 const std::string& kind, const std::string& see);
+
+/// The answer of a command that has started an engine.
+nlohmann::json describe_running(const runtime_backend& n, const engine_record& engine);
+
+/// Says why an engine that is not `here` does not run, and what to do.
+error cannot_run(const engine_record& engine);
+
+/// Completes or undoes what a move has left of an engine, as its record says. Error: `io_error`.
+expected<unit> complete_move(runtime_backend& n, node& host, const identity& engine);
+
+/// Turns the files in which earlier releases noted their moves into records.
+expected<unit> adopt_earlier_moves(runtime_backend& n, node& host);
 
 /// Reads the domain that a command is about, and checks all arguments.
 expected<identity> read_domain(runtime_backend& n, control_request& r);

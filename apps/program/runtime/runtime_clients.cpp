@@ -4,8 +4,8 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/topics/event_content.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/runtime/client_lines.hpp"
 #include "hanse/program/runtime/json_body.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
 #include "hanse/transport/router/local_messages.hpp"
 
 #include <caf/sec.hpp>
@@ -19,19 +19,11 @@ namespace {
 
 constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls in each direction; more are refused
 constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
-constexpr auto client_poll_interval = 1s;             ///< between checks for a stopped engine and for expired calls
 constexpr std::string_view event_protocol = "event";  ///< a call with it is for a topic, and may be larger
 
 /// Whether only nodes may speak `p`.
 bool is_node_protocol(const protocol_id& p) {
   return p.name.starts_with("hanse.");
-}
-
-/// Refuses keys that are not in `known`, so that a misspelt one is not ignored. Error: `bad_value`.
-expected<unit> check_keys(const json& object, std::initializer_list<std::string_view> known) {
-  for (const auto& [key, value] : object.items())
-    if (std::ranges::find(known, key) == known.end()) return error{errc::bad_value, "unknown key \"" + key + "\""};
-  return ok();
 }
 
 /// Receives calls and answers from the router.
@@ -72,11 +64,8 @@ public:
     return actor;
   }
 
-  /// Tells the program that other nodes can reach its engine, and its address if the node has one.
-  void announce(const expected<std::string>& address) {
+  void announce(json line) {
     const std::lock_guard lock{mutex_};
-    json line{{"identity", to_string(id_)}};
-    if (address) line["address"] = *address;
     program_.progress(std::move(line));
   }
 
@@ -237,19 +226,9 @@ private:
 
   expected<post> make_post(const json& item, std::uint64_t id) {
     if (asked_.size() >= client_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
-    post p;
-    auto& m = p.message;
-    m.source = id_;
-    HANSE_TRY(m.destination, identity::parse(item.at("to").get<std::string>()));
-    HANSE_TRY(m.protocol, parse_protocol_id(item.at("protocol").get<std::string>()));
-    if (is_node_protocol(m.protocol))
-      return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
-    HANSE_TRY(auto body, body_in(item, m.protocol.name == event_protocol ? event_content_max : body_size_max));
-    m.body = shared_bytes{std::move(body)};
-    m.ttl_ms = std::clamp<std::uint32_t>(item.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
-    p.reliable = item.value("reliable", false);
+    HANSE_TRY(auto p, post_of_program(id_, item));
     if (id == 0) return p;
-    m.kind = message_kind::ask;
+    p.message.kind = message_kind::ask;
     p.token = id;
     p.reply_to = actor_;
     return p;
@@ -320,6 +299,33 @@ expected<key_pair> program_key(runtime_backend& n, const std::string& name, byte
 
 } // namespace
 
+expected<unit> check_keys(const json& object, std::initializer_list<std::string_view> known) {
+  for (const auto& [key, value] : object.items())
+    if (std::ranges::find(known, key) == known.end()) return error{errc::bad_value, "unknown key \"" + key + "\""};
+  return ok();
+}
+
+expected<post> post_of_program(const identity& source, const json& call) {
+  post p;
+  auto& m = p.message;
+  m.source = source;
+  HANSE_TRY(m.destination, identity::parse(call.at("to").get<std::string>()));
+  HANSE_TRY(m.protocol, parse_protocol_id(call.at("protocol").get<std::string>()));
+  if (is_node_protocol(m.protocol))
+    return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
+  HANSE_TRY(auto body, body_in(call, m.protocol.name == event_protocol ? event_content_max : body_size_max));
+  m.body = shared_bytes{std::move(body)};
+  m.ttl_ms = std::clamp<std::uint32_t>(call.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
+  p.reliable = call.value("reliable", false);
+  return p;
+}
+
+json announcement_of(const node& n, const identity& engine) {
+  json line{{"identity", to_string(engine)}};
+  if (const auto address = n.address_of(engine)) line["address"] = *address;
+  return line;
+}
+
 /// Connects to the node of an engine, which is given as "hengine1…".
 control_result dial_engine(runtime_backend& n, control_request& r) {
   const auto address = r.in.required_text("address");
@@ -341,6 +347,9 @@ control_result host_engine(runtime_backend& n, control_request& r) {
       e.protocols.push_back(*std::move(p));
   }
   const auto as_msgpack = r.in.flag("msgpack");
+  const auto is_durable = r.in.flag("durable");
+  if (is_durable && (e.name.empty() || !as_msgpack))
+    r.in.problem("durable", "a durable engine needs a name, by which it finds its data, and \"msgpack\": true");
   const auto seed = from_hex(r.in.text("seed"));
   if (!seed || (!seed->empty() && (seed->size() != 32 || !e.name.empty())))
     r.in.problem("seed", "expected 64 hexadecimal digits, for an engine without a name");
@@ -350,6 +359,7 @@ control_result host_engine(runtime_backend& n, control_request& r) {
   HANSE_TRY(e.key, program_key(n, e.name, *seed));
   e.id = e.key->identity();
   HANSE_CHECK(check(engine_advert{e.id, n.parts.node->id(), 1, e.protocols, e.name}));
+  if (is_durable) return host_durable_engine(n, r, std::move(e), std::move(one_at_a_time));
   const auto& core = *n.parts.node->core();
   const auto id = e.id;
   client_engine engine{core, *n.parts.topics, id, r, as_msgpack};
@@ -357,7 +367,7 @@ control_result host_engine(runtime_backend& n, control_request& r) {
   e.gateway = e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
   const auto done = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(e));
   one_at_a_time.unlock();
-  if (done) engine.announce(n.parts.node->address_of(id));
+  if (done) engine.announce(announcement_of(*n.parts.node, id));
   const auto why = done ? engine.pass_lines() : done.error();
   caf::scoped_actor self{core.system};
   compat::send(self.ptr(), actor, stop_atom_v, caf::error{});

@@ -1,8 +1,10 @@
-// The engines of the program's node, and the control commands behind `hanse engine …`.
+// The engines of the program's node, and the control commands that start, stop, show and delete them.
 #include "hanse/program/runtime/runtime_backend.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine_data.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
-#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/body_text.hpp"
 
 namespace hanse::app {
 
@@ -11,164 +13,279 @@ namespace fs = std::filesystem;
 
 namespace {
 
-constexpr std::size_t engine_file_size_max = 64 * 1024; ///< bytes; parameters take most of it
+constexpr std::size_t engine_keys_per_page = 128; ///< their list fits a message to an operator's node
+constexpr std::size_t set_aside_shown_max = 4096; ///< bytes; of a larger body, the operator sees only the size
 
-json answer_for(const runtime_backend& n, const identity& id, const engine_config& e) {
-  auto j = HANSE_MEMBERS(e, name, type);
-  j.update({{"identity", id}, {"node", n.parts.node->id()}, {"local", true}, {"state", "running"}});
-  return j;
+expected<key_pair> load_engine_key(const runtime_backend& n, const fs::path& file) {
+  return load_key_file(file, [&n]() -> expected<secret_bytes> {
+    if (n.secrets.passphrase) return *n.secrets.passphrase;
+    return error{errc::wrong_passphrase, "the engine's key is encrypted, the node's is not"};
+  });
 }
 
-/// Starts an exported engine from its text. Sets the name, type and parameters of `e`.
-expected<identity> start_exported(runtime_backend& n, node& host, const std::string& text, engine_config& e) {
-  const auto j = json::parse(text, nullptr, false);
-  if (!j.is_object() || j.value("hanse-engine", 0) != 1)
-    return error{errc::bad_value, "this is not an exported engine"};
-  engine_options options;
-  try {
-    HANSE_TRY(auto seed, from_hex(j.at("seed").get<std::string>()));
-    if (seed.size() != 32) return error{errc::bad_value, "the seed has 32 bytes"};
-    options.key = key_pair::from_seed(std::span<const std::byte, 32>{seed});
-    options.advert_version = j.at("advert_version").get<std::uint64_t>();
-    e.name = j.at("name").get<std::string>();
-    e.type = j.at("type").get<std::string>();
-    e.parameters = j.at("parameters").get<std::string>();
-    if (to_string(options.key->identity()) != j.at("identity").get<std::string>())
-      return error{errc::bad_checksum, "the key does not belong to the identity"};
-  } catch (const json::exception& x) { // thrown if a key is missing or has another type
-    return error{errc::bad_value, x.what()};
+/// Returns the record of an engine by its name or identity. Engines that other engines spawned get one that only names
+/// them.
+expected<engine_record> record_of(runtime_backend& n, const std::string& text) {
+  auto found = n.engines.find(text);
+  if (found || found.error() != errc::not_found) return found;
+  engine_record e;
+  if (const auto running = n.local_engine(text)) {
+    e.id = running->id;
+    e.name = running->name;
+    return e;
   }
-  return n.spawn(host, e, std::move(options));
+  const auto id = identity::parse(text);
+  if (!id) return found;
+  HANSE_TRY(const auto has_data, has_engine_data(*n.parts.node, *id));
+  e.id = *id;
+  return has_data ? e : found;
+}
+
+/// Stops an engine, and deletes its data, its key if no other engine has that file, and its record. After a crash, the
+/// engine is gone or complete, and the caller can repeat this.
+expected<unit> delete_for_good(runtime_backend& n, engine_record e) {
+  if (n.is_running(e.id)) HANSE_CHECK(n.parts.node->release(e.id, false));
+  e.place = engine_place::gone;
+  HANSE_CHECK(n.engines.save(e));
+  HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
+  const bool is_ours = e.key_file.string().starts_with((n.engines_dir() / "").string());
+  if (is_ours && n.key_of(e)) HANSE_CHECK(remove_file(e.key_file));
+  return n.engines.remove(e.id);
+}
+
+/// Returns the engine that `spawn_engine` continues under a name: the one with the key NAME.key, else one that has
+/// moved here, else a new one.
+expected<engine_record> record_for_name(runtime_backend& n, const std::string& name, bool has_new_key) {
+  const auto key_file = n.engines_dir() / (name + ".key");
+  std::optional<engine_record> known;
+  if (const auto key = load_engine_key(n, key_file)) {
+    known = n.engines.find(key->identity());
+  } else if (const auto moved = n.engines.find(name); moved && !moved->type.empty()) {
+    known = *moved;
+  }
+  if (known && known->place != engine_place::gone) {
+    if (known->place != engine_place::here) return cannot_run(*known);
+    if (!has_new_key) return *known;
+    HANSE_TRY(const auto has_data, has_engine_data(*n.parts.node, known->id));
+    if (has_data)
+      return error{errc::already_exists,
+                   name + " has stored data, which belongs to its key; to lose both, run `hanse engine delete " + name +
+                       '`'};
+    HANSE_CHECK(delete_for_good(n, *known));
+  }
+  if (known || has_new_key) HANSE_CHECK(remove_file(key_file)); // an engine that has left keeps its key
+  HANSE_TRY(const auto key, n.engine_key(*n.parts.node, key_file));
+  engine_record e;
+  e.id = key.identity();
+  e.key_file = key_file;
+  return e;
 }
 
 control_result spawn_engine(runtime_backend& n, control_request& r) {
-  engine_config e;
-  e.name = r.in.name("name");
-  e.type = r.in.required_text("type");
-  e.parameters = r.in.object_text("parameters");
-  const auto serves = r.in.texts("serves");
+  engine_config wanted;
+  read_engine_settings(r.in, wanted);
+  const auto domains = r.in.texts("serves");
   const auto has_new_key = r.in.flag("new_key");
   HANSE_CHECK(r.check());
-  std::error_code ignored; // there may be none
-  if (has_new_key) fs::remove(n.engines_dir() / (e.name + ".key"), ignored);
-  engine_options options;
-  HANSE_TRY(options.key, n.engine_key(*n.parts.node, n.engines_dir() / (e.name + ".key")));
-  for (const auto& d : serves) {
-    HANSE_TRY(const auto domain, n.resolve_domain(d));
-    options.serves.push_back(domain);
+  for (const auto& d : domains) {
+    HANSE_TRY(wanted.serves.emplace_back(), n.resolve_domain(d));
   }
-  HANSE_TRY(const auto id, n.spawn(*n.parts.node, e, std::move(options)));
-  return answer_for(n, id, e);
+  const std::lock_guard lock{n.engines.mutex};
+  HANSE_TRY(const auto before, record_for_name(n, wanted.name, has_new_key));
+  wanted.key_file = before.key_file;
+  auto e = before;
+  static_cast<engine_config&>(e) = wanted;
+  e.starts = !e.is_configured;
+  const bool was_running = n.is_running(e.id);
+  if (was_running && settings_of(wanted) == settings_of(before)) return describe_running(n, e);
+  HANSE_CHECK(n.engines.save(e)); // before the engine can store anything
+  if (was_running) HANSE_CHECK(n.parts.node->release(e.id, true));
+  const auto started = n.run_engine(*n.parts.node, e);
+  if (started) return describe_running(n, e);
+  HANSE_CHECK(before.type.empty() ? n.engines.remove(e.id) : n.engines.save(before));
+  if (was_running) HANSE_CHECK(n.run_engine(*n.parts.node, before));
+  return started.error();
 }
 
-/// Stops an engine and keeps its key.
+/// Stops an engine, and keeps its key and data. Unless it is configured, it stays stopped when the node starts again.
 control_result stop_engine(runtime_backend& n, control_request& r) {
   const auto name = r.in.required_text("engine");
   HANSE_CHECK(r.check());
+  const std::lock_guard lock{n.engines.mutex};
   HANSE_TRY(const auto entry, n.local_engine(name));
+  if (auto e = n.engines.find(entry.id)) {
+    e->starts = false;
+    HANSE_CHECK(n.engines.save(*e));
+  }
   HANSE_TRY(const auto released, n.parts.node->release(entry.id, false));
   return json{{"name", released.name}, {"identity", released.id}};
 }
 
-/// Stops an engine and writes it to a file of mode 0600, with its key, so that it can go on at another node. Without a
-/// file, the answer contains it, and NAME.exported keeps a copy in case the answer gets lost. The engine does not start
-/// here again.
-control_result export_engine(runtime_backend& n, control_request& r) {
+control_result delete_engine(runtime_backend& n, control_request& r) {
   const auto name = r.in.required_text("engine");
-  const auto file = absolute_path(r.in, "file");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto e, n.local_engine(name));
-  if (e.type.empty()) return error{errc::bad_value, "only engines of a registered type can be exported"};
-  std::string parameters;
-  {
-    std::lock_guard guard{n.parameters_mutex};
-    parameters = n.parameters[e.id];
+  const std::lock_guard lock{n.engines.mutex};
+  HANSE_TRY(const auto e, record_of(n, name));
+  if (e.is_configured)
+    return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
+  HANSE_CHECK(delete_for_good(n, e));
+  return json{{"name", e.name}, {"identity", e.id}};
+}
+
+control_result list_stored_engines(runtime_backend& n) {
+  const std::lock_guard lock{n.engines.mutex};
+  auto list = json::array();
+  for (const auto& [id, e] : n.engines.all()) {
+    if (e.place == engine_place::gone && !e.is_configured) continue;
+    const auto* state = e.place == engine_place::gone       ? "moved away"
+                        : e.place == engine_place::leaving  ? "leaving"
+                        : e.place == engine_place::arriving ? "arriving"
+                        : n.is_running(id)                  ? "running"
+                                                            : "stopped";
+    list.push_back({{"identity", id}, {"name", e.name}, {"type", e.type}, {"state", state}, {"to", e.to}});
   }
-  auto exported = HANSE_MEMBERS(e, type, name, advert_version);
-  exported.update({{"hanse-engine", 1},
-                   {"identity", e.id},
-                   {"parameters", parameters},
-                   {"seed", e.key->with_seed([](auto view) { return to_hex(view); })}});
-  const auto text = exported.dump(2) + "\n";
-  if (!file.empty()) HANSE_CHECK(write_new_file(file, text));
-  HANSE_CHECK(
-      replace_file(n.engines_dir() / (e.name + ".exported"), file.empty() ? text : to_string(e.id) + "\n", 0600));
-  std::error_code ignored;
-  fs::remove(n.engines_dir() / (e.name + ".engine.json"), ignored);
-  HANSE_TRY(const auto released, n.parts.node->release(e.id, true));
-  json answer{{"name", released.name}, {"identity", released.id}, {"file", file}};
-  if (file.empty()) answer["engine"] = exported;
+  return json{{"engines", list}};
+}
+
+control_result engine_keys(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("engine"), prefix = r.in.text("prefix"), after = r.in.text("after");
+  HANSE_CHECK(r.check());
+  const std::lock_guard lock{n.engines.mutex};
+  HANSE_TRY(const auto e, record_of(n, name));
+  HANSE_TRY(const auto values,
+            stored_values(*n.parts.node, e.id, prefix, after.empty() ? after : after + '\0', engine_keys_per_page));
+  json answer{{"keys", json::array()}};
+  for (const auto& [key, value] : values) answer["keys"].push_back({{"key", key}, {"bytes", value.size()}});
+  if (values.size() == engine_keys_per_page) answer["continue_after"] = values.back().key;
   return answer;
 }
 
-/// Starts an exported engine, from a file or from the answer to `export_engine`. The file is removed once the engine is
-/// durable here.
-control_result import_engine(runtime_backend& n, control_request& r) {
-  const auto file = r.in.file_name("file");
-  const auto given = r.in.object_text("engine");
+control_result engine_get(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("engine"), key = r.in.text("key");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto text, file.empty() ? given : read_text_file(file, engine_file_size_max));
-  engine_config e;
-  HANSE_TRY(const auto id, start_exported(n, *n.parts.node, text, e));
-  HANSE_CHECK(replace_file(n.engines_dir() / (e.name + ".engine.json"), text, 0600));
-  std::error_code ignored;
-  fs::remove(n.engines_dir() / (e.name + ".exported"), ignored);
-  if (!file.empty()) fs::remove(file, ignored);
-  return answer_for(n, id, e);
+  const std::lock_guard lock{n.engines.mutex};
+  HANSE_TRY(const auto e, record_of(n, name));
+  HANSE_TRY(const auto values, stored_values(*n.parts.node, e.id, key, "", 1));
+  if (values.empty() || values.front().key != key)
+    return error{errc::not_found, name + " has no value at " + key + "; see `hanse engine keys " + name + '`'};
+  HANSE_TRY(auto value, body_to_json(values.front().value));
+  return json{{"key", key}, {"value", std::move(value)}};
+}
+
+control_result engine_set_aside(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("engine");
+  HANSE_CHECK(r.check());
+  const std::lock_guard lock{n.engines.mutex};
+  HANSE_TRY(const auto e, record_of(n, name));
+  HANSE_TRY(const auto messages, set_aside_messages(*n.parts.node, e.id));
+  auto list = json::array();
+  for (const auto& m : messages) {
+    auto item = HANSE_MEMBERS(m, at_ms, source, reason);
+    item["bytes"] = m.body.size();
+    if (m.body.size() <= set_aside_shown_max) item["msgpack"] = to_hex(arguments_of(m.body));
+    spell_out_body(item, "body");
+    list.push_back(std::move(item));
+  }
+  return json{{"messages", list}};
+}
+
+/// Gives each engine of the configuration a record that says what the configuration says.
+expected<unit> record_configured_engines(runtime_backend& n, node& host, std::map<identity, key_pair>& keys) {
+  for (auto configured : n.config.engines) {
+    if (configured.key_file.empty()) configured.key_file = n.engines_dir() / (configured.name + ".key");
+    HANSE_TRY(auto key, n.engine_key(host, configured.key_file));
+    auto e = n.engines.find(key.identity()).value_or(engine_record{});
+    static_cast<engine_config&>(e) = configured;
+    e.id = key.identity();
+    e.is_configured = true;
+    e.starts = false;
+    HANSE_CHECK(n.engines.save(e));
+    keys.emplace(e.id, std::move(key));
+  }
+  return ok();
+}
+
+expected<unit> run_with_key(runtime_backend& n, node& host, const engine_record& e, key_pair key) {
+  engine_options options;
+  options.name = e.name;
+  options.key = std::move(key);
+  options.advert_version = e.version;
+  options.serves = e.serves;
+  options.peers = e.peers;
+  if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
+  HANSE_CHECK(n.registry.spawn(host, e.type, std::move(options), e.parameters));
+  return ok();
 }
 
 } // namespace
 
 runtime_commands engine_commands() {
-  return {{"spawn_engine", spawn_engine},
-          {"stop_engine", stop_engine},
-          {"export_engine", export_engine},
-          {"import_engine", import_engine}};
+  return {{"spawn_engine", spawn_engine},        {"stop_engine", stop_engine},
+          {"delete_engine", delete_engine},      {"stored_engines", plain<list_stored_engines>},
+          {"engine_keys", engine_keys},          {"engine_get", engine_get},
+          {"engine_set_aside", engine_set_aside}};
 }
 
-expected<identity> runtime_backend::spawn(node& n, const engine_config& e, engine_options options) {
-  options.name = e.name;
-  HANSE_TRY(auto id, registry.spawn(n, e.type, std::move(options), e.parameters));
-  std::lock_guard guard{parameters_mutex};
-  parameters[id] = e.parameters;
-  return id;
+json describe_running(const runtime_backend& n, const engine_record& e) {
+  auto j = HANSE_MEMBERS(e, name, type);
+  j.update({{"identity", e.id}, {"node", n.parts.node->id()}, {"local", true}, {"state", "running"}});
+  return j;
+}
+
+expected<unit> runtime_backend::run_engine(node& n, const engine_record& e) {
+  HANSE_TRY(auto key, key_of(e));
+  return run_with_key(*this, n, e, std::move(key));
+}
+
+bool runtime_backend::is_running(const identity& engine) const {
+  const auto& core = *parts.node->core();
+  return internal::ask<engine_entry>(core, core.router, get_engine_atom_v, engine).has_value();
+}
+
+expected<key_pair> runtime_backend::key_of(const engine_record& e) const {
+  if (e.key_file.empty())
+    return error{errc::not_found, "only the configuration knew the key of " + e.name + "; name the engine there again"};
+  auto key = load_engine_key(*this, e.key_file);
+  if (key && key->identity() != e.id)
+    return error{errc::wrong_signer,
+                 e.key_file.string() + " is no longer the key of " + to_string(e.id) + "; put the old one back"};
+  return key;
+}
+
+expected<unit> runtime_backend::save_key(node& n, const fs::path& file, const key_pair& key) {
+  const auto passphrase = secrets.passphrase ? std::optional<byte_view>{*secrets.passphrase} : std::nullopt;
+  return write_key_file(file, key, passphrase, n.services().random());
 }
 
 expected<key_pair> runtime_backend::engine_key(node& n, const fs::path& file) {
-  auto key = load_key_file(file, [this]() -> expected<secret_bytes> {
-    if (secrets.passphrase) return *secrets.passphrase;
-    return error{errc::wrong_passphrase, "the engine's key is encrypted, the node's is not"};
-  });
+  auto key = load_engine_key(*this, file);
   if (key || key.code() != errc::not_found) return key;
-  auto& random = n.services().random();
-  auto fresh = key_pair::generate(random);
-  const auto passphrase = secrets.passphrase ? std::optional<byte_view>{*secrets.passphrase} : std::nullopt;
-  HANSE_CHECK(write_key_file(file, fresh, passphrase, random));
+  auto fresh = key_pair::generate(n.services().random());
+  HANSE_CHECK(save_key(n, file, fresh));
   return fresh;
 }
 
-/// Starts the engines of the configuration that were not exported, then the imported ones.
+/// Starts the engines that are here. Only one of the configuration keeps the node from starting if it fails, because
+/// the operator needs a running node to repair or delete the others.
 expected<unit> runtime_backend::start_engines(node& n) {
-  std::error_code failed;
-  fs::create_directories(engines_dir(), failed);
-  fs::permissions(engines_dir(), fs::perms::owner_all, failed);
-  if (failed) return error{errc::io_error, engines_dir().string() + ": " + failed.message()};
-  for (auto& e : config.engines) {
-    if (fs::exists(engines_dir() / (e.name + ".exported"))) continue; // it lives on another node now
-    engine_options options;
-    HANSE_TRY(options.key, engine_key(n, e.key_file.empty() ? engines_dir() / (e.name + ".key") : e.key_file));
-    options.serves = e.serves;
-    if (auto made = spawn(n, e, std::move(options)); !made)
-      return error{made.code(), "engine " + e.name + ": " + made.error().detail};
-  }
-  std::set<fs::path> imported;
-  for (auto& entry : fs::directory_iterator{engines_dir()})
-    if (entry.path().string().ends_with(".engine.json")) imported.insert(entry.path());
-  for (auto& file : imported) {
-    engine_config e;
-    HANSE_TRY(const auto text, read_text_file(file, engine_file_size_max));
-    if (auto made = start_exported(*this, n, text, e); !made)
-      return error{made.code(), file.string() + ": " + made.error().detail};
+  HANSE_CHECK(engines.open(engines_dir()));
+  std::map<identity, key_pair> keys;
+  HANSE_CHECK(record_configured_engines(*this, n, keys));
+  HANSE_CHECK(adopt_earlier_moves(*this, n));
+  for (const auto& [id, before] : std::map{engines.all()}) {
+    auto done = complete_move(*this, n, id);
+    const auto e = *engines.find(id);
+    if (e.place == engine_place::leaving) {
+      done = cannot_run(e);
+    } else if (e.place == engine_place::here && e.is_configured) {
+      if (const auto started = run_with_key(*this, n, e, keys.at(id)); !started)
+        return error{started.code(), "engine " + e.name + ": " + started.error().detail};
+    } else if (e.place == engine_place::here && e.starts) {
+      if (const auto started = run_engine(n, e); !started) done = started;
+    }
+    if (!done)
+      n.services().log(log_level::error, "engine_needs_help",
+                       {{"engine", e.name}, {"reason", to_string(done.error())}});
   }
   return ok();
 }

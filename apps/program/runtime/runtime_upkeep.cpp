@@ -51,6 +51,7 @@ control_result backup(runtime_backend& n, control_request& r) {
   if (fs::exists(directory, failed)) return error{errc::already_exists, directory.string()};
   HANSE_CHECK(make_private_directory(directory));
   const auto& core = *n.parts.node->core();
+  const std::lock_guard lock{n.engines.mutex}; // so that the engines' records fit their data
   for (const auto& [name, place] : files_to_back_up(n.config)) {
     if (name == "node.db")
       HANSE_CHECK(internal::ask<unit>(core, core.store, back_up_atom_v, (directory / name).string()));

@@ -12,6 +12,7 @@
 """
 
 from .domains import Domain
+from .durable import Context, Store
 from .engines import Engine, Remote
 from .errors import Error
 from .node import Node, connect
@@ -19,4 +20,5 @@ from .process import OwnNode, start
 from .topics import Event, Events, Topic
 from .values import Identity
 
-__all__ = ["Domain", "Engine", "Error", "Event", "Events", "Identity", "Node", "OwnNode", "Remote", "Topic", "connect", "start"]
+__all__ = ["Context", "Domain", "Engine", "Error", "Event", "Events", "Identity", "Node", "OwnNode", "Remote", "Store", "Topic",
+           "connect", "start"]

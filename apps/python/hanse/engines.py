@@ -88,6 +88,8 @@ class _Session:
             self._settle(answer["id"], error_in(answer) if "error" in answer else answer)
         for call in line.get("calls", ()):
             self._called(self, call)
+        if "turn" in line or "read" in line:  # for a durable engine
+            self._called(self, line)
 
     def _settle(self, number: int, outcome: Line | Error) -> None:
         answer = self._calls.pop(number, None)
@@ -105,10 +107,9 @@ class _Session:
 class Engine:
     """An engine in this program. `Node.engine` makes it. It returns with the same identity when its node restarts."""
 
-    def __init__(self, link: Link, handlers: Any, protocols: Sequence[str], name: str):
+    def __init__(self, link: Link, handlers: Any, protocols: Sequence[str], name: str, durable: bool = False):
         self._link = link
-        self._handlers = {n: _Handler(m) for n, m in inspect.getmembers(handlers, inspect.ismethod)
-                          if not n.startswith("_") or n == "__call__"}
+        self._handlers = _handlers_of(handlers)
         self._running: set[asyncio.Task[None]] = set()
         self._session: _Session | None = None
         self._announcement: Line = {}
@@ -116,7 +117,9 @@ class Engine:
         self._failure: Error | None = None
         self.protocols = tuple(protocols)
         key = {"name": name} if name else {"seed": secrets.token_hex(32)}
-        request = {"command": "host_engine", "protocols": self.protocols, "msgpack": True, **key}
+        request: Line = {"command": "host_engine", "protocols": self.protocols, "msgpack": True, **key}
+        if durable:
+            request["durable"] = True
         self._hosting = link.loop.create_task(self._host(request))
 
     def __await__(self) -> Generator[Any, None, Engine]:
@@ -231,13 +234,23 @@ def _answer(session: _Session, call: Line, result: Any) -> None:
         return  # the caller expects no answer
     if not isinstance(result, BaseException):
         try:
-            body = pack_results(() if result is None else result if isinstance(result, tuple) else (result,))
-            session.add("answers", {"id": call["id"], "msgpack": body.hex()})
+            session.add("answers", {"id": call["id"], "msgpack": _pack_answer(result).hex()})
             return
         except Error as e:
-            result = Error("engine_error", f"hanse.Error: the result cannot be sent: {e.detail}")
-    why = result if isinstance(result, Error) else Error("engine_error", f"{type(result).__name__}: {result}")
-    session.add("answers", {"id": call["id"], "error": {"code": _short(why.code), "detail": _short(why.detail)}})
+            result = e
+    session.add("answers", {"id": call["id"], "error": _why(result)})
+
+
+def _pack_answer(result: Any) -> bytes:
+    try:
+        return pack_results(() if result is None else result if isinstance(result, tuple) else (result,))
+    except Error as e:
+        raise Error("engine_error", f"hanse.Error: the result cannot be sent: {e.detail}") from None
+
+
+def _why(failure: BaseException) -> Line:
+    why = failure if isinstance(failure, Error) else Error("engine_error", f"{type(failure).__name__}: {failure}")
+    return {"code": _short(why.code), "detail": _short(why.detail)}
 
 
 def _short(text: object) -> str:
@@ -264,6 +277,10 @@ class _Handler:
             if e.__traceback__ and e.__traceback__.tb_next:
                 raise  # by the handler
             raise Error("schema_mismatch", str(e)) from None  # the arguments do not fit
+
+
+def _handlers_of(state: Any) -> dict[str, _Handler]:
+    return {n: _Handler(m) for n, m in inspect.getmembers(state, inspect.ismethod) if not n.startswith("_") or n == "__call__"}
 
 
 class Remote:

@@ -12,6 +12,7 @@ from typing import Any
 from . import content as transfers
 from .connection import RETRY_SECONDS, Link
 from .domains import Domain
+from .durable import Context, DurableEngine
 from .engines import ADVERT_SECONDS, EVENT_PROTOCOL, Engine, Remote, is_identity
 from .errors import Error
 from .topics import Event, Subscription
@@ -76,6 +77,16 @@ class Node:
             engine = Engine(self._link, handlers() if inspect.isclass(handlers) else handlers, protocols, name)
             self._engines.append(engine)
             return engine
+
+        return host
+
+    def durable_engine(self, *protocols: str, name: str) -> Callable[[Callable[[Context], Any]], Engine]:
+        """Like `engine`, for a class whose constructor takes a `Context`. All that a handler stores and sends commits
+        together with its answer. If it raises, that is undone, and the class is constructed again."""
+
+        def host(make: Callable[[Context], Any]) -> Engine:
+            self._engines.append(DurableEngine(self._link, make, protocols, name))
+            return self._engines[-1]
 
         return host
 

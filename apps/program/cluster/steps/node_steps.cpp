@@ -4,6 +4,7 @@
 
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/control/engine_move.hpp"
 
 namespace hanse::app {
 
@@ -85,9 +86,10 @@ step_action move_engine(step_reader& r) {
   const auto from = r.node("from"), to = r.node("to");
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto identity, w.nodes.identity_of({from, engine}, w.scope));
-    HANSE_TRY(const auto moved, w.nodes.ask(from, {{"command", "export_engine"}, {"engine", engine}}, w.scope));
-    HANSE_TRY(const auto answer,
-              w.nodes.ask(to, {{"command", "import_engine"}, {"engine", moved.at("engine")}}, w.scope));
+    const auto asker = [&w](const std::string& node) {
+      return [&w, node](const json& request) { return w.nodes.ask(node, request, w.scope); };
+    };
+    HANSE_TRY(const auto answer, move_engine_between(asker(from), asker(to), engine));
     if (answer.at("identity") != identity)
       return error{errc::wrong_signer, "the engine came up with another identity: " + compact(answer.at("identity"))};
     w.nodes.moved(engine, from, to);

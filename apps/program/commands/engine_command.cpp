@@ -1,0 +1,170 @@
+// hanse engine: starts, stops, moves and deletes the engines of a running node, and shows what they have stored.
+#include "hanse/program/commands/engine_command.hpp"
+
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/request_command.hpp"
+#include "hanse/program/control/control_client.hpp"
+#include "hanse/program/control/engine_move.hpp"
+#include "hanse/program/control/json_field.hpp"
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+
+constexpr std::chrono::hours engine_data_timeout{
+    1}; ///< for a request that reads, writes or erases all data of an engine
+
+void print_engine_name(command_context& c, const json& answer) {
+  c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
+  if (!answer.value("removed", true))
+    c.err << "hanse: the node cannot remove the file; remove it yourself, so that the engine is not imported twice\n";
+}
+
+void print_stored_engines(command_context& c, const json& answer) {
+  text_table table{{"name", "type", "state", "identity"}};
+  for (const auto& e : answer.at("engines"))
+    table.add({field(e, "name"), field(e, "type"), field(e, "state"), field(e, "identity")});
+  table.print_or(c.out, "no engines");
+}
+
+void print_engine_keys(command_context& c, const json& answer) {
+  text_table table{{"key", ">bytes"}};
+  for (const auto& k : answer.at("keys")) table.add({field(k, "key"), field(k, "bytes")});
+  table.print_or(c.out, "no keys");
+}
+
+void print_set_aside(command_context& c, const json& answer) {
+  text_table table{{"time", "source", "reason", "body"}};
+  for (const auto& m : answer.at("messages"))
+    table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"), field(m, "source"), field(m, "reason"),
+               field(m, "body", field(m, "bytes") + " bytes")});
+  table.print_or(c.out, "no message was set aside");
+}
+
+node_asker asker_of(const fs::path& place) {
+  return [place](const json& request) {
+    const bool is_quick = request.at("command") == "status";
+    return ask_node(place, request, is_quick ? std::chrono::seconds{10} : engine_data_timeout);
+  };
+}
+
+control_result move_from_here(command_context& c, const std::string& engine, const std::string& to) {
+  const auto target =
+      to.find('/') == to.npos ? fs::path{split_node_address(c.socket()).first.string() + '@' + to} : fs::path{to};
+  return move_engine_between(asker_of(c.socket()), asker_of(target), engine);
+}
+
+struct engine_move_options {
+  std::string engine, to;
+};
+
+void engine_move(command_context& c, const engine_move_options& o) {
+  const auto moved = move_from_here(c, o.engine, o.to);
+  if (!moved) return c.fail_to_ask("move the engine", moved.error());
+  c.print(*moved, [&] { print_engine_name(c, *moved); });
+}
+
+} // namespace
+
+bool move_all_engines(command_context& c, const std::string& to) {
+  std::map<std::string, std::string> names; // by identity
+  const auto known = c.ask("list the engines", {{"command", "engines"}});
+  if (!known) return false;
+  for (const auto& e : known->at("engines"))
+    if (e.value("local", false) && !field(e, "type").empty()) names[field(e, "identity")] = field(e, "name");
+  if (const auto stored = asker_of(c.socket())({{"command", "stored_engines"}})) // release 0.2 has none
+    for (const auto& e : stored->at("engines"))
+      if (e.at("state") == "leaving") names[field(e, "identity")] = field(e, "name");
+  for (const auto& [id, name] : names)
+    if (const auto moved = move_from_here(c, id, to); !moved) {
+      c.fail("move the engine " + name, moved.error());
+      return false;
+    }
+  return true;
+}
+
+void add_engine_commands(CLI::App& program, command_context& context) {
+  auto& e = add_group(program, "engine", "Start, stop, move and look into the engines of a running node",
+                      "hanse engine spawn sums --type calculator");
+  const auto* engine_help = "The name or identity of an engine of the node";
+
+  request_command spawn(e, context, "spawn",
+                        "Start an engine by the name of its type, now and whenever the node starts",
+                        "hanse engine spawn sums --type calculator", "start the engine", {{"command", "spawn_engine"}},
+                        print_engine_name);
+  spawn.add("NAME", "name", "The engine's name, unique in the node")->required();
+  spawn.add("--type", "type", "The type, as registered in the node: echo, calculator, …")->required();
+  spawn.add_json("--parameters", "parameters", json::value_t::object, "a JSON object, such as '{\"size\": 3}'",
+                 "A JSON object for the engine");
+  spawn
+      .add<std::vector<std::string>>("--serves", "serves",
+                                     "A domain, by identity or name: messages to it may reach this engine; repeatable")
+      ->allow_extra_args(false);
+  spawn.add_json("--peers", "peers", json::value_t::object, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
+                 "A JSON object with the identities of the engine's peers, by name");
+  spawn.add<std::uint64_t>("--store-quota", "store_quota_bytes", "Bytes that the engine may store; by default 1 GiB");
+  spawn.add_flag("--new-key", "new_key",
+                 "Delete the key that an engine of this name had here, so that it gets a new identity");
+
+  request_command stop(e, context, "stop", "Stop an engine but keep its key and data", "hanse engine stop sums",
+                       "stop the engine", {{"command", "stop_engine"}}, print_engine_name);
+  stop.add("ENGINE", "engine", engine_help)->required();
+
+  request_command resume(e, context, "resume", "Start an engine that was stopped", "hanse engine resume sums",
+                         "resume the engine", {{"command", "resume_engine"}}, print_engine_name);
+  resume.add("ENGINE", "engine", engine_help)->required();
+  resume.add_flag("--force", "force", "Even if its move was interrupted; the other node must never run it");
+
+  request_command remove(e, context, "delete", "Stop an engine and delete its key and data for good",
+                         "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},
+                         print_engine_name, engine_data_timeout);
+  remove.add("ENGINE", "engine", engine_help)->required();
+
+  request_command(e, context, "list", "List the engines that a node keeps, also stopped ones", "hanse engine list",
+                  "list the engines", {{"command", "stored_engines"}}, print_stored_engines);
+
+  request_command keys(e, context, "keys", "List the keys in an engine's store",
+                       "hanse engine keys bank --prefix account/", "list the keys", {{"command", "engine_keys"}},
+                       print_engine_keys);
+  keys.add("ENGINE", "engine", engine_help)->required();
+  keys.add("--prefix", "prefix", "Only keys that begin with this text");
+
+  request_command get(e, context, "get", "Show a value in an engine's store", "hanse engine get bank account/alice",
+                      "read the value", {{"command", "engine_get"}},
+                      [](command_context& c, const json& answer) { c.out << answer.at("value").dump() << '\n'; });
+  get.add("ENGINE", "engine", engine_help)->required();
+  get.add("KEY", "key", "The value's key")->required();
+
+  request_command failed(e, context, "failed", "List the messages that an engine failed on and has set aside",
+                         "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},
+                         print_set_aside);
+  failed.add("ENGINE", "engine", engine_help)->required();
+
+  auto [move, m] = add_command(e, context, "move", "Move an engine with its data to another running node", engine_move,
+                               "If the move is interrupted, run the same command again.\n\n"
+                               "Example:\n  hanse engine move sums --to other/data/control.sock");
+  move.add_option("ENGINE", m.engine, engine_help)->required();
+  move.add_option("--to", m.to,
+                  "The other node: its control socket, or its name if it lists this node in \"operators\"")
+      ->required();
+
+  // The node needs whole paths: it runs in another directory.
+  const auto absolute = [](const std::string& file) { return fs::absolute(file).string(); };
+  request_command move_out(e, context, "export", "Stop an engine and write it to a file, to start it at another node",
+                           "hanse engine export calculator --out calculator.engine\n"
+                           "  hanse engine import calculator.engine --socket other/data/control.sock",
+                           "export the engine", {{"command", "export_engine"}}, print_engine_name, engine_data_timeout);
+  move_out.add("ENGINE", "engine", engine_help)->required();
+  move_out.add("--out", "file", "The file to write, 0600: it holds the engine's key and data")
+      ->required()
+      ->transform(absolute);
+
+  request_command move_in(e, context, "import", "Start an exported engine here and remove the file",
+                          "hanse engine import calculator.engine", "import the engine", {{"command", "import_engine"}},
+                          print_engine_name, engine_data_timeout);
+  move_in.add("FILE", "file", "What `hanse engine export` wrote")->required()->transform(absolute);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,95 @@
+#include "hanse/program/runtime/engine_data_stream.hpp"
+
+namespace hanse::app {
+
+namespace {
+
+constexpr std::size_t data_page_bytes = 512 * 1024;   ///< a page ends after this size; each costs its writer a commit
+constexpr std::size_t data_page_bytes_max = 64 << 20; ///< more than a page with the largest row
+constexpr std::size_t data_page_prefix_bytes = 4;
+
+digest first_page_hash(const identity& engine, std::uint64_t version) {
+  return blake2b_256({engine.wire(), as_byte_view(std::to_string(version))});
+}
+
+error damaged_engine_data() {
+  return {errc::bad_checksum, "the engine's data is damaged"};
+}
+
+} // namespace
+
+engine_data_reader::engine_data_reader(node& host, const identity& engine, std::uint64_t version)
+    : host_(&host), engine_(engine), hash_(first_page_hash(engine, version)) {}
+
+expected<bytes> engine_data_reader::next(std::size_t size_max) {
+  while (unsent_.size() < size_max && !has_ended_) HANSE_CHECK(read_page());
+  const auto end = unsent_.begin() + static_cast<std::ptrdiff_t>(std::min(size_max, unsent_.size()));
+  bytes part{unsent_.begin(), end};
+  unsent_.erase(unsent_.begin(), end);
+  return part;
+}
+
+expected<unit> engine_data_reader::read_page() {
+  HANSE_TRY(auto rows, read_engine_data(*host_, engine_, last_, data_page_bytes));
+  msgpack_writer page;
+  page.array(rows.size());
+  for (const auto& r : rows) {
+    page.array(2);
+    page.blob(r.key);
+    page.blob(*r.value);
+  }
+  hash_ = blake2b_256({hash_.view(), page.view()});
+  for (auto i = data_page_prefix_bytes; i-- > 0;) unsent_.push_back(static_cast<std::byte>(page.size() >> (8 * i)));
+  append(unsent_, page.view());
+  append(unsent_, hash_.view());
+  has_ended_ = rows.empty();
+  if (!has_ended_) last_ = std::move(rows.back().key);
+  return ok();
+}
+
+engine_data_writer::engine_data_writer(node& host, const identity& engine, std::uint64_t version)
+    : host_(&host), engine_(engine), hash_(first_page_hash(engine, version)) {}
+
+expected<unit> engine_data_writer::add(byte_view part) {
+  append(unwritten_, part);
+  while (!has_ended_ && unwritten_.size() >= data_page_prefix_bytes) {
+    std::size_t size = 0;
+    for (std::size_t i = 0; i < data_page_prefix_bytes; ++i)
+      size = size << 8 | std::to_integer<std::size_t>(unwritten_[i]);
+    if (size > data_page_bytes_max) return damaged_engine_data();
+    const auto rest = byte_view{unwritten_}.subspan(data_page_prefix_bytes);
+    if (rest.size() < size + digest::size_bytes) break;
+    HANSE_CHECK(write_page(rest.first(size), rest.subspan(size, digest::size_bytes)));
+    unwritten_ = to_bytes(rest.subspan(size + digest::size_bytes));
+  }
+  if (has_ended_ && !unwritten_.empty()) return damaged_engine_data();
+  return ok();
+}
+
+expected<unit> engine_data_writer::write_page(byte_view page, byte_view hash) {
+  hash_ = blake2b_256({hash_.view(), page});
+  if (!equal(hash, hash_.view())) return damaged_engine_data();
+  msgpack_reader in{page, data_page_bytes_max};
+  std::vector<key_value_write> rows;
+  for (auto count = in.array(page.size()); count > 0 && in.good(); --count) {
+    in.array_exactly(2);
+    auto& r = rows.emplace_back();
+    r.key = to_bytes(in.blob(page.size()));
+    r.value = to_bytes(in.blob(page.size()));
+  }
+  if (!in.finish()) return damaged_engine_data();
+  has_ended_ = rows.empty();
+  return has_ended_ ? ok() : write_engine_data(*host_, engine_, std::move(rows));
+}
+
+expected<unit> engine_data_writer::finish() const {
+  if (!has_ended_) return error{errc::truncated, "the engine's data is incomplete; copy it again"};
+  return ok();
+}
+
+expected<bool> has_engine_data(node& host, const identity& engine) {
+  HANSE_TRY(const auto first, read_engine_data(host, engine, {}, 1));
+  return !first.empty();
+}
+
+} // namespace hanse::app

@@ -1,0 +1,140 @@
+#include "hanse/program/runtime/engine_folder.hpp"
+
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/json_document.hpp"
+#include "hanse/program/control/json_members.hpp"
+
+#include <unistd.h>
+
+namespace hanse::app {
+
+using nlohmann::json;
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr std::size_t engine_record_size_max = 64 << 20; ///< bytes; more than the parameters of any request
+constexpr std::array<std::string_view, 4> place_names{"here", "leaving", "arriving", "gone"};
+
+expected<engine_record> parse_engine_record(const std::string& text) try {
+  HANSE_TRY(const auto j, parse_json(text));
+  engine_record e;
+  HANSE_TRY(e.id, identity::parse(j.at("id").get<std::string>()));
+  const auto place = std::ranges::find(place_names, j.at("place").get<std::string>());
+  if (place == place_names.end()) return error{errc::bad_value, "unknown place"};
+  e.place = static_cast<engine_place>(place - place_names.begin());
+  HANSE_CHECK(read_settings(j, e));
+  j.at("starts").get_to(e.starts);
+  j.at("version").get_to(e.version);
+  j.at("imported").get_to(e.imported);
+  j.at("refused").get_to(e.refused);
+  j.at("to").get_to(e.to);
+  e.key_file = j.at("key_file").get<std::string>();
+  e.file = j.at("file").get<std::string>();
+  e.temporary = j.at("temporary").get<std::string>();
+  return e;
+} catch (const json::exception& x) { // thrown if a key is missing or has another type
+  return error{errc::bad_value, x.what()};
+}
+
+expected<unit> sync_name_of(const fs::path& file) {
+  HANSE_TRY(const auto folder, open_file(file.parent_path()));
+  if (::fsync(folder.get()) != 0) return io_failure(file.parent_path(), errno);
+  return ok();
+}
+
+} // namespace
+
+expected<unit> engine_folder::open(const fs::path& directory) {
+  directory_ = directory;
+  std::error_code failed;
+  fs::create_directories(directory, failed);
+  fs::permissions(directory, fs::perms::owner_all, failed);
+  if (failed) return io_failure(directory, failed.value());
+  for (const auto& entry : fs::directory_iterator{directory}) {
+    const auto& file = entry.path();
+    if (file.extension() != ".json" || !identity::parse(file.stem().string())) continue;
+    HANSE_TRY(const auto text, read_text_file(file, engine_record_size_max));
+    auto e = parse_engine_record(text);
+    if (!e) return error{e.code(), file.string() + " is damaged: " + e.error().detail + "; take it from a backup"};
+    if (!e->key_file.empty()) e->key_file = directory / e->key_file;
+    records_.emplace(e->id, *e);
+  }
+  return ok();
+}
+
+std::optional<engine_record> engine_folder::find(const identity& engine) const {
+  const auto found = records_.find(engine);
+  if (found == records_.end()) return std::nullopt;
+  return found->second;
+}
+
+expected<engine_record> engine_folder::find(const std::string& text) const {
+  std::optional<engine_record> found;
+  for (const auto& [id, e] : records_) {
+    if (to_string(id) != text && (e.name != text || e.place == engine_place::gone)) continue;
+    if (found)
+      return error{errc::bad_value,
+                   "several engines are called " + text + "; take an identity from `hanse engine list`"};
+    found = e;
+  }
+  if (!found) return error{errc::not_found, "no engine " + text + " is on this node; see `hanse engine list`"};
+  return *found;
+}
+
+std::string engine_folder::text_of(const engine_record& e) const {
+  auto j = HANSE_MEMBERS(e, id, starts, version, imported, refused, to);
+  j.update(settings_of(e));
+  // The folder may be restored elsewhere. A key outside of it is found by the configuration.
+  const auto key_file = e.key_file.lexically_relative(directory_).string();
+  j.update({{"place", place_names.at(static_cast<std::size_t>(e.place))},
+            {"key_file", key_file.starts_with("..") ? "" : key_file},
+            {"file", e.file.string()},
+            {"temporary", e.temporary.string()}});
+  return to_line(j, 2) + '\n';
+}
+
+expected<unit> engine_folder::save(const engine_record& engine) {
+  const auto text = text_of(engine);
+  if (const auto before = find(engine.id); !before || text_of(*before) != text)
+    HANSE_CHECK(replace_file(directory_ / (to_string(engine.id) + ".json"), text, 0600));
+  records_.insert_or_assign(engine.id, engine);
+  return ok();
+}
+
+expected<unit> engine_folder::remove(const identity& engine) {
+  HANSE_CHECK(remove_file(directory_ / (to_string(engine) + ".json")));
+  records_.erase(engine);
+  return ok();
+}
+
+json settings_of(const engine_config& engine) {
+  return HANSE_MEMBERS(engine, name, type, parameters, serves, peers, store_quota_bytes);
+}
+
+expected<unit> read_settings(const json& settings, engine_config& engine) {
+  settings.at("name").get_to(engine.name);
+  settings.at("type").get_to(engine.type);
+  settings.at("parameters").get_to(engine.parameters);
+  engine.store_quota_bytes = settings.value("store_quota_bytes", std::uint64_t{0});
+  for (const auto& domain : settings.value("serves", std::vector<std::string>{})) {
+    HANSE_TRY(engine.serves.emplace_back(), identity::parse(domain));
+  }
+  for (const auto& [name, peer] : settings.value("peers", std::map<std::string, std::string>{})) {
+    HANSE_TRY(engine.peers[name], identity::parse(peer));
+  }
+  return ok();
+}
+
+expected<unit> remove_file(const fs::path& file) {
+  if (::unlink(file.c_str()) == 0) return sync_name_of(file);
+  if (errno != ENOENT) return io_failure(file, errno);
+  return ok();
+}
+
+expected<unit> rename_file(const fs::path& from, const fs::path& to) {
+  if (::rename(from.c_str(), to.c_str()) != 0) return io_failure(from, errno);
+  return sync_name_of(to);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,266 @@
+// Durable engines that live in programs at the client socket. The node gives the program one turn at a time, and the
+// program sends the steps of that turn. docs/reference/clients.md describes the lines.
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/durable_engine.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/program/runtime/client_lines.hpp"
+#include "hanse/program/runtime/json_body.hpp"
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr std::size_t program_scan_values = 64;         ///< in one line
+constexpr std::size_t program_scan_bytes = 1024 * 1024; ///< a line ends after values of this size
+
+/// Receives messages from the router. An empty list means that a turn may be ready.
+using program_turns_actor =
+    caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(stop_atom, caf::error)>;
+
+/// Thread-safe: one thread reads the program's lines, and another one runs the engine's actor.
+class program_turns {
+public:
+  program_turns(node& host, engine_options options, std::shared_ptr<durable_engine> engine,
+                const control_request& program)
+      : host_(host), options_(std::move(options)), id_(options_.key->identity()), engine_(std::move(engine)),
+        program_(program) {}
+
+  /// Starts the engine's actor, which has a thread of its own. It must end before this object does.
+  program_turns_actor spawn() {
+    return host_.system().spawn<caf::detached>([this](program_turns_actor::pointer self) {
+      return program_turns_actor::behavior_type{
+          [this](std::vector<inbound>& messages) {
+            if (!messages.empty()) engine_->push(std::move(messages));
+            const std::lock_guard lock{mutex_};
+            begin_turn();
+          },
+          [this, self](stop_atom, const caf::error&) {
+            const std::lock_guard lock{mutex_};
+            has_ended_ = true;
+            self->quit(internal::closed_reason()); // the router has released it, and may have its next life already
+          },
+      };
+    });
+  }
+
+  /// Performs the program's steps until it disconnects or writes nonsense, or the engine is stopped.
+  expected<unit> run() {
+    std::unique_lock lock{mutex_};
+    HANSE_CHECK(begin_start_turn());
+    while (true) {
+      lock.unlock();
+      const auto line = program_.input(steady_now() + client_poll_interval);
+      lock.lock();
+      if (!line && line.error() != errc::timed_out) return line.error();
+      if (has_ended_) return error{errc::cancelled, "the engine was stopped"};
+      if (line) HANSE_CHECK(take(*line));
+    }
+  }
+
+  /// Begins no more turns. The open one is undone. If it counts as a try, a message that ends the program each time is
+  /// set aside in the end. Returns false if the node has stopped the engine already.
+  bool end(bool counts_as_try) {
+    const std::lock_guard lock{mutex_};
+    if (std::exchange(has_ended_, true)) return false;
+    engine_->pause();
+    if (turn_ == turn::message && counts_as_try)
+      engine_->abort({errc::engine_error, "the engine's program has ended"}, true);
+    if (turn_ == turn::start || (turn_ == turn::message && !counts_as_try)) engine_->close();
+    return true;
+  }
+
+private:
+  enum class turn { none, start, message };
+
+  /// Lets the program construct its state: at first, and after a turn was undone.
+  expected<unit> begin_start_turn() {
+    if (!engine_->begin()) return error{errc::cancelled, "the engine was stopped"};
+    turn_ = turn::start;
+    program_.progress({{"turn", {{"start", true}, {"identity", id_}}}});
+    return ok();
+  }
+
+  void begin_turn() {
+    while (turn_ == turn::none && !has_ended_) {
+      auto next = engine_->begin_next();
+      if (!next) return;
+      message_ = *std::move(next);
+      const auto& m = message_.message;
+      const auto body = arguments_of(m.body.view());
+      if (const auto readable = check_body(body, body_size_max); !readable) {
+        engine_->abort(readable.error(), false);
+        continue;
+      }
+      turn_ = turn::message;
+      program_.progress({{"turn", {{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}}}});
+    }
+  }
+
+  expected<unit> take(const json& line) try {
+    HANSE_CHECK(check_keys(line, {"steps"}));
+    for (const auto& step : line.at("steps")) {
+      if (turn_ == turn::none) return error{errc::bad_value, "no turn is open"};
+      HANSE_CHECK(take_step(step.at("do").get<std::string>(), step));
+    }
+    return ok();
+  } catch (const json::exception& x) { // thrown if a key is missing or has another type
+    return error{errc::bad_value, x.what()};
+  }
+
+  expected<unit> take_step(const std::string& kind, const json& step) {
+    if (kind == "get" || kind == "scan") {
+      const auto values = kind == "get" ? get(step) : scan(step);
+      program_.progress({{"read", values ? json{{"values", *values}} : json{{"error", to_json(values.error())}}}});
+      return ok();
+    }
+    if (kind == "commit" || kind == "abort") return end_turn(kind == "commit", step);
+    if (const auto done = change(kind, step); !done) engine_->spoil(done.error());
+    return ok();
+  }
+
+  expected<json> get(const json& step) {
+    HANSE_CHECK(check_keys(step, {"do", "key"}));
+    HANSE_TRY(const auto value, engine_->get(step.at("key").get<std::string>()));
+    auto values = json::array();
+    if (!value.empty()) values.push_back({{"key", step["key"]}, {"msgpack", to_hex(value)}});
+    return values;
+  }
+
+  expected<json> scan(const json& step) {
+    HANSE_CHECK(check_keys(step, {"do", "prefix", "from"}));
+    HANSE_TRY(const auto page, engine_->scan(step.value("prefix", ""), step.value("from", ""), program_scan_values));
+    auto values = json::array();
+    std::size_t size = 0;
+    for (const auto& [key, value] : page) {
+      values.push_back({{"key", key}, {"msgpack", to_hex(value)}});
+      if ((size += value.size()) > program_scan_bytes) break;
+    }
+    return values;
+  }
+
+  expected<unit> change(const std::string& kind, const json& step) {
+    const auto text = [&step](const char* key) { return step.at(key).get<std::string>(); };
+    if (kind == "put") {
+      HANSE_CHECK(check_keys(step, {"do", "key", "msgpack"}));
+      HANSE_TRY(auto value, from_hex(text("msgpack")));
+      msgpack_reader in{value, store_value_size_max};
+      in.raw();
+      HANSE_CHECK(in.finish());
+      return engine_->put(text("key"), std::move(value));
+    }
+    if (kind == "erase") return engine_->put(text("key"), {});
+    if (kind == "set_timer") {
+      HANSE_CHECK(check_keys(step, {"do", "name", "delay_ms", "msgpack"}));
+      if (!step.at("delay_ms").is_number_unsigned()) return error{errc::bad_value, "delay_ms is a whole number from 0"};
+      HANSE_TRY(const auto body, body_in(step));
+      return engine_->set_timer(text("name"), step["delay_ms"].get<time_ms>(), body);
+    }
+    if (kind == "cancel_timer") return engine_->cancel_timer(text("name"));
+    if (kind == "send") {
+      HANSE_CHECK(check_keys(step, {"do", "to", "protocol", "msgpack", "reliable"}));
+      HANSE_TRY(auto message, post_of_program(id_, step));
+      HANSE_CHECK(check_body(message.message.body.view(), body_size_max));
+      engine_->send(std::move(message));
+      return ok();
+    }
+    if (kind == "event") return report_event(step);
+    return error{errc::bad_value, "unknown step \"" + kind + '"'};
+  }
+
+  expected<unit> report_event(const json& step) {
+    HANSE_CHECK(check_keys(step, {"do", "name", "fields"}));
+    std::vector<event_field> fields;
+    for (const auto& [key, value] : step.value("fields", std::map<std::string, std::string>{}))
+      fields.emplace_back(key, value);
+    engine_->defer([context = engine_context{host_.core(), options_}, name = step.at("name").get<std::string>(),
+                    fields] { context.event(name, fields); });
+    return ok();
+  }
+
+  expected<unit> commit(const json& step) {
+    if (turn_ == turn::message && message_.message.kind == message_kind::ask) {
+      HANSE_TRY(auto body, body_in(step));
+      auto answer = reply_to(id_, message_.message, shared_bytes{std::move(body)});
+      answer.reliable = message_.message.stream.has_value();
+      engine_->send(std::move(answer));
+    }
+    return engine_->commit();
+  }
+
+  expected<unit> end_turn(bool commits, const json& step) {
+    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail"}));
+    const auto done = commits
+                          ? commit(step)
+                          : error{errc_of(step.at("code").get<std::string>()), step.at("detail").get<std::string>()};
+    const auto ended = std::exchange(turn_, turn::none);
+    if (!done) {
+      // Only an exception that the program has not foreseen may be gone at the next try.
+      engine_->abort(done.error(), done.error() == errc::engine_error);
+      if (ended == turn::start) return done;
+      return begin_start_turn();
+    }
+    if (!std::exchange(is_started_, true)) {
+      engine_->start();
+      program_.progress(announcement_of(host_, id_));
+    }
+    begin_turn();
+    return ok();
+  }
+
+  node& host_;
+  const engine_options options_;
+  const identity id_;
+  const std::shared_ptr<durable_engine> engine_;
+  const control_request& program_;
+  std::mutex mutex_; ///< for what follows, and for writing to the program
+  turn turn_ = turn::none;
+  inbound message_; ///< of the open turn
+  bool is_started_ = false, has_ended_ = false;
+};
+
+/// Lets the operator find the engine's data by its name while its program does not run.
+expected<unit> record_program_engine(runtime_backend& n, const engine_entry& entry) {
+  engine_record e;
+  e.id = entry.id;
+  e.name = entry.name;
+  e.key_file = n.engines_dir() / "clients" / (e.name + ".key");
+  return n.engines.save(e);
+}
+
+} // namespace
+
+control_result host_durable_engine(runtime_backend& n, control_request& program, engine_entry entry,
+                                   std::unique_lock<std::mutex> name_lock) {
+  auto& host = *n.parts.node;
+  const auto& core = *host.core();
+  const auto id = entry.id;
+  std::unique_lock records_lock{n.engines.mutex};
+  HANSE_CHECK(record_program_engine(n, entry));
+  const engine_options options{.name = entry.name, .key = entry.key};
+  HANSE_TRY(const auto engine, durable_engine::open(host.core(), options));
+  program_turns turns{host, options, engine, program};
+  const auto actor = turns.spawn();
+  entry.gateway = entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
+  engine->describe(entry);
+  engine->on_wake([weak = caf::actor_cast<caf::weak_actor_ptr>(actor)] {
+    if (const auto alive = weak.lock())
+      compat::anon_send(caf::actor_cast<program_turns_actor>(alive), std::vector<inbound>{});
+  });
+  const auto added = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(entry));
+  records_lock.unlock();
+  name_lock.unlock();
+  const auto why = added ? turns.run().error() : added.error();
+  name_lock.lock(); // the program may return at once
+  // As in a move, other nodes keep their messages until the engine is back.
+  if (turns.end(!n.ending) && added) (void)host.release(id, true);
+  engine->close();
+  caf::scoped_actor self{core.system};
+  compat::send(self.ptr(), actor, stop_atom_v, caf::error{});
+  self->wait_for(actor);
+  return why;
+}
+
+} // namespace hanse::app

@@ -1,0 +1,190 @@
+"""Durable engines: a store, timers and messages that commit together with the answer of a handler."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import inspect
+import math
+import queue
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from .connection import Line, Link, encode, error_in
+from .engines import LINE_BYTES, Engine, Remote, _handlers_of, _pack_answer, _Session, _why
+from .errors import BadType, BadValue, Error
+from .values import Identity, pack, pack_results, unpack
+
+VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
+
+
+class _Turn:
+    """One run of a handler, in the engine's thread. Its steps leave when it reads or ends."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, session: _Session):
+        self._loop = loop
+        self._steps: list[bytes] = []
+        self._size = 0
+        self.session = session
+        self.replies: queue.SimpleQueue[Line] = queue.SimpleQueue()
+
+    def add(self, step: Line) -> None:
+        text = encode(step)
+        if self._size + len(text) > LINE_BYTES:
+            self.flush()
+        self._steps.append(text)
+        self._size += len(text)
+
+    def flush(self) -> None:
+        line = b'{"channel":%d,"steps":[%b]}' % (self.session.channel.number, b",".join(self._steps))
+        self._steps, self._size = [], 0
+        self._loop.call_soon_threadsafe(self.session.connection.write, line)
+
+    def read(self, step: Line) -> list[tuple[str, Any]]:
+        self.add(step)
+        self.flush()
+        reply = self.replies.get()
+        if "ended" in reply:
+            self.replies.put(reply)  # for the next read
+        if "error" in reply:
+            raise error_in(reply)
+        return [(item["key"], unpack(bytes.fromhex(item["msgpack"]))) for item in reply["values"]]
+
+
+def _text(value: object, what: str) -> str:
+    if not isinstance(value, str):
+        raise BadType("bad_type", f"{what} is a str, not {type(value).__name__}")
+    return value
+
+
+class Store:
+    """The values of one engine, by key. A value is anything that a message can hold. Each read returns a copy."""
+
+    def __init__(self, turn: Callable[[], _Turn]):
+        self._turn = turn
+
+    def __getitem__(self, key: str) -> Any:
+        found = self._turn().read({"do": "get", "key": _text(key, "a key")})
+        if not found:
+            raise KeyError(key)
+        return found[0][1]
+
+    def get(self, key: str, default: Any = None) -> Any:
+        try:
+            return self[key]
+        except KeyError:
+            return default
+
+    def __contains__(self, key: str) -> bool:
+        return self.get(key, self) is not self
+
+    def __setitem__(self, key: str, value: Any) -> None:
+        packed = pack_results([value], VALUE_BYTES_MAX)[1:]  # without the list around it
+        self._turn().add({"do": "put", "key": _text(key, "a key"), "msgpack": packed.hex()})
+
+    def __delitem__(self, key: str) -> None:
+        """It is no error if the key has no value."""
+        self._turn().add({"do": "erase", "key": _text(key, "a key")})
+
+    def __iter__(self) -> Iterator[str]:
+        return (key for key, _ in self.scan())
+
+    def scan(self, prefix: str = "", start: str = "") -> Iterator[tuple[str, Any]]:
+        """Yields the keys that begin with `prefix` and their values, in the order of their UTF-8, from `start` on."""
+        while page := self._turn().read({"do": "scan", "prefix": _text(prefix, "a prefix"), "from": _text(start, "a key")}):
+            yield from page
+            start = page[-1][0] + "\0"
+
+
+class Context:
+    """The argument of a durable engine's constructor. Use it in the constructor and in handlers only."""
+
+    def __init__(self) -> None:
+        self._local = threading.local()
+        self.identity = ""  # the engine's, which is also the caller of its timers
+        self.store = Store(self._turn)
+
+    def set_timer(self, name: str, seconds: float, *message: Any) -> None:
+        """Sends the engine this message once, after `seconds`, or when it next runs after that. The message begins with
+        the name of a handler. Replaces the timer of the same name."""
+        if not isinstance(seconds, (int, float)) or not 0 <= seconds < 1e12:
+            raise BadValue("bad_value", f"the delay is {seconds!r}; give a number of seconds from 0")
+        self._turn().add({"do": "set_timer", "name": _text(name, "a name"), "delay_ms": math.ceil(seconds * 1000),
+                          "msgpack": pack(message).hex()})
+
+    def cancel_timer(self, name: str) -> None:
+        self._turn().add({"do": "cancel_timer", "name": _text(name, "a name")})
+
+    def send(self, engine: str | Identity, protocol: str, *message: Any, handler: str | None = None) -> None:
+        """Sends a reliable one-way message to the engine with this identity, when the turn has committed."""
+        self._turn().add({"do": "send", "to": str(engine), "protocol": _text(protocol, "a protocol"), "reliable": True,
+                          "msgpack": pack(message, handler).hex()})
+
+    def event(self, name: str, /, **fields: object) -> None:
+        """Reports an event in the node's log and metrics, when the turn has committed."""
+        self._turn().add({"do": "event", "name": _text(name, "a name"), "fields": {k: str(v) for k, v in fields.items()}})
+
+    def _turn(self) -> _Turn:
+        turn: _Turn | None = getattr(self._local, "turn", None)
+        if not turn:
+            raise Error("permission_denied", "use a durable engine's context in its constructor and handlers only")
+        return turn
+
+
+class DurableEngine(Engine):
+    """`Node.durable_engine` makes it. Its handlers run one at a time, in a thread of the engine's own."""
+
+    def __init__(self, link: Link, make: Callable[[Context], Any], protocols: Sequence[str], name: str):
+        super().__init__(link, object(), protocols, name, durable=True)
+        self._make = make
+        self._context = Context()
+        self._thread = concurrent.futures.ThreadPoolExecutor(1, f"hanse engine {name}")
+        self._open_turn: _Turn | None = None
+        self._hosting.add_done_callback(self._end)
+
+    def remote(self, engine: str | Identity | Engine, protocol: str = "", *, timeout: float = 10.0,
+               reliable: bool = False) -> Remote:
+        raise Error("permission_denied", "a durable engine sends in its handlers, with context.send()")
+
+    def _called(self, session: _Session, call: Line) -> None:
+        if "read" in call:
+            assert self._open_turn
+            self._open_turn.replies.put(call["read"])
+            return
+        if not self._open_turn or self._open_turn.session is not session:
+            session.channel.ended.add_done_callback(lambda _: self._end_reads(session))
+        if self._open_turn:
+            self._end_reads(self._open_turn.session)
+        self._open_turn = _Turn(self._link.loop, session)
+        if not self._hosting.done():
+            self._thread.submit(self._run, self._open_turn, call["turn"])
+
+    def _end_reads(self, session: _Session) -> None:
+        if self._open_turn and self._open_turn.session is session:
+            self._open_turn.replies.put({"ended": True, "error": {"code": "link_closed", "detail": "the turn was undone"}})
+
+    def _end(self, _: object) -> None:
+        if self._open_turn:
+            self._end_reads(self._open_turn.session)
+        self._thread.shutdown(wait=False, cancel_futures=True)
+
+    def _run(self, turn: _Turn, message: Line) -> None:
+        self._context._local.turn = turn
+        try:
+            turn.add({"do": "commit", "msgpack": _pack_answer(self._perform(message)).hex()})
+        except BaseException as e:  # the node waits for the end of each turn
+            turn.add({"do": "abort", **_why(e)})
+        self._context._local.turn = None
+        turn.flush()
+
+    def _perform(self, message: Line) -> Any:
+        if "start" not in message:
+            return self._handle(message["from"], unpack(bytes.fromhex(message["msgpack"])))
+        self._context.identity = message["identity"]
+        state = self._make(self._context)
+        self._handlers = _handlers_of(state)
+        for name in self._handlers:
+            if inspect.iscoroutinefunction(getattr(state, name)):
+                raise BadType("bad_type", f"the handler {name} of a durable engine is async; a turn cannot await")
+        return None

@@ -1,0 +1,237 @@
+"""An engine's data stays with it, whatever its operator does. Usage: engine_data.py HANSE BANK_PLUGIN CRASH_AT_SYNC"""
+
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts"))
+from node_process import NodeProcess, Refusal
+
+PROGRAM, PLUGIN, CRASH_AT_SYNC = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
+
+
+class EngineData(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.numbers = itertools.count(1)
+        self.file = self.folder / "ann.engine"
+
+    def node(self, name, **settings):
+        node = NodeProcess(PROGRAM, self.folder / name, **{"plugins": [str(PLUGIN)], **settings})
+        node.environment = {**os.environ, "LD_PRELOAD": str(CRASH_AT_SYNC), "CRASH_AT_SYNC": str(node.folder / "syncs"),
+                            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        self.addCleanup(node.kill)
+        node.start()
+        return node
+
+    def shell(self, node, *words):
+        return subprocess.run(node.command(*words), capture_output=True, text=True)
+
+    def ok(self, node, *words):
+        done = self.shell(node, *words)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def refused(self, text, node, *words):
+        done = self.shell(node, *words)
+        self.assertNotEqual(done.returncode, 0, done.stdout)
+        self.assertIn(text, done.stderr)
+
+    def restart(self, *nodes):
+        for node in nodes:
+            node.kill()
+            node.start()
+
+    def open_account(self, node):
+        """Ann's payee does not run, so she keeps an unsent message for each payment."""
+        self.bob = node.ask("spawn_engine", name="bob", type="account")["identity"]
+        self.ann = node.ask("spawn_engine", name="ann", type="account", peers={"bob": self.bob})["identity"]
+        node.ask("spawn_engine", name="bob", type="account", peers={"ann": self.ann})
+        self.bobs_file = self.folder / "bob.engine"
+        node.ask("export_engine", engine="bob", file=str(self.bobs_file))
+        self.paid = 0
+        self.pay(node)
+
+    def pay(self, node):
+        node.ask("send", destination=self.ann, protocol="account/1.0", body=["transfer", next(self.numbers), "bob", 5],
+                 reliable=True, expect_reply=True)
+        self.paid += 5
+        self.assertEqual(node.ask("engine_get", engine="ann", key="balance")["value"], 1_000_000 - self.paid)
+
+    def assert_bob_gets_all(self, node):
+        node.ask("import_engine", file=str(self.bobs_file))
+        for _ in range(600):
+            if node.values_of("bob").get("balance", 0) >= 1_000_000 + self.paid:
+                break
+            time.sleep(0.1)
+        self.assertEqual(node.values_of("bob").get("balance"), 1_000_000 + self.paid)
+
+    def crashes(self, node, syncs, action):
+        """Runs `action`, and kills the node after so many syncs. Returns whether it had that many."""
+        counter = node.folder / "syncs"
+        counter.write_bytes(bytes(syncs))
+        action()
+        try:
+            counter.unlink()
+            node.ask("status")
+            return False
+        except (FileNotFoundError, Refusal):
+            self.restart(node)
+            return True
+
+    def test_a_spawned_engine_starts_with_its_node_until_it_is_stopped(self):
+        a = self.node("a")
+        self.open_account(a)
+        self.restart(a)
+        self.pay(a)
+        self.ok(a, "engine", "stop", "ann")
+        self.restart(a)
+        self.assertRegex(self.ok(a, "engine", "list"), r"ann +account +stopped")
+        self.assertRegex(self.ok(a, "engine", "keys", "ann", "--prefix", "paid/"), r"bytes\n(paid/\d+ +1\n){2}$")
+        self.assertEqual(self.ok(a, "engine", "get", "ann", "balance"), "999990\n")
+        self.refused("has no value at bal", a, "engine", "get", "ann", "bal")
+        self.refused("has stored data", a, "engine", "spawn", "ann", "--type", "account", "--new-key")
+        self.ok(a, "engine", "resume", "ann")
+        self.pay(a)
+        self.assertEqual(self.ok(a, "engine", "failed", "ann"), "no message was set aside\n")
+        self.assert_bob_gets_all(a)
+
+    def test_a_deleted_engine_leaves_nothing(self):
+        a = self.node("a", engines=[{"name": "echo", "type": "echo"}])
+        self.open_account(a)
+        self.ok(a, "engine", "delete", "ann")
+        self.restart(a)
+        self.refused("no engine", a, "engine", "keys", self.ann)
+        self.assertEqual([*a.data.glob(f"engines/{self.ann}*"), *a.data.glob("engines/ann*")], [])
+        self.assertNotEqual(a.ask("spawn_engine", name="ann", type="account")["identity"], self.ann)
+        self.refused("the configuration names echo", a, "engine", "delete", "echo")
+
+    def test_a_node_starts_without_the_plug_in_of_a_spawned_engine(self):
+        a = self.node("a")
+        self.open_account(a)
+        a.settings["plugins"] = []
+        self.restart(a)
+        self.assertEqual(a.state_of("ann"), "stopped")
+        self.assertIn("no engine type is called account", (a.folder / "log").read_text())
+
+    def test_a_backup_has_values_and_unsent_messages(self):
+        a = self.node("a")
+        self.open_account(a)
+        self.ok(a, "node", "backup", self.folder / "saved")
+        a.kill()
+        a.folder.rename(self.folder / "lost")
+        self.ok(a, "node", "restore", self.folder / "saved", a.folder)
+        a.start()
+        self.pay(a)
+        self.assert_bob_gets_all(a)
+
+    def test_drain_moves_engines_beside_those_of_the_same_name(self):
+        a, b = (self.node(name, engines=[{"name": "echo", "type": "echo"}]) for name in "ab")
+        self.open_account(a)
+        self.ok(a, "node", "drain", "--to", b.socket)
+        self.restart(a, b)
+        self.assertEqual([a.state_of("echo"), a.state_of("ann")], ["moved away", ""])
+        self.assertEqual(sorted(e["name"] for e in b.ask("stored_engines")["engines"] if e["state"] == "running"),
+                         ["ann", "echo", "echo"])
+        self.pay(b)
+        self.assert_bob_gets_all(b)
+
+    def test_an_engine_that_the_other_node_refuses_runs_on(self):
+        a, b = self.node("a"), self.node("b", plugins=[])
+        self.open_account(a)
+        self.refused("no engine type is called account", a, "engine", "move", "ann", "--to", b.socket)
+        self.refused("on that node already", a, "engine", "move", "ann", "--to", a.socket)
+        self.refused("No such file", a, "engine", "export", "ann", "--out", self.folder / "nowhere/ann")
+        self.pay(a)
+        self.ok(a, "engine", "export", "ann", "--out", self.file)
+        self.refused("no engine type is called account", b, "engine", "import", self.file)
+        self.restart(b)
+        self.assertEqual(b.state_of("ann"), "")
+        self.ok(a, "engine", "import", self.file)
+        self.pay(a)
+
+    def test_damaged_and_outdated_files_are_refused(self):
+        a, b = self.node("a"), self.node("b")
+        self.open_account(a)
+        self.ok(a, "engine", "export", "ann", "--out", self.file)
+        whole = self.file.read_bytes()
+        for text, content in ("incomplete", whole[:-37]), ("damaged", whole[:-90] + bytes([whole[-90] ^ 1]) + whole[-89:]):
+            self.file.write_bytes(content)
+            self.refused(text, b, "engine", "import", self.file)
+            self.refused("no engine", b, "engine", "keys", "ann")
+        self.file.write_bytes(whole)
+        self.ok(b, "engine", "import", self.file)
+        self.assertFalse(self.file.exists())
+        self.ok(b, "engine", "move", "ann", "--to", a.socket)
+        self.file.write_bytes(whole)
+        self.refused("out of date", b, "engine", "import", self.file)
+        self.refused("on this node already", a, "engine", "import", self.file)
+
+    def test_an_engine_on_its_way_needs_force_to_run_again(self):
+        a, b, c = map(self.node, "abc")
+        self.open_account(a)
+        a.ask("export_engine", engine="ann", to=b.identity)
+        self.restart(a)
+        for words in ("resume", "ann"), ("move", "ann", "--to", c.socket), ("spawn", "ann", "--type", "account"):
+            self.refused(f"on its way to the node {b.identity}", a, "engine", *words)
+        self.ok(a, "engine", "resume", "ann", "--force")
+        self.pay(a)
+
+    def test_files_of_release_0_2_keep_an_engine_where_it_is(self):
+        a, b = self.node("a", engines=[{"name": "sums", "type": "calculator"}]), self.node("b")
+        exported = a.ask("export_engine", engine="sums")["engine"]
+        earlier = {key: exported[key] for key in ("hanse-engine", "identity", "seed", "name", "type", "parameters", "advert_version")}
+        (a.data / f"engines/{exported['identity']}.json").unlink()
+        (b.data / "engines/sums.engine.json").write_text(json.dumps(earlier))
+        for _ in range(2):
+            self.restart(a, b)
+            self.assertEqual([a.state_of("sums"), b.state_of("sums")], ["moved away", "running"])
+            (a.data / "engines/sums.exported").unlink(missing_ok=True)
+
+    def test_a_crash_at_any_point_of_a_move_leaves_one_engine(self):
+        source, target = self.node("a"), self.node("b")
+        self.open_account(source)
+        for side in range(2):
+            for syncs in itertools.count():
+                move = "engine", "move", self.ann, "--to", target.socket
+                crashed = self.crashes((source, target)[side], syncs, lambda: self.shell(source, *move))
+                self.assertIn((source.state_of("ann"), target.state_of("ann")),
+                              [("running", ""), ("leaving", ""), ("leaving", "running"), ("", "running")])
+                if source.state_of("ann"):
+                    self.ok(source, *move)
+                self.assertEqual(source.state_of("ann"), "")
+                source, target = target, source
+                self.pay(source)
+                if not crashed:
+                    self.assertGreater(syncs, 3)
+                    break
+        self.assert_bob_gets_all(source)
+
+    def test_a_crash_at_any_point_of_an_export_or_import_leaves_the_engine_or_its_file(self):
+        a = self.node("a")
+        self.open_account(a)
+        export, load = ("engine", "export", "ann", "--out", self.file), ("engine", "import", self.file)
+        for words in export, load:
+            for syncs in itertools.count():
+                if words is load:
+                    self.ok(a, *export)
+                crashed = self.crashes(a, syncs, lambda: self.shell(a, *words))
+                self.assertEqual(a.state_of("ann"), "" if self.file.exists() else "running")
+                self.assertEqual(list(self.folder.glob(".*")), [])
+                if self.file.exists():
+                    self.ok(a, *load)
+                self.pay(a)
+                if not crashed:
+                    self.assertGreater(syncs, 3)
+                    break
+        self.assert_bob_gets_all(a)
+
+
+if __name__ == "__main__":
+    unittest.main()

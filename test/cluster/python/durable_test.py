@@ -1,0 +1,152 @@
+"""Durable engines in Python. Usage: run.sh HANSE durable_test.py"""
+
+import asyncio
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import unittest
+
+import hanse
+from kit import NodeTest
+
+
+# [shop]
+class Shop:
+    def __init__(self, context: hanse.Context):
+        self.context, self.store = context, context.store
+
+    def reserve(self, caller: str, seat: str, seconds: float) -> None:
+        if f"seat/{seat}" in self.store:
+            raise hanse.Error("already_exists", "this seat is taken")
+        self.store[f"seat/{seat}"] = {"for": caller}
+        self.context.set_timer(seat, seconds, "expire", seat)
+
+    def expire(self, caller: str, seat: str) -> None:
+        if caller == self.context.identity:  # the timer
+            del self.store[f"seat/{seat}"]
+            self.context.event("expired", seat=seat)
+
+    def seats(self, caller: str) -> list[str]:
+        return [key for key, _ in self.store.scan("seat/")]
+
+
+async def open_shop(node):
+    return await node.durable_engine("shop/1.0", name="shop")(Shop)
+# [shop]
+
+
+class Counter:
+    def __init__(self, context):
+        self.context, self.store = context, context.store
+        self.cached = self.store.get("count", 0)
+
+    def add(self, caller, more):
+        self.cached += more
+        self.store["count"] = self.cached
+        return self.cached
+
+    def pass_on(self, caller, to, failure=""):
+        self.context.send(to, "counter/1.0", "add", 1)
+        self.context.set_timer("later", 0 if failure else 3600, "add", 100)
+        self.context.cancel_timer("none")
+        self.add(caller, 1)
+        if failure == "key":
+            self.store["k" * 2000] = 1
+        elif failure:
+            raise RuntimeError(failure)
+
+    def keep(self, caller, values):
+        for key, value in values.items():
+            self.store[key] = value
+        return dict(self.store.scan("k"))
+
+
+class Durable(NodeTest):
+    async def counter(self, node, name):
+        engine = await node.durable_engine("counter/1.0", name=name)(Counter)
+        return engine.identity, node.remote(engine, reliable=True, timeout=120)
+
+    async def until(self, ask, wanted):
+        for _ in range(1200):
+            if await ask() == wanted:
+                return
+            await asyncio.sleep(0.05)
+        self.assertEqual(await ask(), wanted)
+
+    async def test_a_timer_that_came_due_while_the_node_was_down_fires(self):
+        a = await self.start(log="info")
+        shop = a.remote(await open_shop(a), reliable=True)
+        await shop.reserve("1", 3600)
+        self.assertEqual((await self.error_of(shop.reserve("1", 0))).code, "already_exists")
+        await shop.reserve("2", 0.3)
+        await a.stop()
+        a = await self.start(log="info")
+        self.assertIn("seat/1", await self.shell("engine", "keys", "shop"))
+        shop = a.remote(await open_shop(a))
+        await self.until(shop.seats, ["seat/1"])
+        await a.stop()
+        self.assertEqual(sum("expired" in line and "seat=2" in line for line in (self.folder / "a/log").read_text().splitlines()), 1)
+
+    async def test_a_turn_that_fails_leaves_no_trace(self):
+        a = await self.start()
+        (_, first), (second_id, second) = await self.counter(a, "first"), await self.counter(a, "second")
+        self.assertIn("RuntimeError: broken", (await self.error_of(first.pass_on(second_id, "broken"))).detail)
+        self.assertEqual((await self.error_of(first.pass_on(second_id, "key"))).code, "too_long")
+        await first.pass_on(second_id)
+        await self.until(lambda: second.add(0), 1)
+        self.assertEqual(await first.add(0), 1)
+        self.assertIn('"broken"]', await self.shell("engine", "failed", "first"))
+
+    async def test_values_come_back_equal_and_move_through_many_pages(self):
+        _, counter = await self.counter(await self.start(), "counter")
+        values = {f"k{i:03}": [i, None, -1.5, "é", b"\0", {1: True}] for i in range(300)} | {"kb": bytes(800_000)}
+        self.assertEqual(list((await counter.keep(values)).items()), list(values.items()))
+        self.assertEqual(len((await self.shell("engine", "keys", "counter")).splitlines()), 1 + len(values))
+
+        # With its key, an engine of the node has this data, and can move.
+        await self.shell("engine", "stop", "counter")
+        keys = self.folder / "a/data/engines"
+        shutil.copy(keys / "clients/counter.key", keys / "large.key")
+        await self.shell("engine", "spawn", "large", "--type", "echo")
+        await self.start("b")
+        await self.shell("engine", "move", "large", "--to", self.folder / "b/data/control.sock")
+        await self.shell("engine", "export", "large", "--out", self.folder / "large", at="b")
+        await self.shell("engine", "import", self.folder / "large")
+        self.assertEqual(len((await self.shell("engine", "keys", "large")).splitlines()), 1 + len(values))
+        self.assertEqual((await self.shell("engine", "get", "large", "kb")).count("00"), 800_000)
+
+    async def test_what_cannot_be_part_of_a_turn_is_refused(self):
+        class Awaits(Counter):
+            async def later(self, caller):
+                pass
+
+        a, contexts = await self.start(), []
+        self.assertIn("a turn cannot await", (await self.error_of(a.durable_engine("x/1.0", name="x")(Awaits))).detail)
+        await a.durable_engine("x/1.0", name="x")(contexts.append)
+        with self.assertRaisesRegex(hanse.Error, "constructor and handlers only"):
+            contexts[0].store["a"] = 1
+
+    async def test_each_call_counts_once_although_the_node_is_killed(self):
+        a, b = await self.start(), await self.start("b")
+        await self.shell("add", (await a.status())["ticket"], at="b")
+        program = await self.connect()
+        identity, _ = await self.counter(program, "counter")
+        counter = b.remote(identity, "counter/1.0", reliable=True, timeout=120)
+        calls = [asyncio.create_task(counter.add(1)) for _ in range(200)]
+        await calls[10]
+        os.kill((await a.status())["pid"], signal.SIGKILL)
+        await a.stop()
+        await self.start()
+        self.assertEqual(await asyncio.gather(*calls), list(range(1, 201)))
+
+    async def test_a_new_project_passes_its_test_which_kills_its_program(self):
+        await self.start()
+        await self.shell("new", "engine", "--python", "--durable", "novice", "--out", self.folder / "novice")
+        await asyncio.to_thread(subprocess.run, [sys.executable, "test_novice.py"], cwd=self.folder / "novice", check=True,
+                                env={**os.environ, "HANSE_CLIENT_SOCKET": str(self.folder / "a/data/client.sock")})
+
+
+if __name__ == "__main__":
+    unittest.main()
