@@ -42,6 +42,7 @@ hanse_embed(engine_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/engine
 hanse_embed(python_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/python NAME.py.in README.md.in test_NAME.py.in)
 hanse_embed(durable_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/durable NAME_engine.hpp.in test.cpp.in NAME.py.in test_NAME.py.in)
 hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/program/commands/completion bash zsh fish)
+hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/program/cluster/records trace_page.html)
 hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)
 

@@ -74,7 +74,7 @@ set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 
 
 # With python3. Each says what else it needs, and is skipped without that.
 find_program(HANSE_PYTHON3 python3)
-foreach(name experiments names_as_text networks recipes slurm)
+foreach(name experiments figures histories names_as_text networks programs recipes slurm)
   set(more)
   if(name STREQUAL networks)
     set(more $<TARGET_FILE:other_clock>)
@@ -105,7 +105,8 @@ add_test(NAME cluster_overlay
 set_tests_properties(cluster_overlay PROPERTIES LABELS cluster TIMEOUT 240)
 
 # Every runner with namespaces removes those of killed runners, which cluster_namespaces counts.
-set_tests_properties(cluster_namespaces cluster_fault_report cluster_outage_steps PROPERTIES RESOURCE_LOCK namespaces)
+set_tests_properties(cluster_namespaces cluster_fault_report cluster_outage_steps cluster_programs
+  PROPERTIES RESOURCE_LOCK namespaces)
 
 # These take longest, so they begin early.
 set_tests_properties(cluster_fault_report cluster_namespaces cluster_domains cluster_hosts PROPERTIES COST 70)

@@ -87,6 +87,42 @@ class Faults(Case):
             self.assertLessEqual(set(range(6, 29)), outage(), kind)
             self.assertEqual(report["faults"], {kind: count})
 
+    def test_whole_nodes_lose_repeat_and_delay_messages(self):
+        def run(**fault):
+            return self.run_scenario("sim", {"nodes": TWO, "duration_ms": 2000, "faults": [fault], "steps": [ADD, load()]})
+        report = run(do="loss", permille=300)
+        self.assertTrue(outage() and max(outage()) <= 20, outage())
+        self.assertGreaterEqual(report["faults"]["loss"], len(outage()))
+        for kind in ("duplicate", "replay", "reorder"):
+            report = run(do=kind, permille=500, length_ms=20)
+            self.assertGreater(report["faults"][kind], 0)
+            self.assertEqual(report["checked"], {"calls": 40})
+
+    def test_whole_nodes_come_back_after_a_disk_error_and_a_clock_jump(self):
+        last = {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "body": ["x"], "reliable": True}
+        for kind in ("disk_error", "clock_jump"):
+            Path("calls.jsonl").unlink(missing_ok=True)
+            report = self.run_scenario("sim", {"nodes": TWO, "duration_ms": 2000, "faults": [
+                {"do": kind, "from": "b", "at_ms": [500], "length_ms": 500}], "steps": [
+                    ADD, load(seconds=1, reliable=True), {"do": "join"}, {"do": "wait", "duration_ms": 20000}, last]})
+            self.assertEqual(report["faults"], {kind: 1})
+            self.assertEqual(min(outage()), 5)
+
+    def test_all_faults_of_nodes_can_hit_one_node_at_once(self):
+        faults = [{"do": kind, "from": "b", "per_minute": 90, "length_ms": [0, 200]}
+                  for kind in ("crash", "pause", "disk_error", "clock_jump")]
+        for seed in "123":
+            report = self.run_scenario("sim", {"nodes": TWO, "duration_ms": 3000, "faults": faults, "steps": [
+                ADD, load(seconds=3, reliable=True), {"do": "join"}, {"do": "assert", "node": "b", "of": "status",
+                                                                     "value": "/name", "equals": "b"}]}, "--seed", seed)
+            self.assertGreater(sum(report["faults"].values()), 5)
+
+    def test_a_slow_disk_delays_reliable_calls(self):
+        scenario = {"nodes": TWO, "steps": [ADD, {"do": "shape_disk", "node": "b", "commit_ms": 400},
+                                            load(per_second=1, seconds=1, reliable=True, call_timeout_ms=9000)]}
+        self.assertGreaterEqual(self.run_scenario("sim", scenario)["steps"][-1]["figures"]["p50_us"], 400_000)
+        self.refused('processes cannot do the step "shape_disk"', scenario, "cluster")
+
     def test_a_schedule_that_is_cut_short_fails(self):
         self.refused("the time is up after", {"nodes": TWO, "timeout_s": 1, "faults": [{"do": "crash", "at_ms": [5000]}]})
 
@@ -94,6 +130,45 @@ class Faults(Case):
         report = self.run_scenario("sim", {"nodes": TWO, "steps": [
             ADD, {"do": "shape_link", "loss_permille": 1000}, load(seconds=1, call_timeout_ms=5000)]})
         self.assertEqual(report["checked"], {"calls": 0})
+
+
+class Partitions(Case):
+    def heard(self, *steps, nodes=5, **more):
+        """Returns the nodes that answer each node, by their numbers, half a second after the steps began."""
+        Path("calls.jsonl").unlink(missing_ok=True)
+        calls = [load(**{"from": ["n"]}, to=f"n{i + 1}/e", per_second=1, seconds=1) for i in range(nodes)]
+        self.report = self.run_scenario("sim", {"nodes": [{"name": "n", "count": nodes, "engines": ECHO}], **more, "steps": [
+            ADD, *steps, {"do": "wait", "duration_ms": 500}, {"do": "parallel", "steps": calls}]})
+        return {i: {int(call["to"][1]) for call in history() if call["from"] == f"n{i}" and not call["error"]}
+                for i in range(1, nodes + 1)}
+
+    def test_steps_and_seeded_faults_have_all_shapes(self):
+        for mode, sizes, subject in [("one", [1, 4, 4, 4, 4], 1), ("majority", [2, 2, 3, 3, 3], 2),
+                                     ("bridge", [3, 3, 3, 3, 5], 5), ("ring", [3] * 5, 3)]:
+            by_step = self.heard({"do": "partition", "mode": mode, "node": "n2"})
+            self.assertEqual(len(by_step[2]), subject, mode)
+            by_seed = self.heard(faults=[{"do": "partition", "mode": mode, "at_ms": [0], "length_ms": 1000}])
+            self.assertEqual(self.report["faults"], {"partition": 1})
+            for heard in (by_step, by_seed):
+                self.assertEqual(sorted(map(len, heard.values())), sizes, mode)
+        self.assertEqual(len({frozenset(nodes) for nodes in by_seed.values()}), 5)
+
+    def test_a_shape_needs_enough_nodes(self):
+        self.refused("needs at least 3 nodes", {"nodes": TWO, "steps": [{"do": "partition", "mode": "bridge"}]})
+        self.refused("needs at least 4 nodes", protocols({"do": "partition", "mode": "ring", "at_ms": [5]}))
+
+    def test_partitions_of_steps_and_of_the_schedule_overlap(self):
+        def for_a_while(node, length):
+            return {"do": "background", "name": node, "steps": [{"do": "partition", "node": node, "length_ms": length}]}
+        heard = self.heard(for_a_while("n1", 1000), for_a_while("n2", 100), {"do": "partition", "node": "n3"}, {"do": "heal"},
+                           nodes=3, faults=[{"do": "partition", "at_ms": [50], "length_ms": 10}])
+        self.assertEqual(heard, {1: {1}, 2: {2, 3}, 3: {2, 3}})
+        self.assertEqual(self.report["faults"], {"partition": 4})
+
+    def test_whole_nodes_take_faults_in_one_direction(self):
+        for fault in ({"do": "clog"}, {"do": "partition", "mode": "asymmetric"}):
+            self.assertEqual(self.heard(nodes=2, faults=[{**fault, "at_ms": [0], "length_ms": 1000}]), {1: {1}, 2: {2}})
+            self.assertEqual(self.report["faults"], {fault["do"]: 1})
 
 
 class Engines(Case):
@@ -114,6 +189,15 @@ class Engines(Case):
                 {"do": "assert", "node": "b", "of": "engines", "value": "/engines/0/identity", "equals": "${identity:b/e}"}]})
             (file,) = self.work.glob(report["nodes"][0]["identity"] + "+hk1*")
             self.assertIn(file.name.split("+")[1], report["said"])
+
+    def test_a_variable_lists_the_identities_of_a_group(self):
+        journal = {"name": "j", "type": "journal", "parameters": {"file": f"{self.work}/${{identities:*}}"}}
+        report = self.run_scenario("sim", {"nodes": [{"name": "a", "engines": [journal]}, {"name": "b"}], "steps": [
+            {"do": "call", "from": "a", "to": "a/j", "protocol": "journal/1.0", "body": ["append", 1]}]})
+        (file,) = self.work.glob("*hk1*")
+        self.assertEqual(json.loads(file.name), [node["identity"] for node in report["nodes"]])
+        self.refused('b starts without an engine "j"', {"steps": [ADD], "nodes": [
+            {"name": "a", "engines": [{**journal, "parameters": {"file": "${peers:*/j}"}}]}, {"name": "b"}]})
 
     def test_a_domain_beside_steps_is_joined(self):
         self.run_scenario("sim", {"nodes": TWO, "domain": {"introducers": 1}, "steps": [

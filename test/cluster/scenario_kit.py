@@ -1,6 +1,7 @@
 """What the Python tests of this folder share: a directory for each test, scenario runs, nodes, and namespaces. Not a test."""
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -38,6 +39,10 @@ def enter_namespaces():
     else:
         os.environ["HANSE_TEST_NAMESPACES"] = "1"
         os.execvp("unshare", ["unshare", "-n", "-m", sys.executable, "-B", *sys.argv])
+
+
+def snippets(guide, language):
+    return re.findall(f"```{language}\n(.*?)```", (ROOT / f"docs/guide/{guide}.md").read_text(), re.S)
 
 
 def main():

@@ -197,7 +197,7 @@ void process_starter::work() {
 }
 
 expected<child_process> process_starter::start_here(const process_spec& spec) {
-  HANSE_TRY(const auto log, open_file(spec.log, O_WRONLY | O_CREAT | O_APPEND));
+  HANSE_TRY(const auto log, spec.log.empty() ? unique_fd{} : open_file(spec.log, O_WRONLY | O_CREAT | O_APPEND));
   unique_fd input, child_input;
   if (spec.signals_by_input) {
     int ends[2];
@@ -207,7 +207,7 @@ expected<child_process> process_starter::start_here(const process_spec& spec) {
   } else {
     HANSE_TRY(child_input, open_file("/dev/null"));
   }
-  HANSE_TRY(auto process, child_process::fork_and_exec(spec, child_input.get(), log.get()));
+  HANSE_TRY(auto process, child_process::fork_and_exec(spec, child_input.get(), log ? log.get() : STDERR_FILENO));
   process.input_ = std::move(input);
   return process;
 }

@@ -16,7 +16,7 @@ namespace hanse::app {
 /// What to start.
 struct process_spec {
   std::vector<std::string> arguments; ///< the first one is the program: a path, or a name in `tool_path()`
-  std::filesystem::path log;          ///< standard error is appended to this file
+  std::filesystem::path log;          ///< standard error is appended to this file; empty: to that of this process
   std::filesystem::path directory;    ///< working directory; empty: the current one
   bool die_with_parent = true;        ///< the kernel kills it when this process ends, for whatever reason
   int network = -1;                   ///< an open network namespace to run in, not owned; -1: the current one

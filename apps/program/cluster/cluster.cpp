@@ -3,9 +3,11 @@
 
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
 #include "hanse/program/cluster/socket_relay.hpp"
 #include "hanse/program/config/node_config.hpp"
 #include "hanse/program/control/control_client.hpp"
+#include "hanse/sim/scenarios/partitions.hpp"
 
 #include <algorithm>
 
@@ -25,6 +27,9 @@ constexpr std::size_t tail_bytes = 65536; // read from the end of a log
 constexpr std::size_t ready_line_max = 1 << 16;
 constexpr std::size_t starts_at_once = 32; // more: nodes compete for processors, and each is ready later
 constexpr std::size_t logins_at_once = 8;  // sshd refuses logins when ten are under way
+
+/// Runs the arguments after $2 in the directory $1, or in $2 on a host that lacks $1. All output goes to the log.
+constexpr const char* engine_script = R"(cd "$1" 2>/dev/null || cd "$2"; shift 2; exec "$@" >&2)";
 
 /// Returns the identity of the key in `file`, which is made first if it does not exist.
 expected<std::string> provide_key(const fs::path& file, random_source& random) {
@@ -81,9 +86,18 @@ endpoint endpoint::parse(const std::string& text) {
   return {text.substr(0, slash), slash == text.npos ? "" : text.substr(slash + 1)};
 }
 
+std::vector<std::string> nodes_called(const sim::scenario& s, const std::string& name) {
+  const auto all = sim::node_names(s);
+  if (std::ranges::count(all, name) > 0) return {name};
+  std::vector<std::string> names;
+  for (const auto index : sim::nodes_of(s, name)) names.push_back(all[index]);
+  return names;
+}
+
 struct cluster::node {
   std::string name;
-  const json* config = nullptr;
+  json config; ///< without the programs
+  std::vector<engine_program> programs;
   fs::path directory;
   fs::path socket;
   mutable std::mutex mutex;
@@ -92,6 +106,12 @@ struct cluster::node {
   std::uint32_t starts = 0;
   bool paused = false;
   json ready;
+  std::map<std::string, child_process> started_programs; ///< by the name of their engine
+
+  void signal(int number) const {
+    process->signal(number);
+    for (const auto& [engine, program] : started_programs) program.signal(number);
+  }
 
   fs::path config_file() const { return directory / "config.json"; }
   fs::path log() const { return directory / "node.log"; }
@@ -104,18 +124,24 @@ struct cluster::node {
   }
 };
 
-cluster::cluster(const scenario_file& plan, cluster_options options) : plan_(plan), options_(std::move(options)) {
+cluster::cluster(const scenario_file& plan, cluster_options options)
+    : journal(options.measure_every > 0ms, options.is_traced), faults(*this, plan), plan_(plan),
+      options_(std::move(options)), choices_(plan.seed.value_or(1)) {
+  if (options_.simulation) options_.simulation->record_to(&journal);
   for (const auto& n : plan_.nodes) {
     auto entry = std::make_unique<node>();
     entry->name = n.name;
-    entry->config = &n.config;
+    entry->config = n.config;
+    entry->programs = take_programs(entry->config);
     entry->directory = options_.directory / n.name;
     entry->socket = control_socket_of(options_.directory, n.name);
+    events.watch(n.name, entry->log());
     nodes_.push_back(std::move(entry));
   }
 }
 
 cluster::~cluster() {
+  if (options_.simulation) options_.simulation->record_to(nullptr);
   stop_all();
 }
 
@@ -170,7 +196,7 @@ expected<unit> cluster::prepare(step_scope& scope) {
 /// identities are needed before they start.
 expected<unit> cluster::make_keys(node& n) {
   HANSE_CHECK(make_private_directory(n.directory));
-  HANSE_TRY(const auto config, parse_node_config(provisional_config(*n.config, directory()), n.config_file()));
+  HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
   if (options_.simulation) {
     identities_.put(n.name, to_string(options_.simulation->identity_of(n.name)));
   } else if (plan_.named_at_start.contains(n.name) || !fs::exists(config.key_file)) {
@@ -185,11 +211,18 @@ expected<unit> cluster::make_keys(node& n) {
     HANSE_TRY(const auto identity, provide_key(engine.key_file.empty() ? usual_file : engine.key_file, random()));
     identities_.put(place, identity);
   }
+  for (const auto& program : n.programs) {
+    const auto keys = config.data_path() / "engines" / "clients";
+    for (const auto& folder : {config.data_path(), keys.parent_path(), keys})
+      HANSE_CHECK(make_private_directory(folder));
+    HANSE_TRY(const auto identity, provide_key(keys / (program.name + ".key"), random()));
+    identities_.put(endpoint{n.name, program.name}.text(), identity);
+  }
   return ok();
 }
 
 expected<unit> cluster::write_config(node& n, step_scope& scope) {
-  HANSE_TRY(auto config, fill(*n.config, scope));
+  HANSE_TRY(auto config, fill(n.config, scope));
   const auto address = network_ ? network_->address_of(n.name) : hosts_ ? hosts_->address_of(n.name) : "";
   if (!address.empty() && config["listen"] == json::array({loopback_listen}))
     config["listen"] = json::array({"tls://" + address + ":0"});
@@ -214,6 +247,7 @@ expected<unit> cluster::launch(node& n) {
     HANSE_TRY(auto process, starter_.start(std::move(spec)));
     n.process.emplace(std::move(process));
   }
+  n.started_programs.clear(); // of a node that ended by itself
   n.wanted = true;
   n.paused = false;
   ++n.starts;
@@ -264,15 +298,76 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope) {
   auto& n = find(name);
   scope.involve(name);
   HANSE_CHECK(launch(n));
-  return await_ready(n, scope);
+  HANSE_CHECK(await_ready(n, scope));
+  for (const auto& program : n.programs) HANSE_CHECK(start_program(n, program, scope));
+  for (const auto* kind : {"crash", "stop"}) journal.fault_ends(kind, name);
+  return ok();
+}
+
+/// Starts a program beside its node, and waits until the node has its engine.
+expected<unit> cluster::start_program(node& n, const engine_program& program, step_scope& scope) {
+  const auto place = endpoint{n.name, program.name}.text();
+  std::vector<std::string> peers;
+  for (const auto& other : nodes_)
+    if (std::ranges::count(other->programs, program.name, &engine_program::name) > 0)
+      peers.push_back(*identities_.get(endpoint{other->name, program.name}.text()));
+  HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
+  std::error_code unknown; // then the program runs in the node's directory
+  const auto here = fs::current_path(unknown);
+  std::vector<std::string> words{"env",
+                                 "HANSE_CLIENT_SOCKET=" + (config.data_path() / "client.sock").string(),
+                                 "HANSE_NODE_DIRECTORY=" + n.directory.string(),
+                                 "HANSE_ENGINE=" + program.name,
+                                 "HANSE_IDENTITY=" + *identities_.get(place),
+                                 "HANSE_PEERS=" + joined(peers, " "),
+                                 "sh",
+                                 "-c",
+                                 engine_script,
+                                 "sh",
+                                 unknown ? n.directory : here,
+                                 n.directory};
+  if (!program.maelstrom.empty()) {
+    const auto hanse = hosts_ ? hosts_->own_program() : std::vector{options_.program.string()};
+    words.insert(words.end(), hanse.begin(), hanse.end());
+    words.insert(words.end(), {"cluster", "maelstrom", program.maelstrom, "--"});
+  }
+  for (const auto& word : program.command) {
+    HANSE_TRY(words.emplace_back(), fill_text(word, scope));
+  }
+  auto spec = hosts_ ? hosts_->command_for(n.name, words) : process_spec{words, {}, {}};
+  spec.log = n.log();
+  spec.die_with_parent = !options_.keep;
+  if (network_) spec.network = network_->network_of(n.name);
+  HANSE_TRY(auto process, starter_.start(std::move(spec)));
+
+  step_scope starting{std::min(scope.deadline, steady_now() + plan_.ready_timeout), scope.abort};
+  while (true) {
+    if (process.ended())
+      return error{errc::engine_down,
+                   "the program of " + place + " " + process.how_it_ended() + " before it was ready"};
+    HANSE_TRY(const auto answer, ask(n.name, {{"command", "engines"}}, scope));
+    if (std::ranges::any_of(answer.at("engines"), [&](const json& engine) {
+          return engine.value("local", false) && engine.value("name", "") == program.name;
+        }))
+      break;
+    if (const auto waited = starting.pause(); !waited)
+      return error{waited.code(), "the program of " + place + " hosts no engine called \"" + program.name + "\""};
+  }
+  std::lock_guard lock{n.mutex};
+  n.started_programs.emplace(program.name, std::move(process));
+  return ok();
 }
 
 expected<unit> cluster::end(const std::string& name, int signal, step_scope& scope) {
   auto& n = find(name);
   scope.involve(name);
+  const auto note_fault = [&] {
+    journal.fault_ends("pause", name);
+    journal.fault_begins(signal == SIGKILL ? "crash" : "stop", name);
+  };
   if (options_.simulation) {
     if (!std::exchange(n.wanted, false)) return error{errc::not_found, name + " is not running"};
-    faults.add(signal == SIGKILL ? "crash" : "stop");
+    note_fault();
     options_.simulation->end(name, signal == SIGKILL);
     return ok();
   }
@@ -284,8 +379,9 @@ expected<unit> cluster::end(const std::string& name, int signal, step_scope& sco
     n.process->signal(SIGCONT);                             // a paused process must resume to end
     if (signal != 0) {
       n.process->signal(signal);
-      faults.add(signal == SIGKILL ? "crash" : "stop");
+      note_fault();
     }
+    if (signal != 0) n.started_programs.clear();
   }
   while (true) {
     {
@@ -309,8 +405,9 @@ expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& 
   scope.involve(name);
   std::lock_guard lock{n.mutex};
   if (!n.runs()) return error{errc::not_found, name + " is not running"};
-  n.process ? n.process->signal(paused ? SIGSTOP : SIGCONT) : options_.simulation->pause(name, paused);
-  if (paused && !n.paused) faults.add("pause");
+  n.process ? n.signal(paused ? SIGSTOP : SIGCONT) : options_.simulation->pause(name, paused);
+  if (paused && !n.paused) journal.fault_begins("pause", name);
+  if (!paused) journal.fault_ends("pause", name);
   n.paused = paused;
   return ok();
 }
@@ -329,14 +426,22 @@ control_result cluster::ask(const std::string& name, const json& request, step_s
   return error{answer.error().code, name + ": " + answer.error().detail};
 }
 
-expected<unit> cluster::check_alive(milliseconds grace) {
+expected<unit> cluster::check_alive(milliseconds grace, step_scope& scope) {
   auto deadline = steady_now() + (options_.simulation ? 0ms : grace);
   do {
     for (auto& n : nodes_) {
       std::lock_guard lock{n->mutex};
-      if (!n->wanted || !n->process || !n->process->ended()) continue;
-      n->wanted = false;
-      return error{errc::unreachable, n->name + " " + n->process->how_it_ended() + " by itself"};
+      if (!n->wanted || !n->process) continue;
+      if (n->process->ended()) {
+        n->wanted = false;
+        return error{errc::unreachable, n->name + " " + n->process->how_it_ended() + " by itself"};
+      }
+      for (auto& [engine, program] : n->started_programs) {
+        if (!program.ended()) continue;
+        scope.involve(n->name);
+        return error{errc::engine_down,
+                     "the program of " + n->name + "/" + engine + " " + program.how_it_ended() + " by itself"};
+      }
     }
     if (grace > 0ms) std::this_thread::sleep_for(poll_interval);
   } while (steady_now() < deadline);
@@ -390,27 +495,63 @@ expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope)
   return error{errc::not_found, e.node + " has no engine \"" + e.engine + "\""};
 }
 
+expected<endpoint> cluster::choose(endpoint place, step_scope& scope) {
+  if (!place.node.starts_with(sim::last_reporter_prefix)) {
+    if (std::ranges::any_of(nodes_, [&](const auto& n) { return n->name == place.node; })) return place;
+    const auto group = nodes_called(plan_.scenario, place.node);
+    return endpoint{group[random_below(group.size())], place.engine};
+  }
+  const auto event = place.node.substr(sim::last_reporter_prefix.size());
+  while (true) {
+    if (const auto reporter = events.last_reporter(event)) return endpoint{*reporter, place.engine};
+    if (const auto waited = scope.pause(); !waited) return error{waited.code(), events.missing_text(event)};
+  }
+}
+
+std::uint64_t cluster::random_below(std::uint64_t bound) {
+  std::lock_guard lock{choices_mutex_};
+  return choices_.below(bound);
+}
+
+node_paths cluster::partition_around(const std::string& name, sim::partition_mode mode) {
+  const auto names = sim::node_names(plan_.scenario);
+  const auto index = static_cast<std::uint32_t>(std::ranges::find(names, name) - names.begin());
+  node_paths paths;
+  std::lock_guard lock{choices_mutex_};
+  for (const auto& [from, to] : sim::partition_around(index, plan_.scenario.node_count(), mode, choices_))
+    paths.emplace(names[from], names[to]);
+  return paths;
+}
+
 void cluster::moved(const std::string& engine, const std::string& from, const std::string& to) {
   if (const auto identity = identities_.get(from + "/" + engine)) identities_.put(to + "/" + engine, *identity);
 }
 
-expected<std::string> cluster::value_of(const std::string& variable, step_scope& scope) {
-  if (variable == "$") return variable;
-  if (variable == "dir") return directory().string();
+/// The reader of the scenario has checked the variable.
+expected<json> cluster::value_of(const std::string& variable, step_scope& scope) {
+  if (variable == "$") return json(variable);
+  if (variable == "dir") return json(directory().string());
+  if (variable == "number") return json(++next_number_);
   const auto name = variable.substr(variable.find(':') + 1);
+  if (variable.starts_with("random:")) return json(random_below(std::stoull(name)));
   if (variable.starts_with("domain:")) {
     HANSE_TRY(const auto domain, domains.get(name));
-    return domain.identity;
+    return json(domain.identity);
   }
-  return identity_of(endpoint::parse(name), scope); // the reader of the scenario has checked the name
+  const auto place = endpoint::parse(name);
+  json list, by_node;
+  for (const auto& member : nodes_called(plan_.scenario, place.node)) {
+    HANSE_TRY(by_node[member], identity_of({member, place.engine}, scope));
+    list.push_back(by_node[member]);
+  }
+  return variable.starts_with("identity:") ? list[0] : variable.starts_with("peers:") ? by_node : list;
 }
 
 expected<json> cluster::fill(json value, step_scope& scope) {
   error problem;
   fill_variables(value, [&](const std::string& variable, const std::string&) -> std::optional<json> {
-    if (variable == "number") return ++next_number_;
-    const auto found = value_of(variable, scope);
-    if (found) return *found;
+    auto found = value_of(variable, scope);
+    if (found) return std::make_optional(*std::move(found));
     problem = found.error();
     return {};
   });
@@ -427,6 +568,7 @@ void cluster::stop_all() {
   for (auto& n : nodes_) {
     std::lock_guard lock{n->mutex};
     n->wanted = false;
+    n->started_programs.clear();
     if (!n->process || n->process->ended()) continue;
     n->process->signal(SIGTERM);
     n->process->signal(SIGCONT); // a paused process must resume to end
@@ -450,6 +592,7 @@ void cluster::keep_running() {
     std::lock_guard lock{n->mutex};
     n->wanted = false;
     if (n->process) n->process->release();
+    for (auto& [engine, program] : n->started_programs) program.release();
   }
   if (network_) network_facts_.removal = network_->keep();
 }

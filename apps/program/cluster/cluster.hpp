@@ -4,6 +4,9 @@
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
 #include "hanse/program/cluster/child_process.hpp"
+#include "hanse/program/cluster/overlapping_faults.hpp"
+#include "hanse/program/cluster/programs/engine_program.hpp"
+#include "hanse/program/cluster/records/engine_events.hpp"
 #include "hanse/program/cluster/remote_hosts.hpp"
 #include "hanse/program/cluster/simulated_nodes.hpp"
 #include "hanse/sim/counts.hpp"
@@ -20,6 +23,8 @@ struct cluster_options {
   bool keep = false;                     ///< nodes may outlive this process
   std::vector<remote_host> hosts = {};   ///< the machines that run the nodes; none: this one
   simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
+  milliseconds measure_every{0};         ///< the interval of series over time; 0: the run is not measured
+  bool is_traced = false;                ///< keeps all that happens, for a picture
 };
 
 /// The deadline of a step, and the nodes that it used. Their logs are shown if the step fails. Thread-safe.
@@ -147,6 +152,9 @@ struct network_summary {
   std::string removal;           ///< how to remove it, if it is kept
 };
 
+/// Returns the names of the nodes of a group, or of all for "*". The name of a node stands for this node.
+std::vector<std::string> nodes_called(const sim::scenario& s, const std::string& name);
+
 /// Thread-safe, because steps may run at the same time.
 class cluster {
 public:
@@ -179,18 +187,29 @@ public:
   /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
   expected<std::string> identity_of(const endpoint& e, step_scope& scope);
 
+  /// Returns the place with one node: for "last:EVENT" the node that has reported the event most recently, and for a
+  /// group a seeded one of its nodes. Waits for the first such event.
+  expected<endpoint> choose(endpoint place, step_scope& scope);
+
+  /// Returns a number below `bound` that follows from the scenario's seed, also with processes.
+  std::uint64_t random_below(std::uint64_t bound);
+
+  /// Returns the paths of a partition of this shape, in which the other nodes have seeded places.
+  node_paths partition_around(const std::string& node, sim::partition_mode mode);
+
   /// Records that an engine has moved to another node.
   void moved(const std::string& engine, const std::string& from, const std::string& to);
 
-  /// Replaces ${identity:NODE/ENGINE}, ${domain:NAME}, ${number} and ${dir} in the texts of `value`.
+  /// Replaces the variables that have a value only when the nodes run, such as ${identity:NODE/ENGINE}, in the texts of
+  /// `value`.
   expected<nlohmann::json> fill(nlohmann::json value, step_scope& scope);
   expected<std::string> fill_text(const std::string& text, step_scope& scope);
 
   /// Returns the ticket that a node printed when it was ready.
   expected<std::string> ticket_of(const std::string& node);
 
-  /// Fails if a node has ended by itself. After a failure, `grace` is how long to wait for that.
-  expected<unit> check_alive(milliseconds grace);
+  /// Fails if a node or a program has ended by itself. After a failure, `grace` is how long to wait for that.
+  expected<unit> check_alive(milliseconds grace, step_scope& scope);
 
   /// Returns the end of a node's log.
   std::string log_tail(const std::string& node, std::size_t lines) const;
@@ -208,17 +227,19 @@ public:
   network_control* network() const noexcept {
     return network_ ? static_cast<network_control*>(network_.get()) : options_.simulation;
   }
+  simulated_nodes* simulation() const noexcept { return options_.simulation; } ///< null with processes
   const network_summary& network_facts() const noexcept { return network_facts_; }
 
   void stop_all();
   void keep_running();
 
-  const steady_time started = steady_now(); ///< what all times of the report count from
+  run_journal journal;
+  engine_events events{journal};
+  overlapping_faults faults;
 
   named_table<cluster_domain> domains{"domain"};
   named_table<std::shared_ptr<checked_topic>> topics{"topic"};
   named_table<kept_content> contents{"content"};
-  count_table faults;  ///< that have happened
   count_table checked; ///< operations whose results were checked
 
 private:
@@ -231,11 +252,14 @@ private:
   expected<unit> launch(node& n);
   control_result read_ready_line(node& n, step_scope& scope);
   expected<unit> await_ready(node& n, step_scope& scope);
-  expected<std::string> value_of(const std::string& variable, step_scope& scope);
+  expected<unit> start_program(node& n, const engine_program& program, step_scope& scope);
+  expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
 
   const scenario_file& plan_;
   cluster_options options_;
   system_random random_;
+  std::mutex choices_mutex_;
+  seeded_random choices_;                    ///< guarded by choices_mutex_
   process_starter starter_;                  ///< must outlive the nodes, so it is declared before them
   std::unique_ptr<cluster_network> network_; ///< fixed after `prepare`
   std::unique_ptr<remote_hosts> hosts_;      ///< fixed after `prepare`

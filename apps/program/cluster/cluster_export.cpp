@@ -4,6 +4,7 @@
 
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/cluster/programs/engine_program.hpp"
 #include "hanse/program/config/node_config.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 
@@ -35,8 +36,11 @@ std::uint64_t storage_for(const node_config& config) {
   return total;
 }
 
-/// Returns a problem if a configuration has a variable that gets its value only from the runner of a scenario.
+/// Returns a problem if a configuration has a program or a variable that needs the runner of a scenario.
 expected<unit> fill_for_export(json& config, const std::string& node) {
+  if (const auto programs = take_programs(config); !programs.empty())
+    return error{errc::bad_config, node + ": the engine \"" + programs.front().name +
+                                       "\" is a program, which only `hanse cluster run` starts"};
   expected<unit> filled = ok();
   fill_variables(config, [&](const std::string& name, const std::string& path) -> std::optional<json> {
     if (name == "$") return name;

@@ -181,24 +181,48 @@ expected<unit> cluster_network::shape(const std::string& node, const sim_path& p
   return set_netem(prefix_, m.port, path);
 }
 
-expected<unit> cluster_network::partition(const std::vector<std::vector<std::string>>& groups,
-                                          const std::vector<std::string>& mute) {
-  std::lock_guard lock{mutex_};
-  for (const auto& node : std::exchange(mute_, mute))
-    HANSE_CHECK(ip_batch(find(node).network, "neigh flush dev eth0 nud permanent\n"));
-  std::string batch;
-  for (const auto& m : members_) // a link address that no device has
-    if (std::ranges::count(mute, m.name) == 0)
-      batch += "neigh replace " + m.address + " lladdr 02:00:00:00:00:00 nud permanent dev eth0\n";
-  for (const auto& node : mute) HANSE_CHECK(ip_batch(find(node).network, batch));
-  batch.clear();
-  for (; bridges_ < groups.size(); ++bridges_) {
-    const auto bridge = "br" + std::to_string(bridges_);
-    batch += "link add " + bridge + " type bridge\nlink set " + bridge + " up\n";
+/// Returns a bridge for each node. Nodes share one if an open path, or a chain of them, lies between them.
+std::vector<std::size_t> cluster_network::bridges_for(const node_paths& paths) const {
+  const auto none = members_.size();
+  std::vector<std::size_t> bridges(members_.size(), none);
+  for (std::size_t first = 0, next = 0; first < members_.size(); ++first) {
+    if (bridges[first] != none) continue;
+    bridges[first] = next++;
+    std::vector<std::size_t> reached{first};
+    for (std::size_t i = 0; i < reached.size(); ++i)
+      for (std::size_t other = 0; other < members_.size(); ++other) {
+        const auto &a = members_[reached[i]].name, &b = members_[other].name;
+        if (bridges[other] != none || (paths.contains({a, b}) && paths.contains({b, a}))) continue;
+        bridges[other] = bridges[first];
+        reached.push_back(other);
+      }
   }
-  for (std::size_t i = 0; i < groups.size(); ++i)
-    for (const auto& node : groups[i]) batch += "link set " + find(node).port + " master br" + std::to_string(i) + "\n";
-  return ip_batch(prefix_, batch);
+  return bridges;
+}
+
+/// On one bridge, a path is blocked by giving the sender a link address for the receiver that no device has.
+expected<unit> cluster_network::block(const node_paths& paths) {
+  std::lock_guard lock{mutex_};
+  const auto bridges = bridges_for(paths);
+  std::string moves;
+  for (std::size_t i = 0; i < members_.size(); ++i) {
+    auto& m = members_[i];
+    std::string changes;
+    for (std::size_t j = 0; j < members_.size(); ++j) {
+      const auto& address = members_[j].address;
+      if (bridges[i] != bridges[j] || !paths.contains({m.name, members_[j].name})) {
+        if (m.unheard_by.erase(address) > 0) changes += "neigh del " + address + " dev eth0\n";
+      } else if (m.unheard_by.insert(address).second) {
+        changes += "neigh replace " + address + " lladdr 02:00:00:00:00:00 nud permanent dev eth0\n";
+      }
+    }
+    if (!changes.empty()) HANSE_CHECK(ip_batch(m.network, changes));
+    const auto bridge = "br" + std::to_string(bridges[i]);
+    if (bridges[i] == bridges_) moves += "link add " + bridge + " type bridge\nlink set " + bridge + " up\n";
+    bridges_ = std::max(bridges_, bridges[i] + 1);
+    moves += "link set " + m.port + " master " + bridge + "\n";
+  }
+  return ip_batch(prefix_, moves);
 }
 
 std::string cluster_network::keep() {

@@ -6,6 +6,9 @@
 
 namespace hanse::app {
 
+/// Paths from one node to another, by their names.
+using node_paths = std::set<std::pair<std::string, std::string>>;
+
 /// What steps can do to a network, real or simulated.
 class network_control {
 public:
@@ -14,10 +17,8 @@ public:
   /// Shapes a node's link from now on. Only if links can be shaped. Error: `io_error`.
   virtual expected<unit> shape(const std::string& node, const sim_path& path) = 0;
 
-  /// Drops all packets between the groups, of which each node must be in one. A single group ends the partition.
-  /// Packets that are already on their way may still arrive. Packets from `mute` nodes to other nodes are dropped, too.
-  virtual expected<unit> partition(const std::vector<std::vector<std::string>>& groups,
-                                   const std::vector<std::string>& mute) = 0;
+  /// Drops all packets on these paths, and on no others. Packets that are already on their way may still arrive.
+  virtual expected<unit> block(const node_paths& paths) = 0;
 };
 
 /// Thread-safe after `make`. The destructor removes the namespaces, unless `keep` was called.
@@ -40,8 +41,7 @@ public:
   const std::string& unshaped_because() const noexcept { return unshaped_; }
 
   expected<unit> shape(const std::string& node, const sim_path& path) override;
-  expected<unit> partition(const std::vector<std::vector<std::string>>& groups,
-                           const std::vector<std::string>& mute) override;
+  expected<unit> block(const node_paths& paths) override;
 
   /// Leaves the network to the nodes that keep running, and returns the command that removes it.
   std::string keep();
@@ -53,20 +53,21 @@ private:
     std::string address;
     std::string port; ///< the bridge's end of the link
     unique_fd open;
+    std::set<std::string> unheard_by = {}; ///< addresses on its bridge that its packets do not reach
   };
 
   explicit cluster_network(const scenario_file& plan);
   expected<unit> build(const scenario_file& plan, bool keep);
   expected<unit> choose_links(const scenario_file& plan, bool keep);
   expected<unit> make_links();
+  std::vector<std::size_t> bridges_for(const node_paths& paths) const;
   const member& find(const std::string& node) const;
 
   std::mutex mutex_;   ///< for one change at a time
   std::string prefix_; ///< hanse-cluster-PID, the name of the bridge's namespace
   std::vector<member> members_;
-  unique_fd bridge_;              ///< its namespace
-  std::size_t bridges_ = 1;       ///< br0, …: one for each group of a partition; guarded by mutex_
-  std::vector<std::string> mute_; ///< guarded by mutex_
+  unique_fd bridge_;        ///< its namespace
+  std::size_t bridges_ = 1; ///< br0, …: one for each group of a partition; guarded by mutex_
   std::string links_, unshaped_;
   std::unique_ptr<emulated_links> emulated_;
   bool kept_ = false;

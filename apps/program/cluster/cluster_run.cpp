@@ -29,27 +29,33 @@ struct cluster_run::background {
 };
 
 cluster_run::cluster_run(const scenario_file& plan, cluster_options options, timeline& shown, stop_event& abort)
-    : plan_(plan), keep_(options.keep), shown_(shown), abort_(abort), cluster_(plan, std::move(options)) {}
+    : plan_(plan), keep_(options.keep), measure_every_(options.measure_every), shown_(shown), abort_(abort),
+      cluster_(plan, std::move(options)) {}
 
 cluster_run::~cluster_run() {
   abort_.set();
 }
 
 std::uint64_t cluster_run::since_start() const {
-  return micros(steady_now() - cluster_.started);
+  return micros(steady_now() - cluster_.journal.started);
 }
 
 run_report cluster_run::run() {
-  deadline_ = cluster_.started + plan_.timeout;
+  deadline_ = cluster_.journal.started + plan_.timeout;
   records_.push_back({"start " + std::to_string(plan_.nodes.size()) + " nodes", "start"});
   for (const auto& step : plan_.steps) records_.push_back({step.name, step.kind, step.line});
 
   run_report report;
   report.scenario = plan_.scenario.name;
   report.notes = plan_.notes;
-  for (const auto& f : plan_.scenario.faults) cluster_.faults.add(std::string{to_string(f.what)}, 0);
   auto end = bring_up();
-  if (end) end = run_steps();
+  if (end) {
+    stop_event ended;
+    std::optional<task> sampler;
+    if (measure_every_ > 0ms) sampler.emplace([&] { sample_traffic(ended); });
+    end = run_steps();
+    ended.set();
+  }
   report.interrupted = abort_.is_set();
   if (!end) {
     abort_.set();
@@ -72,7 +78,15 @@ void cluster_run::conclude(run_report& report) {
   }
   report.kept = keep_ && !report.interrupted;
   report.nodes = cluster_.nodes();
-  report.faults = cluster_.faults.all();
+  report.history = cluster_.journal.so_far();
+  if (measure_every_ > 0ms) report.history.events = cluster_.events.after(0);
+  for (const auto& f : plan_.scenario.faults) report.faults[std::string{to_string(f.what)}] = 0;
+  for (const auto& f : report.history.faults) ++report.faults[f.kind];
+  if (const auto* simulation = cluster_.simulation()) {
+    for (const auto* kind : {"loss", "duplicate", "replay", "reorder"}) // these count messages
+      if (report.faults.contains(kind)) report.faults[kind] = 0;
+    for (const auto& [kind, count] : simulation->injected()) report.faults[kind] = count;
+  }
   report.checked = cluster_.checked.all();
   if (!report.kept) {
     shown_.note("stopping the nodes");
@@ -114,6 +128,7 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
   } else {
     record.status = step_record::state::failed;
     record.problem = to_string(outcome.error());
+    cluster_.journal.add(trace_moment{cluster_.journal.now_us(), "violation", "", record.name + ": " + record.problem});
   }
   shown_.step_ended(record);
 }
@@ -126,6 +141,34 @@ expected<unit> cluster_run::run_steps() {
   step_scope rest{deadline_, abort_};
   HANSE_CHECK(join({}, rest));
   return ok();
+}
+
+/// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last
+/// counts with it.
+void cluster_run::sample_traffic(const stop_event& ended) {
+  std::map<std::pair<std::string, std::uint32_t>, traffic_sample> totals; // by node and life
+  const auto begin = steady_now();
+  auto round_us = cluster_.journal.now_us();
+  for (auto [round, is_last] = std::pair{0, false}; !is_last; ++round) {
+    is_last = ended.wait_until(begin + round * measure_every_ / 2);
+    const auto round_before_us = std::exchange(round_us, cluster_.journal.now_us());
+    for (const auto& n : cluster_.nodes()) {
+      if (!n.running || n.paused) continue;
+      step_scope scope{steady_now() + measure_every_, abort_};
+      const auto answer = cluster_.ask(n.name, {{"command", "counters"}}, scope);
+      if (!answer || cluster_.summary_of(n.name).starts != n.starts) continue;
+      const auto sent = [&](const char* what) {
+        return answer->value(what, nlohmann::json::object()).value("sent", std::uint64_t{0});
+      };
+      const traffic_sample now{0, cluster_.journal.now_us(), sent("messages"), sent("bytes")};
+      auto& before = totals.try_emplace({n.name, n.starts}, traffic_sample{0, round_before_us}).first->second;
+      if (now.bytes < before.bytes || now.messages < before.messages) before = {0, round_before_us};
+      if (round > 0)
+        cluster_.journal.add(
+            traffic_sample{before.to_us, now.to_us, now.messages - before.messages, now.bytes - before.bytes});
+      before = now;
+    }
+  }
 }
 
 expected<unit> cluster_run::run_step(const scenario_step& step, step_record& record) {
@@ -142,7 +185,7 @@ expected<unit> cluster_run::run_step(const scenario_step& step, step_record& rec
   step_work work{cluster_, scope};
   auto outcome = step.kind == "join" ? join(step.names, scope) : perform(step, work);
   auto cancelled = !outcome && outcome.error() == errc::cancelled;
-  auto alive = cancelled ? ok() : cluster_.check_alive(outcome ? 0ms : death_grace);
+  auto alive = cancelled ? ok() : cluster_.check_alive(outcome ? 0ms : death_grace, scope);
   if (!alive)
     outcome =
         outcome ? alive.error() : error{outcome.error().code, outcome.error().detail + "; " + alive.error().detail};

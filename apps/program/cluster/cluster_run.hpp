@@ -26,6 +26,7 @@ struct run_report {
   network_summary network;
   sim::counts faults, checked;    ///< faults that happened, and operations whose results were checked
   std::vector<std::string> notes; ///< what the scenario says without effect
+  run_history history;
   std::vector<step_record> steps;
   std::vector<node_summary> nodes;
   std::vector<log_excerpt> logs; ///< of the nodes that the failed step used
@@ -56,6 +57,7 @@ private:
 
   expected<unit> bring_up();
   expected<unit> run_steps();
+  void sample_traffic(const stop_event& ended);
   expected<unit> run_step(const scenario_step& step, step_record& record);
   void start_background(const scenario_step& step, step_record& record);
   step_result work(background& b);
@@ -68,6 +70,7 @@ private:
 
   const scenario_file& plan_;
   const bool keep_;
+  const milliseconds measure_every_;
   timeline& shown_;
   stop_event& abort_;
   cluster cluster_;

@@ -11,6 +11,7 @@
 #include "hanse/program/cluster/socket_relay.hpp"
 #include "hanse/transport/pool/address.hpp"
 
+#include <csignal>
 #include <cstdlib>
 #include <future>
 #include <iterator>
@@ -34,10 +35,10 @@ constexpr const char* login_script =
     R"(case ${3:-::1} in 127.*|::1) set -- 0 0 $(hostname -I);; esac; echo; echo "${3:-127.0.0.1}" $made; )"
     R"(trap "" HUP INT TERM; read -r end; [ $made = old ] || until rm -rf "$dir"; do sleep 1; done)";
 
-/// Runs the node in the directory $2 with the program in $1. Reads signal numbers from its input and sends these
-/// signals to the node. When the input ends, it kills the node.
-constexpr const char* node_script =
-    R"(echo; exec 3<&0; (cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json config.json 3<&-) & node=$!; )"
+/// Runs its arguments as a program. Reads signal numbers from its input and sends these signals to the program. When
+/// the input ends, it kills the program.
+constexpr const char* program_script =
+    R"(echo; exec 3<&0; "$@" 3<&- & node=$!; )"
     R"((while read -r signal; do kill -"$signal" $node; done; kill -9 $node) <&3 >/dev/null 2>&1 & reader=$!; )"
     R"(wait $node; status=$?; kill $reader; exit $status)";
 
@@ -293,10 +294,20 @@ control_result remote_hosts::ask(const std::string& node, const nlohmann::json& 
 }
 
 process_spec remote_hosts::command_for(const std::string& node) const {
+  return command_for(node, {"sh", "-c", R"(cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json config.json)",
+                            "sh", directory_ / program_folder, directory_ / node});
+}
+
+process_spec remote_hosts::command_for(const std::string& node, const std::vector<std::string>& program) const {
   process_spec spec;
-  spec.arguments = command(host_of(node), node_script, {directory_ / program_folder, directory_ / node});
+  spec.arguments = command(host_of(node), program_script, program);
   spec.signals_by_input = true;
   return spec;
+}
+
+std::vector<std::string> remote_hosts::own_program() const {
+  const auto folder = directory_ / program_folder;
+  return {"env", "LD_LIBRARY_PATH=" + folder.string(), folder / "hanse"};
 }
 
 } // namespace hanse::app

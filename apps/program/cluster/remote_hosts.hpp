@@ -55,6 +55,12 @@ public:
   /// What starts the node at its host. Login scripts may print lines before the node does.
   process_spec command_for(const std::string& node) const;
 
+  /// What runs a program at the node's host.
+  process_spec command_for(const std::string& node, const std::vector<std::string>& program) const;
+
+  /// The words that run the copy of this program on a host.
+  std::vector<std::string> own_program() const;
+
 private:
   struct host : remote_host {
     std::filesystem::path files; ///< how the names of its ssh socket and of its log begin

@@ -1,6 +1,7 @@
 #include "hanse/program/cluster/scenario_checks.hpp"
 
 #include "hanse/program/cluster/steps/steps.hpp"
+#include "hanse/sim/scenarios/partitions.hpp"
 
 #include <algorithm>
 
@@ -31,16 +32,20 @@ std::string why_never(const sim::fault_rule& f, const json& given, const sim::sc
                ? "the domain's first introducer never misbehaves; name other nodes in \"from\""
                : "";
   if (hits_messages(f) && !given.contains("permille")) return "expected \"permille\", the share of messages";
-  if (!hits_messages(f) && !given.contains("per_minute") && !given.contains("at_ms"))
+  if (!hits_messages(f) && f.on.empty() && !given.contains("per_minute") && !given.contains("at_ms"))
     return "expected \"per_minute\" or \"at_ms\"";
   const auto senders = nodes_of(s, f.from);
   if ((hits_messages(f) || f.what == fault_kind::clog) && senders.size() == 1 && senders == nodes_of(s, f.to))
     return "\"from\" and \"to\" are the same single node";
   if (f.what == fault_kind::partition && s.node_count() == 1) return "there is only one node";
+  if (f.what == fault_kind::partition && s.node_count() < sim::nodes_needed(f.mode))
+    return "this \"mode\" needs at least " + std::to_string(sim::nodes_needed(f.mode)) + " nodes";
+  if (f.follows_events() && f.mode == sim::partition_mode::flapping)
+    return "a partition that follows events cannot be \"flapping\"";
   const auto needs_length =
       f.what == fault_kind::reorder || (f.what >= fault_kind::clog && f.what <= fault_kind::clock_jump);
   if (needs_length && f.length_ms.max == 0) return "\"length_ms\" is 0";
-  if (hits_messages(f)) return why_empty(f.when, s);
+  if (hits_messages(f) || !f.on.empty()) return why_empty(f.when, s);
   if (std::ranges::any_of(f.at_ms, [&](time_ms at) { return at < s.duration_ms; })) return "";
   if (f.per_minute > 0) return why_empty(f.when, s);
   return f.at_ms.empty() ? "" : "no time in \"at_ms\" is before \"duration_ms\", " + std::to_string(s.duration_ms);
@@ -48,10 +53,11 @@ std::string why_never(const sim::fault_rule& f, const json& given, const sim::sc
 
 /// Returns the keys with a value that this kind of fault does not use.
 std::vector<std::string> keys_beside(const sim::fault_rule& f) {
-  const auto has_times = !hits_messages(f) && f.what != fault_kind::byzantine;
-  const auto has_period = hits_messages(f) || (has_times && f.per_minute > 0);
+  const auto has_times = !hits_messages(f) && f.what != fault_kind::byzantine && f.on.empty();
+  const auto has_period = hits_messages(f) || !f.on.empty() || (has_times && f.per_minute > 0);
   std::vector<std::string> keys;
-  if (!hits_messages(f) && f.permille > 0) keys.emplace_back("permille");
+  if (!hits_messages(f) && f.on.empty() && f.permille > 0) keys.emplace_back("permille");
+  if (f.on.empty() && f.after_ms.max > 0) keys.emplace_back("after_ms");
   if (!hits_messages(f) && f.what != fault_kind::clog && f.to != "*") keys.emplace_back("to");
   if (!has_times && f.per_minute > 0) keys.emplace_back("per_minute");
   if (!has_times && !f.at_ms.empty()) keys.emplace_back("at_ms");
@@ -74,8 +80,11 @@ bool starts_with_engine(const scenario_file& f, const endpoint& e) {
 } // namespace
 
 void check_rules(problem_list& problems, const json& root, const scenario_file& f) {
-  if (f.schedule) return; // it replaces the rules
   const auto& s = f.scenario;
+  for (std::size_t i = 0; i < s.faults.size(); ++i)
+    if (s.faults[i].follows_events() && f.nodes.empty())
+      problems.add(item_path("faults", i), "this fault can never happen: no node has engines that could report events");
+  if (f.schedule) return; // it replaces the other rules
   for (std::size_t i = 0; i < s.faults.size(); ++i)
     if (const auto why = why_never(s.faults[i], root["faults"][i], s); !why.empty())
       problems.add(item_path("faults", i), "this fault can never happen: " + why);
@@ -123,14 +132,18 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
   return notes;
 }
 
+bool names_identities(const std::string& name) {
+  return name.starts_with("identity:") || name.starts_with("identities:") || name.starts_with("peers:");
+}
+
 bool is_filled_later(const std::string& name) {
-  return name == "$" || name == "dir" || name == "number" || name.starts_with("identity:") ||
-         name.starts_with("domain:");
+  return name == "$" || name == "dir" || name == "number" || names_identities(name) || name.starts_with("domain:") ||
+         name.starts_with("random:");
 }
 
 void check_late_variables(problem_list& problems, json root, const scenario_names& names, scenario_file& f) {
-  const std::set<std::string> filled_keys{"body", "command", "differs", "equals", "expect",
-                                          "file", "history", "key",     "value",  "parameters"};
+  const std::set<std::string> filled_keys{"body",   "bodies", "jepsen",  "command", "differs", "equals",
+                                          "expect", "file",   "history", "key",     "value",   "parameters"};
   const auto unknown = [](const char* what, const std::vector<std::string>& known, const std::string& name) {
     const auto is_known = std::ranges::find(known, name) != known.end();
     return is_known ? "" : std::string{"no "} + what + " is called \"" + name + "\"" + suggestion(name, known);
@@ -145,13 +158,22 @@ void check_late_variables(problem_list& problems, json root, const scenario_name
     if (variable.starts_with("domain:"))
       return at_start ? "no domain exists when the nodes start; use the step \"spawn_engine\""
                       : unknown("domain", names.domains, name);
-    if (!variable.starts_with("identity:")) return "";
+    if (variable.starts_with("random:"))
+      return name.size() < 19 && name.find_first_not_of("0123456789") == name.npos && std::atoll(name.c_str()) > 0
+                 ? ""
+                 : "expected the count of possible values, as in ${random:5}";
+    if (!names_identities(variable)) return "";
     const auto place = endpoint::parse(name);
-    if (const auto why = unknown("node", names.nodes, place.node); !why.empty()) return why;
-    if (at_start) f.named_at_start.insert(place.text());
-    if (place.engine.empty()) return "";
-    if (!at_start) return unknown("engine", names.engines, place.engine);
-    return starts_with_engine(f, place) ? "" : place.node + " starts without an engine \"" + place.engine + "\"";
+    const auto group = nodes_called(f.scenario, place.node);
+    if (group.empty() || variable.starts_with("identity:"))
+      if (const auto why = unknown("node", names.nodes, place.node); !why.empty()) return why;
+    if (!at_start) return place.engine.empty() ? "" : unknown("engine", names.engines, place.engine);
+    for (const auto& node : group) {
+      f.named_at_start.insert(endpoint{node, place.engine}.text());
+      if (!place.engine.empty() && !starts_with_engine(f, {node, place.engine}))
+        return node + " starts without an engine \"" + place.engine + "\"";
+    }
+    return "";
   };
   fill_variables(root, [&](const std::string& variable, const std::string& path) {
     if (const auto why = problem_of(variable, path); !why.empty()) problems.add(path, "${" + variable + "}: " + why);

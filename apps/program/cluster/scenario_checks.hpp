@@ -14,6 +14,9 @@ void check_rules(problem_list& problems, const nlohmann::json& root, const scena
 /// Returns a sentence for each key in `root` that has no effect in this runner, or in its rule.
 std::vector<std::string> unused_keys(const nlohmann::json& root, const scenario_file& f, scenario_runner runner);
 
+/// Returns whether a variable stands for one or more identities of nodes or engines.
+bool names_identities(const std::string& name);
+
 /// Returns whether a variable gets its value only when the nodes run, in cluster::fill.
 bool is_filled_later(const std::string& name);
 

@@ -4,6 +4,7 @@
 
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/cluster/programs/engine_program.hpp"
 #include "hanse/program/cluster/scenario_checks.hpp"
 #include "hanse/program/cluster/steps/steps.hpp"
 #include "hanse/program/config/node_config.hpp"
@@ -246,15 +247,20 @@ json base_config(const std::string& name) {
 /// Reads the configuration of each node. The node's own parser checks it, to find mistakes before anything starts.
 void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
   std::pair defaults{json::object(), json::array()};
-  in.object("defaults", [&](object_reader& d) { defaults = read_node_settings(d); });
+  in.object("defaults", [&](object_reader& d) {
+    defaults = read_node_settings(d);
+    check_programs(d, names.is_simulated);
+  });
   const auto sends = f.schedule || std::ranges::any_of(f.scenario.workload,
                                                        [](const auto& w) { return w.what == sim::work_kind::send; });
+  names.scenario = &f.scenario;
   names.nodes = sim::node_names(f.scenario);
   auto name = names.nodes.begin();
   auto group = f.scenario.groups.begin();
   in.each("nodes", [&](object_reader& n) {
     for (const auto* key : {"name", "count"}) (void)n.find(key); // read already
     auto [overrides, engines] = read_node_settings(n);
+    check_programs(n, names.is_simulated);
     engines.insert(engines.end(), defaults.second.begin(), defaults.second.end());
     const auto echoes =
         std::ranges::any_of(engines, [](const json& e) { return e.is_object() && e.value("name", json()) == "echo"; });
@@ -356,11 +362,16 @@ void fill_variables(json& value, const variable_lookup& look_up, const std::stri
 }
 
 std::string provisional_config(json config, const std::filesystem::path& directory) {
-  std::map<std::string, std::string> stand_ins{{"$", "$"}, {"dir", directory.string()}};
+  take_programs(config);
+  std::map<std::string, json> stand_ins{{"$", "$"}, {"dir", directory.string()}};
   seeded_random random{1};
   fill_variables(config, [&](const std::string& name, const std::string&) -> std::optional<json> {
-    if (name.starts_with("identity:") && !stand_ins.contains(name))
-      stand_ins[name] = to_string(key_pair::generate(random).identity());
+    if (names_identities(name) && !stand_ins.contains(name)) {
+      const json identity = to_string(key_pair::generate(random).identity());
+      stand_ins[name] = name.starts_with("identity:") ? identity
+                        : name.starts_with("peers:")  ? json{{"peer", identity}}
+                                                      : json::array({identity});
+    }
     return stand_ins.contains(name) ? std::optional<json>{stand_ins[name]} : std::nullopt;
   });
   return to_line(config);

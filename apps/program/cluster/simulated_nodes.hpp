@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/program/cluster/cluster_network.hpp"
+#include "hanse/program/cluster/records/run_journal.hpp"
 #include "hanse/program/control/control_backend.hpp"
 
 namespace hanse::app {
@@ -17,6 +18,20 @@ public:
   virtual control_result ask(const std::string& node, const nlohmann::json& request, milliseconds timeout,
                              int file) = 0;
   virtual random_source& random() = 0;
+
+  /// Tells `journal` of faults and, if it is traced, of messages, commits and events. Null ends that.
+  virtual void record_to(run_journal* journal) = 0;
+
+  /// Begins a fault that only a simulation can do: one of messages, a clock jump or a disk error.
+  virtual void inject(const sim::action& fault) = 0;
+
+  /// Ends these faults, and waits until their nodes run again. Errors: those of starting a node.
+  virtual expected<unit> end_injected() = 0;
+
+  /// Returns how many of them have taken effect. A fault of messages counts the messages that it hit.
+  virtual sim::counts injected() const = 0;
+
+  virtual void set_commit_time(const std::string& node, sim::range ms) = 0;
 };
 
 /// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;

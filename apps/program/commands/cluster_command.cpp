@@ -4,6 +4,8 @@
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/cluster/cluster_export.hpp"
 #include "hanse/program/cluster/cluster_run.hpp"
+#include "hanse/program/cluster/programs/maelstrom.hpp"
+#include "hanse/program/cluster/records/trace_page.hpp"
 #include "hanse/program/cluster/scenario_schema.hpp"
 #include "hanse/program/cluster/socket_relay.hpp"
 #include "hanse/program/control/control_client.hpp"
@@ -24,18 +26,6 @@ expected<fs::path> make_directory() {
   auto text = (fs::absolute(ec ? fs::path{"/tmp"} : base) / "hanse-cluster-XXXXXX").string();
   if (!::mkdtemp(text.data())) return io_failure(text, errno);
   return fs::path{text};
-}
-
-expected<scenario_variables> variables_of(const cluster_arguments& o) {
-  scenario_variables variables;
-  if (!o.file.empty()) variables["file"] = fs::absolute(o.file).string();
-  for (const auto& text : o.set) {
-    auto equals = text.find('=');
-    if (equals == std::string::npos || equals == 0)
-      return error{errc::bad_value, "--set takes NAME=VALUE, not \"" + text + "\""};
-    variables[text.substr(0, equals)] = text.substr(equals + 1);
-  }
-  return variables;
 }
 
 /// The command fails if a report cannot be written, even after a successful run, because other programs rely on it.
@@ -97,6 +87,18 @@ void cluster_relay_command(const relay_options& o) {
 
 } // namespace
 
+expected<scenario_variables> variables_of(const cluster_arguments& o) {
+  scenario_variables variables;
+  if (!o.file.empty()) variables["file"] = fs::absolute(o.file).string();
+  for (const auto& text : o.set) {
+    auto equals = text.find('=');
+    if (equals == std::string::npos || equals == 0)
+      return error{errc::bad_value, "--set takes NAME=VALUE, not \"" + text + "\""};
+    variables[text.substr(0, equals)] = text.substr(equals + 1);
+  }
+  return variables;
+}
+
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& o, scenario_runner runner) {
   const auto variables = variables_of(o);
   auto plan = variables ? load_scenario(o.scenario, runner, *variables, o.seed) : variables.error();
@@ -105,34 +107,51 @@ std::optional<scenario_file> read_scenario(command_context& c, const cluster_arg
   return std::nullopt;
 }
 
-void run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan, scenario_runner runner) {
-  std::vector<remote_host> hosts;
-  if (!o.hosts.empty()) {
-    auto list = read_hosts(o.hosts);
-    if (!list) return c.fail("read the hosts", list.error());
-    hosts = *std::move(list);
-  }
+std::optional<run_report> run_nodes(command_context& c, const cluster_arguments& o, const scenario_file& plan,
+                                    scenario_runner runner, stop_event& abort, milliseconds measure_every) {
+  const auto fail = [&](std::string_view doing, const error& why) {
+    c.fail(doing, why);
+    return std::nullopt;
+  };
+  const auto hosts = o.hosts.empty() ? std::vector<remote_host>{} : read_hosts(o.hosts);
+  if (!hosts) return fail("read the hosts", hosts.error());
   std::error_code ec;
   auto program = fs::read_symlink("/proc/self/exe", ec);
-  if (ec) return c.fail("find this program's file", {errc::io_error, ec.message()});
+  if (ec) return fail("find this program's file", {errc::io_error, ec.message()});
   auto directory = make_directory();
-  if (!directory) return c.fail("make a directory for the nodes", directory.error());
+  if (!directory) return fail("make a directory for the nodes", directory.error());
 
   raise_descriptor_limit(); // each node and each call under way takes some
-  interrupt_watch interrupts;
   auto simulation =
       runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
   if (!simulation) fs::remove(*directory, ec);
-  if (!simulation) return c.fail("simulate the nodes", simulation.error());
-  timeline shown{c.raw, style_of_stdout(), c.json};
+  if (!simulation) return fail("simulate the nodes", simulation.error());
+  timeline shown{c.raw, style_of_stdout(), c.json || measure_every.count() > 0};
   auto report =
-      cluster_run{plan, {program, *directory, o.keep, hosts, simulation->get()}, shown, interrupts.abort}.run();
+      cluster_run{
+          plan, {program, *directory, o.keep, *hosts, simulation->get(), measure_every, !o.trace.empty()}, shown, abort}
+          .run();
   simulation->reset();
   if (!o.logs.empty()) collect_logs(c, o.logs, report);
   if (!report.kept && (report.ok || report.interrupted)) fs::remove_all(*directory, ec);
-  c.print(to_json(report), [&] { print_summary(c.out, report); });
-  if (!report.ok) c.exit_code = exit_failed;
-  write_reports(c, o, report);
+  return report;
+}
+
+void run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan, scenario_runner runner) {
+  interrupt_watch interrupts;
+  const auto report = run_nodes(c, o, plan, runner, interrupts.abort);
+  if (!report) return;
+  c.print(to_json(*report), [&] { print_summary(c.out, *report); });
+  if (!report->ok) c.exit_code = exit_failed;
+  write_reports(c, o, *report);
+  if (runner != scenario_runner::simulator) return;
+  if (o.trace.empty() && !report->ok && !report->interrupted && !c.json)
+    c.out << "To see what led to it, repeat the command with --trace trace.html\n";
+  if (o.trace.empty()) return;
+  const auto title = report->scenario + ", seed " + std::to_string(plan.seed.value_or(1));
+  if (const auto written = replace_file(o.trace, trace_page(title, sim::node_names(plan.scenario), report->history));
+      !written)
+    c.fail("write the trace", written.error());
 }
 
 void add_cluster_commands(CLI::App& program, command_context& context) {
@@ -184,6 +203,17 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
   y->footer("`hanse cluster run --hosts` starts it on the hosts.\n\nExample:\n  hanse cluster relay "
             "/tmp/hanse-cluster-a1b2c3");
   y->callback([relay] { cluster_relay_command(*relay); });
+
+  auto* m = cluster->add_subcommand("maelstrom", "Run a program that speaks Maelstrom's protocol as an engine");
+  auto adapted = std::make_shared<std::pair<std::string, std::vector<std::string>>>();
+  m->add_option("WORKLOAD", adapted->first, "What the program implements")
+      ->required()
+      ->check(CLI::IsMember(maelstrom_workloads()));
+  m->add_option("COMMAND", adapted->second, "The program and its arguments")->required();
+  m->footer("`hanse cluster run` starts it for an engine with the key \"maelstrom\".\n\n"
+            "Example:\n  hanse cluster maelstrom lin-kv -- ./raft.py");
+  m->callback(
+      [&context, adapted] { context.fail("serve the program", serve_maelstrom(adapted->first, adapted->second)); });
 
   auto* s = cluster->add_subcommand("schema", "Print the JSON Schema of scenarios, for editors");
   s->footer("Example:\n  hanse cluster schema >scenario.schema.json");

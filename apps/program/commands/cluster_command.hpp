@@ -1,21 +1,29 @@
-// What `hanse cluster run` shares with `hanse sim run`.
+// What `hanse cluster run` shares with `hanse sim run` and `hanse sim compare`.
 #pragma once
 
-#include "hanse/program/cluster/scenario_file.hpp"
+#include "hanse/program/cluster/cluster_run.hpp"
 #include "hanse/program/commands/command.hpp"
 
 namespace hanse::app {
 
 /// The command line of a run.
 struct cluster_arguments {
-  std::string scenario, report, junit, logs, file, hosts;
+  std::string scenario, report, junit, logs, file, hosts, trace;
   std::vector<std::string> set;
   std::optional<std::uint64_t> seed;
   bool keep = false;
 };
 
+/// Returns the variables of `--set` and `--file`. Error: `bad_value`.
+expected<scenario_variables> variables_of(const cluster_arguments& a);
+
 /// Reads the scenario that the arguments name. Returns nothing after it has reported an error.
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& a, scenario_runner runner);
+
+/// Runs the steps of a scenario. A run with `measure_every` prints nothing. Returns nothing after it has reported an
+/// error that kept the run from beginning.
+std::optional<run_report> run_nodes(command_context& c, const cluster_arguments& a, const scenario_file& plan,
+                                    scenario_runner runner, stop_event& abort, milliseconds measure_every = {});
 
 /// Runs the steps of a scenario, prints the result, and writes the reports.
 void run_cluster(command_context& c, const cluster_arguments& a, const scenario_file& plan, scenario_runner runner);

@@ -2,8 +2,11 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
 #include "hanse/program/cluster/simulated_nodes.hpp"
 #include "hanse/program/commands/command.hpp"
+#include "hanse/program/control/body_text.hpp"
+#include "hanse/test/fault_driver.hpp"
 #include "hanse/test/world.hpp"
 
 namespace hanse::app {
@@ -31,15 +34,33 @@ expected<node_config> simulated_config(const std::string& text, const std::files
   return config;
 }
 
+/// Returns the protocol and the body of a message, for people.
+std::string message_in_words(const envelope& m) {
+  constexpr std::size_t text_max = 2000; // longer: a trace takes more memory
+  const auto body = body_to_json(m.body.view());
+  const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
+  return kind + (body ? printable(to_line(*body), text_max) : size_text(m.body.size())) + " " + to_string(m.protocol);
+}
+
 class simulation final : public simulated_nodes, virtual_time {
 public:
   simulation(const scenario_file& plan, std::filesystem::path directory)
-      : directory_(std::move(directory)), world_(plan.seed.value_or(1), {.latency_min = 0, .latency_max = 1}) {
-    for (const auto& n : plan.nodes) hosts_.try_emplace(n.name);
+      : directory_(std::move(directory)), names_(sim::node_names(plan.scenario)),
+        world_(plan.seed.value_or(1), {.latency_min = 0, .latency_max = 1}),
+        driver_(world_, names_,
+                {.crash = [this](std::uint32_t node) { switch_node(names_[node], false); },
+                 .restart = [this](std::uint32_t node) { switch_node(names_[node], true); }}) {
+    for (const auto& name : names_) hosts_.try_emplace(name);
+    driver_.report = [this](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
+      if (journal_ && what == sim::trace_kind::disk_error) journal_->fault_begins("disk_error", names_[node]);
+      if (what == sim::trace_kind::commit) note("commit", names_[node], "commit of " + std::to_string(records));
+    };
   }
 
   ~simulation() override {
-    for (const auto& [name, h] : hosts_) end(name, true);
+    is_closing_ = true;
+    switches_.clear();
+    for (const auto& name : names_) end(name, true);
   }
 
   identity identity_of(const std::string& name) override { return world_.key(name).identity(); }
@@ -48,42 +69,17 @@ public:
     auto& h = hosts_.at(name);
     std::lock_guard lock{h.changing};
     if (h.backend) return error{errc::already_exists, name + " is running"};
-    HANSE_TRY(const auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
-    HANSE_TRY(h.config, simulated_config(text, directory_ / name));
-    wait([] { return false; }, now() + milliseconds{20 + random().below(80)}); // as long as a process takes
-    auto backend = std::make_shared<runtime_backend>(
-        h.config, node_secrets{world_.key(name), {}}, [](const error&) {}, &world_.actors());
-    backend->simulate = [this, name, &h](node_options& o) {
-      o.sink = [this, write = o.sink](log_level level, std::string_view event, log_fields fields) {
-        fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
-        write(level, event, fields);
-      };
-      auto& environment = world_.power_on(name, o).environment;
-      environment.now_us = [&h, clock = environment.now_us] {
-        return clock() + 1'000'000 * h.config.control.clock_ahead_s;
-      };
-      environment.run_actors = [this, name](const condition& done) {
-        wait(done);
-        world_.work_for(name);
-      };
-    };
-    HANSE_CHECK(make_private_directory(h.config.data_dir));
-    HANSE_CHECK(backend->start());
-    h.backend = std::move(backend);
-    return ok();
+    h.is_wanted = true;
+    return boot(name, h);
   }
 
   void end(const std::string& name, bool crashes) override {
     auto& h = hosts_.at(name);
     std::lock_guard lock{h.changing};
-    auto backend = std::move(h.backend);
-    if (!backend) return;
-    pause(name, false);
-    if (crashes) world_.power_off(name);
-    backend->ending = true;
-    wait([&] { return backend.use_count() == 1; }); // for the requests under way
-    backend.reset();
-    world_.power_off(name);
+    h.is_wanted = false;
+    if (crashes && has_injected_) // otherwise, a disk error that waits for a commit would hit the next start
+      driver_.reboot(static_cast<std::uint32_t>(std::ranges::find(names_, name) - names_.begin()), 0);
+    shut_down(name, h, crashes);
   }
 
   void pause(const std::string& name, bool paused) override { world_.pause(name, paused); }
@@ -105,26 +101,137 @@ public:
     return ok();
   }
 
-  expected<unit> partition(const std::vector<std::vector<std::string>>& groups,
-                           const std::vector<std::string>& mute) override {
+  expected<unit> block(const node_paths& paths) override {
+    blocked_ = paths;
     world_.heal();
-    for (const auto& group : mute.empty() ? groups : std::vector(1, mute)) {
-      std::set<std::string> inside{group.begin(), group.end()}, outside;
-      for (const auto& [name, h] : hosts_)
-        if (!inside.contains(name)) outside.insert(name);
-      world_.network().partition(inside, outside, true, world_.now_ms());
-    }
+    for (const auto& [from, to] : blocked_) world_.network().partition({from}, {to}, true, world_.now_ms());
     return ok();
   }
 
   random_source& random() override { return world_.random(); }
+
+  void record_to(run_journal* journal) override {
+    journal_ = journal;
+    if (journal && journal->is_traced) world_.observe([this](const test::sighting& s) { note_message(s); });
+  }
+
+  void inject(const sim::action& fault) override {
+    switches_.remove_if([](const task& t) { return t.has_ended(); });
+    has_injected_ = true;
+    while_none_starts([&] { driver_.apply(fault); });
+    if (fault.what == sim::action_kind::disk_error) return; // it begins with the next commit
+    const std::string kind{to_string(fault.what)};
+    if (fault.what == sim::action_kind::clock_jump) return journal_->fault_begins(kind, names_[fault.a]);
+    const auto place = [&](std::uint32_t node) { return node < names_.size() ? names_[node] : "all"; };
+    const auto path = place(fault.a) + " to " + place(fault.b);
+    journal_->fault_begins(kind, path, path);
+    world_.after(std::max(fault.y, fault.at) - fault.at, [this, kind, path] {
+      if (journal_) journal_->fault_ends(kind, path);
+    });
+  }
+
+  expected<unit> end_injected() override {
+    while_none_starts([&] { driver_.heal(); });
+    HANSE_CHECK(block(blocked_)); // the driver has lifted the partitions of steps, too
+    for (const auto& name : names_) journal_->fault_ends("clock_jump", name);
+    wait([this] { return std::ranges::all_of(switches_, &task::has_ended); });
+    return restarted_;
+  }
+
+  sim::counts injected() const override { return driver_.happened(); }
+
+  void set_commit_time(const std::string& name, sim::range ms) override {
+    world_.set_commit_time(name, ms.min, ms.max);
+  }
 
 private:
   struct host {
     node_config config;
     task_mutex changing;                      ///< held while the node starts or ends
     std::shared_ptr<runtime_backend> backend; ///< null unless it runs; each request holds a copy
+    bool is_wanted = false;                   ///< by the steps; then it starts again after an injected fault
   };
+
+  expected<unit> boot(const std::string& name, host& h) {
+    HANSE_TRY(const auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
+    HANSE_TRY(h.config, simulated_config(text, directory_ / name));
+    wait([] { return false; }, now() + milliseconds{20 + random().below(80)}); // as long as a process takes
+    auto backend = std::make_shared<runtime_backend>(
+        h.config, node_secrets{world_.key(name), {}}, [](const error&) {}, &world_.actors());
+    backend->simulate = [this, name, &h](node_options& o) {
+      o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
+        if (event == "engine_event") note_event(name, fields);
+        fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
+        write(level, event, fields);
+      };
+      auto& environment = world_.power_on(name, o).environment;
+      environment.now_us = [&h, clock = environment.now_us] {
+        return clock() + 1'000'000 * h.config.control.clock_ahead_s;
+      };
+      environment.run_actors = [this, name](const condition& done) {
+        wait(done);
+        world_.work_for(name);
+      };
+    };
+    HANSE_CHECK(make_private_directory(h.config.data_dir));
+    HANSE_CHECK(backend->start());
+    h.backend = std::move(backend);
+    return ok();
+  }
+
+  void shut_down(const std::string& name, host& h, bool crashes) {
+    auto backend = std::move(h.backend);
+    if (!backend) return;
+    pause(name, false);
+    if (crashes) world_.power_off(name);
+    backend->ending = true;
+    wait([&] { return backend.use_count() == 1; }); // for the requests under way
+    backend.reset();
+    world_.power_off(name);
+  }
+
+  /// A node that loses its power while it starts would wait for its actors for ever.
+  void while_none_starts(const std::function<void()>& act) {
+    std::list<std::lock_guard<task_mutex>> locks;
+    for (auto& [name, h] : hosts_) locks.emplace_back(h.changing);
+    act();
+  }
+
+  /// Ends or starts a node for the driver. That takes a task, because the driver calls while the world runs.
+  void switch_node(const std::string& name, bool is_on) {
+    if (is_closing_) return;
+    switches_.emplace_back([this, name, is_on] {
+      auto& h = hosts_.at(name);
+      std::lock_guard lock{h.changing};
+      if (!is_on) return shut_down(name, h, true);
+      if (h.is_wanted && !h.backend && restarted_) restarted_ = boot(name, h);
+      if (journal_) journal_->fault_ends("disk_error", name);
+    });
+  }
+
+  void note(const char* what, const std::string& node, std::string text) {
+    if (journal_) journal_->add(trace_moment{journal_->now_us(), what, node, std::move(text)});
+  }
+
+  /// The first field names the engine, and the second the event.
+  void note_event(const std::string& node, const log_fields& fields) {
+    std::string text;
+    for (std::size_t i = 1; i < fields.size(); ++i)
+      text += (i == 1 ? "" : " " + std::string{fields[i].first} + "=") + fields[i].second;
+    note("event", node, std::move(text));
+  }
+
+  void note_message(const test::sighting& s) {
+    using kind = test::sighting::kind;
+    if (!journal_) return;
+    constexpr std::array names{"sent", "received", "lost", "refused"};
+    const auto& m = s.message;
+    const auto fate = s.what == kind::lost ? "lost: " : s.what == kind::refused ? to_string(error{s.why}) + ": " : "";
+    journal_->add(trace_moment{journal_->now_us(), names[static_cast<std::size_t>(s.what)], std::string{s.node},
+                               s.what == kind::received ? "" : fate + message_in_words(m), std::string{s.peer},
+                               to_short_string(m.source) + std::to_string(m.id),
+                               m.protocol.name.starts_with("hanse.")});
+  }
 
   steady_time now() const override { return steady_time{milliseconds{world_.now_ms()}}; }
 
@@ -134,8 +241,15 @@ private:
   }
 
   const std::filesystem::path directory_;
+  const std::vector<std::string> names_;
   std::map<std::string, host> hosts_;
+  run_journal* journal_ = nullptr;
+  node_paths blocked_;
+  expected<unit> restarted_ = ok(); ///< the first error of a start after an injected fault
+  bool has_injected_ = false, is_closing_ = false;
   test::world world_;
+  test::fault_driver driver_;
+  std::list<task> switches_;
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 #include "hanse/sim/scenarios/plan.hpp"
 
 #include "hanse/sim/checks/domain_invariants.hpp"
+#include "hanse/sim/scenarios/partitions.hpp"
 
 #include <algorithm>
 
@@ -155,7 +156,7 @@ private:
   void add(const fault_rule& f, random_source& random) {
     const auto victims = members(f.from);
     const auto [from, to] = span(f.when);
-    if (victims.empty()) return;
+    if (victims.empty() || f.follows_events()) return;
     if (f.what == fault_kind::byzantine) return add_byzantine(f, victims, random);
     if (f.what <= fault_kind::reorder) return add_condition(f, from, to);
     auto times = f.at_ms;
@@ -213,7 +214,10 @@ private:
       break;
     }
     case fault_kind::partition:
-      return part(f, at, length, victims, random);
+      if (f.mode < partition_mode::one) return part(f, at, length, victims, random);
+      for (const auto& [from, to] : partition_around(a.a, nodes_, f.mode, random))
+        if (from < to) out_.push_back({.at = at, .what = action_kind::block, .a = from, .b = to, .y = at + length});
+      return;
     case fault_kind::pause:
       a.what = action_kind::pause;
       a.y = at + length;

@@ -125,9 +125,21 @@ inline constexpr std::array<std::string_view, 11> words<fault_kind>{"loss",  "du
                                                                     "clog",  "partition",  "pause",    "clock_jump",
                                                                     "crash", "disk_error", "byzantine"};
 
-enum class partition_mode : std::uint8_t { symmetric, asymmetric, flapping };
+enum class partition_mode : std::uint8_t {
+  symmetric,  ///< a random part of the nodes is cut off
+  asymmetric, ///< the same in one direction
+  flapping,   ///< the same, on and off
+  one,        ///< one node is cut off
+  majority,   ///< the largest possible minority is cut off
+  bridge,     ///< two halves reach each other only through one node
+  ring,       ///< each node reaches a majority, and no two nodes the same one
+};
 template <>
-inline constexpr std::array<std::string_view, 3> words<partition_mode>{"symmetric", "asymmetric", "flapping"};
+inline constexpr std::array<std::string_view, 7> words<partition_mode>{"symmetric", "asymmetric", "flapping", "one",
+                                                                       "majority",  "bridge",     "ring"};
+
+/// "last:leader" names the node whose engine has reported the event "leader" most recently.
+inline constexpr std::string_view last_reporter_prefix = "last:";
 
 enum class byzantine_behaviour : std::uint8_t {
   equivocate, ///< signs two versions of an advert or a message
@@ -155,6 +167,11 @@ struct fault_rule {
   byzantine_behaviour behaviour = byzantine_behaviour::withhold;
   std::uint32_t count = 1; ///< number of byzantine nodes
   period when = {};
+  std::string on = {};  ///< an engine's event, which sets the fault off at its node with the chance `permille`
+  range after_ms{0, 0}; ///< time from that event to the fault
+
+  /// Returns whether the events of engines decide where the fault happens, so that no schedule can have it.
+  bool follows_events() const { return !on.empty() || from.starts_with(last_reporter_prefix); }
 };
 
 /// What must hold. See invariants.hpp, domain_invariants.hpp and event_invariants.hpp.

@@ -72,9 +72,18 @@ void visit_keys(auto& v, some<workload_rule> auto& w) {
 
 void visit_keys(auto& v, some<fault_rule> auto& f) {
   v.key("do", f.what);
-  v.group("from", f.from);
+  const auto may_follow_events =
+      f.what == fault_kind::crash || f.what == fault_kind::pause || f.what == fault_kind::partition;
+  if (may_follow_events && f.from.starts_with(last_reporter_prefix))
+    v.key("from", f.from);
+  else
+    v.group("from", f.from);
   v.group("to", f.to);
-  v.number("permille", f.permille, 0, f.what == fault_kind::loss ? 300 : 500);
+  if (may_follow_events) {
+    v.key("on", f.on);
+    v.range("after_ms", f.after_ms.min, f.after_ms.max, 0, duration_max_ms);
+  }
+  v.number("permille", f.permille, 0, !f.on.empty() ? 1000 : f.what == fault_kind::loss ? 300 : 500);
   v.number("per_minute", f.per_minute, 0, per_minute_max);
   v.key("at_ms", f.at_ms);
   v.range("length_ms", f.length_ms.min, f.length_ms.max, 0, duration_max_ms);

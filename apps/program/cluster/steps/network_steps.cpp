@@ -2,6 +2,7 @@
 #include "hanse/program/cluster/steps/steps.hpp"
 
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/sim/scenarios/partitions.hpp"
 
 #include <algorithm>
 
@@ -9,7 +10,12 @@ namespace hanse::app {
 
 namespace {
 
+constexpr const char* steps_partition = "step"; // the name of the partition that lasts until `heal`
+
 using node_groups = std::vector<std::vector<std::string>>;
+
+/// Finds the paths of a partition when it begins, and describes them in the outcome.
+using path_finder = std::function<expected<node_paths>(step_work&, step_outcome&)>;
 
 void check_network(step_reader& r) {
   if (r.names.network == network_kind::loopback)
@@ -45,7 +51,7 @@ step_action shape_link(step_reader& r) {
 /// Returns the groups of a partition, without the nodes that no group names.
 node_groups read_groups(step_reader& r) {
   node_groups groups;
-  for (auto& node : r.nodes()) groups.push_back({node});
+  for (auto& node : r.nodes(true)) groups.push_back({node});
   if (!groups.empty()) return groups;
   constexpr const char* form = "lists of nodes, such as [[\"a\", \"b\"], [\"c\"]]";
   const auto* value = r.in.require("groups", form);
@@ -58,42 +64,96 @@ node_groups read_groups(step_reader& r) {
   return groups;
 }
 
-/// Cuts the network into groups that cannot reach each other. Packets get lost silently.
-step_action partition(step_reader& r) {
-  check_network(r);
-  auto groups = read_groups(r);
-  auto rest = r.names.nodes;
-  std::vector<std::string> seen;
+void check_groups(step_reader& r, const node_groups& groups) {
+  std::set<std::string> seen;
   for (const auto& group : groups)
     for (const auto& node : group) {
-      if (std::ranges::find(seen, node) != seen.end())
-        r.in.problem("groups", "\"" + node + "\" is in two groups");
-      else if (std::erase(rest, node) == 0)
-        r.in.problem("groups", "no node is called \"" + node + "\"" + suggestion(node, r.names.nodes));
-      seen.push_back(node);
+      if (!seen.insert(node).second) r.in.problem("groups", "\"" + node + "\" is in two groups");
+      if (!node.starts_with(sim::last_reporter_prefix)) r.check("groups", "node", r.names.nodes, node);
+      if (node.empty()) r.in.problem("groups", "expected the name of a node");
     }
+  if (groups.size() == 1 && seen.size() == r.names.nodes.size())
+    r.in.problem("groups", "expected at least two groups of nodes");
+  if (seen.empty() && r.in.has("groups")) r.in.problem("groups", "expected at least one node");
+}
+
+/// Returns the paths that lead out of each group, or only out of the first. Adds a group for the rest of `all`.
+node_paths paths_between(node_groups& groups, const std::vector<std::string>& all, bool one_way) {
+  auto rest = all;
+  for (auto& group : groups) // a node that is named and also the last to report stays in its first group
+    std::erase_if(group, [&](const std::string& node) { return std::erase(rest, node) == 0; });
   if (!rest.empty()) groups.push_back(std::move(rest));
-  if (!seen.empty() && groups.size() < 2) r.in.problem("groups", "expected at least two groups of nodes");
+  node_paths paths;
+  for (std::size_t i = 0; i < (one_way ? 1 : groups.size()); ++i)
+    for (const auto& from : groups[i])
+      for (const auto& to : all)
+        if (std::ranges::count(groups[i], to) == 0) paths.emplace(from, to);
+  return paths;
+}
+
+/// Reads a partition with "mode". Without "node", the subject is a seeded node.
+path_finder read_shape(step_reader& r) {
+  const auto word = r.in.choice("mode", {"one", "majority", "bridge", "ring"});
+  const auto& words = sim::words<sim::partition_mode>;
+  const auto mode = static_cast<sim::partition_mode>(std::ranges::find(words, word) - words.begin());
+  if (r.names.nodes.size() < sim::nodes_needed(mode))
+    r.in.problem("mode", "this shape needs at least " + std::to_string(sim::nodes_needed(mode)) + " nodes");
+  const auto place = r.in.has("node") ? r.place_to_choose("node") : endpoint{"*"};
+  return [=](step_work& w, step_outcome& outcome) -> expected<node_paths> {
+    HANSE_TRY(const auto subject, w.nodes.choose(place, w.scope));
+    outcome.detail = word + " around " + subject.node;
+    return w.nodes.partition_around(subject.node, mode);
+  };
+}
+
+path_finder read_sides(step_reader& r) {
+  const auto named = read_groups(r);
+  check_groups(r, named);
   const auto one_way = r.in.flag("one_way");
-  return on_network([=, all = r.names.nodes](network_control& network, step_work& w) -> step_result {
-    HANSE_CHECK(one_way ? network.partition({all}, groups.front()) : network.partition(groups, {}));
-    w.nodes.faults.add("partition");
-    if (one_way) return step_outcome{1, "nobody hears " + joined(groups.front())};
-    std::string text;
-    for (const auto& group : groups) text += (text.empty() ? "" : " | ") + joined(group);
-    return step_outcome{groups.size(), text};
+  return [=, all = r.names.nodes](step_work& w, step_outcome& outcome) -> expected<node_paths> {
+    node_groups groups;
+    for (const auto& group : named) {
+      HANSE_TRY(groups.emplace_back(), choose_nodes(group, w));
+    }
+    auto paths = paths_between(groups, all, one_way);
+    std::vector<std::string> sides;
+    for (const auto& group : groups) sides.push_back(joined(group));
+    outcome =
+        one_way ? step_outcome{1, "nobody hears " + sides.front()} : step_outcome{groups.size(), joined(sides, " | ")};
+    return paths;
+  };
+}
+
+/// Blocks paths between nodes. Packets get lost silently.
+step_action partition(step_reader& r) {
+  check_network(r);
+  const auto find_paths = r.in.has("mode") ? read_shape(r) : read_sides(r);
+  const auto length = r.length();
+  return on_network([=](network_control&, step_work& w) -> step_result {
+    step_outcome outcome;
+    HANSE_TRY(const auto paths, find_paths(w, outcome));
+    HANSE_CHECK(length.count() > 0 ? partition_for(length, paths, w) : w.nodes.faults.block(steps_partition, paths));
+    return outcome;
   });
 }
 
 step_action heal(step_reader& r) {
   check_network(r);
-  return on_network([all = r.names.nodes](network_control& network, step_work&) -> step_result {
-    HANSE_CHECK(network.partition({all}, {}));
+  return on_network([](network_control&, step_work& w) -> step_result {
+    HANSE_CHECK(w.nodes.faults.block(steps_partition, {}));
     return step_outcome{1, "all reach all"};
   });
 }
 
 } // namespace
+
+expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w) {
+  const auto name = w.nodes.faults.new_name();
+  HANSE_CHECK(w.nodes.faults.block(name, paths));
+  auto waited = wait_for(length, w);
+  HANSE_CHECK(w.nodes.faults.block(name, {}));
+  return waited;
+}
 
 step_kinds network_steps() {
   return {{"shape_link", shape_link}, {"partition", partition}, {"heal", heal}};

@@ -65,8 +65,15 @@ step_action add(step_reader& r) {
 
 step_action process(step_reader& r) {
   const auto action = r.step.kind;
-  const auto nodes = r.required_nodes();
+  const auto names = r.required_nodes(true);
+  const auto length = action == "restart" || action == "resume" ? milliseconds{0} : r.length();
+  const auto kind = action == "kill" ? outage_kind::crash : action == "stop" ? outage_kind::stop : outage_kind::pause;
   return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    if (length.count() > 0) {
+      HANSE_CHECK(outage_for(length, kind, nodes, w));
+      return step_outcome{nodes.size(), joined(nodes)};
+    }
     for (const auto& node : nodes) {
       const auto done = action == "kill"     ? w.nodes.end(node, SIGKILL, w.scope)
                         : action == "pause"  ? w.nodes.pause(node, true, w.scope)
@@ -77,6 +84,18 @@ step_action process(step_reader& r) {
       if (!done && !restarts) return done.error();
       if (restarts) HANSE_CHECK(w.nodes.start(node, w.scope));
     }
+    return step_outcome{nodes.size(), joined(nodes)};
+  };
+}
+
+step_action shape_disk(step_reader& r) {
+  if (!r.names.is_simulated) r.in.problem("do", "processes cannot do the step \"shape_disk\"; `hanse sim run` can");
+  const auto names = r.required_nodes(true);
+  r.in.require("commit_ms", "how long a commit takes");
+  const auto commit_ms = r.in.number("commit_ms", 0, 60'000, 0);
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    for (const auto& node : nodes) w.nodes.simulation()->set_commit_time(node, {commit_ms, commit_ms});
     return step_outcome{nodes.size(), joined(nodes)};
   };
 }
@@ -189,6 +208,18 @@ step_action run_command(step_reader& r) {
 
 } // namespace
 
+expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w) {
+  auto done = ok();
+  const auto keep_first_error = [&](expected<unit> result) {
+    if (done) done = std::move(result);
+  };
+  for (const auto& node : nodes) keep_first_error(w.nodes.faults.begin_outage(kind, node, w.scope));
+  if (done) done = wait_for(length, w);
+  if (w.scope.abort.is_set()) return errc::cancelled;
+  for (const auto& node : nodes) keep_first_error(w.nodes.faults.end_outage(kind, node, w.scope));
+  return done;
+}
+
 step_kinds node_steps() {
   return {{"add", add},
           {"run", run_command},
@@ -197,6 +228,7 @@ step_kinds node_steps() {
           {"restart", process},
           {"pause", process},
           {"resume", process},
+          {"shape_disk", shape_disk},
           {"move_engine", move_engine},
           {"spawn_engine", spawn_engine},
           {"stop_engine", stop_engine}};

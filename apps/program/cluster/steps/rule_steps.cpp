@@ -14,24 +14,12 @@ namespace {
 constexpr std::size_t actions_at_once = 32; // fewer: calls that wait for a fault to end delay the others
 constexpr milliseconds after_schedule{60'000};
 constexpr const char* domain_name = "domain";
-const std::set<std::string> fault_steps{"kill", "restart", "pause", "resume", "partition"};
-const std::set<std::string> set_up_steps{"add",          "domain_create",   "domain_join", "shape_link",
-                                         "spawn_engine", "topic_subscribe", "topic_create"};
+constexpr const char* scheduled_fault = "fault"; // the kind of their steps
+const std::set<std::string> set_up_steps{"add",        "domain_create", "domain_join",     "shape_link",
+                                         "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create"};
 constexpr const char* schedule_name = "work and faults";
 
 using time_span = std::pair<time_ms, time_ms>; ///< begin and end
-
-/// Joins the spans that overlap, so that the end of one fault does not end another.
-std::vector<time_span> merged(std::vector<time_span> spans) {
-  std::ranges::sort(spans);
-  std::vector<time_span> result;
-  for (const auto& span : spans)
-    if (!result.empty() && span.first < result.back().second)
-      result.back().second = std::max(result.back().second, span.second);
-    else
-      result.push_back(span);
-  return result;
-}
 
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
 bool has_step(const json& steps, const std::string& kind) {
@@ -48,6 +36,7 @@ struct timed_step {
 /// Performs each step at its time. A wrong answer ends the schedule at once, and so does a fault that fails. Other
 /// failures do so only if there are no faults that could be the reason.
 step_result play(const std::vector<timed_step>& steps, bool has_faults, step_work& w) {
+  w.nodes.journal.work_begins();
   const auto begin = steady_now();
   std::atomic<std::size_t> next[2] = {0, 0}; // faults have their own task, because work may wait until one ends
   std::mutex mutex;
@@ -57,7 +46,7 @@ step_result play(const std::vector<timed_step>& steps, bool has_faults, step_wor
   run_tasks(1 + std::min(actions_at_once, steps.size()), [&](std::size_t task) {
     for (auto i = next[task == 0]++; i < steps.size(); i = next[task == 0]++) {
       const auto& [at, step] = steps[i];
-      if (fault_steps.contains(step.kind) != (task == 0)) continue;
+      if ((step.kind == scheduled_fault) != (task == 0)) continue;
       if (w.scope.abort.wait_until(std::min(begin + at, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
       ++begun;
       step_scope scope{std::min(w.scope.deadline, steady_now() + step.timeout), w.scope.abort};
@@ -121,10 +110,6 @@ private:
     if (are_idle && !is_beside)
       file_.notes.emplace_back(
           "the faults end before the steps begin; with \"steps_begin\": \"with_faults\" they overlap");
-    if (is_beside && !cuts_.empty() && (has_step(steps, "partition") || has_step(steps, "heal")))
-      in_.problem("faults",
-                  "partitions among the faults and among the steps would end each other; keep one of them, or "
-                  "write \"steps_begin\": \"after_faults\"");
     return is_beside;
   }
 
@@ -141,8 +126,10 @@ private:
   }
 
   void refuse(const std::string& place, std::string_view what) {
+    const auto needs_bare_nodes = what == "byzantine" || what == "leave" || what == "expel";
     in_.problem(place, (names_.is_simulated ? "whole nodes" : "processes") + (" cannot do \"" + std::string{what}) +
-                           "\" yet; `hanse sim run` can, in a file without steps or engines");
+                           "\" yet; `hanse sim run` can" +
+                           (needs_bare_nodes ? ", in a file without steps or engines" : ""));
   }
 
   void refuse() {
@@ -152,10 +139,11 @@ private:
     for (std::size_t i = 0; i < rules_.faults.size(); ++i) {
       const auto& f = rules_.faults[i];
       const auto place = "faults[" + std::to_string(i) + "].";
-      if (f.what != sim::fault_kind::crash && f.what != sim::fault_kind::pause && f.what != sim::fault_kind::partition)
+      const auto cuts = f.what == sim::fault_kind::partition || f.what == sim::fault_kind::clog;
+      const auto works_anywhere = f.what == sim::fault_kind::crash || f.what == sim::fault_kind::pause || cuts;
+      if (f.what == sim::fault_kind::byzantine || !(works_anywhere || names_.is_simulated))
         refuse(place + "do", to_string(f.what));
-      if (f.mode == sim::partition_mode::asymmetric) refuse(place + "mode", to_string(f.mode));
-      if (f.what == sim::fault_kind::partition && file_.network == network_kind::loopback)
+      if (cuts && file_.network == network_kind::loopback)
         in_.problem(place + "do", "processes need \"network\": \"namespaces\" (or \"auto\") for this");
     }
   }
@@ -197,48 +185,57 @@ private:
   std::optional<scenario_step> read_schedule() {
     const auto schedule = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
     for (const auto& a : schedule) translate(a);
-    add_outages(crashes_, "kill", "restart");
-    add_outages(pauses_, "pause", "resume");
-    std::set<time_ms> changes;
-    for (const auto& [span, cut] : cuts_) changes.insert({span.first, span.second});
-    for (const auto when : changes) add_partition(when);
+    for (const auto& [cut, paths] : cuts_) add_cut(cut.first, cut.second, paths);
+    if (has_injected_)
+      add_fault(rules_.duration_ms, "heal", [](step_work& w) { return w.nodes.simulation()->end_injected(); });
     std::ranges::stable_sort(timed_, {}, &timed_step::at);
-    if (timed_.empty()) return std::nullopt;
-    const auto end = timed_.back().at;
-    return scenario_step{
-        schedule_name, "schedule", 0, end + after_schedule,
-        [steps = std::move(timed_), faults = has_faults_](step_work& w) { return play(steps, faults, w); }};
-  }
-
-  void add_outages(const std::map<std::string, std::vector<time_span>>& outages, const char* begin, const char* end) {
-    for (const auto& [node, spans] : outages)
-      for (const auto& span : merged(spans)) {
-        at(span.first, {{"do", begin}, {"node", node}});
-        at(span.second, {{"do", end}, {"node", node}});
-      }
-  }
-
-  /// Cuts the network as all partitions of this moment do together. Nodes stay together if each treats them alike.
-  void add_partition(time_ms when) {
-    std::map<std::vector<std::set<std::string>>, std::vector<std::string>> alike;
-    for (const auto& node : names_.nodes) {
-      std::vector<std::set<std::string>> unreachable;
-      for (auto& [span, cut] : cuts_)
-        if (span.first <= when && when < span.second) unreachable.push_back(cut[node]);
-      alike[unreachable].push_back(node);
+    std::vector<scenario_step> parts; // which run at the same time
+    auto end = timed_.empty() ? milliseconds{0} : timed_.back().at;
+    for (std::size_t i = 0; i < rules_.faults.size(); ++i) {
+      auto rule = rules_.faults[i];
+      if (!rule.follows_events()) continue;
+      if (!in_.find("faults")->at(i).contains("permille")) rule.permille = 1000;
+      has_faults_ = true;
+      end = std::max(end, milliseconds{rules_.duration_ms + rule.after_ms.max + rule.length_ms.max});
+      parts.push_back({"faults[" + std::to_string(i) + "]", scheduled_fault});
+      parts.back().run = faults_after_events(rules_, rule, file_.seed.value_or(1) * sim::rules_max + i);
     }
-    std::vector<std::vector<std::string>> groups;
-    for (auto& [unreachable, group] : alike) groups.push_back(std::move(group));
-    const auto begin = std::ranges::count_if(cuts_, [when](const auto& cut) { return cut.first.first == when; });
-    scenario_step step{"partition", "partition"};
-    step.run = [groups, begin](step_work& w) -> step_result {
-      auto* network = w.nodes.network();
-      if (!network) return step_outcome{0, "", true};
-      HANSE_CHECK(network->partition(groups, {}));
-      w.nodes.faults.add("partition", static_cast<std::uint64_t>(begin));
+    if (timed_.empty() && parts.empty()) return std::nullopt;
+    step_action all = [steps = std::move(timed_), faults = has_faults_](step_work& w) {
+      return play(steps, faults, w);
+    };
+    if (!parts.empty()) {
+      parts.push_back({"schedule", "schedule", 0, {}, all});
+      all = at_the_same_time(std::move(parts));
+    }
+    return scenario_step{schedule_name, "schedule", 0, end + after_schedule, std::move(all)};
+  }
+
+  void add_fault(time_ms when, const std::string& name, std::function<expected<unit>(step_work&)> act) {
+    scenario_step step{name, scheduled_fault};
+    step.timeout *= patience_for(names_.nodes.size());
+    step.run = [act = std::move(act)](step_work& w) -> step_result {
+      HANSE_CHECK(act(w));
       return step_outcome{1, ""};
     };
     timed_.push_back({milliseconds{when}, std::move(step)});
+  }
+
+  void add_outage(outage_kind kind, const std::string& node, time_span span) {
+    const auto is_pause = kind == outage_kind::pause;
+    add_fault(span.first, is_pause ? "pause" : "kill",
+              [=](step_work& w) { return w.nodes.faults.begin_outage(kind, node, w.scope); });
+    add_fault(std::max(span.first, span.second), is_pause ? "resume" : "restart",
+              [=](step_work& w) { return w.nodes.faults.end_outage(kind, node, w.scope); });
+  }
+
+  void add_cut(const std::string& kind, time_span span, const node_paths& paths) {
+    const auto name = kind + " " + std::to_string(span.first) + "-" + std::to_string(span.second);
+    const auto change_to = [&](const node_paths& blocked) {
+      return [=](step_work& w) { return w.nodes.network() ? w.nodes.faults.block(name, blocked, kind) : ok(); };
+    };
+    add_fault(span.first, kind, change_to(paths));
+    add_fault(std::max(span.first, span.second), "heal", change_to({}));
   }
 
   void at(time_ms when, json step) { timed_.push_back({milliseconds{when}, read(std::move(step))}); }
@@ -271,13 +268,30 @@ private:
     case kind::publish:
       return at(a.at, {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}});
     case kind::crash:
-      return crashes_[node].push_back({a.at, a.at + a.y});
+      return add_outage(outage_kind::crash, node, {a.at, a.at + a.y});
     case kind::pause:
-      return pauses_[node].push_back({a.at, a.y});
-    case kind::block:
-      cuts_[{a.at, a.y}][node].insert(to);
-      if (!a.flag) return;
-      break;
+      return add_outage(outage_kind::pause, node, {a.at, a.y});
+    case kind::clog:
+    case kind::block: {
+      if (a.a == sim::any_node || a.b == sim::any_node) break;
+      auto& paths = cuts_[{a.what == kind::clog ? "clog" : "partition", {a.at, a.y}}];
+      paths.emplace(node, to);
+      if (a.what == kind::block && !a.flag) paths.emplace(to, node);
+      if (file_.network == network_kind::loopback && (a.what == kind::clog || a.flag)) break;
+      return;
+    }
+    case kind::loss:
+    case kind::duplicate:
+    case kind::replay:
+    case kind::reorder:
+    case kind::clock_jump:
+    case kind::disk_error:
+      if (!names_.is_simulated) break;
+      has_injected_ = true;
+      return add_fault(a.at, std::string{to_string(a.what)}, [a](step_work& w) {
+        w.nodes.simulation()->inject(a);
+        return ok();
+      });
     case kind::enter: // all have joined at the start
       return;
     default:
@@ -292,9 +306,9 @@ private:
   scenario_names& names_;
   std::vector<std::string> members_;
   std::vector<timed_step> timed_;
-  std::map<std::string, std::vector<time_span>> crashes_, pauses_;         ///< by node
-  std::map<time_span, std::map<std::string, std::set<std::string>>> cuts_; ///< the nodes that a node cannot reach
+  std::map<std::pair<std::string, time_span>, node_paths> cuts_; ///< by kind and time
   bool has_faults_ = false;
+  bool has_injected_ = false; ///< faults that only a simulation can do
 };
 
 } // namespace

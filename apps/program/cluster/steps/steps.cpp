@@ -10,6 +10,8 @@ using nlohmann::json;
 
 namespace {
 
+constexpr const char* callers_node = "."; // in "./ENGINE"
+
 std::vector<scenario_step> read_inner_steps(step_reader& r) {
   std::vector<scenario_step> steps;
   r.in.require("steps", "a list of objects");
@@ -36,20 +38,7 @@ void allow_for(step_reader& r, const std::vector<scenario_step>& steps) {
 step_action parallel(step_reader& r) {
   const auto steps = read_inner_steps(r);
   allow_for(r, steps);
-  return [steps](step_work& w) -> step_result {
-    std::vector<step_result> outcomes(steps.size(), errc::internal);
-    run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
-    step_outcome all{0, "", !steps.empty()};
-    for (std::size_t i = 0; i < outcomes.size(); ++i) {
-      const auto& one = outcomes[i];
-      if (!one) return error{one.code(), steps[i].name + ": " + one.error().detail};
-      all.count += one->count;
-      all.skipped = all.skipped && one->skipped;
-      if (!one->figures.is_null()) all.figures[steps[i].name] = one->figures;
-      if (all.detail.find(one->detail) == std::string::npos) all.detail += (i == 0 ? "" : "; ") + one->detail;
-    }
-    return all;
-  };
+  return at_the_same_time(steps);
 }
 
 step_action background(step_reader& r) {
@@ -72,9 +61,7 @@ step_action wait_a_while(step_reader& r) {
   const milliseconds duration{r.in.number("duration_ms", 1, sim::duration_max_ms, 1)};
   if (!r.in.has("timeout_s")) r.step.timeout += duration;
   return [duration](step_work& w) -> step_result {
-    const auto end = steady_now() + duration;
-    if (w.scope.abort.wait_until(std::min(end, w.scope.deadline))) return errc::cancelled;
-    if (end > w.scope.deadline) return error{errc::timed_out, "the time is up before the wait; raise \"timeout_s\""};
+    HANSE_CHECK(wait_for(duration, w));
     return step_outcome{1, ""};
   };
 }
@@ -82,7 +69,8 @@ step_action wait_a_while(step_reader& r) {
 const step_kinds& all_kinds() {
   static const auto kinds = [] {
     step_kinds all{{"parallel", parallel}, {"background", background}, {"join", join}, {"wait", wait_a_while}};
-    for (auto more : {call_steps(), node_steps(), domain_steps(), topic_steps(), content_steps(), network_steps()})
+    for (auto more : {call_steps(), load_steps(), history_steps(), event_steps(), node_steps(), domain_steps(),
+                      topic_steps(), content_steps(), network_steps()})
       all.merge(more);
     return all;
   }();
@@ -91,9 +79,27 @@ const step_kinds& all_kinds() {
 
 } // namespace
 
+step_action at_the_same_time(std::vector<scenario_step> all_steps) {
+  return [steps = std::move(all_steps)](step_work& w) -> step_result {
+    std::vector<step_result> outcomes(steps.size(), errc::internal);
+    run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
+    step_outcome all{0, "", !steps.empty()};
+    for (std::size_t i = 0; i < outcomes.size(); ++i) {
+      const auto& one = outcomes[i];
+      if (!one) return error{one.code(), steps[i].name + ": " + one.error().detail};
+      all.count += one->count;
+      all.skipped = all.skipped && one->skipped;
+      if (!one->figures.is_null()) all.figures[steps[i].name] = one->figures;
+      if (all.detail.find(one->detail) == std::string::npos) all.detail += (i == 0 ? "" : "; ") + one->detail;
+    }
+    return all;
+  };
+}
+
 step_result perform(const scenario_step& step, step_work& work) {
   static const std::map<std::string, std::string> checks{{"call", "calls"},
                                                          {"load", "calls"},
+                                                         {"check_history", "operations"},
                                                          {"ping", "calls"},
                                                          {"send_file", "files"},
                                                          {"content_get", "files"},
@@ -123,6 +129,27 @@ scenario_step read_step(object_reader& in, scenario_names& names) {
   return step;
 }
 
+expected<unit> wait_for(milliseconds duration, step_work& w) {
+  const auto end = steady_now() + duration;
+  if (w.scope.abort.wait_until(std::min(end, w.scope.deadline))) return errc::cancelled;
+  if (end > w.scope.deadline) return error{errc::timed_out, "the time is up before the wait; raise \"timeout_s\""};
+  return ok();
+}
+
+expected<std::vector<std::string>> choose_nodes(std::vector<std::string> names, step_work& w) {
+  for (auto& name : names) {
+    HANSE_TRY(const auto chosen, w.nodes.choose({name}, w.scope));
+    name = chosen.node;
+  }
+  return names;
+}
+
+expected<step_receiver> step_receiver::choose(const endpoint& caller, step_work& w) const {
+  if (is_fixed) return *this;
+  HANSE_TRY(auto chosen, w.nodes.choose({to.node == callers_node ? caller.node : to.node, to.engine}, w.scope));
+  return step_receiver{std::move(chosen), {}};
+}
+
 expected<std::string> step_receiver::identity(step_work& w) const {
   if (domain.empty()) return w.nodes.identity_of(to, w.scope);
   HANSE_TRY(const auto found, w.nodes.domains.get(domain));
@@ -141,28 +168,46 @@ std::string step_reader::named(const std::string& key, const char* what, const s
   return name;
 }
 
-std::vector<std::string> step_reader::nodes() {
-  auto list = in.texts("nodes");
-  for (const auto& n : list) check("nodes", "node", names.nodes, n);
-  if (in.has("node")) list.push_back(node());
+std::vector<std::string> step_reader::expand(const std::string& key, const std::string& name, bool may_follow_events) {
+  if (name.starts_with(sim::last_reporter_prefix) && name != sim::last_reporter_prefix) {
+    if (!may_follow_events) in.problem(key, "this step needs the name of a node, found \"" + name + "\"");
+    return {name};
+  }
+  if (name.empty()) in.problem(key, "expected the name of a node");
+  if (names.scenario)
+    if (auto group = nodes_called(*names.scenario, name); !group.empty()) return group;
+  check(key, "node", names.nodes, name);
+  return {name};
+}
+
+std::vector<std::string> step_reader::nodes(bool may_follow_events) {
+  std::vector<std::string> list;
+  const auto add = [&](const char* key, const std::string& name) {
+    for (auto& one : expand(key, name, may_follow_events)) list.push_back(std::move(one));
+  };
+  for (const auto& name : in.texts("nodes")) add("nodes", name);
+  if (in.has("node")) add("node", in.required_text("node"));
   return list;
 }
 
-std::vector<std::string> step_reader::required_nodes() {
-  auto list = nodes();
+std::vector<std::string> step_reader::required_nodes(bool may_follow_events) {
+  auto list = nodes(may_follow_events);
   if (list.empty()) in.problem("", "the key \"node\" is missing; expected the name of a node, or several in \"nodes\"");
   return list;
 }
 
-endpoint step_reader::parse_place(const std::string& key, const std::string& text) {
-  auto e = endpoint::parse(text);
+endpoint step_reader::place(const std::string& key) {
+  auto e = endpoint::parse(in.required_text(key));
   check(key, "node", names.nodes, e.node);
   check(key, "engine", names.engines, e.engine);
   return e;
 }
 
-endpoint step_reader::place(const std::string& key) {
-  return parse_place(key, in.required_text(key));
+endpoint step_reader::place_to_choose(const std::string& key) {
+  auto e = endpoint::parse(in.required_text(key));
+  if (key != "to" || e.node != callers_node) expand(key, e.node, true);
+  check(key, "engine", names.engines, e.engine);
+  return e;
 }
 
 endpoint step_reader::engine(const std::string& key) {
@@ -173,14 +218,25 @@ endpoint step_reader::engine(const std::string& key) {
 
 std::vector<endpoint> step_reader::places(const std::string& key) {
   std::vector<endpoint> list;
-  for (const auto& text : in.texts(key)) list.push_back(parse_place(key, text));
+  for (const auto& text : in.texts(key)) {
+    const auto e = endpoint::parse(text);
+    check(key, "engine", names.engines, e.engine);
+    for (auto& one : expand(key, e.node, true)) list.push_back({std::move(one), e.engine});
+  }
   if (list.empty()) in.problem("", "the key \"" + key + "\" is missing; expected a list of nodes or NODE/ENGINE");
   return list;
 }
 
 step_receiver step_reader::receiver() {
   if (in.has("domain")) return {{}, domain()};
-  return {place("to"), {}};
+  const auto to = place_to_choose("to");
+  return {to, {}, std::ranges::count(names.nodes, to.node) > 0};
+}
+
+milliseconds step_reader::length() {
+  const milliseconds length{in.number("length_ms", 1, sim::duration_max_ms, 0)};
+  if (!in.has("timeout_s")) step.timeout += length;
+  return length;
 }
 
 void step_reader::check_code(const std::string& key, const std::string& code) {

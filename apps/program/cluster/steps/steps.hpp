@@ -16,15 +16,22 @@ struct step_work {
 /// form, the step fails.
 step_result perform(const scenario_step& step, step_work& work);
 
+/// Returns an action that performs these steps in parallel, and ends with the last.
+step_action at_the_same_time(std::vector<scenario_step> all_steps);
+
 /// The names that steps may use, to check them while they are read.
 struct scenario_names {
+  const sim::scenario* scenario = nullptr; ///< has the groups of nodes
   std::vector<std::string> nodes;
   std::vector<std::string> engines;                                ///< on any node
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
   network_kind network = network_kind::loopback;
   bool shapes_links = false;
   bool is_simulated = false;
-  std::optional<std::string> given_file; ///< the variable "file", if the command line sets it
+  std::optional<std::string> given_file;     ///< the variable "file", if the command line sets it
+  std::vector<std::string> called_protocols; ///< by an earlier step
+  /// The calls of these protocols are kept for a check. Earlier steps share the set, to see what later ones add.
+  std::shared_ptr<std::set<std::string>> checked_protocols = std::make_shared<std::set<std::string>>();
 };
 
 /// Returns the factor by which default time limits grow in a cluster of this size.
@@ -39,8 +46,10 @@ inline constexpr std::size_t nodes_at_once = 16;
 struct step_receiver {
   endpoint to;
   std::string domain;
+  bool is_fixed = true; ///< false: `choose` finds the node for each call
 
   std::string text() const { return domain.empty() ? to.text() : "domain " + domain; }
+  expected<step_receiver> choose(const endpoint& caller, step_work& w) const;
   expected<std::string> identity(step_work& w) const;
 };
 
@@ -56,14 +65,19 @@ struct step_reader {
   std::string domain() { return named("domain", "domain", names.domains); }
   std::string topic() { return named("topic", "topic", names.topics); }
 
-  /// Reads "nodes", and "node" for a single one.
-  std::vector<std::string> nodes();
-  std::vector<std::string> required_nodes();
+  /// Reads "nodes", and "node" for a single one. A group stands for its nodes. With `may_follow_events`, a name may be
+  /// "last:EVENT", for cluster::choose.
+  std::vector<std::string> nodes(bool may_follow_events = false);
+  std::vector<std::string> required_nodes(bool may_follow_events = false);
 
-  endpoint place(const std::string& key);  ///< NODE or NODE/ENGINE
-  endpoint engine(const std::string& key); ///< NODE/ENGINE
-  std::vector<endpoint> places(const std::string& key);
-  step_receiver receiver(); ///< "to" or "domain"
+  endpoint place(const std::string& key);               ///< NODE or NODE/ENGINE
+  endpoint place_to_choose(const std::string& key);     ///< the same; NODE may be a group or "last:EVENT"
+  endpoint engine(const std::string& key);              ///< NODE/ENGINE
+  std::vector<endpoint> places(const std::string& key); ///< a group stands for its nodes; allows "last:EVENT"
+  step_receiver receiver();                             ///< "to" or "domain"
+
+  /// Reads "length_ms" of a fault that ends by itself, and gives the step this time. 0: the key is missing.
+  milliseconds length();
 
   std::uint32_t count() { return in.count("count", 1, 10'000'000, 1); }
 
@@ -74,7 +88,8 @@ struct step_reader {
   void check_code(const std::string& key, const std::string& code);
 
 private:
-  endpoint parse_place(const std::string& key, const std::string& text);
+  /// Returns the nodes that a name stands for, after it has checked the name.
+  std::vector<std::string> expand(const std::string& key, const std::string& name, bool may_follow_events);
 };
 
 scenario_step read_step(object_reader& in, scenario_names& names);
@@ -84,8 +99,24 @@ scenario_step read_step(object_reader& in, scenario_names& names);
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
                     const std::function<std::vector<scenario_step>()>& read_own_steps);
 
+/// Returns what performs a fault rule that follows the events of engines, until the scenario's `duration_ms` is over.
+step_action faults_after_events(const sim::scenario& s, const sim::fault_rule& rule, std::uint64_t seed);
+
+/// These begin a fault, wait, and end it.
+expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w);
+expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w);
+
+/// Waits for a fixed time. Errors: `cancelled`, `timed_out`.
+expected<unit> wait_for(milliseconds duration, step_work& w);
+
+/// Applies cluster::choose to each name.
+expected<std::vector<std::string>> choose_nodes(std::vector<std::string> names, step_work& w);
+
 using step_kinds = std::map<std::string, step_action (*)(step_reader&)>;
 step_kinds call_steps();
+step_kinds load_steps();
+step_kinds history_steps();
+step_kinds event_steps();
 step_kinds node_steps();
 step_kinds domain_steps();
 step_kinds topic_steps();

@@ -1,77 +1,52 @@
 // hanse sim compare: runs variants of a scenario under the same seeds, and shows which figures differ significantly.
-#include "hanse/program/commands/command.hpp"
-
-#include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
-#include "hanse/program/base/text_table.hpp"
-#include "hanse/program/cluster/scenario_file.hpp"
-#include "hanse/program/commands/sim/plots.hpp"
+#include "hanse/program/commands/cluster_command.hpp"
+#include "hanse/program/commands/sim/comparison.hpp"
+#include "hanse/program/control/json_field.hpp"
+#include "hanse/program/control/stop_signals.hpp"
 #include "hanse/sim/simulation.hpp"
 
 #include <CLI/CLI.hpp>
-#include <cmath>
 #include <sstream>
 
 namespace hanse::app {
 namespace {
 
 namespace fs = std::filesystem;
+using nlohmann::json;
 
-struct compare_arguments {
-  std::vector<std::string> variants;
-  std::string scenario;
+constexpr std::size_t variants_max = 64;
+
+struct compare_arguments : cluster_arguments {
+  std::vector<std::string> variants, vary;
   std::uint32_t seeds = 10;
   std::uint64_t from_seed = 1;
+  std::uint32_t interval_ms = 500;
+  bool processes = false;
   std::string out = ".";
-};
 
-/// The figures in the table, which leaves out those that are 0 in all runs. compare.csv has all figures.
-constexpr std::array shown{"delivered", "failed",       "message_p50_ms", "message_p99_ms", "events_delivered",
-                           "gaps",      "event_p50_ms", "event_p99_ms",   "payloads",       "payloads_lost",
-                           "bytes",     "dials",        "settled_ms"};
-
-/// The figures of one variant by name, with one value for each seed.
-using samples = std::map<std::string, std::vector<double>>;
-
-/// A mean, and half the width of its 95 % confidence interval (Student's t).
-struct estimate {
-  double mean = 0, half = 0;
-};
-
-estimate estimate_of(const std::vector<double>& values) {
-  static constexpr std::array quantiles{12.71, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228,
-                                        2.201, 2.179, 2.160, 2.145, 2.131, 2.120, 2.110, 2.101, 2.093, 2.086};
-  estimate e;
-  const auto count = static_cast<double>(values.size());
-  for (const auto v : values) e.mean += v / count;
-  if (values.size() < 2) return e;
-  double squares = 0;
-  for (const auto v : values) squares += (v - e.mean) * (v - e.mean);
-  const auto freedom = values.size() - 1;
-  const auto t = freedom <= quantiles.size() ? quantiles[freedom - 1] : 1.96 + 2.5 / static_cast<double>(freedom);
-  e.half = t * std::sqrt(squares / static_cast<double>(freedom) / count);
-  return e;
-}
-
-std::string text_of(double value) {
-  return decimal_text(value, std::abs(value) >= 1000 ? 0 : 1);
-}
-
-std::string text_of(const estimate& e) {
-  return text_of(e.mean) + " ± " + text_of(e.half);
-}
-
-/// Applies a variant to the scenario. "a.b=1,c=2" sets values, "plumtree/1" selects a dissemination protocol with its
-/// default parameters, and the name of a JSON file merges that file (RFC 7396). Throws nlohmann::json::exception if the
-/// variant does not fit the scenario.
-expected<nlohmann::json> changed(nlohmann::json scenario, const std::string& variant) {
-  if (variant.ends_with(".json")) {
-    HANSE_TRY(const auto text, read_text_file(variant, scenario_size_max));
-    HANSE_TRY(const auto patch, json_document::parse(text, variant, scenario_size_max));
-    scenario.merge_patch(patch.root());
-    return scenario;
+  scenario_runner runner() const {
+    return processes || !hosts.empty() ? scenario_runner::processes : scenario_runner::simulator;
   }
-  std::istringstream parts{variant};
+};
+
+/// A changed scenario.
+struct scenario_variant {
+  std::string name;
+  json document;
+  scenario_variables variables;
+};
+
+/// Applies a change to the scenario. "a.b=1,c=2" sets values, "plumtree/1" selects a dissemination protocol with its
+/// default parameters, and the name of a JSON file merges that file (RFC 7396).
+expected<unit> change_scenario(json& scenario, const std::string& change) try {
+  if (change.ends_with(".json")) {
+    HANSE_TRY(const auto text, read_text_file(change, scenario_size_max));
+    HANSE_TRY(const auto patch, json_document::parse(text, change, scenario_size_max));
+    scenario.merge_patch(patch.root());
+    return ok();
+  }
+  std::istringstream parts{change};
   for (std::string part; std::getline(parts, part, ',');) {
     const auto equals = part.find('=');
     if (equals == std::string::npos) {
@@ -83,108 +58,162 @@ expected<nlohmann::json> changed(nlohmann::json scenario, const std::string& var
     std::ranges::replace(path, '.', '/');
     const auto value = part.substr(equals + 1);
     auto parsed = parse_json(value);
-    scenario[nlohmann::json::json_pointer{path}] = parsed ? *std::move(parsed) : nlohmann::json(value);
+    scenario[json::json_pointer{path}] = parsed ? *std::move(parsed) : json(value);
   }
-  return scenario;
+  return ok();
+} catch (const json::exception& e) { // the change does not fit the scenario
+  return error{errc::bad_config, change + ": " + e.what()};
 }
 
-expected<sim::scenario> scenario_of(const compare_arguments& a, const std::string& variant) {
-  HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
-  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
-  try {
-    HANSE_TRY(const auto document, changed(original.root(), variant));
-    HANSE_TRY(auto file, parse_scenario(document.dump(1), a.scenario, scenario_runner::simulator));
-    if (!file.nodes.empty()) return error{errc::bad_config, "a comparison needs a scenario without steps or engines"};
-    return std::move(file.scenario);
-  } catch (const nlohmann::json::exception& e) {
-    return error{errc::bad_config, variant + ": " + e.what()};
-  }
-}
-
-/// Runs the scenario with each seed. An invariant that does not hold is printed and makes the command fail.
-samples run_all(command_context& c, const compare_arguments& a, const std::string& variant, const sim::scenario& s) {
-  samples all;
-  for (std::uint64_t seed = a.from_seed; seed < a.from_seed + a.seeds; ++seed) {
-    const auto r = sim::run(s, seed);
-    if (r.violation) {
-      c.err << variant << ", seed " << seed << ": " << sim::to_string(r.violation->what) << ": "
-            << printable(r.violation->text) << "\n";
-      c.exit_code = exit_failed;
+/// Returns each of `variants` with each value of "NAME=A,B,C". NAME is a variable of the scenario, or else a key.
+expected<std::vector<scenario_variant>> vary_scenario(const std::vector<scenario_variant>& variants,
+                                                      const std::string& values) {
+  const auto name = values.substr(0, values.find('='));
+  std::vector<scenario_variant> all;
+  for (const auto& before : variants) {
+    std::istringstream list{values.substr(name.size() + 1)};
+    for (std::string value; std::getline(list, value, ',');) {
+      if (all.size() == variants_max)
+        return error{errc::too_long, "more than " + std::to_string(variants_max) + " variants; vary fewer values"};
+      auto& v = all.emplace_back(before);
+      v.name += (v.name.empty() ? "" : " ") + name + '=' + value;
+      if (v.document.contains("set") && v.document["set"].contains(name))
+        v.variables[name] = value;
+      else
+        HANSE_CHECK(change_scenario(v.document, name + '=' + value));
     }
-    const auto index = static_cast<std::size_t>(seed - a.from_seed);
-    const auto add = [&](const std::string& name, std::uint64_t value) {
-      all[name].resize(a.seeds);
-      all[name][index] = static_cast<double>(value);
-    };
-    for (const auto& [name, value] : r.counters) add(name, value);
-    add("settled_ms", r.converged_ms);
   }
   return all;
 }
 
-void compare(command_context& c, const compare_arguments& a) {
-  std::vector<sim::scenario> scenarios;
-  for (const auto& v : a.variants) {
-    auto s = scenario_of(a, v);
-    if (!s) return c.fail("change the scenario", s.error());
-    scenarios.push_back(std::move(*s));
+expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) {
+  HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
+  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
+  HANSE_TRY(const auto variables, variables_of(a));
+  std::vector<scenario_variant> all;
+  for (const auto& change : a.variants) {
+    all.push_back({change, original.root(), variables});
+    HANSE_CHECK(change_scenario(all.back().document, change));
   }
-  std::vector<samples> results;
-  for (std::size_t i = 0; i < scenarios.size(); ++i) results.push_back(run_all(c, a, a.variants[i], scenarios[i]));
+  if (all.empty())
+    all.push_back({a.vary.empty() ? fs::path{a.scenario}.stem().string() : "", original.root(), variables});
+  for (const auto& values : a.vary) {
+    HANSE_TRY(all, vary_scenario(all, values));
+  }
+  return all;
+}
 
-  std::string csv = "variant,seed,figure,value\n";
-  for (std::size_t i = 0; i < results.size(); ++i)
-    for (const auto& [name, values] : results[i])
-      for (std::size_t seed = 0; seed < values.size(); ++seed)
-        csv += csv_field(a.variants[i]) + ',' + std::to_string(a.from_seed + seed) + ',' + name + ',' +
-               text_of(values[seed]) + '\n';
+expected<scenario_file> plan_of_variant(const compare_arguments& a, const scenario_variant& v, std::uint64_t seed) {
+  auto plan = parse_scenario(to_line(v.document, 1), a.scenario, a.runner(), v.variables, seed);
+  if (!plan) return error{plan.code(), v.name + ": " + plan.error().detail};
+  return plan;
+}
 
-  std::vector<std::string> headings{"mean of " + std::to_string(a.seeds) + " seeds"};
-  for (const auto& v : a.variants) headings.push_back(">" + v);
-  for (std::size_t i = 1; i < a.variants.size(); ++i) headings.push_back(">difference of " + a.variants[i]);
-  text_table table{headings};
-  auto rows = nlohmann::json::array();
-  std::vector<plot_line> bars;
+measured_run measure_protocols(const scenario_file& plan, const stop_event& interrupted) {
+  sim::run_options options;
+  options.stop = [&] { return interrupted.is_set(); };
+  const auto result = sim::run(plan.scenario, *plan.seed, options);
+  measured_run run;
+  if (const auto& v = result.violation) run.problem = std::string{sim::to_string(v->what)} + ": " + v->text;
+  for (const auto& [name, value] : result.counters) run.figures[name] = static_cast<double>(value);
+  run.figures["settled_ms"] = static_cast<double>(result.converged_ms);
+  return run;
+}
+
+/// Returns nothing after it has reported why the comparison cannot go on.
+std::optional<measured_run> measure_steps(command_context& c, const compare_arguments& a, const scenario_file& plan,
+                                          const stop_event& interrupted) {
+  stop_event abort, ended; // a run that fails sets `abort`, which must not end the later runs
+  const std::jthread passes_on{[&] {
+    while (!ended.wait_until(steady_now() + milliseconds{50}))
+      if (interrupted.is_set()) abort.set();
+  }};
+  const auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{a.interval_ms});
+  ended.set();
+  if (!report) return std::nullopt;
+  if (!report->network.note.empty() && plan.seed == a.from_seed) c.err << "Network: " << report->network.note << '\n';
+  auto run = measure_run(report->history, a.interval_ms);
+  run.problem = report->problem;
+  for (const auto& step : report->steps) {
+    if (run.problem.empty() && !step.problem.empty()) run.problem = step.name + ": " + step.problem;
+    if (report->ok && step.outcome.skipped) run.problem = step.name + " was skipped: " + step.outcome.detail;
+  }
+  if (!report->ok) run.problem += "; the nodes' files are in " + report->directory.string();
+  if (report->ok || report->interrupted || report->steps.front().problem.empty()) return run;
+  c.fail("start the nodes", {errc::bad_config, run.problem});
+  return std::nullopt;
+}
+
+/// Returns what somebody else needs to repeat the comparison.
+json record_of(const compare_arguments& a, const std::vector<scenario_variant>& variants) {
+  json record{{"version", HANSE_VERSION},
+              {"runner", !a.hosts.empty() ? "hosts"
+                         : a.processes    ? "processes"
+                                          : "simulator"},
+              {"from_seed", a.from_seed},
+              {"seeds", a.seeds},
+              {"interval_ms", a.interval_ms}};
+  for (const auto& v : variants)
+    record["variants"].push_back({{"variant", v.name}, {"set", v.variables}, {"scenario", v.document}});
+  return record;
+}
+
+void compare_variants(command_context& c, compare_arguments a) {
+  if (a.scenario.empty() && a.variants.empty()) return c.usage_error("expected the file of a scenario");
+  if (a.scenario.empty()) {
+    a.scenario = a.variants.front();
+    a.variants.erase(a.variants.begin());
+  }
+  for (const auto& values : a.vary)
+    if (values.find('=') == values.npos || values.starts_with('=') || values.ends_with('='))
+      return c.usage_error("--vary takes NAME=VALUE,VALUE…, such as n=3,5,9");
+  const auto variants = variants_of(a);
+  if (!variants) return c.fail("change the scenario", variants.error());
+  std::set<std::string> notes;
+  for (const auto& v : *variants) { // finds mistakes before the first run
+    const auto plan = plan_of_variant(a, v, a.from_seed);
+    if (!plan) return c.fail("change the scenario", plan.error());
+    notes.insert(plan->notes.begin(), plan->notes.end());
+  }
+  for (const auto& note : notes) c.err << "Note: " << note << '\n';
+  std::error_code failed;
+  fs::create_directories(a.out, failed);
+  if (failed) return c.fail("write the results", io_failure(a.out, failed.value()));
+
+  const auto record = record_of(a, *variants);
+  comparison all{a.scenario, field(record, "runner") + "; Hanse " HANSE_VERSION, a.interval_ms};
+  for (const auto& v : *variants) all.variants.push_back({v.name});
+  interrupt_watch interrupts;
+  for (auto seed = a.from_seed; seed - a.from_seed < a.seeds; ++seed) // so a slow minute hits all variants alike
+    for (std::size_t i = 0; i < variants->size(); ++i) {
+      const auto plan = plan_of_variant(a, (*variants)[i], seed);
+      if (!plan) return c.fail("change the scenario", plan.error());
+      auto run = plan->nodes.empty() ? measure_protocols(*plan, interrupts.abort)
+                                     : measure_steps(c, a, *plan, interrupts.abort);
+      if (!run) return;
+      if (interrupts.abort.is_set()) return c.fail("finish the comparison", {errc::cancelled, "it was interrupted"});
+      if (!run->problem.empty()) c.exit_code = exit_failed;
+      if (!run->problem.empty() || !plan->nodes.empty())
+        c.err << all.variants[i].name << ", seed " << seed << ": "
+              << (run->problem.empty() ? "ok" : printable(run->problem)) << '\n'
+              << std::flush;
+      run->seed = seed;
+      all.variants[i].runs.push_back(*std::move(run));
+    }
+
+  auto files = all.files();
+  files["compare-record.json"] = to_line(record, 2) + '\n';
   std::vector<std::string> names;
-  for (const std::string name : shown) {
-    std::vector<std::vector<double>> values;
-    for (auto& r : results) {
-      r[name].resize(a.seeds);
-      values.push_back(r[name]);
-    }
-    if (std::ranges::all_of(values,
-                            [](const auto& v) { return std::ranges::all_of(v, [](double x) { return x == 0; }); }))
-      continue;
-    std::vector<std::string> row{name};
-    nlohmann::json about{{"figure", name}, {"variants", nlohmann::json::array()}};
-    const auto first = estimate_of(values[0]);
+  for (const auto& [name, text] : files) {
     names.push_back(name);
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      const auto e = estimate_of(values[i]);
-      row.push_back(text_of(e));
-      about["variants"].push_back({{"variant", a.variants[i]}, {"mean", e.mean}, {"half_width", e.half}});
-      if (first.mean == 0) continue;
-      const auto x = e.mean / first.mean, half = e.half / std::abs(first.mean);
-      const auto y = static_cast<double>(names.size()) + 0.15 * static_cast<double>(i);
-      bars.push_back({a.variants[i], {{std::max(x - half, 0.0), y}, {x, y}, {x, y - 0.1}, {x, y}, {x + half, y}}});
-    }
-    for (std::size_t i = 1; i < values.size(); ++i) { // compares seed by seed, as both had the same network and faults
-      auto differences = values[i];
-      for (std::size_t seed = 0; seed < differences.size(); ++seed) differences[seed] -= values[0][seed];
-      const auto e = estimate_of(differences);
-      row.push_back(text_of(e) + (std::abs(e.mean) > e.half && a.seeds > 1 ? " *" : "  "));
-    }
-    table.add(std::move(row));
-    rows.push_back(std::move(about));
-  }
-  c.print({{"scenario", a.scenario}, {"from_seed", a.from_seed}, {"seeds", a.seeds}, {"figures", rows}}, [&] {
-    table.print(c.out);
-    c.out << "± is the 95 % confidence interval; * marks a significant difference\n";
-  });
-  const auto plot = to_svg(a.scenario, "relative to " + a.variants[0], "", bars, names);
-  for (const auto& [ending, text] : {std::pair{".csv", csv}, std::pair{".svg", plot}})
-    if (auto written = replace_file(fs::path{a.out} / (std::string{"compare"} + ending), text); !written)
+    if (const auto written = replace_file(fs::path{a.out} / name, text); !written)
       return c.fail("write the results", written.error());
+  }
+  c.print({{"scenario", a.scenario}, {"from_seed", a.from_seed}, {"seeds", a.seeds}, {"figures", all.means()}}, [&] {
+    all.table().print(c.out);
+    c.out << "± is the 95 % confidence interval; * marks a significant difference\n"
+          << "Written to " << a.out << ": " << joined(names) << '\n';
+  });
 }
 
 } // namespace
@@ -193,16 +222,28 @@ void add_compare_command(CLI::App& sim, command_context& context) {
   auto* s = sim.add_subcommand("compare", "Run variants of a scenario under the same seeds, and say what differs");
   auto a = std::make_shared<compare_arguments>();
   s->add_option("VARIANT", a->variants,
-                "A dissemination protocol, KEY=VALUE[,KEY=VALUE…] of the scenario, or a JSON file to merge into it")
-      ->required()
-      ->expected(2, 8);
-  s->add_option("--scenario", a->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
-  s->add_option("--seeds", a->seeds, "How many seeds to run")->check(CLI::Range(1U, 100'000U))->capture_default_str();
+                "The scenario, unless --scenario names it. Then variants: a dissemination protocol, "
+                "KEY=VALUE[,KEY=VALUE…] of the scenario, or a JSON file to merge into it")
+      ->expected(1, 9);
+  s->add_option("--scenario", a->scenario, "The scenario; docs/reference/scenarios.md describes it");
+  s->add_option("--vary", a->vary, "NAME=VALUE,VALUE…: a variant for each value of a variable or key of the scenario")
+      ->allow_extra_args(false);
+  s->add_option("--set", a->set, "NAME=VALUE: set a variable of the scenario in all variants")->allow_extra_args(false);
+  s->add_option("--repeat,--seeds", a->seeds, "How many seeds to run")
+      ->check(CLI::Range(1U, 100'000U))
+      ->capture_default_str();
   s->add_option("--from-seed", a->from_seed, "The first seed")->capture_default_str();
-  s->add_option("--out", a->out, "The directory for compare.csv and compare.svg")->capture_default_str();
-  s->footer("Exit status 1 if an invariant does not hold.\n\n"
-            "Example:\n  hanse sim compare full-mesh/1 plumtree/1 --scenario topic_faults.json --seeds 20");
-  s->callback([&context, a] { compare(context, *a); });
+  s->add_flag("--processes", a->processes, "Run real processes on this machine, as `hanse cluster run` does");
+  s->add_option("--hosts", a->hosts, "Run real processes on the machines in this file, or in this job with \"slurm\"")
+      ->type_name("FILE");
+  s->add_option("--interval-ms", a->interval_ms, "The time between two values of a series")
+      ->check(CLI::Range(10U, 3'600'000U))
+      ->capture_default_str();
+  s->add_option("--out", a->out, "The directory for the tables and plots")->capture_default_str();
+  s->footer("Exit status 1 if a run fails.\n\n"
+            "Example:\n  hanse sim compare raft.json --vary n=3,5,9 --repeat 5\n"
+            "  hanse sim compare full-mesh/1 plumtree/1 --scenario topic_faults.json --seeds 20");
+  s->callback([&context, a] { compare_variants(context, *a); });
 }
 
 } // namespace hanse::app

@@ -8,13 +8,37 @@
 namespace hanse::app {
 
 struct plot_line {
-  std::string name; ///< lines with the same name have the same colour
-  std::vector<std::pair<double, double>> points;
+  std::string name;                              ///< lines with the same name have the same colour
+  std::vector<std::pair<double, double>> points; ///< a value that is not a number leaves a gap
+  std::vector<double> margins = {};              ///< of each point, half the height of its confidence interval
 };
 
-/// Draws lines over one pair of axes, which begin at 0. If there are `rows`, these names stand at 1, 2, … of the y
-/// axis, from the top.
+/// One pair of axes, which begin at 0.
+struct plot_panel {
+  std::string y_name;
+  std::vector<plot_line> lines;
+};
+
+/// A stretch of the x axis that is shaded in all panels.
+struct plot_span {
+  std::string name; ///< spans with the same name have the same colour
+  double from = 0, to = 0;
+};
+
+struct plot {
+  std::string title, x_name;
+  std::vector<plot_panel> panels;
+  std::vector<std::string> categories = {}; ///< if any, they stand at 1, 2, … of the x axis, and points are not joined
+  std::vector<plot_span> spans = {};
+  double span_opacity = 0.25;
+  std::string caption = {}; ///< may have several lines
+};
+
+/// Draws the panels one below the other, or three in a row if they have categories.
+std::string to_svg(const plot& p);
+
+/// Draws lines over one pair of axes.
 std::string to_svg(const std::string& title, const std::string& x_name, const std::string& y_name,
-                   const std::vector<plot_line>& lines, const std::vector<std::string>& rows = {});
+                   const std::vector<plot_line>& lines);
 
 } // namespace hanse::app

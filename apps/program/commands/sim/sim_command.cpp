@@ -100,7 +100,6 @@ void print_failure(std::ostream& out, const scenario_file& file, const sim::shru
 
 struct run_arguments : cluster_arguments {
   std::uint32_t nodes = 0;
-  std::string trace;
   std::string failures = ".";
 };
 
@@ -159,8 +158,9 @@ void run_command(command_context& c, const run_arguments& a) {
   auto file = read_scenario(c, a, scenario_runner::simulator);
   if (!file) return;
   if (!file->nodes.empty()) {
-    if (a.nodes != 0 || !a.trace.empty())
-      return c.usage_error("--nodes and --trace need a scenario without steps or engines");
+    if (a.nodes != 0) return c.usage_error("--nodes needs a scenario without steps or engines");
+    if (!a.trace.empty() && !a.trace.ends_with(".html"))
+      return c.usage_error("the trace of a scenario with steps or engines is a page; write --trace FILE.html");
     return run_cluster(c, a, *file, scenario_runner::simulator);
   }
   if (a.nodes != 0) {
@@ -256,7 +256,9 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   r->add_option("--set", run->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
   r->add_option("--logs", run->logs, "With steps: collect the nodes' logs in this directory")->type_name("DIR");
   r->add_option("--report", run->report, "Write a JSON report to this file");
-  r->add_option("--trace", run->trace, "Write a trace: FILE.json for Perfetto or Chrome, any other name as text");
+  r->add_option(
+      "--trace", run->trace,
+      "Write a trace: with steps or engines FILE.html; else FILE.json for Perfetto or Chrome, any other name as text");
   r->add_option("--failures", run->failures, "Directory for sim-failure-SEED.json")->capture_default_str();
   r->footer("Exit status 1 if an invariant does not hold. The shortest schedule that shows it is written to a file.\n\n"
             "Example:\n  hanse sim run unicast_faults.json --seed 7");

@@ -1,0 +1,20 @@
+// Engines of a scenario that are programs beside their node: in "engines", those with a "command" in place of a "type".
+#pragma once
+
+#include "hanse/program/control/object_reader.hpp"
+
+namespace hanse::app {
+
+struct engine_program {
+  std::string name;
+  std::vector<std::string> command;
+  std::string maelstrom; ///< the workload, if the program speaks Maelstrom's protocol; empty: it uses the client socket
+};
+
+/// Adds a problem for each mistake in the programs among the "engines" of `in`. A simulation refuses all of them.
+void check_programs(object_reader& in, bool is_simulated);
+
+/// Removes the programs from the engines of a node's configuration, and returns them.
+std::vector<engine_program> take_programs(nlohmann::json& config);
+
+} // namespace hanse::app

@@ -1,0 +1,82 @@
+#!/usr/bin/env python3
+"""`hanse sim compare` turns a scenario with steps into tables and plots. Usage: figures.py HANSE"""
+import csv
+import json
+import shlex
+import statistics
+from pathlib import Path
+from xml.etree import ElementTree
+
+from scenario_kit import ECHO, HANSE, Case, main, snippets
+
+
+def rows(name):
+    with open(name, newline="", encoding="utf-8") as file:
+        return list(csv.DictReader(file))
+
+
+def small(**more):
+    return json.dumps({"set": {"rate": 5}, "nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": [
+        {"do": "add"}, {"do": "load", "from": ["a"], "to": "b/e", "protocol": "echo/1.0", "body": ["x"],
+                        "per_second": "${rate}", "seconds": 1, **more}]})
+
+
+class Figures(Case):
+    def test_the_guide_leads_to_tables_and_plots(self):
+        Path("servers.json").write_text(snippets("experiments", "json")[0])
+        words = shlex.split(snippets("experiments", "sh")[0].replace("n=3,5,9 --repeat 5", "n=2,3 --repeat 2"))
+        means = json.loads(self.call("sh", "-c", '"$@" 2>/dev/null', "sh", HANSE, "--json", *words[1:]))["figures"]
+        runs = rows("results/compare-runs.csv")
+        self.assertEqual([(run["variant"], run["seed"], run["ok"]) for run in runs],
+                         [(f"n={n}", seed, "1") for n in "23" for seed in "12"])
+
+        alone = self.run_scenario("sim", json.loads(Path("servers.json").read_text()), "--set", "n=3", "--seed", "2")
+        (figures,) = [step["figures"] for step in alone["steps"] if step["do"] == "load"]
+        self.assertEqual([float(runs[3][name]) for name in ("calls", "failures", "p50_ms", "faults:crash")],
+                         [figures["calls"], figures["failed"], figures["p50_us"] / 1000, 1])
+
+        values = [float(run["bytes"]) for run in runs[:2]]
+        (first,) = [figure["variants"][0] for figure in means if figure["figure"] == "bytes"]
+        self.assertAlmostEqual(first["mean"], statistics.mean(values))
+        self.assertAlmostEqual(first["half_width"], 12.71 * statistics.stdev(values) / 2 ** 0.5)
+
+        series = [row for row in rows("results/compare-series.csv") if (row["variant"], row["seed"]) == ("n=2", "1")]
+        failing = [float(row["time_s"]) for row in series if float(row["failures_per_second"]) > 0]
+        self.assertTrue(failing and min(failing) >= 1, failing)
+        self.assertGreaterEqual(float(series[0]["messages_per_second"]), 2 * float(series[0]["calls_per_second"]))
+        self.assertEqual({(f["fault"], f["from_s"]) for f in rows("results/compare-faults.csv")}, {("crash", "1")})
+
+        texts = {text.text for text in ElementTree.parse("results/compare-series.svg").iterfind(".//{*}text")}
+        self.assertLessEqual({"calls_per_second", "p99_ms", "bytes_per_second", "crash", "n=2", "n=3"}, texts)
+        self.assertNotIn("nan", Path("results/compare-series.svg").read_text() + Path("results/compare.svg").read_text())
+        record = json.loads(Path("results/compare-record.json").read_text())
+        self.assertIn(record["version"], self.call(HANSE, "--version"))
+        self.assertEqual(record["variants"][1], {"variant": "n=3", "set": {"n": "3"},
+                                                 "scenario": json.loads(Path("servers.json").read_text())})
+
+    def test_the_guide_leads_to_a_picture(self):
+        Path("servers.json").write_text(snippets("experiments", "json")[0])
+        self.call(HANSE, *shlex.split(snippets("experiments", "sh")[1])[1:])
+        self.assertIn('"title":"servers, seed 2"', Path("trace.html").read_text())
+
+    def test_processes_are_compared_in_all_combinations(self):
+        Path("s.json").write_text(small())
+        self.call(HANSE, "sim", "compare", "s.json", "--processes", "--vary", "rate=2,4", "--vary", "steps.1.at_once=1",
+                  "--repeat", "1")
+        self.assertEqual([(run["variant"], run["calls"]) for run in rows("compare-runs.csv")],
+                         [("rate=2 steps.1.at_once=1", "2"), ("rate=4 steps.1.at_once=1", "4")])
+
+    def test_a_failed_run_is_named_and_the_others_go_on(self):
+        Path("s.json").write_text(small())
+        said = self.call(HANSE, "sim", "compare", "s.json", "--vary", 'steps.1.expect=["y"],["x"]', "--repeat", "1", status=1)
+        self.assertIn("seed 1: load: bad_value: 5 of 5 calls failed", said)
+        self.assertEqual([(run["ok"], run["p50_ms"] != "") for run in rows("compare-runs.csv")], [("0", False), ("1", True)])
+
+    def test_mistakes_are_found_before_the_first_run(self):
+        Path("s.json").write_text(small())
+        self.assertIn("rat: unknown key", self.call(HANSE, "sim", "compare", "s.json", "--vary", "rat=1,2", status=1))
+        self.assertNotIn("seed 1", self.call(HANSE, "sim", "compare", "s.json", "--vary", "rate=1,0", status=1))
+        self.assertIn("--vary takes", self.call(HANSE, "sim", "compare", "s.json", "--vary", "rate", status=2))
+
+
+main()

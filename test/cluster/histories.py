@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Steps keep a history of their calls, and `check_history` judges it. Usage: histories.py HANSE"""
+import json
+import re
+import shutil
+from collections import Counter
+from pathlib import Path
+
+from scenario_kit import ECHO, HANSE, Case, main
+
+COUNTER = [{"name": "c", "type": "counter"}]
+NODES = [{"name": "client", "count": 2}, {"name": "server", "engines": COUNTER}]
+CHECK = {"do": "check_history", "protocol": "counter/1.0", "model": "counter", "rename": {"count": "add"}}
+
+
+def load(**more):
+    return {"do": "load", "from": ["client"], "to": "server/c", "protocol": "counter/1.0", "per_second": 10, "seconds": 2,
+            "bodies": [["count", 0], ["count", "${random:4}"]], "failed_max": 1000, "call_timeout_ms": 300,
+            "history": "calls.jsonl", **more}
+
+
+def history():
+    return [json.loads(line) for line in Path("calls.jsonl").read_text().splitlines()]
+
+
+def under(fault, node, *steps):
+    return {"nodes": NODES, "faults": [{"do": fault, "from": node, "at_ms": [450], "length_ms": 700}], "steps": steps}
+
+
+class Histories(Case):
+    def test_calls_that_a_pause_delays_are_of_unknown_outcome_and_linearizable(self):
+        report = self.run_scenario("sim", under("pause", "server", load(), {**CHECK, "jepsen": "h.edn"}))
+        outcomes = Counter(call["outcome"] for call in history())
+        self.assertEqual(set(outcomes), {"ok", "unknown"})
+        self.assertEqual(report["checked"], {"calls": outcomes["ok"], "operations": outcomes["ok"]})
+        self.assertEqual(Path("h.edn").read_text().count(":type :info"), outcomes["unknown"])
+        for file in ("h.edn", "calls.jsonl"):
+            self.assertIn(f"linearizable: 40 calls ({outcomes['ok']} answered",
+                          self.call(HANSE, "sim", "check", file, "--model", "counter", "--rename", "count=add"))
+
+    def test_a_counter_that_forgets_in_a_crash_is_found(self):
+        self.refused("not linearizable: no order explains", under("crash", "server", load(seconds=4), CHECK))
+
+    def test_a_call_of_a_node_that_is_down_has_failed(self):
+        self.run_scenario("sim", under("crash", "client", load(), CHECK))
+        failed = [call for call in history() if call["outcome"] == "failed"]
+        self.assertGreaterEqual(len(failed), 6)
+        self.assertEqual(len({call["from"] for call in failed}), 1)
+
+    def test_errors_can_be_declared_to_have_no_effect(self):
+        self.run_scenario("sim", under("pause", "server", load(no_effect=["timed_out", "expired"])))
+        self.assertEqual({call["outcome"] for call in history()}, {"ok", "failed"})
+
+    def test_single_calls_and_calls_under_way_belong_to_the_history(self):
+        first = {"do": "call", "from": "client", "to": "server/c", "protocol": "counter/1.0", "body": ["count", 100]}
+        self.run_scenario("sim", {"nodes": NODES, "links": [{"latency_ms": [1, 60]}], "steps": [
+            {"do": "add"}, first, {"do": "background", "name": "b", "steps": [load(per_second=30, seconds=1)]},
+            {"do": "wait", "duration_ms": 500}, CHECK]})
+
+    def test_a_check_without_calls_fails(self):
+        self.refused("no earlier step calls with this protocol", {"nodes": NODES, "steps": [CHECK]})
+        self.refused("nothing to check", {"nodes": NODES, "steps": [{"do": "add"}, {"do": "pause", "node": "server"},
+                                                                    load(seconds=1, to="client/c"), CHECK]})
+
+    def test_a_load_chooses_receivers_and_values_by_the_seed(self):
+        def calls(to, seed):
+            Path("calls.jsonl").unlink(missing_ok=True)
+            self.run_scenario("sim", {"nodes": [{"name": "client", "count": 2, "engines": COUNTER}],
+                                      "steps": [{"do": "add"}, load(to=to, failed_max=0)]}, "--seed", seed)
+            return [(call["from"], call["to"], call["body"][1]) for call in history()]
+        first = calls("client/c", "1")
+        self.assertEqual(len({call[:2] for call in first}), 4)
+        self.assertEqual({call[2] for call in first}, {0, 1, 2, 3})
+        self.assertEqual(first, calls("client/c", "1"))
+        self.assertNotEqual(first, calls("client/c", "2"))
+        self.assertEqual({call[:2] for call in calls("./c", "1")}, {("client1", "client1/c"), ("client2", "client2/c")})
+        self.refused("the count of possible values", {"nodes": NODES, "steps": [load(bodies=[["${random:0}"]])]})
+
+
+class Pictures(Case):
+    def trace(self):
+        hostile = {"do": "call", "from": "client1", "to": "server/e", "protocol": "echo/1.0", "body": ["</script><b>"]}
+        scenario = under("crash", "server", hostile, load(seconds=4), CHECK)
+        scenario["nodes"] = [NODES[0], {"name": "server", "engines": COUNTER + ECHO}]
+        untraced = self.run_scenario("sim", scenario, status=1)
+        self.assertIn("--trace trace.html", untraced["said"])
+        self.assertEqual(self.run_scenario("sim", scenario, "--trace", "t.html", status=1)["steps"], untraced["steps"])
+        return json.loads(re.search('type="application/json">(.*?)</script>', Path("t.html").read_text())[1])
+
+    def test_the_trace_ends_at_the_answer_that_no_order_explains(self):
+        trace = self.trace()
+        moments = trace["moments"]
+        self.assertEqual((moments[-1]["what"], moments[-1]["text"]), ("violation", trace["problem"]))
+        self.assertIn(f"answered at {moments[-1]['at_us']})", trace["problem"])
+        self.assertLessEqual({"sent", "received", "commit", "call", "answer", "fault", "recovery"}, {m["what"] for m in moments})
+        (sent, _) = [m for m in moments if m["what"] == "sent" and "</script><b>" in m["text"]]
+        self.assertEqual([m["node"] for m in moments if m["what"] == "received" and m["key"] == sent["key"]], ["server"])
+
+    def test_a_browser_draws_it(self):
+        if not shutil.which("chromium"):
+            self.skipTest("chromium is not installed")
+        self.trace()
+        said = self.call("chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--user-data-dir=profile",
+                         "--no-first-run", "--disable-background-networking", "--disable-component-update",
+                         "--disable-sync", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND",
+                         "--enable-logging=stderr", "--dump-dom", (self.work / "t.html").as_uri())
+        self.assertNotIn("CONSOLE", said)
+        for part in (">server</text>", '<line class="arrow"', '<text class="violation"', '<text class="sent"'):
+            self.assertIn(part, said)
+
+
+main()

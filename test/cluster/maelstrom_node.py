@@ -1,0 +1,53 @@
+"""A program for Maelstrom's three workloads, for programs.py. n1 has the map, and the others forward requests to it under the
+client's name. The argument names a bug to plant. Not a test."""
+import json
+import sys
+from datetime import datetime, timezone
+
+bug = sys.argv[1] if len(sys.argv) > 1 else ""
+me, neighbours, values, seen = "", [], {}, []
+
+
+def send(to, body, source=None):
+    print(json.dumps({"src": source or me, "dest": to, "body": body}), flush=True)
+
+
+def use_map(body):
+    key = body["key"]
+    if body["type"] != "write" and key not in values:
+        return {"type": "error", "code": 20}
+    if body["type"] == "read":
+        return {"value": values[key]}
+    if body["type"] == "cas" and values[key] != body["from"]:
+        return {"type": "error", "code": 22}
+    values[key] = body.get("value", body.get("to"))
+    return {}
+
+
+for line in sys.stdin:
+    message = json.loads(line)
+    body, reply = message["body"], {}
+    if body["type"] == "init":
+        me = body["node_id"]
+    elif body["type"] == "topology":
+        neighbours = body["topology"][me]
+    elif bug == "service":
+        send("seq-kv", {"type": "read", "key": 1})
+    elif body["type"] == "echo":
+        now = datetime.now(timezone.utc).isoformat()
+        sys.stderr.write(f"time={now} event=engine_event name={body['echo'].split()[0]}\n")
+        reply = {"echo": body["echo"].upper() if bug == "shout" else body["echo"]}
+    elif body["type"] == "broadcast":
+        if body["message"] not in seen:
+            seen.append(body["message"])
+            for neighbour in neighbours if bug != "mute" else []:
+                send(neighbour, {"type": "broadcast", "message": body["message"]})
+    elif "key" not in body:
+        reply = {"messages": seen}
+    elif me == "n1" or bug == "split":
+        reply = use_map(body)
+    else:
+        send("n1", body, message["src"])
+        continue
+    if "msg_id" in body:
+        send(message["src"], {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], **reply})
