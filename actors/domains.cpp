@@ -27,6 +27,7 @@ std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) 
 expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_options options) {
   const auto core = n.core();
   internal::parts_of(*core)->note_domains();
+  options.machine.follows_overlays = follows_overlays(core->advert.value);
   auto machine = std::make_shared<domain_node>(*core->key, core->services->random(), std::move(options.protocols),
                                                options.machine);
   const auto complain = [&](std::string_view event, const error& why) {
@@ -42,6 +43,7 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
       n.system().spawn<domain_actor::stateful_impl<domain_shell>>(core, std::move(machine)));
   const auto service = caf::actor_cast<service_actor>(actor);
   for (const auto& p : domain_node_protocols()) HANSE_CHECK(n.register_service(p.name, service));
+  HANSE_CHECK(n.register_service(overlay_protocol().name, service));
   return std::unique_ptr<node_domains>{new node_domains{core, std::move(actor)}};
 }
 

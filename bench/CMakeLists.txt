@@ -37,6 +37,13 @@ foreach(program blocks content durable topics)
   target_link_libraries(${program} PRIVATE hanse::actors hanse_build_options)
 endforeach()
 
+find_path(HANSE_ASIO_DIR asio/io_context.hpp) # optional, and only built on request: the poller beside Asio's
+if(HANSE_ASIO_DIR)
+  add_executable(socket_waits EXCLUDE_FROM_ALL socket_waits.cpp)
+  target_include_directories(socket_waits SYSTEM PRIVATE ${HANSE_ASIO_DIR})
+  target_link_libraries(socket_waits PRIVATE hanse::actors hanse_build_options)
+endif()
+
 # With another preset than release, benchmarks are only built to see that they compile.
 hanse_compile_quickly(end_to_end lattice dissemination primitives simulation blocks topics content durable)
 

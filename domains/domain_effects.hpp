@@ -4,6 +4,7 @@
 #include "hanse/domains/config/permissions.hpp"
 #include "hanse/domains/join/join_requester.hpp"
 #include "hanse/domains/membership/domain_lattice.hpp"
+#include "hanse/protocols/dissemination/rings.hpp"
 #include "hanse/protocols/routing/routing.hpp"
 
 namespace hanse {
@@ -15,9 +16,10 @@ inline constexpr std::array<std::string_view, 3> domain_tables{"domain", domain_
 
 /// The protocol that carries a body.
 enum class domain_channel : std::uint8_t {
-  join,   ///< hanse.join
-  advert, ///< hanse.domain-advert
-  domain, ///< hanse.domain
+  join,    ///< hanse.join
+  advert,  ///< hanse.domain-advert
+  domain,  ///< hanse.domain
+  overlay, ///< hanse.overlay
 };
 
 /// What this node is in a domain. The numbers are stored.
@@ -110,8 +112,9 @@ struct domain_report : membership_status {
 struct domain_member {
   member_view view;
   bool has_forked = false;             ///< its key is in use on two nodes
-  bool online = false;                 ///< this node, or a node that it has a link to
+  bool online = false;                 ///< this node, a node that it has a link to, or one that the overlay reaches
   std::optional<time_ms> last_seen_ms; ///< when this node last had a link to it
+  std::optional<overlay_member> overlay = {}; ///< none: this node talks to it directly, as in a small domain
 };
 
 } // namespace hanse

@@ -1,6 +1,7 @@
 #include "hanse/domains/domain_message.hpp"
 
 #include "hanse/domains/config/domain_advert_store.hpp"
+#include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -34,13 +35,15 @@ const protocol_id& protocol_of_channel(domain_channel which) {
     return join_protocol();
   case domain_channel::advert:
     return domain_advert_protocol();
+  case domain_channel::overlay:
+    return overlay_protocol();
   default:
     return domain_protocol();
   }
 }
 
 std::optional<domain_channel> channel_of(const protocol_id& protocol) {
-  for (const auto c : {domain_channel::join, domain_channel::advert, domain_channel::domain})
+  for (const auto c : {domain_channel::join, domain_channel::advert, domain_channel::domain, domain_channel::overlay})
     if (protocol_of_channel(c).name == protocol.name && protocol_of_channel(c).major == protocol.major) return c;
   return std::nullopt;
 }

@@ -1,5 +1,5 @@
 // domain_node: entering and leaving domains, operator commands, restarts. Input from other nodes is handled in
-// domain_node_receive.cpp; reports and searches are in domain_node_report.cpp.
+// domain_node_receive.cpp; reports and searches are in domain_node_report.cpp, overlays in domain_node_overlay.cpp.
 #include "hanse/domains/domain_node.hpp"
 
 #include "hanse/domains/config/domain_advert_0_1.hpp"
@@ -62,6 +62,12 @@ domain_node::entry* domain_node::find_active(const identity& domain) const {
   return e && e->is_active() ? e : nullptr;
 }
 
+expected<domain_node::entry*> domain_node::find_writable(const identity& domain) const {
+  if (is_entering(domain)) return error{errc::in_doubt, "this node is still joining that domain; try again"};
+  if (auto* e = find_active(domain)) return e;
+  return error{errc::not_found, "this node is not in that domain"};
+}
+
 expected<domain_node::entry*> domain_node::make_entry(const identity& domain) {
   if (auto* known = find_entry(domain)) return known;
   if (entries_.size() >= config_.domains_max) return errc::table_full;
@@ -121,6 +127,7 @@ void domain_node::keep_role(const entry& e, domain_effects& out) const {
 void domain_node::set_role(entry& e, domain_role role, error why, domain_effects& out) {
   e.role = role;
   e.why = why;
+  if (!e.is_active()) end_overlay(e);
   keep_role(e, out);
   out.push_back(domain_role_changed{e.domain, role, std::move(why)});
   view(e, out);
@@ -173,6 +180,7 @@ void domain_node::activate(entry& e, time_ms now, domain_effects& out) {
   e.announces_at = now + random_.below(4 * config_.announce_min_ms);
   serve(e);
   configure(e, now, out);
+  update_overlay(e, now, out);
   view(e, out);
 }
 
@@ -281,7 +289,7 @@ void domain_node::heard(entry& e, time_ms now) const {
 /// wrote. Asking to be let in again changes nothing if they do know.
 void domain_node::end_silence(entry& e, time_ms now, domain_effects& out) {
   const auto& config = adverts_.find(e.domain)->value;
-  const auto is_near = [this](const introducer& i) { return links_.contains(i.node); };
+  const auto is_near = [&](const introducer& i) { return e.overlay || links_.contains(i.node); };
   if (!introduces(config, self_) && std::ranges::any_of(introducers_of(config), is_near))
     (void)ask_in(e, false, now, out);
   e.asks_again_ms = std::min(2 * e.asks_again_ms, ask_again_max_ms);
@@ -322,8 +330,7 @@ expected<unit> domain_node::publish(signed_domain_advert advert, time_ms now, do
 }
 
 expected<unit> domain_node::expel(const identity& domain, const identity& member, time_ms now, domain_effects& out) {
-  auto* e = find_active(domain);
-  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_TRY(auto* e, find_writable(domain));
   if (!e->membership->is_member(member)) return error{errc::not_found, "no member: " + to_string(member)};
   const auto written = e->membership->expel(member, now, taking<membership_effects>{*this, now, out, e});
   // Send the signed operation to the expelled node now instead of waiting for its next message.
@@ -333,8 +340,7 @@ expected<unit> domain_node::expel(const identity& domain, const identity& member
 
 expected<unit> domain_node::promote(const identity& domain, const identity& member, member_level level, time_ms now,
                                     domain_effects& out) {
-  auto* e = find_active(domain);
-  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_TRY(auto* e, find_writable(domain));
   bytes value;
   for (auto& m : e->membership->members())
     if (m.view.member == member) value = std::move(m.view.value);
@@ -345,8 +351,7 @@ expected<unit> domain_node::promote(const identity& domain, const identity& memb
 
 expected<unit> domain_node::put(const identity& domain, std::string key, bytes value, time_ms now,
                                 domain_effects& out) {
-  auto* e = find_active(domain);
-  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_TRY(auto* e, find_writable(domain));
   HANSE_CHECK(check_value_key(key));
   if (value.size() > map_value_max)
     return error{errc::too_long, "a value has at most 16 KiB; this one has " + std::to_string(value.size()) +
@@ -355,8 +360,7 @@ expected<unit> domain_node::put(const identity& domain, std::string key, bytes v
 }
 
 expected<unit> domain_node::erase(const identity& domain, const std::string& key, time_ms now, domain_effects& out) {
-  auto* e = find_active(domain);
-  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  HANSE_TRY(auto* e, find_writable(domain));
   HANSE_CHECK(check_value_key(key));
   if (!e->membership->value_of(key)) return ok();
   return e->membership->erase(key, now, taking<membership_effects>{*this, now, out, e});

@@ -13,6 +13,7 @@
 #include "hanse/domains/domain_message.hpp"
 #include "hanse/domains/join/join_introducer.hpp"
 #include "hanse/domains/join/join_requester.hpp"
+#include "hanse/domains/overlay/domain_overlay.hpp"
 #include "hanse/domains/search/domain_search.hpp"
 
 namespace hanse {
@@ -33,6 +34,8 @@ struct domain_node_config {
   std::uint32_t announce_min_ms = 5000;      ///< first pause between announcements of an own domain; doubles
   std::uint32_t announce_max_ms = 3'600'000; ///< upper limit of that pause
   std::uint32_t follow_ms = 60'000;          ///< pause between two searches for the successor of a domain
+  bool follows_overlays = false; ///< whether this node's advert lists overlay_protocol; node_domains sets it
+  overlay_config overlay = {};
 };
 
 /// A domain that this node should enter.
@@ -77,7 +80,8 @@ public:
   expected<unit> publish(signed_domain_advert advert, time_ms now, domain_effects& out);
 
   /// The next four write to the membership map. Errors: `not_found` (not in that domain, or no such member),
-  /// `permission_denied`, `in_doubt` (other members have not confirmed this node's newest block yet), `too_long`.
+  /// `permission_denied`, `in_doubt` (it is still joining, or others have not confirmed its newest block yet),
+  /// `too_long`.
   expected<unit> expel(const identity& domain, const identity& member, time_ms now, domain_effects& out);
   expected<unit> promote(const identity& domain, const identity& member, member_level level, time_ms now,
                          domain_effects& out);
@@ -100,6 +104,10 @@ public:
 
   /// Replaces the pre-shared keys. Errors: `not_found`.
   expected<unit> set_keys(const identity& domain, psk_list keys);
+
+  /// Sets the topics that this node takes part in (`topics::take_rosters`), for the members that the domain's overlay
+  /// reaches. Errors: `not_found`, `too_long`.
+  expected<unit> set_roster(const identity& domain, bytes roster);
 
   /// Asks other nodes for the advert of a domain. The result is a `domain_found`; it comes at once if an advert is
   /// known. Errors: `table_full`.
@@ -130,6 +138,8 @@ public:
   std::vector<domain_member> members(const identity& domain) const;
   const signed_domain_advert* advert(const identity& domain) const noexcept { return adverts_.find(domain); }
   const membership_protocol* membership(const identity& domain) const noexcept; ///< null if this node is not in it
+  /// Whether this node is on its way into the domain: it waits for an introducer, or for the block that admits it.
+  bool is_entering(const identity& domain) const;
   std::string key_file(const identity& domain) const;
   psk_list keys(const identity& domain) const;
   expected<eris_key> convergence(const identity& domain) const; ///< Errors: `not_found` (not in that domain)
@@ -148,6 +158,7 @@ private:
   void add_status(domain_report& r) const;
   entry* find_entry(const identity& domain) const;
   entry* find_active(const identity& domain) const;
+  expected<entry*> find_writable(const identity& domain) const;
   expected<entry*> make_entry(const identity& domain);
   expected<std::unique_ptr<membership_protocol>> make_membership(const identity& domain, const protocol_stack& stack,
                                                                  bool is_new);
@@ -165,6 +176,12 @@ private:
   void lose_membership(entry& e, time_ms now, domain_effects& out);
   void heard(entry& e, time_ms now) const;
   void end_silence(entry& e, time_ms now, domain_effects& out);
+
+  void update_overlay(entry& e, time_ms now, domain_effects& out);
+  static void end_overlay(entry& e);
+  static bool flush_overlay(entry& e, time_ms now, domain_effects& out);
+  expected<unit> receive_overlay(const identity& from, byte_view body, time_ms now);
+  void note_advert_in_overlays(const identity& node, byte_view advert);
 
   void take(entry& e, membership_effects effects, time_ms now, domain_effects& out);
   void take(domain_store_effects effects, time_ms now, domain_effects& out);

@@ -28,6 +28,7 @@ domain_message wrapped(const identity& domain, peer_message&& m) {
 
 expected<unit> domain_node::receive(const identity& from, domain_channel which, const join_channel& channel,
                                     byte_view body, time_ms now, domain_effects& out) {
+  if (which == domain_channel::overlay) return receive_overlay(from, body, now);
   if (which == domain_channel::advert && domain_search::takes(body))
     return search_.receive(from, body, now, taking<search_effects>{*this, now, out});
   if (which == domain_channel::advert) {
@@ -53,8 +54,10 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
 void domain_node::link_up(const identity& node, time_ms now, domain_effects& out) {
   links_.insert(node);
   if (seen_.size() < config_.seen_max || seen_.contains(node)) seen_[node] = now;
-  for (auto& [domain, e] : entries_)
+  for (auto& [domain, e] : entries_) {
+    if (e->overlay) e->overlay->link_up(node, now);
     if (e->is_active()) e->membership->peer_up(node, now, taking<membership_effects>{*this, now, out, e.get()});
+  }
   search_.add(node, {}, now);
 }
 
@@ -62,11 +65,14 @@ void domain_node::link_down(const identity& node, time_ms now) {
   links_.erase(node);
   node_adverts_.erase(node);
   if (seen_.contains(node)) seen_[node] = now;
+  for (auto& [domain, e] : entries_)
+    if (e->overlay) e->overlay->link_down(node, now);
 }
 
 void domain_node::node_advert(const identity& node, bytes advert) {
   if (!links_.contains(node)) return;
   search_.add(node, advert, seen_[node]);
+  if (node_adverts_[node] != advert) note_advert_in_overlays(node, advert);
   node_adverts_[node] = std::move(advert);
 }
 
@@ -110,6 +116,7 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
   }
   if (is_other_view) {
     serve(e);
+    update_overlay(e, now, out);
     view(e, out);
     if (e.role == domain_role::member && e.membership->was_member(self_) && !e.membership->is_member(self_))
       lose_membership(e, now, out);
@@ -182,6 +189,7 @@ void domain_node::new_advert(const identity& domain, time_ms now, domain_effects
   e->announces_ms = 0;
   serve(*e);
   configure(*e, now, out);
+  update_overlay(*e, now, out);
   view(*e, out);
 }
 
@@ -329,6 +337,7 @@ void domain_node::tick(time_ms now, domain_effects& out) {
       if (auto asked = ask_in(*e, false, now, out); !asked) set_role(*e, domain_role::outside, asked.error(), out);
     }
     if (!e->is_active()) continue;
+    if (flush_overlay(*e, now, out)) view(*e, out);
     e->membership->tick(now, taking<membership_effects>{*this, now, out, e.get()});
     if (e->role == domain_role::leaving && now >= e->leaves_at) depart(*e, {}, out);
     if (e->role == domain_role::member && now >= e->asks_again_at) end_silence(*e, now, out);
@@ -354,6 +363,7 @@ std::optional<time_ms> domain_node::next_timer() const {
     if (e->role == domain_role::joining && e->asks_again_at != 0) sooner(e->asks_again_at);
     if (!e->is_active()) continue;
     sooner(e->membership->next_timer());
+    if (e->overlay) sooner(e->overlay->next_timer());
     if (e->role == domain_role::leaving) sooner(e->leaves_at);
     if (e->role == domain_role::member) sooner(e->asks_again_at);
     if (announces(*e)) sooner(e->announces_at);

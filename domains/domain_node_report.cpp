@@ -20,6 +20,9 @@ void domain_node::view(const entry& e, domain_effects& out) const {
     for (const auto& i : introducers_of(a->value)) m.introducers.push_back(i.node);
   if (e.role == domain_role::member && e.membership && e.membership->is_member(self_)) {
     m.members = e.membership->member_ids();
+    if (e.overlay) m.distant = e.overlay->distant();
+    std::ranges::copy_if(m.distant, std::back_inserter(m.distant_online),
+                         [&](const identity& node) { return e.overlay->is_online(node); });
   } else if (e.role == domain_role::member && e.membership && e.membership->member_count() == 0) {
     // A node that has just joined may have to fetch an archive from the domain before it knows the members. Until then
     // it uses the introducers, which the owner has signed.
@@ -94,6 +97,13 @@ void domain_node::announce(entry& e, time_ms now, domain_effects& out) {
 const membership_protocol* domain_node::membership(const identity& domain) const noexcept {
   const auto* e = find_entry(domain);
   return e ? e->membership.get() : nullptr;
+}
+
+bool domain_node::is_entering(const identity& domain) const {
+  const auto* e = find_entry(domain);
+  if (!e) return false;
+  if (e->role == domain_role::member) return e->started && !e->membership->is_member(self_);
+  return e->role == domain_role::joining;
 }
 
 std::string domain_node::key_file(const identity& domain) const {
@@ -176,6 +186,10 @@ std::vector<domain_member> domain_node::members(const identity& domain) const {
   for (auto& m : e->membership->members()) {
     domain_member d{std::move(m.view), m.has_forked, false, {}};
     d.online = d.view.member == self_ || links_.contains(d.view.member);
+    if (e->overlay) {
+      d.online = e->overlay->is_online(d.view.member);
+      d.overlay = e->overlay->find(d.view.member);
+    }
     if (const auto seen = seen_.find(d.view.member); seen != seen_.end()) d.last_seen_ms = seen->second;
     out.push_back(std::move(d));
   }

@@ -14,6 +14,7 @@ inline topic_domain topic_view(const domain_report& report, const std::vector<do
   for (const auto& m : members) {
     d.members.push_back(m.view.member);
     levels->insert_or_assign(m.view.member, m.view.level);
+    if (m.overlay) d.overlay.emplace(m.view.member, *m.overlay);
   }
   const auto& p = report.stack.dissemination;
   d.dissemination = p.id.name + "/" + std::to_string(p.id.major);

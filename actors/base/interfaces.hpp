@@ -124,6 +124,7 @@ CAF_ADD_ATOM(hanse, hanse, find_atom) // find content at the members and read it
 CAF_ADD_ATOM(hanse, hanse, remove_atom)
 CAF_ADD_ATOM(hanse, hanse, collect_atom)
 CAF_ADD_ATOM(hanse, hanse, verify_atom)
+CAF_ADD_ATOM(hanse, hanse, set_roster_atom)
 CAF_ADD_ATOM(hanse, hanse, set_tree_atom)
 
 CAF_END_TYPE_ID_BLOCK(hanse)
@@ -235,6 +236,8 @@ using domain_actor = caf::typed_actor<
     caf::result<checkpoint_proposal>(propose_checkpoint_atom, identity),
     // an encoded checkpoint_request and its signature; how many other members also get the archive
     caf::result<void>(make_checkpoint_atom, identity, std::vector<bytes>, uint32_t),
+    // domain, one roster; the sender is a topic_actor, and gets check_domains_atom when an overlay changes
+    caf::result<void>(set_roster_atom, identity, std::vector<bytes>),
     caf::result<void>(use_blocks_atom,
                       caf::strong_actor_ptr),         // a block_actor, which stores the archives
     caf::result<void>(fetch_archive_atom, identity)>; // fetch the archive that is needed in that domain

@@ -30,7 +30,13 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         perform(std::move(out));
       },
       [this](link_up_atom, const identity& peer) { link_up(peer); },
-      [this](link_down_atom, const identity& peer) { node().link_down(peer, now()); },
+      [this](link_down_atom, const identity& peer) {
+        node().link_down(peer, now());
+        schedule();
+      },
+      [this](set_roster_atom, const identity& domain, std::vector<bytes>& roster) {
+        set_roster(domain, std::move(roster));
+      },
       [this](stop_atom) { self_->quit(); },
       [this](enter_atom, enrolment& e) {
         return act([&, domain = e.advert.value.domain](auto& out) {
@@ -122,10 +128,19 @@ domain_actor::behavior_type domain_shell::make_behavior() {
 void domain_shell::receive(const inbound& in, domain_effects& out) {
   const auto which = channel_of(in.message.protocol);
   if (!which || !in.peer || in.message.source != in.peer) return core_->services->counters.drop(errc::bad_type);
+  if (*which != domain_channel::join) return handle(in, *which, out);
+  if (!in.channel) return core_->services->counters.drop(errc::link_closed);
+  look_up_advert(in.peer, [this, in] { // a newcomer's advert goes into the map, and may have come after its link
+    domain_effects later;
+    handle(in, domain_channel::join, later);
+    perform(std::move(later));
+  });
+}
+
+void domain_shell::handle(const inbound& in, domain_channel which, domain_effects& out) {
   static const join_channel none{};
   const auto& channel = in.channel ? *in.channel : none;
-  if (*which == domain_channel::join && !in.channel) return core_->services->counters.drop(errc::link_closed);
-  const auto done = node().receive(in.peer, *which, channel, in.message.body.view(), now(), out);
+  const auto done = node().receive(in.peer, which, channel, in.message.body.view(), now(), out);
   if (!done) core_->services->refuse("domain_body_refused", in.peer, done.error());
 }
 
@@ -134,12 +149,40 @@ void domain_shell::link_up(const identity& peer) {
   domain_effects out;
   node().link_up(peer, now(), out);
   perform(std::move(out));
+  look_up_advert(peer, [this] { schedule(); });
+}
+
+void domain_shell::look_up_advert(const identity& peer, std::function<void()> then) {
   compat::request(self_, core_->router, caf::infinite, get_advert_atom_v, peer)
       .then(
-          [this, peer](std::vector<bytes>& adverts) {
+          [this, peer, then = std::move(then)](std::vector<bytes>& adverts) {
             if (!adverts.empty()) node().node_advert(peer, std::move(adverts.front()));
+            then();
           },
           [](const caf::error&) {});
+}
+
+void domain_shell::set_roster(const identity& domain, std::vector<bytes> roster) {
+  if (!std::exchange(topics_, caf::actor_cast<caf::weak_actor_ptr>(self_->current_sender()))) tell_topics();
+  if (roster.size() != 1) return;
+  if (const auto done = node().set_roster(domain, std::move(roster.front())); !done)
+    log({"roster_refused", domain, node().self(), done.error()});
+  schedule();
+}
+
+void domain_shell::set_view(domain_members view) {
+  std::map<identity, std::uint8_t> levels;
+  if (const auto* membership = node().membership(view.domain))
+    for (const auto& member : view.members) levels.emplace(member, membership->level_of(member));
+  core_->set_levels(view.domain, std::move(levels));
+  compat::anon_send(core_->router, set_members_atom_v, std::move(view));
+  tell_topics();
+}
+
+/// Neighbours, rosters and presence are no changes of the map, so listeners do not hear of them.
+void domain_shell::tell_topics() {
+  if (const auto topics = topics_.lock())
+    compat::send(self_, caf::actor_cast<topic_actor>(topics), check_domains_atom_v);
 }
 
 caf::result<std::vector<bytes>> domain_shell::find(const identity& domain) {
@@ -195,11 +238,7 @@ void domain_shell::perform(domain_effects effects) {
       // Counts as told by that node, because nobody else vouches for the address.
       compat::anon_send(core_->router, learn_atom_v, r->node, std::vector<bytes>{std::move(r->advert)});
     } else if (auto* v = std::get_if<domain_view>(&effect)) {
-      std::map<identity, std::uint8_t> levels;
-      if (const auto* membership = node().membership(v->members.domain))
-        for (const auto& member : v->members.members) levels.emplace(member, membership->level_of(member));
-      core_->set_levels(v->members.domain, std::move(levels));
-      compat::anon_send(core_->router, set_members_atom_v, std::move(v->members));
+      set_view(std::move(v->members));
     } else if (auto* c = std::get_if<domain_change>(&effect)) {
       note_value(*c);
       tell([&](const auto& l) { compat::send(self_, l, *c); });

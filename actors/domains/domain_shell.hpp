@@ -33,7 +33,12 @@ private:
   time_ms now() const { return core_->services->now_ms(); }
 
   void receive(const inbound& in, domain_effects& out);
+  void handle(const inbound& in, domain_channel which, domain_effects& out);
   void link_up(const identity& peer);
+  void look_up_advert(const identity& peer, std::function<void()> then);
+  void set_roster(const identity& domain, std::vector<bytes> roster);
+  void set_view(domain_members view);
+  void tell_topics();
   template <class Act>
   caf::result<void> act(Act&& act);
   caf::result<std::vector<bytes>> find(const identity& domain);
@@ -70,6 +75,7 @@ private:
   caf::result<change_page> watch_values(change_query query);
   expected<change_page> changes(const change_query& query);
   void note_value(const domain_change& change);
+  bool must_wait(const identity& domain);
   void serve_values();
 
   // domain_archives.cpp
@@ -94,6 +100,7 @@ private:
   tick_timer timer_;
   std::vector<caf::weak_actor_ptr> listeners_;
   caf::weak_actor_ptr blocks_; ///< a block_actor; null: this node has none
+  caf::weak_actor_ptr topics_; ///< a topic_actor, which hears of changes in overlays; null: this node has none
   std::map<identity, archive_fetch> archives_;
   std::uint64_t last_archive_ = 0;
   std::map<identity, domain_values> values_;

@@ -30,7 +30,9 @@ void domain_shell::note_value(const domain_change& change) {
 
 expected<const membership_protocol*> domain_shell::readable(const identity& domain) {
   const auto* membership = node().membership(domain);
-  if (!membership || membership->was_member(node().self()))
+  const bool is_entering = node().is_entering(domain);
+  if (!membership && is_entering) return error{errc::in_doubt, "this node is still joining that domain; try again"};
+  if (!membership || (membership->was_member(node().self()) && !is_entering))
     return error{errc::not_found, "this node is not in that domain"};
   return membership;
 }
@@ -48,7 +50,8 @@ caf::result<key_page> domain_shell::list_keys(const key_query& query) {
 }
 
 caf::result<void> domain_shell::write_value(const identity& domain, value_change change, std::uint32_t wait_ms) {
-  if (const auto membership = readable(domain); !membership) return to_caf(membership.error());
+  if (const auto membership = readable(domain); !membership && !node().is_entering(domain))
+    return to_caf(membership.error());
   auto& writes = values_of(domain).writes;
   if (writes.size() >= domain_waiting_max)
     return to_caf(error{errc::queue_full, "too many writes wait in this domain"});
@@ -58,9 +61,10 @@ caf::result<void> domain_shell::write_value(const identity& domain, value_change
   serve_values();
   if (writes.contains(number))
     self_->run_delayed(std::chrono::milliseconds{wait_ms}, [this, domain, number] {
+      const auto* why = node().is_entering(domain) ? "this node is still joining that domain; try again"
+                                                   : "other members have not confirmed this node's newest block yet";
       if (auto late = values_of(domain).writes.extract(number))
-        late.mapped().promise.deliver(
-            to_caf(error{errc::in_doubt, "other members have not confirmed this node's newest block yet"}));
+        late.mapped().promise.deliver(to_caf(error{errc::in_doubt, why}));
     });
   return promise;
 }
@@ -101,11 +105,17 @@ caf::result<change_page> domain_shell::watch_values(change_query query) {
   return promise;
 }
 
+/// Whether a write would fail now, but may succeed later.
+bool domain_shell::must_wait(const identity& domain) {
+  const auto* membership = node().membership(domain);
+  return node().is_entering(domain) || (membership && !membership->may_write());
+}
+
 /// Performs the writes that have become possible, and answers the watches that have news.
 void domain_shell::serve_values() {
   if (std::exchange(serves_values_, true)) return; // a write leads here again
   for (auto& [domain, values] : values_) {
-    while (!values.writes.empty() && node().membership(domain)->may_write())
+    while (!values.writes.empty() && !must_wait(domain))
       write_now(domain, std::move(values.writes.extract(values.writes.begin()).mapped()));
     if (!std::exchange(values.has_changed, false)) continue;
     for (auto i = values.watches.begin(); i != values.watches.end();) {

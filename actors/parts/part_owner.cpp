@@ -90,6 +90,8 @@ expected<std::shared_ptr<part_owner>> part_owner::make(std::shared_ptr<node_core
     if (options.advertise.empty())
       for (const auto& address : owner->sockets_->addresses()) options.advertise_too.push_back(address);
   }
+  // Nobody can dial a node that does not listen, so it keeps links to all members of its domains.
+  if (!options.listen.empty()) add_protocols(options.speaks, {overlay_protocol()});
   if (options.parts)
     for (const auto& more :
          {domain_node_protocols(), topic_node_protocols(), block_node_protocols(options.parts->blocks.storage)})

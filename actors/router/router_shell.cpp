@@ -304,6 +304,12 @@ void router_shell::dropped(const envelope* message, const error& why) {
         log_level::warning, is_own ? "message_lost" : "message_refused",
         {{"peer", to_short_string(is_own ? message->destination : message->source)}, {"reason", to_string(why)}});
   }
+  if (message && message->source == services_->self && message->routing.scope == scope_kind::domain &&
+      router_.known().has_only_private_addresses(message->destination))
+    return services_->log(log_level::warning, "member_unreachable",
+                          {{"peer", to_short_string(message->destination)},
+                           {"reason", "it has only private or loopback addresses, so its events do not arrive here, "
+                                      "and ours not there; set allow_private, or add its ticket to the peers"}});
   if (!services_->logs(log_level::debug)) return;
   log_fields fields{{"reason", to_string(why)}};
   if (message) {

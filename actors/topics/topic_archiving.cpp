@@ -33,6 +33,8 @@ void topic_shell::archive(const topic_event& event, const parcel_place& where) {
 }
 
 void topic_shell::perform(const identity& topic, archive_effects effects) {
+  if (const auto a = archives_.find(topic); a != archives_.end())
+    archives_due_ = std::min(archives_due_, a->second.next_timer().value_or(UINT64_MAX));
   for (auto& effect : effects) {
     if (auto* segment = std::get_if<archive_store>(&effect)) {
       put_segment(topic, std::move(*segment));
@@ -100,9 +102,14 @@ void topic_shell::take_archive_body(const topic_archive_body& body, topics_effec
 
 void topic_shell::tick_archives() {
   std::vector<std::pair<identity, archive_effects>> all;
-  for (auto& [topic, a] : archives_)
-    if (const auto due = a.next_timer(); due && *due <= now())
-      a.tick(now(), all.emplace_back(topic, archive_effects{}).second);
+  if (archives_due_ <= now()) {
+    archives_due_ = UINT64_MAX;
+    for (auto& [topic, a] : archives_)
+      if (const auto due = a.next_timer().value_or(UINT64_MAX); due <= now())
+        a.tick(now(), all.emplace_back(topic, archive_effects{}).second);
+      else
+        archives_due_ = std::min(archives_due_, due);
+  }
   for (auto& [topic, effects] : all) perform(topic, std::move(effects));
   std::vector<std::uint64_t> late;
   for (const auto& [token, r] : replays_)
@@ -115,8 +122,7 @@ void topic_shell::tick_archives() {
 std::optional<time_ms> topic_shell::next_archive_timer() const {
   std::optional<time_ms> next;
   const auto sooner = [&](time_ms at) { next = std::min(next.value_or(at), at); };
-  for (const auto& [topic, a] : archives_)
-    if (const auto at = a.next_timer()) sooner(*at);
+  if (archives_due_ != UINT64_MAX && !archives_.empty()) sooner(archives_due_);
   for (const auto& [token, r] : replays_)
     if (r.answers_by != 0) sooner(r.answers_by);
   return next;

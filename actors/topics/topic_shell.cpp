@@ -80,7 +80,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         const auto known = settings_.find(domain);
         return known == settings_.end() ? 0 : known->second.members;
       },
-      [this](check_domains_atom) { look_at_domains(); },
+      [this](check_domains_atom) { domains_changed(); },
       [this](report_trees_atom) { tell_trees(); },
       [this](wait_over_atom, std::uint64_t token, std::uint64_t round) {
         auto i = subscriptions_.find(token);
@@ -182,6 +182,8 @@ void topic_shell::finish_burst() {
 void topic_shell::flush() {
   flush_sent_ = false;
   run([this](auto& out) { machine().flush(now(), out); });
+  for (auto& [domain, roster] : machine().take_rosters())
+    compat::send(self_, domains_, set_roster_atom_v, domain, std::vector<bytes>{std::move(roster)});
   count_drops();
   look_at_trees_later();
 }
@@ -317,7 +319,8 @@ expected<unit> topic_shell::available(const identity& topic) const {
 
 void topic_shell::domains_changed() {
   if (std::exchange(look_scheduled_, true)) return;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{topic_domains_ms}, check_domains_atom_v);
+  const auto wait_ms = std::max<time_ms>(topic_domains_ms, look_at_ - std::min(look_at_, now()));
+  self_->run_delayed(std::chrono::milliseconds{wait_ms}, [this] { look_at_domains(); });
 }
 
 void topic_shell::look_at_domains() {
@@ -339,6 +342,7 @@ void topic_shell::look_at_domains() {
 
 void topic_shell::take_domain(const domain_report& report, const std::vector<domain_member>& members) {
   auto d = topic_view(report, members);
+  if (!d.overlay.empty()) look_at_ = now() + std::min<time_ms>(members.size(), topic_domains_max_ms);
   auto& settings = settings_[report.domain];
   settings.members = members.size();
   settings.dissemination = d.dissemination;

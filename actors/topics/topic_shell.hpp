@@ -23,6 +23,7 @@ inline constexpr std::string_view topic_life_table = "topic-life"; ///< one valu
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
 inline constexpr std::uint32_t topic_domains_ms = 20;      ///< how long changes of domains are collected
+inline constexpr std::uint32_t topic_domains_max_ms = 500; ///< the same in a busy overlay: 1 ms for each member
 inline constexpr std::uint32_t topic_count_ms = 250;       ///< how often dropped events are counted
 inline constexpr std::uint32_t topic_survey_ms = 20;       ///< for each topic, between two looks at all of them
 inline constexpr std::uint32_t topic_trees_ms = 1000;      ///< how often the trees are checked, while there is traffic
@@ -277,6 +278,8 @@ private:
   bool trees_scheduled_ = false;
   std::map<identity, topic_tree> told_trees_; ///< topic -> the tree that the blocks know
   std::map<identity, topic_notes> notes_;
+  time_ms look_at_ = 0;      ///< the earliest time for the next look at the domains
+  time_ms archives_due_ = 0; ///< at or before the first timer of an archive
   time_ms counted_ms_ = 0;
   time_ms survey_ms_ = 0; ///< the least pause between two looks at all topics
   bool flush_sent_ = false;

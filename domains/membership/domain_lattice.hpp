@@ -36,6 +36,7 @@ public:
   void add_contact(const identity& node) override;
   expected<unit> receive(const identity& from, byte_view body, time_ms now, membership_effects& out) override;
   void peer_up(const identity& peer, time_ms now, membership_effects& out) override;
+  void follow_overlay(lace_overlay overlay) override { sync_.follow(std::move(overlay)); }
   void persisted(std::uint64_t token, time_ms now, membership_effects& out) override;
   void tick(time_ms now, membership_effects& out) override;
   std::optional<time_ms> next_timer() const override;

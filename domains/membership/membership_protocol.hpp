@@ -5,6 +5,7 @@
 
 #include "hanse/domains/content/eris.hpp"
 #include "hanse/domains/membership/membership_map.hpp"
+#include "hanse/protocols/blocklace/lace_sync.hpp"
 #include "hanse/protocols/wire/peer_message.hpp"
 
 #include <functional>
@@ -127,6 +128,10 @@ public:
 
   /// A link to this node came up. It may not be a member.
   virtual void peer_up(const identity& peer, time_ms now, membership_effects& out) = 0;
+
+  /// Tells which members are neighbours in the domain's overlay. A protocol that sends to distant members as well
+  /// works, but makes every node keep a link to every other one.
+  virtual void follow_overlay(lace_overlay overlay) { (void)overlay; }
 
   /// The writes of the `lace_persist` with this token, and of all earlier ones, are durable.
   virtual void persisted(std::uint64_t token, time_ms now, membership_effects& out) = 0;

@@ -50,6 +50,38 @@ void lace_sync::set_peers(std::vector<identity> peers) {
   if (budgets_.size() > 2 * peers_.size() + 16) budgets_.clear();
 }
 
+// --- the overlay ---
+
+void lace_sync::follow(lace_overlay overlay) {
+  const auto has_gone = [&](const identity& node) { return !std::ranges::binary_search(overlay.neighbours, node); };
+  std::erase_if(forwards_, [&](const auto& f) { return has_gone(f.first); });
+  std::erase_if(new_neighbours_, has_gone);
+  std::ranges::set_difference(overlay.neighbours, overlay_.neighbours,
+                              std::inserter(new_neighbours_, new_neighbours_.end()));
+  overlay_ = std::move(overlay);
+}
+
+/// The peers that this node talks to.
+std::vector<identity> lace_sync::near_peers() const {
+  std::vector<identity> near;
+  std::ranges::set_difference(peers_, overlay_.distant, std::back_inserter(near));
+  return near;
+}
+
+void lace_sync::forward(time_ms now, std::vector<peer_message>& send) {
+  if (now < forward_at_ || (forwards_.empty() && new_neighbours_.empty())) return;
+  forward_at_ = now + config_.forward_ms;
+  for (auto& [to, blocks] : std::exchange(forwards_, {})) {
+    std::size_t size = 0;
+    for (const auto b : blocks) size += lace_.graph()[b].wire.size();
+    if (size > config_.forward_bytes_max)
+      new_neighbours_.insert(to);
+    else
+      send_blocks(to, std::move(blocks), now, send);
+  }
+  for (const auto& to : std::exchange(new_neighbours_, {})) send_root(to, send);
+}
+
 // --- what is here, as tips ---
 
 lace_sync::tips lace_sync::tips_of(creator_index c) const {
@@ -309,17 +341,23 @@ void lace_sync::on_blocks(const identity& from, msgpack_reader& in, time_ms now,
   std::vector<shared_bytes> blocks;
   for (std::size_t i = 0; i < count && in.good(); ++i) blocks.push_back(shared_bytes::copy_of(in.blob(block_size_max)));
   if (!in.good()) return;
+  const auto earlier = lace_out.size();
   lace_.accept(from, blocks, lace_out);
+  for (const auto& effect : std::span{lace_out}.subspan(earlier))
+    if (const auto* accepted = std::get_if<lace_accepted>(&effect))
+      for (const auto& to : overlay_.neighbours)
+        if (to != from) std::ranges::copy(accepted->blocks, std::back_inserter(forwards_[to]));
   is_stale_ = true;
   if (more) compare(from, now, send);
 }
 
 void lace_sync::publish(const lace_publish& own, time_ms now, std::vector<peer_message>& send) {
   const auto body = message(kind::blocks, false, std::array{own.wire});
-  for (const auto& p : peers_) send.push_back({p, body});
+  const auto near = near_peers();
+  for (const auto& p : near) send.push_back({p, body});
   for (const auto& former : std::exchange(uninformed_, {})) send_root(former, send);
-  stats_.blocks_sent += peers_.size();
-  stats_.bytes_sent += peers_.size() * body.size();
+  stats_.blocks_sent += near.size();
+  stats_.bytes_sent += near.size() * body.size();
   changed(now);
 }
 
@@ -366,7 +404,8 @@ void lace_sync::retry_wants(time_ms now, std::vector<peer_message>& send) {
     if (is_due) again.push_back(w->first), asked_ms = now, ++tries;
     ++w;
   }
-  if (!again.empty() && !peers_.empty()) send_wants(peers_[random_.below(peers_.size())], again, send);
+  if (again.empty()) return;
+  if (const auto near = near_peers(); !near.empty()) send_wants(near[random_.below(near.size())], again, send);
 }
 
 // --- the own tip ---
@@ -386,8 +425,13 @@ void lace_sync::on_tip(const identity& from, msgpack_reader& in, lace_effects& l
 void lace_sync::ask_tips(std::vector<peer_message>& send) {
   if (lace_.is_confirmed() || peers_.empty()) return;
   const auto first = random_.below(peers_.size());
-  for (std::size_t i = 0; i < std::min<std::size_t>(peers_.size(), 8); ++i)
-    send.push_back({peers_[(first + i) % peers_.size()], message(kind::tip_ask)});
+  const auto wanted = std::min<std::size_t>(peers_.size(), 8);
+  auto asked = overlay_.neighbours; // they have links already
+  asked.resize(std::min(asked.size(), wanted - 1));
+  for (std::size_t i = 0; asked.size() < wanted && i < peers_.size(); ++i)
+    if (const auto& peer = peers_[(first + i) % peers_.size()]; std::ranges::find(asked, peer) == asked.end())
+      asked.push_back(peer);
+  for (const auto& peer : asked) send.push_back({peer, message(kind::tip_ask)});
 }
 
 // --- archives ---
@@ -433,12 +477,14 @@ void lace_sync::compare(const identity& peer, time_ms now, std::vector<peer_mess
 
 void lace_sync::tick(time_ms now, std::vector<peer_message>& send) {
   retry_wants(now, send);
+  forward(now, send);
   if (!lace_.is_confirmed() && now >= next_ask_ms_) {
     ask_tips(send);
     next_ask_ms_ = now + config_.busy_ms;
   }
   if (now < next_compare_ms_) return;
-  if (!peers_.empty() && !waits_for_archive()) send_root(peers_[random_.below(peers_.size())], send);
+  if (const auto near = near_peers(); !near.empty() && !waits_for_archive())
+    send_root(near[random_.below(near.size())], send);
   const auto pause = now < busy_until_ms_ ? config_.busy_ms : config_.idle_ms;
   next_compare_ms_ = now + pause / 2 + random_.below(pause); // jitter, so that members do not compare all at once
 }
@@ -446,6 +492,7 @@ void lace_sync::tick(time_ms now, std::vector<peer_message>& send) {
 std::optional<time_ms> lace_sync::next_timer() const {
   auto at = next_compare_ms_;
   if (!lace_.is_confirmed() && !peers_.empty()) at = std::min(at, next_ask_ms_);
+  if (!forwards_.empty() || !new_neighbours_.empty()) at = std::min(at, forward_at_);
   for (const auto& [id, w] : wants_) at = std::min(at, w.asked_ms + config_.want_again_ms);
   return at;
 }

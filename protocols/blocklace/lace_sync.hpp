@@ -1,5 +1,6 @@
-// How the members of a domain exchange blocks. New blocks go to all members at once. The rest is found by comparing
-// what two members have. Sans-IO. Messages may be lost, repeated and reordered. See docs/reference/blocklace.md.
+// How the members of a domain exchange blocks. New blocks go to all members at once, or from neighbour to neighbour if
+// the domain has an overlay. The rest is found by comparing what two members have. Sans-IO. Messages may be lost,
+// repeated and reordered. See docs/reference/blocklace.md.
 //
 // The cost of a comparison depends on the difference. Members first compare a root hash over the tips of all creators.
 // If it differs, they compare a hash for each bucket of creators, and then the tips {creator: [seq, id]} in the buckets
@@ -29,7 +30,15 @@ struct lace_sync_config {
   std::uint32_t busy_ms = 1000;     ///< between comparisons while something changes
   std::uint32_t idle_ms = 10'000;   ///< between comparisons otherwise
   std::size_t archive_blocks = 256; ///< a peer that lacks at least this many archived blocks is pointed to the archive
-  std::uint32_t archive_again_ms = 60'000; ///< how long no other archive is taken after one was taken or failed
+  std::uint32_t archive_again_ms = 60'000;   ///< how long no other archive is taken after one was taken or failed
+  std::uint32_t forward_ms = 100;            ///< between two rounds of forwarding; longer: fewer messages, slower news
+  std::size_t forward_bytes_max = 16 * 1024; ///< neighbours fetch more than this, so they get it only once
+};
+
+/// The other members in a domain's overlay. Both lists are ascending, and empty if there is no overlay.
+struct lace_overlay {
+  std::vector<identity> neighbours = {}; ///< they get the blocks of others from this node, too
+  std::vector<identity> distant = {};    ///< they get the blocks of this node from others
 };
 
 struct lace_sync_stats {
@@ -51,6 +60,8 @@ public:
 
   /// Sets the peers: the other members, and contacts that are known to be members, such as introducers.
   void set_peers(std::vector<identity> peers);
+
+  void follow(lace_overlay overlay);
 
   /// Handles a body from an authenticated member. Errors: those of msgpack_reader, `bad_type` (an unknown kind). The
   /// body had no effect then.
@@ -110,6 +121,8 @@ private:
   };
 
   void refresh();
+  std::vector<identity> near_peers() const;
+  void forward(time_ms now, std::vector<peer_message>& send);
   tips tips_of(creator_index c) const;
   std::vector<digest> bucket_hashes(unsigned log2_count) const;
   void on_root(const identity& from, msgpack_reader& in, std::vector<peer_message>& send);
@@ -139,6 +152,10 @@ private:
   random_source& random_;
   lace_sync_config config_;
   std::vector<identity> peers_;
+  lace_overlay overlay_;
+  std::map<identity, std::vector<block_index>> forwards_; ///< new blocks of others, by the neighbour that may lack them
+  std::set<identity> new_neighbours_;                     ///< to compare with
+  time_ms forward_at_ = 0;
   bool is_stale_ = true;
   digest root_;
   std::map<identity, tips> vector_; ///< the highest seq first

@@ -65,6 +65,11 @@ public:
   /// All other nodes of the topic, ascending. Some may not be reachable.
   virtual void members_changed(const std::vector<identity>& members, time_ms now, dissemination_effects& out) = 0;
 
+  /// A hint before `members_changed`: all nodes of the topic follow the overlay of their domain, which says that these
+  /// are reachable (ascending). A protocol can then take its neighbours from rings.hpp, and needs no pings. None: some
+  /// nodes do not follow it, or there is no overlay.
+  virtual void set_reachable(std::optional<std::vector<identity>>) {}
+
   /// Hints that a link to the node came up or broke. A protocol must also work without them.
   virtual void peer_up(const identity&, time_ms, dissemination_effects&) {}
   virtual void peer_down(const identity&, time_ms, dissemination_effects&) {}

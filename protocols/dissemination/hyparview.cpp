@@ -4,6 +4,7 @@
 //   shuffle, shuffle_reply                                                  [kind, version, origin, ttl, [node, …]]
 #include "hanse/protocols/dissemination/hyparview.hpp"
 
+#include "hanse/protocols/dissemination/rings.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -15,6 +16,7 @@ namespace {
 constexpr std::uint8_t view_version = 1;
 constexpr std::size_t nodes_in_message_max = 32;
 constexpr std::uint32_t ttl_max = 32;
+constexpr std::size_t ring_guests_max = 64;
 
 } // namespace
 
@@ -108,11 +110,82 @@ void hyparview::members_changed(const std::vector<identity>& members, time_ms no
   std::erase_if(asked_, is_gone);
   std::erase_if(banned_, is_gone);
   std::erase_if(told_, is_gone);
+  if (reachable_) return follow_rings(now, out);
+  if (is_on_rings_) leave_rings(now);
   if (!shuffle_at_) shuffle_at_ = now + 1 + random_.below(config_.shuffle_ms);
   if (!members_.empty()) look_for_more(now, out);
 }
 
+// --- on rings ---
+
+void hyparview::follow_rings(time_ms now, dissemination_effects& out) {
+  auto candidates = *reachable_;
+  std::erase_if(candidates, [&](const identity& id) { return is_banned(id, now); });
+  const auto rings = std::max<std::size_t>((config_.active_max + 1) / 2, 2);
+  const auto before = std::exchange(chosen_, ring_neighbours(self_, candidates, rings));
+  const bool was_on_rings = std::exchange(is_on_rings_, true);
+  asked_.clear();
+  std::erase_if(guests_, [&](const identity& id) { return !std::ranges::binary_search(candidates, id); });
+  std::vector<identity> gone;
+  for (const auto& [id, n] : active_) {
+    if (std::ranges::binary_search(chosen_, id)) continue;
+    const bool was_asked = !was_on_rings || std::ranges::binary_search(before, id);
+    if (was_asked && std::ranges::binary_search(candidates, id)) send(id, kind::leave, out);
+    if (!guests_.contains(id)) gone.push_back(id);
+  }
+  for (const auto& id : gone) remove_active(id, false);
+  for (const auto& id : chosen_)
+    if (!std::ranges::binary_search(before, id)) ask_on_ring(id, now, out);
+}
+
+void hyparview::leave_rings(time_ms now) {
+  is_on_rings_ = false;
+  chosen_.clear();
+  guests_.clear();
+  for (auto& [id, n] : active_) n.heard_ms = n.ping_at = now;
+}
+
+/// The answer also measures the round trip.
+void hyparview::ask_on_ring(const identity& peer, time_ms now, dissemination_effects& out) {
+  if (!active_.contains(peer)) changes_.emplace_back(peer, true);
+  active_[peer].pinged_ms = std::max<time_ms>(now, 1);
+  send(peer, kind::ask_urgent, out);
+}
+
+/// The sender may not be on the rings yet, so all kinds can come.
+void hyparview::receive_on_rings(const identity& from, kind k, time_ms now, dissemination_effects& out) {
+  if (k == kind::join || k == kind::ask_urgent || k == kind::ask) {
+    if (guests_.size() < ring_guests_max) guests_.insert(from);
+    if (guests_.contains(from) && active_.try_emplace(from).second) changes_.emplace_back(from, true);
+    send(from, active_.contains(from) ? kind::yes : kind::no, out);
+  } else if (k == kind::leave) {
+    guests_.erase(from);
+    if (!std::ranges::binary_search(chosen_, from)) remove_active(from, false);
+  } else if (k == kind::yes) {
+    measure(from, now);
+  } else if (k == kind::ping) {
+    send(from, active_.contains(from) ? kind::pong : kind::leave, out);
+  }
+}
+
+/// A neighbour on the rings may have restarted, or missed the request.
+void hyparview::peer_up(const identity& peer, time_ms now, dissemination_effects& out) {
+  if (std::ranges::binary_search(chosen_, peer)) ask_on_ring(peer, now, out);
+}
+
+// --- as in the paper ---
+
+void hyparview::measure(const identity& peer, time_ms now) {
+  const auto it = active_.find(peer);
+  if (it == active_.end() || it->second.pinged_ms == 0) return;
+  auto& n = it->second;
+  const auto sample = static_cast<std::uint32_t>(std::clamp<time_ms>(now - n.pinged_ms, 1, 60'000));
+  n.rtt_ms = n.rtt_ms == 0 ? sample : (7 * n.rtt_ms + sample) / 8;
+  n.pinged_ms = 0;
+}
+
 void hyparview::peer_down(const identity& peer, time_ms now, dissemination_effects& out) {
+  if (is_on_rings_) return;
   if (asked_.erase(peer) > 0)
     passive_.erase(peer); // it cannot be reached, so another one is asked at once
   else if (!active_.contains(peer))
@@ -128,6 +201,7 @@ void hyparview::ban(const identity& peer, time_ms now, dissemination_effects& ou
   if (!active_.contains(peer)) return;
   send(peer, kind::leave, out);
   remove_active(peer, false);
+  if (is_on_rings_) return follow_rings(now, out);
   look_for_more(now, out);
 }
 
@@ -199,6 +273,10 @@ expected<unit> hyparview::receive(const identity& from, byte_view body, time_ms 
   if (!is_member(from)) return error{errc::permission_denied, "not a node of this topic"};
   if (is_banned(from, now)) return errc::untrusted;
   if (const auto n = active_.find(from); n != active_.end()) n->second.heard_ms = now;
+  if (is_on_rings_) {
+    receive_on_rings(from, k, now, out);
+    return ok();
+  }
   switch (k) {
   case kind::join:
     on_join(from, now, out);
@@ -229,12 +307,7 @@ expected<unit> hyparview::receive(const identity& from, byte_view body, time_ms 
     }
     break;
   case kind::pong:
-    if (const auto it = active_.find(from); it != active_.end() && it->second.pinged_ms != 0) {
-      auto& n = it->second;
-      const auto sample = static_cast<std::uint32_t>(std::clamp<time_ms>(now - n.pinged_ms, 1, 60'000));
-      n.rtt_ms = n.rtt_ms == 0 ? sample : (7 * n.rtt_ms + sample) / 8;
-      n.pinged_ms = 0;
-    }
+    measure(from, now);
     break;
   case kind::forward_join:
     on_forward_join(from, node, ttl, now, out);
@@ -311,6 +384,7 @@ void hyparview::look_for_more(time_ms now, dissemination_effects& out) {
 }
 
 void hyparview::tick(time_ms now, dissemination_effects& out) {
+  if (is_on_rings_) return;
   const auto before = active_.size();
   check_neighbours(now, out);
   if (active_.size() < before || (look_at_ && *look_at_ <= now)) look_for_more(now, out);
@@ -321,6 +395,7 @@ void hyparview::tick(time_ms now, dissemination_effects& out) {
 }
 
 std::optional<time_ms> hyparview::next_timer() const {
+  if (is_on_rings_) return std::nullopt;
   auto next = shuffle_at_;
   const auto sooner = [&](time_ms when) { next = next ? std::min(*next, when) : when; };
   if (look_at_) sooner(*look_at_);

@@ -3,6 +3,10 @@
 // broadcast" (DSN 2007). plumtree.hpp sends payloads to these neighbours. Three things differ from the paper. Messages
 // may get lost, so pings find dead neighbours and one-sided views. Only members of the topic, which the host knows, are
 // accepted. A node whose passive view is empty asks any member.
+//
+// If the host knows which members are reachable (`set_reachable`), there is nothing to search for or to ping. The
+// active view then consists of the neighbours on rings (rings.hpp), and of guests, which are nodes that have asked this
+// one.
 #pragma once
 
 #include "hanse/protocols/dissemination/dissemination.hpp"
@@ -35,6 +39,10 @@ public:
       : self_(self), random_(random), config_(config) {}
 
   void members_changed(const std::vector<identity>& members, time_ms now, dissemination_effects& out);
+
+  /// As dissemination::set_reachable.
+  void set_reachable(std::optional<std::vector<identity>> nodes) { reachable_ = std::move(nodes); }
+  void peer_up(const identity& peer, time_ms now, dissemination_effects& out);
 
   /// The link to a node broke. If the node was a neighbour, it is removed.
   void peer_down(const identity& peer, time_ms now, dissemination_effects& out);
@@ -84,6 +92,11 @@ private:
   void on_neighbour(const identity& from, bool urgent, time_ms now, dissemination_effects& out);
   void on_shuffle(const identity& from, const identity& origin, std::uint32_t ttl, const std::vector<identity>& nodes,
                   time_ms now, dissemination_effects& out);
+  void follow_rings(time_ms now, dissemination_effects& out);
+  void leave_rings(time_ms now);
+  void ask_on_ring(const identity& peer, time_ms now, dissemination_effects& out);
+  void receive_on_rings(const identity& from, kind k, time_ms now, dissemination_effects& out);
+  void measure(const identity& peer, time_ms now);
   void shuffle(dissemination_effects& out);
   void check_neighbours(time_ms now, dissemination_effects& out);
   void look_for_more(time_ms now, dissemination_effects& out);
@@ -101,6 +114,10 @@ private:
   std::map<identity, time_ms> banned_; ///< members, and the end of their ban
   std::map<identity, time_ms> told_;   ///< members, and when they were last told that they are no neighbours
   std::vector<std::pair<identity, bool>> changes_;
+  std::optional<std::vector<identity>> reachable_; ///< if set, the active view follows the rings
+  std::vector<identity> chosen_;                   ///< the neighbours on the rings, ascending
+  std::set<identity> guests_;
+  bool is_on_rings_ = false;
   std::optional<time_ms> look_at_;
   std::optional<time_ms> shuffle_at_;
 };

@@ -38,6 +38,10 @@ public:
   explicit plumtree(const dissemination_context& context, const plumtree_config& config = {});
 
   void members_changed(const std::vector<identity>& members, time_ms now, dissemination_effects& out) override;
+  void set_reachable(std::optional<std::vector<identity>> nodes) override { overlay_.set_reachable(std::move(nodes)); }
+  void peer_up(const identity& peer, time_ms now, dissemination_effects& out) override {
+    overlay_.peer_up(peer, now, out);
+  }
   void peer_down(const identity& peer, time_ms now, dissemination_effects& out) override;
   void broadcast(const shared_bytes& payload, time_ms now, dissemination_effects& out) override;
   expected<unit> receive(const identity& from, byte_view body, time_ms now, dissemination_effects& out) override;

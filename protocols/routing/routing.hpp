@@ -23,8 +23,10 @@ inline constexpr std::size_t domain_view_introducers_max = 64; ///< advertised n
 /// A domain as one node knows it. If the node is not a member, `members` is empty, and only the introducers are known.
 struct domain_members {
   identity domain;
-  std::vector<identity> members;     ///< nodes, ascending, no duplicates; with this node if it is one of them
-  std::vector<identity> introducers; ///< nodes that the domain advertises to outsiders, in advertised order
+  std::vector<identity> members;             ///< nodes, ascending, no duplicates; with this node if it is one of them
+  std::vector<identity> introducers;         ///< nodes that the domain advertises to outsiders, in advertised order
+  std::vector<identity> distant = {};        ///< members that the domain's overlay reaches through others, ascending
+  std::vector<identity> distant_online = {}; ///< those of them that are online, ascending
 
   bool contains(const identity& node) const { return std::ranges::binary_search(members, node); }
 };

@@ -155,10 +155,23 @@ void causal_multicast::peers_changed(std::vector<identity> members, std::vector<
   std::ranges::sort(members);
   std::erase(members, impl_->self_);
   std::erase_if(near, [&](const identity& n) { return !std::ranges::binary_search(members, n); });
-  const bool grew = members.size() > impl_->members_.size();
+  const bool grew =
+      impl_->keeps_near_ ? !std::ranges::includes(impl_->near_, near) : members.size() > impl_->members_.size();
   impl_->members_ = std::move(members);
   impl_->near_ = std::move(near);
   if (grew && impl_->joined_) impl_->news(now); // a new or returning member may lack something
+}
+
+void causal_multicast::keep_near(bool wanted) {
+  impl_->keeps_near_ = wanted;
+}
+
+void causal_multicast::peer_up(const identity& peer, time_ms now, multicast_effects& out) {
+  if (!impl_->keeps_near_ || !impl_->joined_ || !impl_->is_member(peer)) return;
+  auto marks = impl_->digest_marks(true, now);
+  if (marks.empty()) return;
+  ++impl_->stats_.digests_sent;
+  impl_->send(peer, multicast_digest{std::move(marks)}, out);
 }
 
 std::vector<chain_mark> causal_multicast::marks() const {

@@ -121,6 +121,13 @@ public:
   /// missing events. Messages of other nodes are refused.
   void peers_changed(std::vector<identity> members, std::vector<identity> near, time_ms now);
 
+  /// Sets whether digests go to the near nodes only, and become rarer while nothing happens. The caller must then call
+  /// `peer_up`, and see to it that this node has a link to another node now and then.
+  void keep_near(bool wanted);
+
+  /// A link to `peer` has come up, perhaps after a partition. With `keep_near`, the peer gets a digest.
+  void peer_up(const identity& peer, time_ms now, multicast_effects& out);
+
   /// Begins to join. `history`: how many events from before the join are wanted, at most join_history_max.
   void start(std::uint32_t history, time_ms now);
 

@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::size_t hints_max = 4;
 constexpr std::size_t refusals_max = 16;
-constexpr std::size_t digest_bytes = 4096; ///< what answering a digest costs of a peer's quota, roughly
+constexpr std::uint32_t idle_doublings_max = 5; ///< of the time between idle digests, with `keep_near`
+constexpr std::size_t digest_bytes = 4096;      ///< what answering a digest costs of a peer's quota, roughly
 
 } // namespace
 
@@ -165,6 +166,7 @@ void impl::drop_dependencies_on(const chain& c) {
 // Something was delivered, or a member arrived: send digests for a while.
 void impl::news(time_ms now) {
   digests_.rounds_left = config_.digest_rounds;
+  digests_.idle_rounds = 0;
   const auto at = now + config_.digest_ms;
   if (!digests_.at || *digests_.at > at) digests_.at = at;
 }
@@ -191,6 +193,10 @@ void impl::send_digests(time_ms now, multicast_effects& out) {
   const bool idle = digests_.rounds_left == 0;
   if (!idle) --digests_.rounds_left;
   digests_.at = now + (digests_.rounds_left > 0 ? config_.digest_ms : config_.idle_digest_ms);
+  if (idle && keeps_near_) {
+    digests_.idle_rounds = std::min(digests_.idle_rounds + 1, idle_doublings_max);
+    digests_.at = now + (std::uint64_t{config_.idle_digest_ms} << digests_.idle_rounds);
+  }
   if (idle && joined_ && members_.empty()) digests_.at.reset(); // until a member comes
   if (!joined_ || members_.empty()) return;
   auto marks = digest_marks(idle, now);
@@ -200,11 +206,12 @@ void impl::send_digests(time_ms now, multicast_effects& out) {
   const auto add = [&](const identity& node) {
     if (std::ranges::find(to, node) == to.end()) to.push_back(node);
   };
-  // If chains have changed, send to nearby nodes in turn. Always add one random member, to reach nodes that the overlay
+  // If chains have changed, send to nearby nodes in turn. Add one random member, to reach nodes that the overlay
   // does not connect.
   for (std::size_t i = 0; !idle && i < near_.size() && to.size() + 1 < config_.digest_fanout; ++i)
     add(near_[digests_.turn++ % near_.size()]);
-  add(members_[random_.below(members_.size())]);
+  const auto& any = keeps_near_ && !near_.empty() ? near_ : members_;
+  add(any[random_.below(any.size())]);
   for (const auto& node : to) {
     ++stats_.digests_sent;
     send(node, body, out);

@@ -39,8 +39,8 @@ expected<topics::impl::instance*> topics::impl::open(const identity& topic, std:
   made->history = history; // it may start at once, below
   auto* i = made.get();
   instances_.emplace(topic, std::move(made));
-  refresh_members(*i, now, out);
   roster_changed(domain, now, out);
+  refresh_members(*i, now, out);
   return i;
 }
 
@@ -68,8 +68,17 @@ std::optional<time_ms> topics::impl::next_timer(const instance& i) {
 
 void topics::impl::refresh_members(instance& i, time_ms now, topics_effects& out) {
   const auto nodes = nodes_of(i.domain, i.topic);
+  const auto& overlay = domains_.at(i.domain).view.overlay;
+  i.is_on_rings = !overlay.empty() && std::ranges::all_of(nodes, [&](const auto& n) { return overlay.contains(n); });
+  std::optional<std::vector<identity>> reachable;
+  if (i.is_on_rings)
+    std::ranges::copy_if(nodes, std::back_inserter(reachable.emplace()),
+                         [&](const identity& n) { return overlay.at(n).is_reachable; });
+  i.spread->set_reachable(std::move(reachable));
   i.spread->members_changed(nodes, now, i.spread_effects);
-  i.multicast.peers_changed(nodes, i.spread->neighbours(), now);
+  i.near = i.spread->neighbours();
+  i.multicast.keep_near(i.is_on_rings);
+  i.multicast.peers_changed(nodes, i.near, now);
   start_if_ready(i, now);
   perform(i, now, out);
 }
@@ -106,6 +115,7 @@ void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
     } else if (const auto* parcel = std::get_if<multicast_broadcast>(&effect)) {
       i.spread->broadcast(parcel->parcel, now, i.spread_effects);
     } else if (const auto* message = std::get_if<peer_message>(&effect)) {
+      introduce(i, message->to, now, out);
       wrap(message->to, i.topic, topics_channel::multicast, message->body, out);
     } else if (const auto* gap = std::get_if<multicast_gap>(&effect)) {
       out.emplace_back(topic_gap{i.topic, gap->lost});
@@ -121,6 +131,7 @@ void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
   if (i.effects.empty()) i.effects = std::move(effects); // keeps the allocated memory
   for (auto& effect : i.spread_effects) {
     if (const auto* message = std::get_if<peer_message>(&effect)) {
+      introduce(i, message->to, now, out);
       wrap(message->to, i.topic, topics_channel::dissemination, message->body, out);
     } else {
       out.emplace_back(std::get<peer_faulted>(effect));
@@ -174,6 +185,7 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
     if (const auto [m, is_new] = d.members.try_emplace(id); is_new) impl_->tell_roster(d, m->second, now);
   d.view = std::move(view);
   if (d.version == 0) impl_->roster_changed(domain, now, out);
+  impl_->follow_overlay(d, now);
   for (auto& [topic, i] : impl_->instances_) {
     if (i->domain != domain) continue;
     if (other) {
@@ -183,6 +195,7 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
     impl_->refresh_members(*i, now, out);
   }
   // Subscribe to topics that were requested by identity or tag before the domain was known.
+  if (impl_->waiting_.empty() && impl_->tags_.empty()) return ok();
   std::vector<signed_topic_advert> adverts;
   for (const auto& [topic, a] : impl_->adverts_)
     if (a.value.domain == domain) adverts.push_back(a);
@@ -342,16 +355,21 @@ expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader&
   }
   const auto result = channel == topics_channel::dissemination ? i.spread->receive(from, body, now, i.spread_effects)
                                                                : i.multicast.receive(from, body, now, i.effects);
+  if (i.is_on_rings && i.spread->neighbours() != i.near) refresh_members(i, now, out); // a guest has come or gone
   perform(i, now, out);
   return result;
 }
 
 void topics::peer_up(const identity& peer, time_ms now, topics_effects& out) {
   for (auto& [domain, d] : impl_->domains_)
-    if (const auto m = d.members.find(peer); m != d.members.end() && m->second.acked != d.version)
+    if (const auto m = d.members.find(peer);
+        m != d.members.end() && m->second.acked != d.version && !m->second.is_distant)
       impl_->tell_roster(d, m->second, now);
-  for (auto& [topic, i] : impl_->instances_)
-    i->spread->peer_up(peer, now, i->spread_effects), impl_->perform(*i, now, out);
+  for (auto& [topic, i] : impl_->instances_) {
+    i->spread->peer_up(peer, now, i->spread_effects);
+    i->multicast.peer_up(peer, now, i->effects);
+    impl_->perform(*i, now, out);
+  }
 }
 
 void topics::peer_down(const identity& peer, time_ms now, topics_effects& out) {

@@ -6,8 +6,12 @@
 // A node takes part in a topic while it has a subscriber or publisher there. It sends a list of its topics (a roster)
 // to all members of the domain until they acknowledge it, and repeats it now and then. So events travel only among the
 // nodes that take part. Adverts of topics go to all members of their domain.
+//
+// If the domain has an overlay, a node sends its roster to its neighbours and to the nodes that it talks to in a topic.
+// The overlay brings it to the others, and adverts travel from neighbour to neighbour.
 #pragma once
 
+#include "hanse/protocols/dissemination/rings.hpp"
 #include "hanse/protocols/topics/causal_multicast.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 
@@ -38,6 +42,7 @@ struct topic_domain {
   std::string dissemination = "full-mesh/1"; ///< a name in the registry
   dissemination_params params;
   std::function<bool(const identity& publisher)> may_publish; ///< if an advert names no publishers; empty: all may
+  std::map<identity, overlay_member> overlay = {}; ///< the members that follow the domain's overlay, if it has one
 };
 
 /// Identifies a subscriber at this node. The host chooses it (for an actor or a connection).
@@ -121,6 +126,10 @@ public:
   /// domain's topics here. Errors: those of dissemination_registry::make, with nothing changed.
   expected<unit> domain_changed(const identity& domain, topic_domain view, time_ms now, topics_effects& out);
   void domain_left(const identity& domain, time_ms now, topics_effects& out);
+
+  /// Returns the rosters of this node that have changed since the last call, by domain. The host passes them to the
+  /// overlays, and they arrive at other members in `topic_domain::overlay`.
+  std::vector<std::pair<identity, bytes>> take_rosters();
 
   /// Adds an advert from a configuration, a store or a command, and sends it to the domain's members if it is new.
   /// Errors: those of decode_topic_advert; `stale` (a higher version is known), `table_full`.

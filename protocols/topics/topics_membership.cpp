@@ -20,8 +20,51 @@ namespace {
 
 constexpr std::size_t roster_topics_max = 4096;
 constexpr std::size_t adverts_in_message_max = 128;
+/// Longer rosters are not sent after each change, so that joining many topics does not cost the square of their number.
+constexpr std::size_t short_roster_max = 64;
 constexpr std::uint32_t roster_again_ms = 100;    ///< between two rosters to a member that says that it has none
 constexpr std::uint32_t catalogue_tries_max = 14; ///< four quickly, then each after twice the time
+
+struct topic_claim {
+  identity topic, domain;
+};
+
+/// Reads what an advert is about, without verifying it.
+std::optional<topic_claim> read_topic_claim(byte_view wire) {
+  msgpack_reader advert{wire};
+  advert.array_exactly(2);
+  msgpack_reader payload{advert.blob(advert_size_max)};
+  payload.array_exactly(8);
+  payload.text(advert_size_max);
+  payload.unsigned_integer();
+  const auto topic = internal::read_identity(payload);
+  payload.unsigned_integer();
+  const auto domain = internal::read_identity(payload);
+  return advert.good() && payload.good() ? std::optional{topic_claim{topic, domain}} : std::nullopt;
+}
+
+std::set<identity> read_roster_topics(msgpack_reader& in) {
+  std::set<identity> listed;
+  for (auto left = in.array(roster_topics_max); left > 0 && in.good(); --left) {
+    const auto topic = internal::read_identity(in);
+    if (!listed.empty() && !(*listed.rbegin() < topic)) in.fail(errc::not_canonical);
+    listed.insert(listed.end(), topic);
+  }
+  return listed;
+}
+
+/// Takes a roster that the overlay has brought, unless it is known or malformed.
+void take_relayed_roster(internal::roster_entry& m, byte_view roster) {
+  if (roster.empty()) return;
+  msgpack_reader in{roster};
+  in.array_exactly(2);
+  const auto version = in.unsigned_integer(wire_number_max);
+  if (m.version && (version < *m.version || (version == *m.version && !m.topics.empty()))) return;
+  auto listed = read_roster_topics(in);
+  if (!in.finish()) return;
+  m.version = version;
+  m.topics = std::move(listed);
+}
 
 } // namespace
 
@@ -30,14 +73,16 @@ topics::impl::domain_state* topics::impl::domain_with(const identity& domain, co
   return it == domains_.end() || !it->second.members.contains(member) ? nullptr : &it->second;
 }
 
-digest topics::impl::catalogue_of(const identity& domain) const {
+const digest& topics::impl::catalogue_of(const identity& domain) {
+  auto& known = domains_.at(domain).catalogue;
+  if (known) return *known;
   bytes all;
   for (const auto& [topic, a] : adverts_) {
     if (a.value.domain != domain) continue;
     append(all, topic.wire());
     for (int shift = 56; shift >= 0; shift -= 8) all.push_back(static_cast<std::byte>(a.value.version >> shift));
   }
-  return blake2b_256(all);
+  return known.emplace(blake2b_256(all));
 }
 
 std::vector<identity> topics::impl::nodes_of(const identity& domain, const identity& topic) const {
@@ -50,7 +95,7 @@ std::vector<identity> topics::impl::nodes_of(const identity& domain, const ident
 }
 
 bool topics::impl::heard_all(const domain_state& d) const {
-  return std::ranges::all_of(d.members, [](const auto& m) { return m.second.version.has_value(); });
+  return std::ranges::all_of(d.members, [](const auto& m) { return m.second.version || m.second.is_away; });
 }
 
 // Sends the new roster to all members soon.
@@ -58,7 +103,41 @@ void topics::impl::roster_changed(const identity& domain, time_ms now, topics_ef
   const auto it = domains_.find(domain);
   if (it == domains_.end()) return;
   it->second.version = std::min(std::max(it->second.version + 1, now), wire_number_max);
-  for (auto& [id, m] : it->second.members) tell_roster(it->second, m, now);
+  const auto pause_ms = instances_.size() > short_roster_max ? instances_.size() / 4 : 0;
+  for (auto& [id, m] : it->second.members)
+    if (!m.is_distant) tell_roster(it->second, m, std::max(now, m.sent_ms + pause_ms));
+}
+
+// Takes from the domain's view who is distant or away, and their rosters.
+void topics::impl::follow_overlay(domain_state& d, time_ms now) {
+  for (auto& [id, m] : d.members) {
+    const auto found = d.view.overlay.find(id);
+    const auto* seen = found == d.view.overlay.end() ? nullptr : &found->second;
+    const bool was_distant = std::exchange(m.is_distant, seen && !seen->is_neighbour);
+    if (m.is_distant && !was_distant) m.send_at = UINT64_MAX;
+    if (!m.is_distant && was_distant) tell_roster(d, m, now);
+    if (!m.is_away && (seen || was_distant)) m.heard_ms = now;
+    m.is_away = seen && !seen->is_reachable;
+    if (seen && seen->is_reachable) take_relayed_roster(m, seen->roster.view());
+  }
+}
+
+// A distant node refuses the messages of a topic until it has our roster, and the overlay may be slower than they are.
+void topics::impl::introduce(const instance& i, const identity& to, time_ms now, topics_effects& out) {
+  auto& d = domains_.at(i.domain);
+  if (d.view.overlay.empty() || instances_.size() > short_roster_max) return;
+  if (const auto m = d.members.find(to); m != d.members.end() && m->second.sent != d.version)
+    send_roster(i.domain, d, to, now, out);
+}
+
+std::vector<std::pair<identity, bytes>> topics::take_rosters() {
+  std::vector<std::pair<identity, bytes>> changed;
+  for (auto& [domain, d] : impl_->domains_) {
+    if (d.taken == d.version || (d.taken != 0 && d.view.overlay.empty())) continue;
+    d.taken = d.version;
+    changed.emplace_back(domain, internal::encode_array(d.version, impl_->own_topics(domain)));
+  }
+  return changed;
 }
 
 void topics::impl::tell_roster(domain_state& d, internal::roster_entry& m, time_ms when) {
@@ -67,13 +146,22 @@ void topics::impl::tell_roster(domain_state& d, internal::roster_entry& m, time_
   d.due = std::min(d.due, when);
 }
 
-void topics::impl::send_roster(const identity& domain, const domain_state& d, const identity& to, topics_effects& out) {
+std::vector<identity> topics::impl::own_topics(const identity& domain) const {
   std::vector<identity> mine;
   for (const auto& [topic, i] : instances_)
     if (i->domain == domain) mine.push_back(topic);
-  const auto known = d.members.at(to).version.value_or(0);
-  out.emplace_back(peer_message{to, internal::encode_array(topics_kind::roster, internal::topics_version, domain,
-                                                           d.version, catalogue_of(domain), known, mine)});
+  return mine;
+}
+
+void topics::impl::send_roster(const identity& domain, domain_state& d, const identity& to, time_ms now,
+                               topics_effects& out) {
+  auto& m = d.members.at(to);
+  m.sent = d.version;
+  m.sent_ms = now;
+  const auto known = m.version.value_or(0);
+  out.emplace_back(
+      peer_message{to, internal::encode_array(topics_kind::roster, internal::topics_version, domain, d.version,
+                                              catalogue_of(domain), known, own_topics(domain))});
 }
 
 void topics::impl::send_rosters(time_ms now, topics_effects& out) {
@@ -82,11 +170,11 @@ void topics::impl::send_rosters(time_ms now, topics_effects& out) {
     want_catalogue(domain, d, now, out);
     std::vector<identity> silent;
     for (auto& [id, m] : d.members) {
+      if (!m.is_away && d.view.overlay.contains(id)) m.heard_ms = now;
       if (m.version && m.heard_ms + config_.roster_life_ms <= now && !m.topics.empty()) silent.push_back(id);
       if (m.send_at > now) continue;
-      send_roster(domain, d, id, out);
-      m.sent_ms = now;
-      m.send_at = now + m.retry_ms;
+      send_roster(domain, d, id, now, out);
+      m.send_at = m.is_distant ? UINT64_MAX : now + m.retry_ms;
       m.retry_ms = std::min(std::max(2 * m.retry_ms, config_.roster_retry_ms), config_.roster_retry_max_ms);
     }
     d.due = UINT64_MAX;
@@ -105,12 +193,7 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
   const auto version = in.unsigned_integer(wire_number_max);
   const auto catalogue = internal::read_digest(in);
   const auto known = in.unsigned_integer(wire_number_max);
-  std::set<identity> listed;
-  for (auto left = in.array(roster_topics_max); left > 0 && in.good(); --left) {
-    const auto topic = internal::read_identity(in);
-    if (!listed.empty() && !(*listed.rbegin() < topic)) in.fail(errc::not_canonical);
-    listed.insert(listed.end(), topic);
-  }
+  auto listed = read_roster_topics(in);
   HANSE_CHECK(in.finish());
   auto* d = domain_with(domain, from);
   if (!d) return error{errc::permission_denied, "not a member of the domain"};
@@ -127,8 +210,9 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
   if (m.version && version < *m.version) return ok();
   m.version = version;
   if (m.topics == listed && !is_first) return ok();
-  auto changed = std::exchange(m.topics, listed);
-  changed.merge(listed);
+  std::set<identity> changed;
+  std::ranges::set_symmetric_difference(m.topics, listed, std::inserter(changed, changed.end()));
+  m.topics = std::move(listed);
   for (auto& [topic, i] : instances_)
     if (i->domain == domain && (changed.contains(topic) || !i->started)) refresh_members(*i, now, out);
   return ok();
@@ -145,7 +229,7 @@ expected<unit> topics::impl::receive_ack(const identity& from, msgpack_reader& i
   auto& m = d->members[from];
   if (version != d->version || m.acked == version) return ok();
   m.acked = version;
-  m.send_at = now + config_.roster_refresh_ms;
+  m.send_at = m.is_distant ? UINT64_MAX : now + config_.roster_refresh_ms;
   m.retry_ms = config_.roster_retry_ms;
   return ok();
 }
@@ -202,8 +286,8 @@ void topics::impl::send_adverts(const identity& to, const std::vector<byte_view>
   }
 }
 
-// Stores a verified advert with a higher version than the known one. Only the node whose user has added it sends it to
-// all members. Returns false if there is no room.
+// Stores a verified advert with a higher version than the known one. The node whose user has added it sends it to
+// all members that are not distant. Returns false if there is no room.
 bool topics::impl::take_advert(signed_topic_advert advert, const std::optional<identity>& from, time_ms now,
                                topics_effects& out) {
   const auto topic = advert.value.topic;
@@ -213,11 +297,13 @@ bool topics::impl::take_advert(signed_topic_advert advert, const std::optional<i
   // the topic moved to another domain
   if (known != adverts_.end() && known->second.value.domain != domain) remove(topic);
   adverts_[topic] = advert;
+  for (auto& [id, state] : domains_) state.catalogue.reset();
   out.emplace_back(topic_known{advert});
   const auto d = domains_.find(domain);
   if (d == domains_.end()) return true;
   if (!from)
-    for (const auto& [id, m] : d->second.members) send_adverts(id, {advert.wire}, out);
+    for (const auto& [id, m] : d->second.members)
+      if (!m.is_distant) send_adverts(id, {advert.wire}, out);
   if (const auto wish = waiting_.extract(topic))
     for (const auto& [token, history] : wish.mapped()) static_cast<void>(subscribe(topic, token, history, now, out));
   for (const auto& t : std::vector{tags_})
@@ -232,9 +318,11 @@ expected<unit> topics::impl::receive_adverts(const identity& from, msgpack_reade
   std::vector<byte_view> wires(in.array(adverts_in_message_max));
   for (auto& w : wires) w = in.blob(advert_size_max);
   HANSE_CHECK(in.finish());
+  std::map<identity, std::vector<byte_view>> news; // by domain
   for (const auto w : wires) {
-    const auto same = [&](const auto& known) { return equal(known.second.wire, w); };
-    if (std::ranges::any_of(adverts_, same)) continue; // known already, so no signature has to be verified
+    const auto claim = read_topic_claim(w);
+    const auto same = claim ? adverts_.find(claim->topic) : adverts_.end();
+    if (same != adverts_.end() && equal(same->second.wire, w)) continue; // so no signature has to be verified
     auto advert = decode_topic_advert(w);
     if (!advert) {
       out.emplace_back(peer_faulted{from, advert.error()});
@@ -243,9 +331,13 @@ expected<unit> topics::impl::receive_adverts(const identity& from, msgpack_reade
     if (!domain_with(advert->value.domain, from)) continue;        // of a domain that we do not share
     if (advert->value.version > now + clock_skew_max_ms) continue; // no honest version could ever replace it
     const auto known = adverts_.find(advert->value.topic);
-    if (known == adverts_.end() || replaces(advert->value, known->second.value))
-      take_advert(*std::move(advert), from, now, out);
+    if (known != adverts_.end() && !replaces(advert->value, known->second.value)) continue;
+    const auto domain = advert->value.domain;
+    if (take_advert(*std::move(advert), from, now, out)) news[domain].push_back(w);
   }
+  for (const auto& [domain, fresh] : news)
+    for (const auto& [id, m] : domains_.at(domain).view.overlay)
+      if (m.is_neighbour && id != from) send_adverts(id, fresh, out);
   return ok();
 }
 
@@ -264,16 +356,8 @@ std::optional<identity> topics::domain_of(byte_view body) const {
     return in.good() ? std::optional{domain} : std::nullopt;
   }
   if (in.array(adverts_in_message_max) == 0) return {};
-  msgpack_reader advert{in.blob(advert_size_max)};
-  advert.array_exactly(2);
-  msgpack_reader payload{advert.blob(advert_size_max)};
-  payload.array_exactly(8);
-  payload.text(advert_size_max);
-  payload.unsigned_integer();
-  internal::read_identity(payload);
-  payload.unsigned_integer();
-  const auto domain = internal::read_identity(payload);
-  return in.good() && advert.good() && payload.good() ? std::optional{domain} : std::nullopt;
+  const auto claim = read_topic_claim(in.blob(advert_size_max));
+  return in.good() && claim ? std::optional{claim->domain} : std::nullopt;
 }
 
 expected<unit> topics::receive(const identity& from, byte_view body, time_ms now, topics_effects& out) {

@@ -74,10 +74,12 @@ set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 
 
 # With python3. Each says what else it needs, and is skipped without that.
 find_program(HANSE_PYTHON3 python3)
-foreach(name experiments figures histories names_as_text networks programs recipes slurm)
+foreach(name experiments figures histories large_domains names_as_text networks programs recipes slurm)
   set(more)
   if(name STREQUAL networks)
     set(more $<TARGET_FILE:other_clock>)
+  elseif(name STREQUAL large_domains)
+    set(more ${HANSE_PREVIOUS_PROGRAM})
   endif()
   add_test(NAME cluster_${name}
     COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py $<TARGET_FILE:hanse_program> ${more})

@@ -9,6 +9,7 @@
 #include "hanse/domains/history/topic_archive.hpp"
 #include "hanse/domains/join/join_message.hpp"
 #include "hanse/domains/membership/map_op.hpp"
+#include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/protocols/blocklace/lace_sync.hpp"
@@ -175,6 +176,12 @@ void add_domains(collection& out) {
           encode(join_body{join_refuse{id(1), nonce, errc::rate_limited, "too many tries", 1000, {}}}));
   out.add("join_message/leave", encode(join_body{leave_request{id(1), nonce}}));
   out.add("join_message/left", encode(join_body{leave_done{id(1), nonce}}));
+  const auto signed_bulletin = sign_bulletin({id(1), key(2).identity(), now_ms, to_bytes("roster")}, key(2));
+  out.add("bulletin/sample", signed_bulletin);
+  out.add("overlay_message/hello", encode(overlay_message{overlay_hello{id(1), true, {}}}));
+  out.add("overlay_message/summary", encode(overlay_message{overlay_summary{id(1), {{id(2), now_ms, true}}}}));
+  out.add("overlay_message/news",
+          encode(overlay_message{overlay_news{id(1), {{id(2), now_ms, false, signed_bulletin}}}}));
 
   const auto op = [&](const std::string& name, const map_op& o) { out.add("map_op/" + name, encode(o)); };
   op("configure", configure_op(to_bytes("advert"), now_ms));

@@ -7,6 +7,7 @@
 #include "hanse/domains/history/topic_archive.hpp"
 #include "hanse/domains/join/join_message.hpp"
 #include "hanse/domains/membership/map_op.hpp"
+#include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/protocols/blocklace/block.hpp"
@@ -91,6 +92,8 @@ std::vector<target> decoders() {
       {"block_message", reads<decode_block_message>},
       {"domain_message", reads_canonical<decode_lattice_body>},
       {"join_message", reads_canonical<decode_join_body>},
+      {"overlay_message", reads_canonical<decode_overlay_message>},
+      {"bulletin", reads<decode_bulletin>},
       {"archive_message", reads<decode_archive_message>},
       {"hello", reads<decode_hello>},
       {"bye", reads<decode_bye>},

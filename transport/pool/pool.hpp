@@ -33,6 +33,7 @@ struct pool_config {
   time_ms handshake_patience_ms = 1'000;         ///< then a new handshake from the same address may replace one
   std::size_t links_max = 4096;                  ///< handshakes included
   std::size_t peers_max = 16384;                 ///< remembered, with or without link
+  time_ms brief_idle_ms = 15'000;                ///< replaces a longer idle_ms for the links of `set_brief`
 };
 
 /// What to do after a call, in the order of the members. Calls append; the caller clears.
@@ -101,6 +102,10 @@ public:
   /// Makes a link permanent: it is dialled now, redialled whenever it is lost, and not closed when it is idle.
   void set_permanent(const identity& peer, bool permanent, time_ms now, pool_effects& fx);
 
+  /// Sets whether the present link to `peer` is closed after `brief_idle_ms`, because it is not expected to be used
+  /// again.
+  void set_brief(const identity& peer, bool is_brief);
+
   /// Closes the link, drops the queue with `why`, and forgets the peer.
   void disconnect(const identity& peer, const error& why, time_ms now, pool_effects& fx);
 
@@ -151,6 +156,7 @@ private:
     link_id dialling = 0;
     std::uint64_t previous_life = 0; // of the link that was replaced because the peer restarted
     bool permanent = false;
+    bool is_brief = false;
     bool idle_close = false; // we dialled the current link and close it when it is idle
     bool waiting = false;    // for a free handshake
     bool announced = false;  // `up` was reported and `down` was not
@@ -185,6 +191,7 @@ private:
   // pool_dialling.cpp: when to dial what, and timers
   bool idle_entry(const peer_entry& p) const;
   bool closes_idle(const peer_entry& p) const;
+  time_ms idle_at(const peer_entry& p) const;
   bool wants_link(const peer_entry& p) const;
   address_selection select(const identity& id, const peer_entry& p, time_ms now) const;
   void want_link(peer_ref peer, time_ms now, pool_effects& fx);

@@ -28,6 +28,17 @@ bool pool::closes_idle(const peer_entry& p) const {
   return p.current != 0 && p.idle_close && !p.permanent && p.queue.empty();
 }
 
+time_ms pool::idle_at(const peer_entry& p) const {
+  return p.last_active + (p.is_brief ? std::min(config_.idle_ms, config_.brief_idle_ms) : config_.idle_ms);
+}
+
+void pool::set_brief(const identity& peer, bool is_brief) {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end()) return;
+  it->second.is_brief = is_brief;
+  rearm(*it);
+}
+
 void pool::set_permanent(const identity& peer, bool permanent, time_ms now, pool_effects& fx) {
   if (stopped_) return;
   if (!permanent && !peers_.contains(peer)) return;
@@ -155,7 +166,7 @@ time_ms pool::due(const peer_entry& p) const {
   if (p.sweep_at != 0) at = std::min(at, p.sweep_at);
   if (p.grace_until != 0) at = std::min(at, p.grace_until);
   if (p.redial_at != 0 && wants_link(p)) at = std::min(at, p.redial_at);
-  if (closes_idle(p)) at = std::min(at, p.last_active + config_.idle_ms);
+  if (closes_idle(p)) at = std::min(at, idle_at(p));
   if (idle_entry(p)) at = std::min(at, p.last_active + config_.forget_ms);
   return at == UINT64_MAX ? 0 : at;
 }
@@ -174,7 +185,7 @@ void pool::on_timer(peer_ref peer, time_ms now, pool_effects& fx) {
   if (p.sweep_at != 0 && p.sweep_at <= now) sweep(p, now, fx);
   if (p.grace_until != 0 && p.grace_until <= now) report_down(peer, p.last_error, fx);
   if (wants_link(p)) want_link(peer, now, fx);
-  if (!closes_idle(p) || p.last_active + config_.idle_ms > now) return;
+  if (!closes_idle(p) || idle_at(p) > now) return;
   const error why{errc::link_closed, "idle"};
   close_link(std::exchange(p.current, 0), why, true, fx);
   report_down(peer, why, fx);

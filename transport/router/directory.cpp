@@ -185,6 +185,25 @@ account directory::account_of(const identity& node) const {
   return last_account_;
 }
 
+bool directory::is_distant(const identity& node) const {
+  bool is_member = false;
+  for (const auto& [id, d] : domains_) {
+    if (!d.contains(node)) continue;
+    if (!std::ranges::binary_search(d.distant, node)) return false;
+    is_member = true;
+  }
+  return is_member;
+}
+
+bool directory::has_only_private_addresses(const identity& node) const {
+  const auto can_dial = [&](const address_policy& policy) {
+    return !select_addresses(node, addresses_of(node), origin_of(node), {}, policy, {}, 0).candidates.empty();
+  };
+  auto lenient = options_.addresses;
+  lenient.private_ranges = true;
+  return !connected(node) && !can_dial(options_.addresses) && can_dial(lenient);
+}
+
 void directory::change() {
   changed_ = true;
   ++changes_;
@@ -491,7 +510,9 @@ std::vector<engine_info> directory::engines() const {
   for (const auto& e : store_.engines()) {
     const auto& a = e.advert->value;
     const bool is_local = local_.contains(a.engine);
-    const bool is_present = !a.protocols.empty() && (is_local || connected_.contains(a.node));
+    const auto is_online = [&](const auto& d) { return std::ranges::binary_search(d.second.distant_online, a.node); };
+    const bool is_present =
+        !a.protocols.empty() && (is_local || connected_.contains(a.node) || std::ranges::any_of(domains_, is_online));
     result.push_back({a.engine, a.name, {}, a.node, is_local, a.protocols, a.version, is_present});
     std::erase_if(result.back().protocols, [](const auto& p) { return p.name == durable_protocol().name; });
   }

@@ -66,7 +66,7 @@ struct engine_info {
   bool local = false;
   std::vector<protocol_id> protocols; ///< none: it has ended
   std::uint64_t version = 0;
-  bool is_present = false; ///< it runs on this node or on a connected one
+  bool is_present = false; ///< it runs on this node, a connected one, or a member that is online
 };
 
 /// One node in a listing.
@@ -104,6 +104,12 @@ public:
   /// the operator knows `node` by a ticket or by trust, or if both nodes are members of a common domain.
   account account_of(const identity& node) const;
   const domain_members* domain(const identity& id) const override;
+
+  /// Whether the overlays of all common domains reach `node` through others, so that none of them needs a link to it.
+  bool is_distant(const identity& node) const;
+
+  /// Whether `node` has no link, and only `allow_private` keeps this node from dialling it.
+  bool has_only_private_addresses(const identity& node) const;
 
   /// Whether messages that had no route may have one now. Resets the answer to false.
   bool take_change() { return std::exchange(changed_, false); }

@@ -141,7 +141,8 @@ private:
     receiver handle;
     link_id id = 0;
     channel_ptr channel;
-    time_ms used_ms = 0; ///< the last use that the pool knows of
+    time_ms used_ms = 0;          ///< the last use that the pool knows of
+    bool serves_programs = false; ///< it has carried more than the protocols of the node's services
   };
   struct unrouted_message {
     envelope message;
@@ -206,7 +207,8 @@ private:
   expected<unit> check_scope(const envelope& e, const identity& peer) const;
 
   // router_links.cpp
-  void note_use(link_entry& link);
+  void note_use(const identity& peer, link_entry& link, const envelope& e);
+  void mark_brief_links();
   void forget_link(link_id id);
   void peer_up(const identity& peer);
   void peer_down(const identity& peer);

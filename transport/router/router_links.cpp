@@ -72,10 +72,19 @@ void router::close_links() {
 }
 
 /// Tells the pool that the link is in use.
-void router::note_use(link_entry& link) {
+void router::note_use(const identity& peer, link_entry& link, const envelope& e) {
+  if (!link.serves_programs && (!services_.of_protocol(e.protocol.name) || e.protocol.name == actors_protocol().name)) {
+    link.serves_programs = true;
+    pool_.set_brief(peer, false);
+  }
   if (scope_.now() < link.used_ms + note_use_ms) return;
   link.used_ms = scope_.now();
   pool_.active(link.id, link.used_ms);
+}
+
+/// A link that only a domain's own protocols have used is closed soon, unless it leads to a neighbour in the overlay.
+void router::mark_brief_links() {
+  for (const auto& [peer, link] : links_) pool_.set_brief(peer, !link.serves_programs && directory_.is_distant(peer));
 }
 
 /// Stops sending messages to this link.

@@ -7,7 +7,8 @@
 namespace hanse {
 
 void router::received(const identity& peer, std::vector<inbound> messages) {
-  if (const auto link = links_.find(peer); link != links_.end()) note_use(link->second);
+  if (const auto link = links_.find(peer); link != links_.end() && !messages.empty())
+    note_use(peer, link->second, messages.front().message);
   identity previous; // a series to one destination is paid for once, because an engine may just have ended
   for (auto& in : messages) {
     in.peer = peer;

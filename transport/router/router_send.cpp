@@ -255,7 +255,7 @@ void router::hand_to_link(const identity& node, envelope e, bool dials, std::siz
   for (auto& batch : batches)
     if (batch.node == node) return batch.messages.push_back(std::move(*out));
   const auto link = links_.find(node);
-  if (link != links_.end()) note_use(link->second);
+  if (link != links_.end()) note_use(node, link->second, out->message);
   batches.push_back({node, link == links_.end() ? receiver{} : link->second.handle, {}});
   batches.back().messages.push_back(std::move(*out));
 }

@@ -13,6 +13,8 @@
 #include <poll.h>
 #include <sched.h>
 #include <sys/ioctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 namespace hanse::app {
 namespace {
@@ -21,6 +23,7 @@ constexpr auto device = "/dev/net/tun";
 constexpr std::size_t frame_max = 65'536;  // larger than any frame of a tap device without offloads
 constexpr std::size_t frames_at_once = 64; // read from one device before the next one has its turn
 constexpr std::size_t broken_max = 100;    // failed reads after which a device is ignored
+constexpr int carrier_niceness = -20;      // the highest priority
 
 } // namespace
 
@@ -71,7 +74,10 @@ void emulated_links::shape(std::size_t link, const sim_path& path) {
   links_[link]->path = path;
 }
 
+/// This thread is the network of all nodes. With no more than a fair share of the processors, it would hold packets
+/// back for seconds while many nodes are busy, and their links would time out.
 void emulated_links::work() {
+  ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), carrier_niceness); // needs CAP_SYS_NICE; else it stays
   std::vector<char> buffer(frame_max);
   std::vector<pollfd> polled;
   while (!stopping_.is_set()) {

@@ -288,7 +288,8 @@ void read_common(object_reader& in, scenario_file& f) {
   if (network != "loopback") f.network = network == "auto" ? network_kind::automatic : network_kind::namespaces;
   f.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 300 * patience_for(f.scenario.node_count()))};
   (void)in.choice("steps_begin", {"after_faults", "with_faults"}); // which add_rule_steps uses
-  f.ready_timeout = milliseconds{1000 * in.number("ready_timeout_s", 1, 3'600, 30)};
+  f.ready_timeout =
+      milliseconds{1000 * in.number("ready_timeout_s", 1, 3'600, 30 * patience_for(f.scenario.node_count()))};
 }
 
 /// Returns whether a scenario has steps, engines or plug-ins, for which the simulator has to run whole nodes.

@@ -5,6 +5,7 @@
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/commands/content/part_stream.hpp"
+#include "hanse/program/runtime/await_domain.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include <cerrno>
@@ -100,7 +101,9 @@ expected<identity> read_transfer(runtime_backend& n, control_request& r) {
   const auto domain = r.in.text("domain");
   if (r.file < 0) r.in.problem("command", "this command needs an open file, sent with SCM_RIGHTS");
   HANSE_CHECK(r.check());
-  return own_domain(n, domain);
+  HANSE_TRY(const auto own, own_domain(n, domain));
+  await_domain(n.parts, own); // if the node is no member, the transfer says so
+  return own;
 }
 
 /// Stores the rest of the client's file.
@@ -112,7 +115,6 @@ control_result content_put(runtime_backend& n, control_request& r) {
   wish.replicas = r.in.count("replicas", 0, 64, 0);
   const auto has_parts = r.in.flag("parts");
   HANSE_TRY(wish.domain, read_transfer(n, r));
-  (void)n.parts.blocks->await_members(wish.domain, 1, 500); // the blocks learn of a new domain a moment after the join
   auto tell = make_teller(r, n.ending);
   put_progress latest;
   const auto watch = [&](const put_progress& p) {

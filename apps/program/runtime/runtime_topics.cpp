@@ -1,6 +1,7 @@
 // The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
 #include "hanse/actors/topics/event_content.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/program/runtime/await_domain.hpp"
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/program/runtime/paged_list.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
@@ -84,7 +85,13 @@ control_result topic_publish(runtime_backend& n, control_request& r) {
   HANSE_TRY(const auto topic, read_topic(n, r));
   HANSE_TRY(auto body, body_in(given, event_content_max));
   HANSE_TRY(const auto source, from.empty() ? engine_entry{} : n.local_engine(from));
-  HANSE_CHECK(n.parts.topics->publish(topic, shared_bytes{std::move(body)}, source.id, mode));
+  const shared_bytes event{std::move(body)};
+  auto published = n.parts.topics->publish(topic, event, source.id, mode);
+  if (published.code() == errc::permission_denied) // the node may have joined the domain just now
+    if (const auto known = n.parts.topics->report(topic);
+        known && await_domain(n.parts, known->info.advert.value.domain))
+      published = n.parts.topics->publish(topic, event, source.id, mode);
+  HANSE_CHECK(published);
   return json{{"topic", topic}, {"done", "publish"}};
 }
 

@@ -25,6 +25,8 @@ struct domain_node::entry {
   std::string key_file;
   psk_list keys;
   std::unique_ptr<membership_protocol> membership;
+  std::unique_ptr<domain_overlay> overlay; ///< null: this node talks to all members
+  bytes roster;                            ///< for the overlay, whenever it starts
   bool started = false;
   bool publishes = false; ///< the operator gave a newer advert: write it when possible
   std::uint64_t token = 0, durable = 0;

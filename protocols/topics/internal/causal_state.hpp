@@ -174,6 +174,7 @@ public:
 
   std::vector<identity> members_; ///< ascending
   std::vector<identity> near_;
+  bool keeps_near_ = false;
   rate_limiter answered_{{config_.answer_bytes_per_second, SIZE_MAX, 1000}}; ///< bytes; only members get answers
 
   struct digest_state {
@@ -181,6 +182,7 @@ public:
     std::optional<time_ms> at = {};
     std::uint32_t rounds_left = 0;
     std::size_t turn = 0;
+    std::uint32_t idle_rounds = 0;       ///< since the last change
     std::optional<chain_key> after = {}; ///< where the last idle digest ended
   };
   digest_state digests_{rate_limiter{{1, SIZE_MAX, config_.digest_reply_ms}}};

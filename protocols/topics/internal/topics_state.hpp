@@ -29,6 +29,8 @@ struct topic_instance final : payload_sink {
       std::make_shared<const std::vector<subscriber_token>>(); ///< ascending
   std::set<identity> publishers;
   bool started = false;
+  bool is_on_rings = false;   ///< all its nodes follow the domain's overlay
+  std::vector<identity> near; ///< the neighbours that `multicast` knows of
   std::uint32_t history = 0;
   time_ms start_by = 0;
   time_ms due = 0;           ///< its place in `timers_`
@@ -42,7 +44,10 @@ struct roster_entry {
   std::set<identity> topics;
   time_ms heard_ms = 0;
   std::optional<digest> catalogue; ///< hash of the adverts that it knows, while they differ from ours
+  bool is_distant = false;         ///< the domain's overlay carries its roster and ours
+  bool is_away = false;            ///< the overlay does not reach it
   // delivery of our roster to it
+  std::uint64_t sent = 0;
   std::uint64_t acked = 0;
   time_ms send_at = 0;
   time_ms sent_ms = 0;
@@ -53,6 +58,8 @@ struct roster_domain {
   topic_domain view;
   std::map<identity, roster_entry> members; ///< without this node
   std::uint64_t version = 0;                ///< of our roster
+  std::uint64_t taken = 0;                  ///< the version that `take_rosters` has returned
+  std::optional<digest> catalogue;          ///< of our adverts; none: it has to be computed again
   time_ms due = UINT64_MAX;                 ///< earliest time for the next roster or request for adverts
   time_ms catalogue_at = 0;                 ///< earliest time for the next request for adverts
   identity catalogue_asked;                 ///< the member that got the last one
@@ -104,13 +111,16 @@ public:
   void roster_changed(const identity& domain, time_ms now, topics_effects& out);
   void tell_roster(domain_state& d, internal::roster_entry& m, time_ms when);
   void send_rosters(time_ms now, topics_effects& out);
-  void send_roster(const identity& domain, const domain_state& d, const identity& to, topics_effects& out);
+  void send_roster(const identity& domain, domain_state& d, const identity& to, time_ms now, topics_effects& out);
+  std::vector<identity> own_topics(const identity& domain) const;
+  void follow_overlay(domain_state& d, time_ms now);
+  void introduce(const instance& i, const identity& to, time_ms now, topics_effects& out);
   bool take_advert(signed_topic_advert advert, const std::optional<identity>& from, time_ms now, topics_effects& out);
   void send_adverts(const identity& to, const std::vector<byte_view>& wires, topics_effects& out);
   void compare_catalogue(const identity& domain, domain_state& d, const identity& from, const digest& theirs,
                          time_ms now, topics_effects& out);
   void want_catalogue(const identity& domain, domain_state& d, time_ms now, topics_effects& out);
-  digest catalogue_of(const identity& domain) const;
+  const digest& catalogue_of(const identity& domain);
   std::vector<identity> nodes_of(const identity& domain, const identity& topic) const;
   bool heard_all(const domain_state& d) const;
   domain_state* domain_with(const identity& domain, const identity& member);

@@ -118,6 +118,7 @@ step_action domain_join(step_reader& r) {
         for (const auto& t : status.at("join").at("tries"))
           if (const auto text = t.at("why").get<std::string>(); text.starts_with(expect_error))
             return error{errc_of(expect_error), text};
+      if (role == "member") return node + " was admitted to " + name + ", but has not got the list of members";
       return node + " is " + role + " of " + name;
     });
   };
@@ -139,9 +140,8 @@ step_action domain_join(step_reader& r) {
       else
         others.push_back(node);
     }
-    // One thread carries all packets of emulated links. On a busy machine, links time out if many nodes join at once.
-    const auto at_once = w.nodes.network_facts().links == "emulated" ? 1 : nodes_at_once;
-    HANSE_CHECK(run_in_parallel(others.size(), at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
+    HANSE_CHECK(
+        run_in_parallel(others.size(), nodes_at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
     return step_outcome{nodes.size(), joined(nodes) + (expect_error.empty() ? "" : " refused: " + expect_error)};
   };
 }

@@ -1,0 +1,252 @@
+// Large Plumtree domains of real nodes in a simulated network. HANSE_SCALE_SEEDS runs more seeds of the random test.
+#include "hanse/test/world.hpp"
+
+#include <doctest/doctest.h>
+
+#include <cstdlib>
+
+using namespace hanse;
+
+using idle_actor = caf::typed_actor<caf::result<void>(std::int32_t)>;
+HANSE_PROTOCOL(idle_actor, "idle/1.0")
+
+namespace {
+
+struct idle_engine {
+  explicit idle_engine(idle_actor::pointer) {}
+  static idle_actor::behavior_type make_behavior() {
+    return {[](std::int32_t) {}};
+  }
+};
+
+constexpr std::size_t ring_links = 6;
+
+/// A domain whose first member introduces the others.
+struct crowd {
+  test::world w;
+  std::vector<std::string> names;
+  domain_config config;
+  std::map<std::string, std::shared_ptr<block_table>> contents;
+  std::map<std::string, std::unique_ptr<node>> nodes;
+
+  crowd(std::size_t count, std::uint64_t seed) : w(seed) {
+    for (std::size_t i = 0; i < count; ++i) start("n" + std::to_string(i));
+    config.domain = w.key("owner").identity();
+    config.version = 1;
+    config.stack.dissemination.id = {"plumtree", 1, 0};
+    config.introducers = {make_introducer(at("n0").core()->advert)};
+    for (const auto& name : names) enter(name);
+    for (const auto& name : names) REQUIRE(parts(name).domains->await_members(config.domain, count, 60'000));
+  }
+
+  /// world::start would link the node to all others for good.
+  void start(const std::string& name) {
+    if (!contents.contains(name)) names.push_back(name);
+    auto& content = contents.try_emplace(name, std::make_shared<memory_block_table>()).first->second;
+    node_options options{.key = w.key(name), .log = log_level::quiet};
+    options.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content}});
+    w.power_on(name, options);
+    auto started = node::start(w.actors(), std::move(options));
+    REQUIRE(started);
+    nodes[name] = *std::move(started);
+  }
+
+  void crash(const std::string& name) {
+    w.power_off(name);
+    nodes.erase(name);
+  }
+
+  node& at(const std::string& name) {
+    w.work_for(name);
+    return *nodes.at(name);
+  }
+
+  node_parts parts(const std::string& name) { return *at(name).parts(); }
+
+  void enter(const std::string& name) { REQUIRE(parts(name).domains->enter({sign(config, w.key("owner"))})); }
+
+  /// Makes a topic at the first of these nodes, in which all of them take part.
+  identity keep(const std::string& topic_name, const std::vector<std::string>& keepers) {
+    const auto key = w.key(topic_name);
+    const auto topic = key.identity();
+    REQUIRE(parts(keepers.front()).topics->add(sign(topic_advert{topic, 1, config.domain, topic_name, {}, {}}, key)));
+    for (const auto& name : keepers) REQUIRE(parts(name).topics->keep(topic, true));
+    for (const auto& name : keepers) REQUIRE(parts(name).topics->await_joined(topic));
+    return topic;
+  }
+
+  void publish(const std::string& name, const identity& topic) {
+    REQUIRE(parts(name).topics->publish(topic, shared_bytes{to_bytes("\x90")}));
+  }
+
+  std::size_t links(const std::string& name) {
+    const auto peers = at(name).peers();
+    return static_cast<std::size_t>(std::ranges::count_if(*peers, &peer_info::connected));
+  }
+
+  std::size_t online(const std::string& name) {
+    const auto members = parts(name).domains->members(config.domain);
+    return static_cast<std::size_t>(std::ranges::count_if(*members, &domain_member::online));
+  }
+
+  std::uint64_t delivered(const std::string& name, const identity& topic) {
+    return parts(name).topics->report(topic)->info.multicast.delivered;
+  }
+
+  std::uint64_t messages_sent() {
+    std::uint64_t sum = 0;
+    for (const auto& name : names) sum += at(name).core()->services->counters.sent.value;
+    return sum;
+  }
+
+  bool has(const std::string& name, const std::string& key) {
+    return parts(name).domains->get(config.domain, key).has_value();
+  }
+};
+
+} // namespace
+
+TEST_CASE("a member of a large domain keeps few links, hears of everything, and is quiet when nothing happens") {
+  crowd c{20, 1};
+  std::vector<identity> topics;
+  for (const auto* name : {"a", "b"}) topics.push_back(c.keep(name, c.names));
+  const auto far_apart = c.keep("two", {"n7", "n13"});
+  c.w.run_for(40'000);
+
+  REQUIRE(c.parts("n9").domains->write(c.config.domain, {"key", "value"}, 1000));
+  for (const auto& topic : topics) c.publish("n5", topic);
+  c.publish("n7", far_apart);
+  c.w.run_for(3000);
+  CHECK(c.delivered("n13", far_apart) == 1);
+  for (const auto& name : c.names) {
+    CAPTURE(name);
+    CHECK(c.has(name, "key"));
+    CHECK(c.online(name) == 20);
+    for (const auto& topic : topics) CHECK(c.delivered(name, topic) == 1);
+    if (name != "n0") CHECK(c.links(name) <= ring_links + 5); // visits, and the other node of the small topic
+  }
+  // The introducer also stores the domain's advert at other nodes now and then.
+  bool has_few = false;
+  for (int i = 0; i < 24 && !has_few; ++i) {
+    c.w.run_for(5000);
+    has_few = c.links("n0") <= ring_links + 2;
+  }
+  CHECK(has_few);
+
+  c.w.run_for(30'000);
+  const auto before = c.messages_sent();
+  c.w.run_for(120'000);
+  CHECK((c.messages_sent() - before) / c.names.size() < 50); // pings of the topics alone would be 800
+}
+
+TEST_CASE("all members learn that a distant one is away, and that it is back") {
+  crowd c{12, 2};
+  const auto engine = c.at("n3").spawn_engine<idle_actor, idle_engine>({});
+  REQUIRE(engine);
+  const auto sees_engine = [&](const std::string& name) {
+    const auto all = c.at(name).engines();
+    return std::ranges::any_of(*all, &engine_info::is_present);
+  };
+  c.w.run_for(40'000);
+  for (const auto& name : c.names) CHECK(sees_engine(name));
+
+  c.crash("n3");
+  c.w.run_for(20'000);
+  for (const auto& name : c.names) {
+    if (name == "n3") continue;
+    CAPTURE(name);
+    CHECK(c.online(name) == 11);
+    CHECK_FALSE(sees_engine(name));
+  }
+
+  c.start("n3");
+  c.w.run_for(5000);
+  for (const auto& name : c.names) CHECK(c.online(name) == 12);
+}
+
+TEST_CASE("the survivors find each other when three quarters of the members and the introducer die") {
+  crowd c{16, 3};
+  const auto topic = c.keep("news", c.names);
+  c.w.run_for(30'000);
+  for (std::size_t i = 0; i < 12; ++i) c.crash(c.names[i]);
+  c.publish("n12", topic);
+  REQUIRE(c.parts("n13").domains->write(c.config.domain, {"key", "value"}, 1000));
+  c.w.run_for(60'000);
+  for (std::size_t i = 12; i < 16; ++i) {
+    CAPTURE(i);
+    CHECK(c.online(c.names[i]) == 4);
+    CHECK(c.delivered(c.names[i], topic) == 1);
+    CHECK(c.has(c.names[i], "key"));
+  }
+}
+
+TEST_CASE("the halves of a long partition exchange their values and events when it ends") {
+  crowd c{14, 4};
+  const auto topic = c.keep("news", c.names);
+  c.w.network().partition({c.names.begin(), c.names.begin() + 7}, {c.names.begin() + 7, c.names.end()}, false,
+                          c.w.now_ms());
+  c.w.run_for(60'000);
+  for (const auto* name : {"n2", "n12"}) {
+    CHECK(c.online(name) == 7);
+    c.publish(name, topic);
+    REQUIRE(c.parts(name).domains->write(c.config.domain, {name, "value"}, 1000));
+  }
+  c.w.run_for(120'000);
+  c.w.heal();
+  c.w.run_for(40'000);
+  for (const auto& name : c.names) {
+    CAPTURE(name);
+    CHECK(c.online(name) == 14);
+    CHECK(c.delivered(name, topic) == 2);
+    CHECK((c.has(name, "n2") && c.has(name, "n12")));
+  }
+}
+
+TEST_CASE("after random crashes and partitions, the overlay is whole and small again") {
+  const char* wanted = std::getenv("HANSE_SCALE_SEEDS");
+  for (std::uint64_t seed = 1; seed <= (wanted ? std::strtoull(wanted, nullptr, 10) : 1); ++seed) {
+    CAPTURE(seed);
+    crowd c{12, seed};
+    const auto topic = c.keep("news", c.names);
+    for (int round = 0; round < 4; ++round) {
+      const auto any = [&] { return c.names[c.w.random().below(c.names.size())]; };
+      const std::set<std::string> crashed{any(), any()};
+      c.w.cut_off(any());
+      for (const auto& name : crashed) c.crash(name);
+      c.w.run_for(c.w.random().below(30'000));
+      for (const auto& name : crashed) c.start(name);
+      if (c.w.random().below(2) == 0) c.w.heal();
+    }
+    c.w.heal();
+    c.w.run_for(45'000);
+    c.publish("n4", topic);
+    REQUIRE(c.parts("n8").domains->write(c.config.domain, {"key", "value"}, 20'000));
+    c.w.run_for(5000);
+    std::size_t links = 0;
+    for (const auto& name : c.names) {
+      CAPTURE(name);
+      CHECK(c.online(name) == 12);
+      CHECK(c.delivered(name, topic) == 1);
+      CHECK(c.has(name, "key"));
+      links += c.links(name);
+    }
+    CHECK(links <= (ring_links + 2) * c.names.size());
+  }
+}
+
+TEST_CASE("a write right after entering waits until the node is a member, also when it comes back") {
+  crowd c{2, 5};
+  c.start("late");
+  auto& late = *c.parts("late").domains;
+  for (const auto* key : {"first time", "second time"}) {
+    c.enter("late");
+    CHECK(late.put(c.config.domain, key, {}).code() == errc::in_doubt); // this call does not wait
+    const auto written = late.write(c.config.domain, {key, "value"}, 20'000);
+    CHECK_MESSAGE(written.has_value(), (written ? "" : to_string(written.error())));
+    c.w.run_for(2000);
+    CHECK(c.has("n1", key));
+    REQUIRE(late.leave(c.config.domain));
+    c.w.run_for(15'000);
+    CHECK(late.write(c.config.domain, {key, "value"}, 20'000).code() == errc::not_found);
+  }
+}
