@@ -11,3 +11,9 @@ add_test(NAME handles_caf_main COMMAND caf_main_program --hanse.name=shop "--han
 set_tests_properties(handles_caf_main PROPERTIES LABELS cluster TIMEOUT 120 PASS_REGULAR_EXPRESSION "shop answers 42")
 add_test(NAME handles_caf_1 COMMAND caf_main_program --style-of-caf-1 "--hanse.listen=[\"tls://127.0.0.1:0\"]")
 set_tests_properties(handles_caf_1 PROPERTIES LABELS cluster TIMEOUT 120 SKIP_RETURN_CODE 77)
+
+add_executable(caf_1_service caf_1_service.cpp)
+target_link_libraries(caf_1_service PRIVATE hanse::actors hanse_build_options)
+hanse_compile_quickly(caf_1_service)
+add_test(NAME handles_caf_1_service COMMAND caf_1_service)
+set_tests_properties(handles_caf_1_service PROPERTIES LABELS cluster TIMEOUT 120 SKIP_RETURN_CODE 77)
