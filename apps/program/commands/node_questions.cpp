@@ -288,7 +288,7 @@ void add_question_commands(CLI::App& program, command_context& context) {
   request_command add(program, context, "add", "Introduce another node by its ticket", "hanse add hticket1…",
                       "add the node", {{"command", "add"}}, [](command_context& c, const json& answer) {
                         c.out << (answer.value("fresh", true) ? "added " : "known already: ");
-                        print_name(c, answer);
+                        c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
                       });
   add.add("TICKET", "ticket", "As `hanse node status` prints it: hticket1…")->required();
 
