@@ -19,7 +19,7 @@ void move_account(world& w, const key_pair& key, const std::string& from, const 
   REQUIRE(w[to].spawn_engine<account_actor, bank_account>({.key = key, .advert_version = entry->advert_version}));
 }
 
-/// Orders random transfers between accounts for ten seconds, and checks the balances after `faults`.
+/// Orders random transfers between accounts for three seconds, and checks the balances after `faults`.
 void check_transfers(world& w, const std::vector<std::string>& names, const std::function<void()>& faults) {
   std::map<std::string, std::int64_t> wanted;
   std::vector<test::reply<void>> orders;
@@ -64,6 +64,7 @@ TEST_CASE("transfers between durable accounts take effect once, and no order is 
     world w{seed};
     w.start("client");
     for (const auto& name : names) host_account(w, name);
+    for (const auto& name : names) w.set_commit_time(name, 1, 80); // long enough for an early answer to arrive
     check_transfers(w, names, [&] {
       for (int i = 0; i < 12; ++i) {
         w.run_for(w.random().below(400));
@@ -129,6 +130,30 @@ TEST_CASE("nothing leaves a turn before its commit, not even for an engine of th
   CHECK(w.ask<std::string>(w["a"].remote<scripted_actor>(id_of(w, "a")), run_atom_v, std::string{"x"}));
   CHECK(is_committed());
   CHECK(w.run_until([&] { return told == 1; }));
+}
+
+TEST_CASE("a reliable call costs one commit, calls under way share theirs, and a read waits for none") {
+  world w{1, {.latency_min = 1, .latency_max = 1}};
+  w.start("client");
+  host_script(w, "a", only_note);
+  w.set_commit_time("a", 100, 100);
+  const auto time_of = [&w](const std::string& word, const remote_options& options) {
+    run(w, "a", "", options); // renews the leases of message ids, which are commits too
+    w.run_for(300);
+    const auto before = w.now_ms();
+    run(w, "a", word, options);
+    return (w.now_ms() - before) / 100;
+  };
+  w.run_for(2000);
+  CHECK(time_of("", {}) == 0);
+  CHECK(time_of("x", {}) == 1);
+  CHECK(time_of("y", reliably) == 1);
+  const auto engine = w["client"].remote<scripted_actor>(id_of(w, "a"), reliably);
+  for (int i = 0; i < 63; ++i) w.call<std::string>(engine, run_atom_v, std::string{"z"});
+  const auto before = w.now_ms();
+  CHECK(run(w, "a", "z", reliably).starts_with("xyz"));
+  CHECK(w.now_ms() - before < 350);
+  CHECK(run(w, "a", "", reliably).size() == 66);
 }
 
 TEST_CASE("a handler that throws leaves no trace, and its reliable message is tried again and then set aside") {
