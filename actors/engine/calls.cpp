@@ -185,7 +185,7 @@ expected<caf::message> decode_message(std::span<const handler_types> handlers, b
 void internal::name_if_ambiguous(bytes& body, const handler_types& handler, std::span<const handler_types> handlers) {
   const auto fits_too = [&](const handler_types& other) {
     return &other != &handler && other.has_lookalike && other.arguments.size() == handler.arguments.size() &&
-           decode_message(other.arguments, body).has_value();
+           hanse::decode_message(other.arguments, body).has_value();
   };
   bool is_ambiguous = as_named(body).has_value();
   if (!is_ambiguous && handler.has_lookalike && body.size() <= body_size_max) {
