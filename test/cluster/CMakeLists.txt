@@ -98,6 +98,12 @@ if(NOT HANSE_PYTHON3)
   set_tests_properties(cluster_engine_data PROPERTIES DISABLED ON)
 endif()
 
+if(HANSE_PYTHON3)
+  add_test(NAME sim_raft_faults COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/raft_faults.py
+                                        $<TARGET_FILE:hanse_program> $<TARGET_FILE:raft_plugin>)
+  set_tests_properties(sim_raft_faults PROPERTIES LABELS sim TIMEOUT 240)
+endif()
+
 # With python3-jsonschema; skipped elsewhere.
 add_test(NAME cluster_schema COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/schema.py $<TARGET_FILE:hanse_program>)
 set_tests_properties(cluster_schema PROPERTIES LABELS cluster SKIP_RETURN_CODE 77)

@@ -123,6 +123,10 @@ class Faults(Case):
         self.assertGreaterEqual(self.run_scenario("sim", scenario)["steps"][-1]["figures"]["p50_us"], 400_000)
         self.refused('processes cannot do the step "shape_disk"', scenario, "cluster")
 
+    def test_only_faults_of_messages_can_hit_any_node(self):
+        for kind in ("crash", "clock_jump"):
+            self.refused(f'"{kind}" needs a node', {"nodes": TWO, "schedule": [{"do": kind, "node": "any"}]})
+
     def test_a_schedule_that_is_cut_short_fails(self):
         self.refused("the time is up after", {"nodes": TWO, "timeout_s": 1, "faults": [{"do": "crash", "at_ms": [5000]}]})
 

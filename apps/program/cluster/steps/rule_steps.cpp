@@ -248,6 +248,8 @@ private:
       step.update(more);
       at(a.at, std::move(step));
     };
+    if (a.what >= kind::clog && (a.a == sim::any_node || a.b == sim::any_node))
+      return in_.problem("schedule", "\"" + std::string{to_string(a.what)} + "\" needs a node, found \"any\"");
     has_faults_ = has_faults_ || (a.what != kind::send && a.what < kind::enter);
     switch (a.what) {
     case kind::send: {
@@ -273,7 +275,6 @@ private:
       return add_outage(outage_kind::pause, node, {a.at, a.y});
     case kind::clog:
     case kind::block: {
-      if (a.a == sim::any_node || a.b == sim::any_node) break;
       auto& paths = cuts_[{a.what == kind::clog ? "clog" : "partition", {a.at, a.y}}];
       paths.emplace(node, to);
       if (a.what == kind::block && !a.flag) paths.emplace(to, node);
