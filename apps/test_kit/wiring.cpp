@@ -128,7 +128,7 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
   if (found == ends_.end()) return;
   auto& end = found->second;
   if (!std::exchange(end.has_greeted, true)) return send(endpoint, data); // the handshake of the session
-  std::ranges::copy(data, end.output.prepare(data.size()).begin());
+  std::copy_n(data.data(), data.size(), end.output.prepare(data.size()).data());
   end.output.commit(data.size());
   bytes out;
   for (auto next = end.output.next(); next && *next; next = end.output.next()) {
