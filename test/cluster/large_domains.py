@@ -21,10 +21,6 @@ class LargeDomains(Case):
                   "--introducer", introducer.ready["ticket"], *options)
         self.on("n0", "domain", "publish", "lab.json")
 
-    def keep(self, node):
-        self.on(node, "topic", "create", "--name", "news", "--domain", "lab")
-        self.on(node, "topic", "keep", "news")
-
     def topic(self, node):
         return self.ask(node, "topic", "list")["topics"][0]
 
@@ -38,7 +34,11 @@ class LargeDomains(Case):
             self.on(name, "domain", "join", "lab.json")
         for name in names:
             self.until(lambda name=name: sum(m["online"] for m in self.ask(name, "domain", "members", "lab")["members"]) == 10)
-            self.keep(name)
+        self.call(HANSE, "id", "new", "--no-passphrase", "--out", "news.key")
+        self.on("n3", "topic", "create", "--key", "news.key", "--name", "news", "--domain", "lab")
+        for name in names:
+            self.until(lambda name=name: self.ask(name, "topic", "list")["topics"])
+            self.on(name, "topic", "keep", "news")
         for name in names:
             self.until(lambda name=name: self.topic(name)["joined"] and len(self.topic(name)["nodes"]) == 9)
         for name in ("n5", "other"):
@@ -46,7 +46,7 @@ class LargeDomains(Case):
             self.on(name, "domain", "put", "lab", name, "value")
         self.until(lambda: all(self.topic(name)["delivered"] == 2 for name in names))
         self.until(lambda: len({self.ask(name, "domain", "status")["domains"][0]["state"] for name in names}) == 1)
-        self.assertEqual(self.ask("other", "status")["links"], 9)
+        self.assertEqual(self.ask("other", "node", "status")["links"], 9)
 
     def test_a_member_that_does_not_listen_keeps_links_to_all(self):
         self.works_with(lambda: self.node("other", listen=[]))
@@ -54,7 +54,7 @@ class LargeDomains(Case):
     def test_a_member_of_the_previous_release_talks_to_all(self):
         if not os.access(PREVIOUS, os.X_OK):
             self.skipTest("there is no program of the previous release")
-        self.make_node("other")
+        self.make_node("other", log={"level": "error"})
         # The shell replaces today's program in the command with the previous one.
         self.works_with(lambda: self.run_node("other", before=["sh", "-c", 'shift; exec "$0" "$@"', PREVIOUS]))
 
