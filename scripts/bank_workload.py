@@ -39,7 +39,7 @@ class Bank:
             disk = work / f"{name}.disk"
             disk.mkdir()
             subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m,mode=700", "tmpfs", disk], check=True)
-            stack.callback(subprocess.run, ["umount", disk])
+            stack.callback(subprocess.call, ["umount", str(disk)])
             self.nodes.append(NodeProcess(program, work / name, data_dir=str(disk / "data"), plugins=[str(plugin)]))
         self.teller = NodeProcess(program, work / "teller")
         for node in [*self.nodes, self.teller]:

@@ -1,5 +1,6 @@
 """An engine's data stays with it, whatever its operator does. Usage: engine_data.py HANSE BANK_PLUGIN CRASH_AT_SYNC"""
 
+import contextlib
 import itertools
 import json
 import os
@@ -193,6 +194,38 @@ class EngineData(unittest.TestCase):
             self.restart(a, b)
             self.assertEqual([a.state_of("sums"), b.state_of("sums")], ["moved away", "running"])
             (a.data / "engines/sums.exported").unlink(missing_ok=True)
+
+    def test_an_engine_without_data_runs_on_after_each_move_that_is_refused(self):
+        a, b = self.node("a"), self.node("b")
+        a.ask("spawn_engine", name="sums", type="calculator")
+        for _ in range(10):
+            a.ask("import_engine", engine=a.ask("export_engine", engine="sums", to=b.identity)["engine"])
+        self.assertEqual(a.ask("send", destination="sums", protocol="calculator/1.0", body=["add", 3, 4], expect_reply=True)["reply"], [7])
+
+    def test_raft_as_a_plug_in_keeps_a_value_when_all_its_nodes_are_killed(self):
+        nodes = [self.node(name, plugins=[str(PLUGIN.with_name("raft.so"))]) for name in "abc"]
+        for one, other in itertools.combinations(nodes, 2):
+            one.ask("add", ticket=other.ticket)
+        peers = {}
+        for node in nodes:
+            key = node.data / "engines/raft.key"
+            peers[node.name] = json.loads(self.ok(node, "--json", "id", "new", "--no-passphrase", "--out", key))["identity"]
+        for node in nodes:
+            node.ask("spawn_engine", name="raft", type="raft", peers=peers)
+
+        def ask(node, *body):
+            for _ in range(300):
+                with contextlib.suppress(Refusal):
+                    return node.ask("send", destination=peers[node.name], protocol="raft/1.0", body=body, expect_reply=True)["reply"]
+                time.sleep(0.2)
+            self.fail("the servers have no leader")
+
+        self.assertEqual(ask(nodes[0], "put", "k", 7), [7])
+        for node in nodes:
+            node.kill()
+        self.restart(*nodes)
+        self.assertEqual([ask(node, "get", "k") for node in nodes], [[7]] * 3)
+        self.assertRegex("".join((node.folder / "log").read_text() for node in nodes), r"name=leader term=\d")
 
     def test_a_crash_at_any_point_of_a_move_leaves_one_engine(self):
         source, target = self.node("a"), self.node("b")
