@@ -15,12 +15,13 @@ Actor actor_of(const receiver& r) {
 }
 
 /// Restarts an engine that has failed, if it may restart. Otherwise, removes it, and its monitors get the reason.
+/// `hosting` expires when the engine is released. Its identity may then belong to another actor, which must go on.
 void follow(const router_actor& router, const identity& id, const caf::strong_actor_ptr& engine,
-            const std::function<receiver()>& restart) {
-  compat::on_termination(engine, [router, id, restart](const caf::error& why) {
-    if (internal::is_closed_reason(why)) return;
+            const std::function<receiver()>& restart, const std::weak_ptr<void>& hosting) {
+  compat::on_termination(engine, [router, id, restart, hosting](const caf::error& why) {
+    if (hosting.expired() || internal::is_closed_reason(why)) return;
     if (restart && why == caf::sec::runtime_error) // CAF's reason after an exception
-      if (const auto next = restart()) return follow(router, id, next.as<caf::strong_actor_ptr>(), restart);
+      if (const auto next = restart()) return follow(router, id, next.as<caf::strong_actor_ptr>(), restart, hosting);
     const auto reason = why ? ": " + to_string(why) : std::string{};
     compat::anon_send(router, engine_ended_atom_v, id, error{errc::engine_down, "the engine has ended" + reason},
                       std::vector<bytes>{internal::encode_error(why)});
@@ -96,13 +97,16 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
 
       [this](add_engine_atom, engine_entry& e) {
-        follow(router_actor{self_}, e.id, e.engine.as<caf::strong_actor_ptr>(), e.restart);
+        const auto& hosting = hostings_[e.id] = std::make_shared<unit>();
+        follow(router_actor{self_}, e.id, e.engine.as<caf::strong_actor_ptr>(), e.restart, hosting);
         run([&] { router_.add_engine(std::move(e)); });
       },
       [this](remove_engine_atom, const identity& id, const error& reason) -> caf::result<engine_entry> {
+        hostings_.erase(id);
         return answer_of(run([&] { return router_.remove_engine(id, reason); }));
       },
       [this](engine_ended_atom, const identity& id, const error& why, std::vector<bytes>& reason) {
+        hostings_.erase(id);
         run([&] {
           router_.posted(posts_->take()); // its last messages need its key
           (void)router_.remove_engine(id, why, std::move(reason.front()));

@@ -48,7 +48,8 @@ private:
   transport_actor transport_;
   store_actor store_;
   router router_;
-  std::vector<caf::weak_actor_ptr> followers_; ///< get routes_changed_atom
+  std::vector<caf::weak_actor_ptr> followers_;         ///< get routes_changed_atom
+  std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`
   std::uint64_t told_changes_ = 0;
   bool has_stopped_ = false;
   tick_timer timer_;
