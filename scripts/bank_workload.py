@@ -81,7 +81,7 @@ class Bank:
                 file.write(bytes(1 << 20))
         with contextlib.suppress(subprocess.TimeoutExpired):
             assert node.process
-            node.process.wait(1)
+            node.process.wait(3)
             self.faults["stops for a full disk"] += 1
         self.faults["full disks"] += 1
         filler.unlink()

@@ -76,13 +76,13 @@ class Durable(NodeTest):
         self.assertEqual(await ask(), wanted)
 
     async def test_a_timer_that_came_due_while_the_node_was_down_fires(self):
-        a = await self.start(log="info")
+        a = await self.start()
         shop = a.remote(await open_shop(a), reliable=True)
         await shop.reserve("1", 3600)
         self.assertEqual((await self.error_of(shop.reserve("1", 0))).code, "already_exists")
         await shop.reserve("2", 0.3)
         await a.stop()
-        a = await self.start(log="info")
+        a = await self.start()
         self.assertIn("seat/1", await self.shell("engine", "keys", "shop"))
         shop = a.remote(await open_shop(a))
         await self.until(shop.seats, ["seat/1"])
