@@ -75,6 +75,10 @@ private:
   std::map<std::string, std::uint64_t> versions_;
 };
 
+std::string outcome_of(const transfer& t) {
+  return !t.answer || !*t.answer ? "no answer" : **t.answer ? "confirmed" : to_string((*t.answer)->error());
+}
+
 void check_books(world& w, branches& accounts, const std::vector<transfer>& transfers, int teller_life) {
   std::map<std::string, ledger> books;
   std::int64_t surplus = 0;
@@ -87,7 +91,9 @@ void check_books(world& w, branches& accounts, const std::vector<transfer>& tran
     const auto& t = transfers[number];
     const auto paid = -books[t.from][hanse::numbered_key("paid/", number)];
     const bool is_confirmed = t.answer && *t.answer && **t.answer;
-    w.expect(is_confirmed || t.teller_life != teller_life, "a transfer succeeds unless its caller crashes");
+    w.expect(is_confirmed || t.teller_life != teller_life,
+             "a transfer succeeds unless its caller crashes: " + std::to_string(number) + " of " + t.from + ", " +
+                 outcome_of(t));
     w.expect(paid == t.amount || (paid == 0 && !is_confirmed), "a transfer is debited once");
     w.expect(books[t.to][hanse::numbered_key("received/", number)] == paid, "a transfer is credited once");
   }

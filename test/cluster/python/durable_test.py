@@ -60,7 +60,7 @@ class Counter:
     def keep(self, caller, values):
         for key, value in values.items():
             self.store[key] = value
-        return dict(self.store.scan("k"))
+        return list(self.store.scan("k"))
 
 
 class Durable(NodeTest):
@@ -102,7 +102,7 @@ class Durable(NodeTest):
     async def test_values_come_back_equal_and_move_through_many_pages(self):
         _, counter = await self.counter(await self.start(), "counter")
         values = {f"k{i:03}": [i, None, -1.5, "é", b"\0", {1: True}] for i in range(300)} | {"kb": bytes(800_000)}
-        self.assertEqual(list((await counter.keep(values)).items()), list(values.items()))
+        self.assertTrue(await counter.keep(values) == [[*item] for item in values.items()])  # a diff would take minutes
         self.assertEqual(len((await self.shell("engine", "keys", "counter")).splitlines()), 1 + len(values))
 
         # With its key, an engine of the node has this data, and can move.
