@@ -41,6 +41,7 @@ for i in 1 2; do
   ip netns exec $here-$i sh -c "mount -t tmpfs tmpfs $work/tmp && exec $(command -v sshd) -D -e -f $work/sshd$i" 2>>sshd.log &
   started+=($!)
 done
+for _ in $(seq 600); do [ "$(grep -c 'Server listening' sshd.log)" = 2 ] && break; sleep 0.1; done
 run() { exec ip netns exec $here env TMPDIR="$work/tmp" "$hanse" cluster run "$@"; } # in a subshell, which it becomes
 listed() { for i in 1 2; do ip netns exec $here ssh -F ssh_config host$i ls "$work/tmp"; done; }
 nothing_left() { # of processes and files on the hosts, within some 10 s
@@ -58,6 +59,14 @@ grep -q '"kind": "hosts"' report.json || fail "not on hosts"
 ! grep -q '"result": "skipped"' report.json || fail "steps are skipped"
 grep -q link_up logs/node2.log || fail "the log of a node on a host has not come"
 nothing_left
+
+if command -v python3 >/dev/null; then
+  ip netns exec $here env TMPDIR="$work/tmp" "$hanse" sim compare "$root/apps/scenarios/maelstrom_echo.json" --hosts hosts.txt \
+    --repeat 1 --vary n=2 --set seconds=1 --set "command=python3 '$root/test/cluster/maelstrom_node.py'" >said 2>&1 ||
+    fail "a comparison of programs on hosts: $(cat said)"
+  grep -q '^calls  *20.0' said || fail "the programs on hosts were not called: $(cat said)"
+  nothing_left
+fi
 
 echo '{"nodes": [{"name": "n", "count": 12}], "steps": [{"do": "add", "shape": "star"}, {"do": "run", "command": "sleep 9"},
   {"do": "wait_until", "node": "n1", "value": "/peers", "at_least": 99}]}' >waits.json
