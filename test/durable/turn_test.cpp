@@ -27,6 +27,8 @@ void check_transfers(world& w, const std::vector<std::string>& names, const std:
   const auto handle = [&](const std::string& name) {
     return w["client"].remote<account_actor>(id_of(w, name), patient);
   };
+  // An engine whose node crashes before the client has its advert is unknown, so orders would fail with `no_route`.
+  for (const auto& name : names) REQUIRE(w.ask<std::int64_t>(handle(name), balance_atom_v));
   for (std::int64_t amount = 1; amount <= 40; ++amount) {
     const auto& from = names[w.random().below(names.size())];
     const auto& to = names[w.random().below(names.size())];
