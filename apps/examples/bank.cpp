@@ -109,6 +109,7 @@ void money_is_never_made_or_lost(world& w) {
     transfers[number] = {any_name(), any_name(), 1 + static_cast<std::uint32_t>(w.random().below(100))};
     w.after(w.random().below(2 * phase_ms), [&, number] {
       if (!w.is_up("teller")) return;
+      w.work_for("teller"); // the caller crashes with this node only
       auto& t = transfers[number];
       const auto payer =
           w["teller"].remote<bank::account_actor>(accounts.id(t.from), {.reliable = true, .ttl_ms = deadline_ms});
