@@ -118,7 +118,7 @@ TEST_CASE("nothing leaves a turn before its commit, not even for an engine of th
   w.start("client");
   const auto is_committed = [&w] { return !stored_values(w["a"], id_of(w, "a"), "seen", "", 1)->empty(); };
   host_script(w, "a", [&w](scripted& e, const std::string& word) {
-    compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "neighbour")), word);
+    if (!word.empty()) compat::send(e.self, e.context.remote<scripted_actor>(id_of(w, "neighbour")), word);
     return e.note(word);
   });
   const auto neighbour = w.actors().spawn([&]() -> scripted_actor::behavior_type {
@@ -129,7 +129,10 @@ TEST_CASE("nothing leaves a turn before its commit, not even for an engine of th
             }};
   });
   REQUIRE(w["a"].host(caf::actor_cast<scripted_actor>(neighbour), {.key = w.key("engine neighbour")}));
-  CHECK(w.ask<std::string>(w["a"].remote<scripted_actor>(id_of(w, "a")), run_atom_v, std::string{"x"}));
+  const auto engine = w["a"].remote<scripted_actor>(id_of(w, "a"));
+  REQUIRE(w.ask<std::string>(engine, run_atom_v, std::string{})); // the node's first message waits for a commit, too
+  w.set_commit_time("a", 100, 100);
+  CHECK(w.ask<std::string>(engine, run_atom_v, std::string{"x"}));
   CHECK(is_committed());
   CHECK(w.run_until([&] { return told == 1; }));
 }
