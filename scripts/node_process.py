@@ -35,8 +35,8 @@ class NodeProcess:
             return
         (self.folder / "config.json").write_text(json.dumps(self.settings))
         with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen([self.program, "--json", "node", "run", self.folder], env=self.environment,
-                                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+            self.process = subprocess.Popen([self.program, "--json", "node", "run", self.folder / "config.json"],
+                                            env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
         assert self.process.stdout
         with self.process.stdout as output:
             ready = output.readline()
