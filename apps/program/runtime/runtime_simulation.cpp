@@ -6,6 +6,7 @@
 #include "hanse/program/cluster/simulated_nodes.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/control/body_text.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/test/fault_driver.hpp"
 #include "hanse/test/world.hpp"
 
@@ -37,7 +38,7 @@ expected<node_config> simulated_config(const std::string& text, const std::files
 /// Returns the protocol and the body of a message, for people.
 std::string message_in_words(const envelope& m) {
   constexpr std::size_t text_max = 2000; // longer: a trace takes more memory
-  const auto body = body_to_json(m.body.view());
+  const auto body = body_to_json(arguments_of(split_call(m.body.view()).arguments));
   const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
   return kind + (body ? printable(to_line(*body), text_max) : size_text(m.body.size())) + " " + to_string(m.protocol);
 }
