@@ -53,14 +53,14 @@ void init_global_meta_objects();
 std::shared_ptr<mem_network> make_mem_network();
 
 struct engine_options {
-  std::string name = {};                   ///< for people and commands, at most 64 bytes
-  std::optional<key_pair> key = {};        ///< the engine's identity; none: a fresh one
-  std::vector<protocol_id> protocols = {}; ///< empty: that of HANSE_PROTOCOL
-  std::string type = {};                   ///< its type in an engine_registry
-  std::uint64_t advert_version = 0;        ///< of an engine that moved here: its last version
-  std::vector<identity> serves = {};       ///< domains whose messages it takes
-  std::vector<identity> supervisors = {};  ///< engines or nodes that may end it, by `send_exit`, a link or an error
-  std::map<std::string, identity> peers = {};   ///< other engines by name, for engine_context::peers
+  std::string name = {};                      ///< for people and commands, at most 64 bytes
+  std::optional<key_pair> key = {};           ///< the engine's identity; none: a fresh one
+  std::vector<protocol_id> protocols = {};    ///< empty: that of HANSE_PROTOCOL
+  std::string type = {};                      ///< its type in an engine_registry
+  std::uint64_t advert_version = 0;           ///< of an engine that moved here: its last version
+  std::vector<identity> serves = {};          ///< domains whose messages it takes
+  std::vector<identity> supervisors = {};     ///< engines or nodes that may end it, by `send_exit`, a link or an error
+  std::map<std::string, identity> peers = {}; ///< other engines by name, for engine_context::peers
   std::uint64_t store_quota_bytes = 1ULL << 30; ///< of a durable engine's keys, values and timers
 };
 

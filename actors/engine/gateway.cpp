@@ -299,7 +299,7 @@ private:
   const identity id_;
   const gateway_options options_;
   std::map<identity, std::uint64_t> last_numbers_; ///< by sender; only the router's thread uses it
-  std::mutex mutex_; ///< guards the engine
+  std::mutex mutex_;                               ///< guards the engine
   caf::strong_actor_ptr engine_;
 };
 

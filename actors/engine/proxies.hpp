@@ -11,8 +11,8 @@ inline constexpr std::size_t proxy_pending_max = 65'536; ///< unanswered request
 inline constexpr std::size_t kept_requests_max = 1024;   ///< per caller, kept for longer than their ttl
 
 struct gateway_options {
-  std::vector<identity> supervisors = {}; ///< as in engine_options
-  bool is_leased = false;                 ///< as in engine_entry
+  std::vector<identity> supervisors = {};       ///< as in engine_options
+  bool is_leased = false;                       ///< as in engine_entry
   std::shared_ptr<durable_engine> durable = {}; ///< if set, it queues the messages, and passes each back in its turn
 };
 

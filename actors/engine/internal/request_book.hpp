@@ -55,7 +55,7 @@ private:
   const identity self_;
   caf::actor_control_block* const gateway_; ///< owns this object
   const std::shared_ptr<durable_engine> durable_;
-  std::mutex mutex_;                        ///< guards the members below
+  std::mutex mutex_; ///< guards the members below
   std::map<std::uint64_t, open_request> open_;
   bool is_ticking_ = false;
 };
