@@ -122,8 +122,9 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                          print_engine_name, engine_data_timeout);
   remove.add("ENGINE", "engine", engine_help)->required();
 
-  request_command(e, context, "list", "List the engines that a node keeps, also stopped ones", "hanse engine list",
-                  "list the engines", {{"command", "stored_engines"}}, print_stored_engines);
+  const request_command list(e, context, "list", "List the engines that a node keeps, also stopped ones",
+                             "hanse engine list", "list the engines", {{"command", "stored_engines"}},
+                             print_stored_engines);
 
   request_command keys(e, context, "keys", "List the keys in an engine's store",
                        "hanse engine keys bank --prefix account/", "list the keys", {{"command", "engine_keys"}},
