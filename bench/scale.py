@@ -213,7 +213,7 @@ SIZES = {"members": "10,100", "values": "1000,10000", "topics": "100,1000", "eng
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("hanse", type=os.path.abspath, help="the program")
+    parser.add_argument("hanse", type=lambda path: os.path.abspath(path), help="the program")
     parser.add_argument("workloads", nargs="*", metavar="WORKLOAD[=SIZE,…]",
                         help="by default " + " ".join(f"{name}={sizes}" for name, sizes in SIZES.items()))
     parser.add_argument("--settle", type=float, default=30, help="seconds after the last step that count as its work (30)")
