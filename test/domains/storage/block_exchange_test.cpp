@@ -35,8 +35,11 @@ TEST_CASE("nodes that are not trusted members get nothing") {
 TEST_CASE("members beyond the configured number get nothing") {
   fixture f{{.members_max = 2}};
   const auto here = f.keep(1);
-  CHECK(f.hear(2, blocks_get{{here}}));
-  CHECK(f.hear(3, blocks_get{{here}}).code() == errc::untrusted);
+  for (const std::uint64_t asker : {2, 3}) REQUIRE(f.hear(asker, blocks_get{{here}}));
+  f.exchange.tick(start, f.out);
+  const auto said = f.said<blocks_answer>();
+  REQUIRE(said.size() == 1);
+  CHECK(said[0].first == key_of(2).identity());
 }
 
 TEST_CASE("a member that floods us with requests is limited and reported, and others are still served") {
