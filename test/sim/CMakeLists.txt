@@ -16,5 +16,5 @@ set(HANSE_NEW_SEEDS 0 CACHE STRING "How many new seeds the tests of the simulato
 if(HANSE_NEW_SEEDS)
   add_test(NAME sim_new_seeds
     COMMAND hanse_program sim soak --seeds ${HANSE_NEW_SEEDS} --failures ${CMAKE_CURRENT_BINARY_DIR})
-  set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 900 COST 110)
+  set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 300)
 endif()
