@@ -17,7 +17,7 @@ public:
   /// Commits records with those of the node's other writers. Calls `done` in the store's thread.
   void write(const node_core& core, std::vector<record> records, std::function<void(const error&)> done);
 
-  /// Like `write`, but waits. It returns after the `done` of all earlier writes.
+  /// Writes the records, and waits until they and all earlier writes are durable.
   expected<unit> write_and_wait(const node_core& core, std::vector<record> records);
 
   void add(const identity& id, const std::shared_ptr<durable_engine>& engine);

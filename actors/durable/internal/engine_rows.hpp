@@ -70,7 +70,7 @@ private:
   identity engine_;
 };
 
-/// As stored_values.
+/// Returns at most `limit` values whose keys begin with `prefix`, in the order of their keys, starting at `from`.
 expected<std::vector<stored_value>> scan_values(const engine_rows& rows, std::string_view prefix, std::string_view from,
                                                 std::size_t limit);
 

@@ -187,8 +187,8 @@ public:
   /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
   expected<std::string> identity_of(const endpoint& e, step_scope& scope);
 
-  /// Returns the place with one node: for "last:EVENT" the node that has reported the event most recently, and for a
-  /// group a seeded one of its nodes. Waits for the first such event.
+  /// Narrows a place to one node. "last:EVENT" means the node that reported the event most recently; this waits if
+  /// none has yet. For a group, the seed chooses one of its nodes.
   expected<endpoint> choose(endpoint place, step_scope& scope);
 
   /// Returns a number below `bound` that follows from the scenario's seed, also with processes.

@@ -21,7 +21,7 @@ public:
   /// Returns the node that has reported this event most recently, if any has.
   std::optional<std::string> last_reporter(const std::string& name);
 
-  /// Says that no engine has reported this event, and what they have reported.
+  /// Returns the error text for an event that no engine has reported. It lists the events that were reported.
   std::string missing_text(const std::string& name);
 
 private:

@@ -6,7 +6,7 @@
 namespace hanse::app {
 namespace {
 
-// Longer: a fault comes later after its event. Shorter: the runner takes more processor time.
+// How often the runner looks for new events. A longer pause delays faults, and a shorter one costs processor time.
 constexpr milliseconds simulated_event_poll{1}, real_event_poll{5};
 constexpr std::size_t event_faults_at_once = 256; // each has a thread; further events set nothing off
 

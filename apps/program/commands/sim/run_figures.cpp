@@ -63,7 +63,7 @@ private:
     }
   }
 
-  /// A call counts when it ends. Its latency counts when it was due, so that a stall shows where it began.
+  /// Counts each call at its end, but plots its latency at the time when it was due. So a stall shows where it began.
   void add_calls() {
     std::vector<double> all;
     std::vector<std::vector<double>> by_interval(intervals_);
