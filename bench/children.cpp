@@ -45,14 +45,14 @@ double heap_mib() {
 /// Gets a thousand children, a hundred at a time. Returns the processor time for each in microseconds.
 double get_thousand(caf::actor_system& system, const parent_actor& from, std::vector<caf::actor>& children) {
   const auto began = std::clock();
-  for (int batch = 0; batch < 10; ++batch) caf::scoped_actor {
-      system
-      } -> wait_for(system.spawn([&](caf::event_based_actor* self) {
-        for (int i = 0; i < 100; ++i)
-          hanse::compat::request(self, from, 60s, caf::spawn_atom_v)
-              .then([&children](const caf::actor& child) { children.push_back(child); },
-                    [](const caf::error& why) { value_or_exit(caf::expected<bool>{why}); });
-      }));
+  const auto ask_hundred = [&](caf::event_based_actor* self) {
+    for (int i = 0; i < 100; ++i)
+      hanse::compat::request(self, from, 20s, caf::spawn_atom_v)
+          .then([&children](const caf::actor& child) { children.push_back(child); },
+                [](const caf::error& why) { value_or_exit(caf::expected<bool>{why}); });
+  };
+  const caf::scoped_actor self{system};
+  for (int batch = 0; batch < 10; ++batch) self->wait_for(system.spawn(ask_hundred));
   return static_cast<double>(std::clock() - began) * 1000 / CLOCKS_PER_SEC;
 }
 
@@ -76,9 +76,11 @@ int main(int argc, char** argv) {
   for (long done = 1; done < thousands; ++done) rest += last = get_thousand(system, far, children);
   std::printf("us for each of %zu children: first thousand %.0f, mean %.0f, last thousand %.0f (%.2f of the first)\n",
               children.size(), first, (first + rest) / static_cast<double>(thousands), last, last / first);
+  std::fflush(stdout);
 
   const auto held = heap_mib();
   children = std::vector<caf::actor>{};
-  std::this_thread::sleep_for(45s); // a reference stays valid for 30 s after its last holder has let go
+  // A reference stays valid for 30 s after its last holder has let go. CAF keeps each request until its timeout.
+  std::this_thread::sleep_for(45s);
   std::printf("heap in MiB: before %.1f, with the children %.1f, afterwards %.1f\n", before, held, heap_mib());
 }

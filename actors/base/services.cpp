@@ -1,6 +1,9 @@
 #include "hanse/actors/base/services.hpp"
 
+#include "hanse/actors/base/interfaces.hpp"
+
 #include <caf/actor_system.hpp>
+#include <caf/event_based_actor.hpp>
 #include <caf/telemetry/metric_registry.hpp>
 
 #include <algorithm>
@@ -61,7 +64,8 @@ log_sink make_logfmt_sink(std::FILE* stream) {
   };
 }
 
-node_counters::node_counters(caf::actor_system& system, const identity& node) : node_(to_short_string(node)) {
+node_counters::node_counters(caf::actor_system& system, const identity& node)
+    : node_(node ? to_short_string(node) : "all") {
   auto& registry = system.metrics();
   auto add = [&](dual& counter, std::string_view name, std::string_view help) {
     auto* family = registry.counter_family("hanse", name, {"node"}, help, "1", true);
@@ -103,12 +107,29 @@ std::map<std::string, std::uint64_t> node_counters::drops() const {
 
 node_services::node_services(caf::actor_system& system, const identity& id, log_level level, log_sink sink,
                              node_environment environment)
-    : counters(system, id), self(id), environment_(std::move(environment)), level_(level), sink_(std::move(sink)) {
+    : counters(system, environment.shares_metrics ? identity{} : id), self(id), environment_(std::move(environment)),
+      level_(level), sink_(std::move(sink)) {
+  const auto idle = [] { return caf::behavior{[](tick_atom) {}}; };
+  ticker_ = caf::actor_cast<caf::strong_actor_ptr>(system.spawn<caf::hidden + caf::lazy_init>(idle));
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
 }
 
 std::uint64_t node_services::now_us() const {
   return environment_.now_us ? environment_.now_us() : clock_.now_us();
+}
+
+caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms delay_ms) const {
+  auto tick = caf::make_action([receiver = std::move(receiver)] {
+    if (const auto alive = receiver.lock())
+      compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(tick_atom_v), nullptr);
+  });
+  auto& clock = ticker_->home_system->clock();
+  const auto due = clock.now() + std::chrono::milliseconds{delay_ms};
+  auto set = caf::make_action([&clock, due, tick, ticker = caf::weak_actor_ptr{ticker_.get()}] {
+    clock.schedule_message(due, ticker, compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick)));
+  });
+  compat::deliver(ticker_, nullptr, caf::make_message_id(), caf::make_message(std::move(set)), nullptr);
+  return std::move(tick).as_disposable();
 }
 
 void node_services::log(log_level level, std::string_view event, const log_fields& fields) const {

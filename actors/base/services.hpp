@@ -7,6 +7,7 @@
 #include "hanse/actors/base/messages.hpp"
 #include "hanse/actors/base/node_clock.hpp"
 
+#include <caf/disposable.hpp>
 #include <caf/telemetry/counter.hpp>
 #include <caf/telemetry/gauge.hpp>
 
@@ -37,12 +38,15 @@ struct node_environment {
   /// Called before a function of `node` waits. Must let actors work until `done` returns true.
   std::function<void(const std::function<bool()>& done)> run_actors = {};
   std::vector<node_observer*> observers = {}; ///< must outlive the node
+  /// Exports the node's counters as part of one sum for all such nodes. CAF needs linear time to find a metric, so
+  /// thousands of nodes with metrics of their own would take minutes to start.
+  bool shares_metrics = false;
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
 class node_counters {
 public:
-  node_counters(caf::actor_system& system, const identity& node);
+  node_counters(caf::actor_system& system, const identity& node); ///< none: the sum of several nodes
 
   void drop(errc reason, std::uint64_t count = 1);
   std::map<std::string, std::uint64_t> drops() const; ///< by reason, non-zero ones
@@ -86,6 +90,12 @@ public:
     return static_cast<bool>(environment_.run_actors);
   }
 
+  /// Sends a tick_atom to an actor without a mailbox after `delay_ms`, from a worker. Never blocks.
+  ///
+  /// Such an actor must not use CAF's clock. It would run in the clock's thread, and CAF 0.18 blocks a caller while the
+  /// clock's queue is full. So the clock would wait for itself, or for a lock that such a caller holds.
+  caf::disposable tick_later(caf::weak_actor_ptr receiver, time_ms delay_ms) const;
+
   /// Writes a log line. If an event comes too often, only its first lines in each window are written, and the next
   /// window begins with the number of missing lines. Debugging levels have no limit.
   void log(log_level level, std::string_view event, const log_fields& fields = {}) const;
@@ -120,6 +130,7 @@ private:
 
   node_environment environment_;
   mutable node_clock clock_;
+  caf::strong_actor_ptr ticker_; ///< only runs the actions of `tick_later`
   log_level level_;
   log_sink sink_;
   mutable std::mutex log_mutex_;

@@ -3,6 +3,7 @@
 #include "hanse/actors/durable/durable_engine.hpp"
 
 #include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_state.hpp"
 #include "hanse/actors/durable/internal/outbox.hpp"
 #include "hanse/actors/durable/internal/sender_marks.hpp"
 #include "hanse/actors/durable/internal/turn_inputs.hpp"
@@ -18,14 +19,13 @@ constexpr time_us batch_age_max_us = 2000;     ///< finished turns wait this lon
 constexpr time_ms lazy_write_ms = 1000;        ///< settled messages are erased by then; a crash before repeats them
 constexpr time_ms engine_tick_max_ms = 60'000; ///< the node's clock may jump meanwhile
 constexpr time_ms suspect_jitter_ms = 200;     ///< so that one engine's crashes are not counted for the others' inputs
-constexpr std::size_t row_overhead_bytes = 48; ///< what the quota counts besides key and value
 
 class turn_machine final : public durable_engine, public std::enable_shared_from_this<turn_machine> {
 public:
   turn_machine(const std::shared_ptr<node_core>& core, const engine_options& options, std::weak_ptr<record_store> disk)
       : core_(core), services_(core->services), id_(options.key->identity()),
-        name_(options.name.empty() ? to_short_string(id_) : options.name), quota_bytes_(options.store_quota_bytes),
-        rows_(std::move(disk), id_), inputs_(rows_, services_->now_ms()) {}
+        name_(options.name.empty() ? to_short_string(id_) : options.name), rows_(std::move(disk), id_),
+        state_(rows_, header_, options.store_quota_bytes), inputs_(rows_, services_->now_ms()) {}
 
   expected<unit> load(caf::actor_system& system) {
     HANSE_TRY(const auto header, rows_.get(row_key(row_kind::header)));
@@ -193,6 +193,7 @@ public:
     if (!turn_) return;
     auto undone = *std::exchange(turn_, std::nullopt);
     rows_.turn.clear();
+    state_.end_turn(false);
     for (auto& output : undone.outputs)
       if (const auto* p = std::get_if<post>(&output)) forget(*p);
     drop(std::move(undone.outputs));
@@ -219,16 +220,13 @@ public:
   expected<bytes> get(std::string_view key) override {
     const std::lock_guard guard{mutex_};
     HANSE_CHECK(check_turn());
-    auto row = row_key(row_kind::value, key);
-    HANSE_TRY(auto value, rows_.get(row));
-    turn_->last_read = {std::move(row), value.size()};
-    return value;
+    return state_.get(key);
   }
 
   expected<unit> put(std::string_view key, bytes value) override {
     const std::lock_guard guard{mutex_};
-    HANSE_CHECK(check_entry(key, value.size(), store_value_size_max));
-    return write(row_key(row_kind::value, key), std::move(value));
+    HANSE_CHECK(check_turn());
+    return state_.put(key, std::move(value));
   }
 
   expected<std::vector<stored_value>> scan(std::string_view prefix, std::string_view from, std::size_t limit) override {
@@ -239,11 +237,10 @@ public:
 
   expected<unit> set_timer(std::string_view name, time_ms delay_ms, byte_view body) override {
     const step s{*this};
-    HANSE_CHECK(check_entry(name, body.size(), body_size_max));
+    HANSE_CHECK(check_turn());
     const auto now = services_->now_ms();
     const auto due_ms = now + std::min(delay_ms, wire_number_max - now);
-    HANSE_CHECK(replace_timer(name, encode_array(due_ms, body)));
-    rows_.turn[due_key(due_ms, name)] = encode_array();
+    HANSE_CHECK(state_.set_timer(name, due_ms, body));
     inputs_.timer_was_set(due_ms);
     return ok();
   }
@@ -251,7 +248,7 @@ public:
   expected<unit> cancel_timer(std::string_view name) override {
     const std::lock_guard guard{mutex_};
     HANSE_CHECK(check_turn());
-    return replace_timer(name, {});
+    return state_.cancel_timer(name);
   }
 
   void send(post message) override {
@@ -289,10 +286,8 @@ private:
   struct open_turn {
     std::optional<turn_input> input;
     std::vector<std::variant<post, effect>> outputs;
-    std::int64_t added_bytes = 0;
     errc result = errc::none;
     error spoiled;
-    std::pair<std::string, std::size_t> last_read; ///< saves `put` a second read of the size that it replaces
   };
 
   /// Locks the machine. At its end it sets the timer, and performs the effects that are ready, without the lock.
@@ -379,59 +374,6 @@ private:
     return ok();
   }
 
-  expected<unit> check_entry(std::string_view key, std::size_t size, std::size_t size_max) const {
-    HANSE_CHECK(check_turn());
-    if (key.size() > store_key_size_max)
-      return error{errc::too_long, "a key has at most " + std::to_string(store_key_size_max) + " bytes"};
-    if (!is_utf8(key)) return error{errc::bad_value, "a key is text in UTF-8; write binary keys in hexadecimal"};
-    if (size <= size_max) return ok();
-    return error{errc::too_long, "the value of \"" + std::string{key} + "\" has " + std::to_string(size) +
-                                     " bytes and may have " + std::to_string(size_max) + "; split it"};
-  }
-
-  /// Writes a row that counts for the quota.
-  expected<unit> write(std::string row, bytes value) {
-    const auto cost = [&row](std::size_t size) {
-      return static_cast<std::int64_t>(size == 0 ? 0 : row_overhead_bytes + row.size() + size);
-    };
-    auto [read_row, old_size] = std::exchange(turn_->last_read, {});
-    if (read_row != row) {
-      HANSE_TRY(const auto old, rows_.get(row));
-      old_size = old.size();
-    }
-    if (old_size == 0 && value.empty()) return ok();
-    const auto growth = cost(value.size()) - cost(old_size);
-    if (growth > 0 && header_.used_bytes + static_cast<std::uint64_t>(turn_->added_bytes + growth) > quota_bytes_)
-      return error{errc::table_full, "\"" + row.substr(1) + "\" exceeds the engine's quota of " +
-                                         std::to_string(quota_bytes_) +
-                                         " bytes; erase keys, or raise store_quota_bytes"};
-    turn_->added_bytes += growth;
-    rows_.turn.insert_or_assign(std::move(row), std::move(value));
-    return ok();
-  }
-
-  static std::string due_key(time_ms due_ms, std::string_view name) {
-    return row_key(row_kind::due, sortable(due_ms)).append(name);
-  }
-
-  /// Returns when a timer is due, and its body. The time is 0 if there is no such timer.
-  expected<std::pair<time_ms, shared_bytes>> read_timer(std::string_view name) const {
-    HANSE_TRY(const auto row, rows_.get(row_key(row_kind::timer, name)));
-    std::pair<time_ms, shared_bytes> timer;
-    if (row.empty()) return timer;
-    msgpack_reader in{row};
-    read_array(in, timer.first, field(timer.second, body_size_max));
-    HANSE_CHECK(in.finish());
-    return timer;
-  }
-
-  expected<unit> replace_timer(std::string_view name, bytes row) {
-    HANSE_TRY(const auto old, read_timer(name));
-    HANSE_CHECK(write(row_key(row_kind::timer, name), std::move(row)));
-    if (old.first != 0) rows_.turn[due_key(old.first, name)] = {};
-    return ok();
-  }
-
   // --- beginning and ending turns ---
 
   /// Returns false while the try of a suspect input is on its way to the disk.
@@ -462,13 +404,13 @@ private:
     auto& opened = turn_->input.emplace(std::move(input));
     if (!opened.cursor.empty()) rows_.turn[opened.cursor] = encode_array(opened.seq);
     if (opened.timer.empty()) return true;
-    const auto name = opened.timer.substr(due_key(0, {}).size());
-    const auto timer = read_timer(name);
-    const bool is_due = timer && timer->first == opened.made_ms;
-    const auto erased = is_due ? replace_timer(name, {}) : ok();
+    const auto name = engine_state::timer_name(opened.timer);
+    const auto timer = state_.read_timer(name);
+    const bool is_due = timer && timer->due_ms == opened.made_ms;
+    const auto erased = is_due ? state_.cancel_timer(name) : ok();
     if (!timer || !erased) break_down(timer ? erased.error() : timer.error());
     if (is_due && erased) {
-      opened.in.message.body = timer->second;
+      opened.in.message.body = timer->body;
       return true;
     }
     inputs_.forget_tries(opened.name);
@@ -503,7 +445,7 @@ private:
     const auto now = services_->now_us();
     must_write_ |= !rows_.turn.empty();
     next_bytes_ += rows_.end_turn();
-    header_.used_bytes += static_cast<std::uint64_t>(ended.added_bytes);
+    state_.end_turn(true);
     if (ended.input) inputs_.forget_tries(ended.input->name);
     const auto* marked = ended.input && ended.input->in.delivery ? &ended.input->in : nullptr;
     bool is_answered = false;
@@ -710,15 +652,10 @@ private:
     for (const auto at : {inputs_.next_due_ms(), suspect_ms_})
       if (at > woken_ms_) due = std::min(due, at);
     if (due >= tick_ms_) return;
-    const auto core = core_.lock();
-    if (!core) return;
     const auto now = services_->now_ms();
     tick_ms_ = std::min(due, now + engine_tick_max_ms);
-    auto& clock = core->system.clock();
     ready_.push_back([earlier = tick_]() mutable { earlier.dispose(); });
-    tick_ = clock.schedule_message(
-        clock.now() + std::chrono::milliseconds{tick_ms_ > now ? tick_ms_ - now : 0}, caf::weak_actor_ptr{sink_.get()},
-        compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick_atom_v)));
+    tick_ = services_->tick_later(caf::weak_actor_ptr{sink_.get()}, tick_ms_ > now ? tick_ms_ - now : 0);
   }
 
   void tick() {
@@ -735,12 +672,12 @@ private:
   const services_ptr services_;
   const identity id_;
   const std::string name_;
-  const std::uint64_t quota_bytes_;
   caf::strong_actor_ptr sink_; ///< takes ticks, and the outcomes of the outbox
 
   std::mutex mutex_; ///< guards the members below
   engine_rows rows_;
   engine_header header_;
+  engine_state state_;
   sender_marks marks_;
   outbox outbox_{rows_, header_};
   turn_inputs inputs_;

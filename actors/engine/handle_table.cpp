@@ -280,9 +280,7 @@ void handle_table::sweep_later() {
 
 void handle_table::plan_sweep() {
   if (is_closed_ || std::exchange(is_sweep_planned_, true)) return;
-  auto& clock = system_.clock();
-  clock.schedule_message(clock.now() + std::chrono::milliseconds{handle_sweep_ms}, service_,
-                         compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick_atom_v)));
+  services_->tick_later(service_, handle_sweep_ms);
 }
 
 void handle_table::sweep() {

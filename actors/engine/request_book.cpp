@@ -136,9 +136,7 @@ void request_book::report_handled(const open_request& r, errc result, compat::ho
 }
 
 void request_book::tick_later() {
-  auto& clock = table_->system().clock();
-  clock.schedule_message(clock.now() + std::chrono::seconds{1}, caf::weak_actor_ptr{gateway_},
-                         compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick_atom_v)));
+  table_->services().tick_later(caf::weak_actor_ptr{gateway_}, 1000);
 }
 
 /// Lets callers wait for as long as the engine works. After half of a request's time, its caller is told that the

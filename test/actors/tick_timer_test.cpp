@@ -1,5 +1,8 @@
 // The timer of actors around machines: which ticks come.
+#include "actors/two_nodes.hpp"
+
 #include "hanse/actors/base/tick_timer.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 
 #include <caf/action.hpp>
 #include <doctest/doctest.h>
@@ -30,6 +33,20 @@ TEST_CASE("a timer has one tick under way, the earliest, until it is destroyed")
     CHECK_FALSE(self.actions.at(1).disposed());
   }
   CHECK(self.actions.at(1).disposed());
+}
+
+TEST_CASE_FIXTURE(node_fixture,
+                  "an actor without a mailbox may set more ticks in one tick than CAF's clock can queue") {
+  const auto n = start("");
+  std::atomic<int> ticks = 0;
+  caf::strong_actor_ptr sink;
+  const auto set_tick = [&] { n->services().tick_later(caf::weak_actor_ptr{sink.get()}, 1); };
+  sink = internal::make_sink(system, [&](caf::message&) {
+    if (ticks++ == 0)
+      for (int i = 0; i < 1000; ++i) set_tick();
+  });
+  set_tick();
+  CHECK(eventually([&] { return ticks == 1001; }));
 }
 
 } // namespace hanse::tick_timer_test

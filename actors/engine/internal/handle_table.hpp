@@ -65,7 +65,7 @@ public:
   /// Keeps track of an actor that `inspect` puts into CAF's registry as `key`, so that it is taken out again.
   void pin(caf::actor_id key);
 
-  // --- what other nodes and the router report; only the router's thread calls these ---
+  // --- what other nodes and the router report ---
 
   void hold(const identity& node, std::span<const reference> refs);
   void release(const identity& node, std::span<const reference> refs);

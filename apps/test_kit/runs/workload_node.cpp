@@ -44,6 +44,7 @@ node_options workload_node::options() {
     return clock() + skew;
   };
   environment.observers.push_back(this);
+  environment.shares_metrics = true;
   return o;
 }
 
