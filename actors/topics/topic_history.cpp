@@ -204,6 +204,15 @@ void topic_shell::get_body(std::uint64_t token, replay& r) {
             });
 }
 
+/// Outside of a domain, no history will come. So subscribers get the events that were held back for it.
+void topic_shell::end_replays_in(const identity& domain) {
+  std::vector<std::uint64_t> holding;
+  for (const auto& [token, r] : replays_)
+    if (const auto* advert = machine().find(r.topic); advert && advert->value.domain == domain && !r.held.empty())
+      holding.push_back(token);
+  for (const auto token : holding) end_replay(token);
+}
+
 /// Ends a replay, and hands over the events that were held back meanwhile.
 void topic_shell::end_replay(std::uint64_t token) {
   auto node = replays_.extract(token);

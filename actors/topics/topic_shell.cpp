@@ -331,12 +331,14 @@ void topic_shell::look_at_domains() {
       [this](const std::set<identity>& left) {
         topics_effects out;
         for (const auto& domain : left) {
+          end_replays_in(domain);
           machine().domain_left(domain, now(), out);
           for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
           in_.erase(domain);
           settings_.erase(domain);
         }
         perform(std::move(out));
+        send_events();
       });
 }
 

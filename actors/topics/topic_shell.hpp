@@ -251,6 +251,7 @@ private:
   bool send_history(std::uint64_t token, replay& r);
   void get_body(std::uint64_t token, replay& r);
   void end_replay(std::uint64_t token);
+  void end_replays_in(const identity& domain);
 
   pointer self_;
   std::shared_ptr<node_core> core_;

@@ -64,6 +64,24 @@ TEST_CASE("a durable subscriber continues after the last event that it committed
   CHECK(t.missed == 0);
 }
 
+TEST_CASE("events that wait for a topic's history reach their subscriber when its node leaves the domain") {
+  topic_world t{1};
+  t.w.start("late");
+  const auto lab = t.w["late"].join(t.ticket);
+  REQUIRE(lab);
+  t.w.run_for(5000);
+  t.w.pause("a", true); // so the history is not complete for a while
+  const auto heard = std::make_shared<std::string>();
+  REQUIRE(lab->topic<word_actor>("words").subscribe([heard](const std::string& word) { *heard += word; },
+                                                    {.history = 100'000}));
+  REQUIRE(t.words().publish("live"));
+  t.w.run_for(500);
+  REQUIRE(*heard == "");
+  REQUIRE(lab->leave());
+  t.w.run_for(500);
+  CHECK(*heard == "live");
+}
+
 TEST_CASE("a durable subscriber is told how many events are gone") {
   topic_world t{1};
   REQUIRE(t.words().publish("first "));
