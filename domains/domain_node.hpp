@@ -122,6 +122,9 @@ public:
   void link_up(const identity& node, time_ms now, domain_effects& out);
   void link_down(const identity& node, time_ms now);
 
+  /// Asks a distant member of an overlay to open a link, because this node cannot dial it.
+  void ask_to_dial(const identity& member);
+
   /// Takes the signed advert of a node that has a link. It goes into the membership map when the node joins.
   void node_advert(const identity& node, bytes advert);
 

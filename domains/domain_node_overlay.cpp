@@ -72,6 +72,11 @@ void domain_node::note_advert_in_overlays(const identity& node, byte_view advert
     if (e->overlay) show_advert(*e->overlay, node, advert);
 }
 
+void domain_node::ask_to_dial(const identity& member) {
+  for (auto& [domain, e] : entries_)
+    if (e->overlay && e->overlay->ask_to_dial(member)) return;
+}
+
 expected<unit> domain_node::set_roster(const identity& domain, bytes roster) {
   auto* e = find_entry(domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};

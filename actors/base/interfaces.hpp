@@ -109,6 +109,7 @@ CAF_ADD_ATOM(hanse, hanse, propose_checkpoint_atom)
 CAF_ADD_ATOM(hanse, hanse, make_checkpoint_atom)
 CAF_ADD_ATOM(hanse, hanse, use_blocks_atom)
 CAF_ADD_ATOM(hanse, hanse, fetch_archive_atom)
+CAF_ADD_ATOM(hanse, hanse, ask_to_dial_atom)
 
 // Topics.
 CAF_ADD_ATOM(hanse, hanse, add_subscriber_atom)
@@ -238,6 +239,7 @@ using domain_actor = caf::typed_actor<
     caf::result<void>(make_checkpoint_atom, identity, std::vector<bytes>, uint32_t),
     // domain, one roster; the sender is a topic_actor, and gets check_domains_atom when an overlay changes
     caf::result<void>(set_roster_atom, identity, std::vector<bytes>),
+    caf::result<void>(ask_to_dial_atom, identity), // a distant member, which this node fails to dial
     caf::result<void>(use_blocks_atom,
                       caf::strong_actor_ptr),         // a block_actor, which stores the archives
     caf::result<void>(fetch_archive_atom, identity)>; // fetch the archive that is needed in that domain

@@ -37,6 +37,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](set_roster_atom, const identity& domain, std::vector<bytes>& roster) {
         set_roster(domain, std::move(roster));
       },
+      [this](ask_to_dial_atom, const identity& member) {
+        node().ask_to_dial(member);
+        schedule();
+      },
       [this](stop_atom) { self_->quit(); },
       [this](enter_atom, enrolment& e) {
         return act([&, domain = e.advert.value.domain](auto& out) {

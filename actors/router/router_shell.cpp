@@ -4,10 +4,15 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/domains/overlay/overlay_message.hpp"
 
 namespace hanse {
 
 namespace {
+
+/// How long a dial to a distant member may take before the member is asked to dial. Shorter: slow handshakes cause
+/// needless requests. Longer: the first call to a member behind a NAT takes longer.
+constexpr std::chrono::seconds dial_patience{1};
 
 template <class Actor>
 Actor actor_of(const receiver& r) {
@@ -216,6 +221,7 @@ void router_shell::finish() {
   for (const auto& f : out.not_dialled)
     services_->log(f.why.code == errc::wrong_peer ? log_level::error : log_level::info, "dial_failed",
                    {{"peer", to_short_string(f.peer)}, {"address", f.address}, {"reason", to_string(f.why)}});
+  for (const auto& [member, protocol] : out.waiting) ask_to_dial_later(member, protocol);
   for (const auto& change : out.peers) tell_services(change);
   for (auto& round : out.earlier) deliver(std::move(round));
   deliver({std::move(out.deliveries), std::move(out.answers)});
@@ -241,6 +247,20 @@ void router_shell::deliver(delivery_round round) {
     compat::send(self_, actor_of<gateway_actor>(to), std::move(messages));
   }
   for (auto& [to, answers] : round.answers) compat::send(self_, actor_of<answer_sink_actor>(to), std::move(answers));
+}
+
+/// A member behind a NAT has links to its neighbours only. The messages of the domains' own actor do not count, because
+/// asking causes more of them.
+void router_shell::ask_to_dial_later(const identity& member, const std::string& protocol) {
+  const auto* domains = router_.services().of_protocol(overlay_protocol().name);
+  const auto* sender = router_.services().of_protocol(protocol);
+  if (!domains || (sender && *sender == *domains) || !awaited_.insert(member).second) return;
+  self_->run_delayed(dial_patience, [this, member] {
+    awaited_.erase(member);
+    const auto* service = router_.services().of_protocol(overlay_protocol().name);
+    if (service && !router_.known().connected(member))
+      compat::tell(self_, service->as<caf::strong_actor_ptr>(), ask_to_dial_atom_v, member);
+  });
 }
 
 void router_shell::save(record_batch batch) {

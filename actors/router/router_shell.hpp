@@ -40,6 +40,7 @@ private:
   template <class... Ts>
   void tell_handles(Ts&&... xs);
   void deliver(delivery_round round);
+  void ask_to_dial_later(const identity& member, const std::string& protocol);
   void stop();
 
   pointer self_;
@@ -50,6 +51,7 @@ private:
   router router_;
   std::vector<caf::weak_actor_ptr> followers_;         ///< get routes_changed_atom
   std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`
+  std::set<identity> awaited_;                         ///< see `ask_to_dial_later`
   std::uint64_t told_changes_ = 0;
   bool has_stopped_ = false;
   tick_timer timer_;

@@ -8,6 +8,8 @@ namespace hanse {
 namespace {
 
 constexpr rate_limit overlay_answer_bytes{4 << 20, SIZE_MAX, 1000};
+constexpr std::size_t dial_request_ways = 2;          ///< fewer: a neighbour that is down makes the request fail
+constexpr std::size_t dial_request_bytes = 64 * 1024; ///< what a request costs of its sender's answers
 
 } // namespace
 
@@ -88,23 +90,50 @@ void domain_overlay::check_dials(time_ms now) {
   }
 }
 
+bool domain_overlay::ask_to_dial(const identity& node) {
+  const auto m = members_.find(node);
+  if (m == members_.end() || node == self_ || m->second.is_away) return false;
+  auto ways = ring_neighbours(node, reachable_except(node), config_.rings);
+  std::erase(ways, self_);
+  for (std::size_t i = ways.size(); i > 1; --i) std::swap(ways[i - 1], ways[random_.below(i)]);
+  std::stable_partition(ways.begin(), ways.end(), [this](const identity& way) { return links_.contains(way); });
+  ways.resize(std::min(ways.size(), dial_request_ways));
+  for (const auto& way : ways)
+    send_.push_back({way, encode(overlay_message{overlay_dial_request{domain_, node, self_}})});
+  return true;
+}
+
+/// Only the caller's own request is passed on, and only over a link that is up. So a request causes at most one dial.
+void domain_overlay::on(const identity& from, const overlay_dial_request& request, time_ms now) {
+  if (!members_.contains(request.caller) || answered_.take(from, now, dial_request_bytes) > 0) return;
+  if (request.member == self_ && request.caller != self_ && !links_.contains(request.caller))
+    greet(request.caller);
+  else if (request.caller == from && members_.contains(request.member) && links_.contains(request.member))
+    send_.push_back({request.member, encode(overlay_message{request})});
+}
+
 // --- neighbours ---
 
 bool domain_overlay::is_reachable(const identity& node, const member& m) const {
   return (!m.is_away && !m.has_failed) || links_.contains(node);
 }
 
+/// Returns the members that may be the neighbours of `node`.
+std::vector<identity> domain_overlay::reachable_except(const identity& node) const {
+  std::vector<identity> found;
+  for (const auto& [other, m] : members_)
+    if (m.follows && other != node && is_reachable(other, m)) found.push_back(other);
+  return found;
+}
+
 void domain_overlay::choose(time_ms now) {
   has_changed_ = true;
   const bool was_isolated = is_isolated_;
   is_isolated_ = std::ranges::none_of(links_, [this](const identity& node) { return members_.contains(node); });
-  std::vector<identity> candidates;
-  for (auto& [node, m] : members_) {
-    if (was_isolated && !is_isolated_) m.has_failed = false;
-    if (m.follows && node != self_ && is_reachable(node, m)) candidates.push_back(node);
-  }
+  if (was_isolated && !is_isolated_)
+    for (auto& [node, m] : members_) m.has_failed = false;
   auto before = std::exchange(chosen_, {});
-  for (const auto& node : ring_neighbours(self_, candidates, config_.rings)) {
+  for (const auto& node : ring_neighbours(self_, reachable_except(self_), config_.rings)) {
     if (auto kept = before.extract(node)) {
       chosen_.insert(std::move(kept));
       continue;

@@ -52,6 +52,10 @@ public:
   void link_up(const identity& node, time_ms now);
   void link_down(const identity& node, time_ms now);
 
+  /// Asks a member to open a link to this node. The request goes through two of its neighbours, because a member behind
+  /// a NAT has dialled these. Returns false if it is no member that seems to be online.
+  bool ask_to_dial(const identity& node);
+
   /// Errors: `permission_denied` (not from a member), those of decode_bulletin, `wrong_signer`.
   expected<unit> receive(const identity& from, const overlay_message& message, time_ms now);
 
@@ -79,6 +83,7 @@ private:
 
   void on(const identity& from, const overlay_hello& hello);
   void on(const identity& from, const overlay_summary& summary, time_ms now);
+  void on(const identity& from, const overlay_dial_request& request, time_ms now);
   expected<unit> on(const identity& from, const overlay_news& news, time_ms now);
   expected<unit> take(const identity& from, const overlay_mark& mark, time_ms now);
   void add_news(const identity& subject, const identity& from);
@@ -92,6 +97,7 @@ private:
   void greet(const identity& to);
   void send_news(const identity& to, std::vector<overlay_mark> marks);
   bool is_reachable(const identity& node, const member& m) const;
+  std::vector<identity> reachable_except(const identity& node) const;
   bool is_neighbour(const identity& node) const { return chosen_.contains(node) || guests_.contains(node); }
   const digest& state();
 

@@ -31,6 +31,8 @@ constexpr auto overlay_mark_fields = [](auto& m, const auto& f) {
 constexpr auto overlay_fields = [](auto& m, const auto& f) {
   if constexpr (requires { m.marks; })
     f(m.domain, internal::list_of(m.marks, overlay_marks_max, overlay_mark_fields));
+  else if constexpr (requires { m.caller; })
+    f(m.domain, m.member, m.caller);
   else
     f(m.domain, m.is_chosen, m.state);
 };

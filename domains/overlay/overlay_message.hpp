@@ -59,7 +59,13 @@ struct overlay_news {
   std::vector<overlay_mark> marks;
 };
 
-using overlay_message = std::variant<overlay_hello, overlay_summary, overlay_news>;
+/// Asks `member` to open a link to `caller`, which cannot dial it. A neighbour of the member passes this on.
+struct overlay_dial_request {
+  identity domain;
+  identity member, caller;
+};
+
+using overlay_message = std::variant<overlay_hello, overlay_summary, overlay_news, overlay_dial_request>;
 
 bytes encode(const overlay_message& message);
 

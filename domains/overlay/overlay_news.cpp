@@ -35,6 +35,8 @@ expected<unit> domain_overlay::receive(const identity& from, const overlay_messa
   if (const auto* news = std::get_if<overlay_news>(&message)) return on(from, *news, now);
   if (const auto* summary = std::get_if<overlay_summary>(&message))
     on(from, *summary, now);
+  else if (const auto* request = std::get_if<overlay_dial_request>(&message))
+    on(from, *request, now);
   else
     on(from, std::get<overlay_hello>(message));
   return ok();

@@ -180,6 +180,7 @@ void add_domains(collection& out) {
   out.add("bulletin/sample", signed_bulletin);
   out.add("overlay_message/hello", encode(overlay_message{overlay_hello{id(1), true, {}}}));
   out.add("overlay_message/summary", encode(overlay_message{overlay_summary{id(1), {{id(2), now_ms, true}}}}));
+  out.add("overlay_message/dial_request", encode(overlay_message{overlay_dial_request{id(1), id(2), id(3)}}));
   out.add("overlay_message/news",
           encode(overlay_message{overlay_news{id(1), {{id(2), now_ms, false, signed_bulletin}}}}));
 

@@ -34,6 +34,7 @@ struct pool_config {
   std::size_t links_max = 4096;                  ///< handshakes included
   std::size_t peers_max = 16384;                 ///< remembered, with or without link
   time_ms brief_idle_ms = 15'000;                ///< replaces a longer idle_ms for the links of `set_brief`
+  time_ms await_dial_ms = 5'000;                 ///< how long `await_dial` lets messages wait
 };
 
 /// What to do after a call, in the order of the members. Calls append; the caller clears.
@@ -105,6 +106,9 @@ public:
   /// Sets whether the present link to `peer` is closed after `brief_idle_ms`, because it is not expected to be used
   /// again.
   void set_brief(const identity& peer, bool is_brief);
+
+  /// Lets the next messages to `peer` wait for a while if it has no address to dial, because it may dial this node.
+  void await_dial(const identity& peer, time_ms now);
 
   /// Closes the link, drops the queue with `why`, and forgets the peer.
   void disconnect(const identity& peer, const error& why, time_ms now, pool_effects& fx);

@@ -39,6 +39,12 @@ void pool::set_brief(const identity& peer, bool is_brief) {
   rearm(*it);
 }
 
+void pool::await_dial(const identity& peer, time_ms now) {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end() || !idle_entry(it->second)) return;
+  if (select(peer, it->second, now).candidates.empty()) it->second.redial_at = now + config_.await_dial_ms;
+}
+
 void pool::set_permanent(const identity& peer, bool permanent, time_ms now, pool_effects& fx) {
   if (stopped_) return;
   if (!permanent && !peers_.contains(peer)) return;

@@ -117,7 +117,9 @@ expected<way> directory::way_to(const identity& node, const route_request& reque
     if (trust == trust_banned || trust < wants.trust_min) return false;
     return wants.scope != scope_kind::domain || in_domain(relay, wants.domain);
   };
-  return choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, may_relay);
+  auto chosen = choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, may_relay);
+  if (!chosen && is_distant(node) && has_only_private_addresses(node)) return way{}; // it is asked to dial this node
+  return chosen;
 }
 
 address_origin directory::origin_of(const identity& node) const {

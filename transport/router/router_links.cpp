@@ -134,6 +134,10 @@ bool router::dial_for_messages() {
   for (auto& batch : batches) {
     if (batch.link) continue;
     if (!pool_.knows(batch.node)) find_addresses(batch.node, fx);
+    if (directory_.is_distant(batch.node)) {
+      pool_.await_dial(batch.node, scope_.now());
+      for (const auto& m : batch.messages) scope_.out.waiting.emplace(batch.node, m.message.protocol.name);
+    }
     for (auto& m : batch.messages) pool_.send(batch.node, std::move(m), scope_.now(), fx);
   }
   std::erase_if(batches, std::not_fn(is_linked));

@@ -79,9 +79,10 @@ struct router_effects {
   std::vector<carrier_batch> to_carriers;
   std::vector<pool_effects::closing> close; ///< links; each is reported with `link_closed` when it has ended
   std::vector<pool_effects::dial_request> dial;
-  std::vector<pool_effects::dial_failure> not_dialled;               ///< for the log
-  std::vector<peer_change> peers;                                    ///< for services
-  std::vector<delivery_round> earlier;                               ///< only between typed actors
+  std::vector<pool_effects::dial_failure> not_dialled; ///< for the log
+  std::set<std::pair<identity, std::string>> waiting;  ///< distant members without a link, and the protocols that wait
+  std::vector<peer_change> peers;                      ///< for services
+  std::vector<delivery_round> earlier;                 ///< only between typed actors
   std::vector<std::pair<receiver, std::vector<inbound>>> deliveries; ///< to gateways and services
   std::vector<std::pair<receiver, std::vector<answer>>> answers;
   std::vector<engine_gone> gone;
@@ -89,8 +90,8 @@ struct router_effects {
 
   bool empty() const noexcept {
     return writes.empty() && adverts.empty() && to_links.empty() && to_carriers.empty() && close.empty() &&
-           dial.empty() && not_dialled.empty() && peers.empty() && deliveries.empty() && answers.empty() &&
-           gone.empty() && released.empty();
+           dial.empty() && not_dialled.empty() && waiting.empty() && peers.empty() && deliveries.empty() &&
+           answers.empty() && gone.empty() && released.empty();
   }
 };
 
