@@ -17,6 +17,7 @@ constexpr std::uint8_t view_version = 1;
 constexpr std::size_t nodes_in_message_max = 32;
 constexpr std::uint32_t ttl_max = 32;
 constexpr std::size_t ring_guests_max = 64;
+constexpr std::uint32_t steady_pings = 3, ping_doublings_max = 5; ///< of a quiet neighbour, and of their pause
 
 } // namespace
 
@@ -81,7 +82,7 @@ void hyparview::add_active(const identity& peer, time_ms now, dissemination_effe
     remove_active(gone, true);
   }
   passive_.erase(peer);
-  active_[peer] = {now, now + 1 + random_.below(config_.ping_ms), 0, 0};
+  active_[peer] = {now, together(now + 1 + random_.below(config_.ping_ms)), 0, 0};
   changes_.emplace_back(peer, true);
 }
 
@@ -112,7 +113,7 @@ void hyparview::members_changed(const std::vector<identity>& members, time_ms no
   std::erase_if(told_, is_gone);
   if (reachable_) return follow_rings(now, out);
   if (is_on_rings_) leave_rings(now);
-  if (!shuffle_at_) shuffle_at_ = now + 1 + random_.below(config_.shuffle_ms);
+  if (!shuffle_at_) shuffle_at_ = together(now + 1 + random_.below(config_.shuffle_ms));
   if (!members_.empty()) look_for_more(now, out);
 }
 
@@ -142,7 +143,7 @@ void hyparview::leave_rings(time_ms now) {
   is_on_rings_ = false;
   chosen_.clear();
   guests_.clear();
-  for (auto& [id, n] : active_) n.heard_ms = n.ping_at = now;
+  for (auto& [id, n] : active_) n = {now, now, n.pinged_ms, n.rtt_ms};
 }
 
 /// The answer also measures the round trip.
@@ -174,6 +175,29 @@ void hyparview::peer_up(const identity& peer, time_ms now, dissemination_effects
 }
 
 // --- as in the paper ---
+
+time_ms hyparview::ping_pause_ms(const neighbour& n) const {
+  return time_ms{config_.ping_ms} << (std::max(n.quiet_pings, steady_pings) - steady_pings);
+}
+
+time_ms hyparview::dead_at(const neighbour& n) const {
+  return n.heard_ms + ping_pause_ms(n) + 2 * time_ms{config_.ping_ms};
+}
+
+/// Moves a time a little later, so that the pings of many topics leave together, under one signature.
+time_ms hyparview::together(time_ms at) const {
+  const time_ms step = has_links_ ? std::max(config_.ping_ms / 3, 1U) : 1;
+  return (at + step - 1) / step * step;
+}
+
+void hyparview::on_pong(const identity& from, time_ms now) {
+  const auto it = active_.find(from);
+  if (it == active_.end() || it->second.pinged_ms == 0) return;
+  measure(from, now);
+  auto& n = it->second;
+  if (has_links_) n.quiet_pings = std::min(n.quiet_pings + 1, steady_pings + ping_doublings_max);
+  if (n.quiet_pings > steady_pings) n.ping_at = together(now + ping_pause_ms(n));
+}
 
 void hyparview::measure(const identity& peer, time_ms now) {
   const auto it = active_.find(peer);
@@ -307,7 +331,7 @@ expected<unit> hyparview::receive(const identity& from, byte_view body, time_ms 
     }
     break;
   case kind::pong:
-    measure(from, now);
+    on_pong(from, now);
     break;
   case kind::forward_join:
     on_forward_join(from, node, ttl, now, out);
@@ -326,7 +350,9 @@ expected<unit> hyparview::receive(const identity& from, byte_view body, time_ms 
 
 void hyparview::heard(const identity& from, time_ms now, dissemination_effects& out) {
   if (const auto it = active_.find(from); it != active_.end()) {
-    it->second.heard_ms = now;
+    auto& n = it->second;
+    n.heard_ms = now;
+    if (std::exchange(n.quiet_pings, 0) > steady_pings) n.ping_at = together(now + 1);
     return;
   }
   if (!is_member(from)) return;
@@ -339,10 +365,11 @@ void hyparview::heard(const identity& from, time_ms now, dissemination_effects& 
 void hyparview::check_neighbours(time_ms now, dissemination_effects& out) {
   std::vector<identity> dead;
   for (auto& [id, n] : active_) {
-    if (n.heard_ms + 3 * std::uint64_t{config_.ping_ms} <= now) {
+    if (dead_at(n) <= now) {
       dead.push_back(id);
     } else if (n.ping_at <= now) {
-      n.ping_at = now + config_.ping_ms;
+      n.ping_at =
+          together(now + config_.ping_ms - (has_links_ ? config_.ping_ms / 6 : 0)); // a late tick keeps its step
       n.pinged_ms = std::max<time_ms>(now, 1);
       send(id, kind::ping, out);
     }
@@ -361,7 +388,7 @@ void hyparview::look_for_more(time_ms now, dissemination_effects& out) {
     }
   }
   look_at_.reset();
-  if (active_.size() >= config_.active_max || members_.empty()) return;
+  if (active_.size() >= std::min(config_.active_max, members_.size())) return;
   const auto wanted = std::min(config_.asked_max, config_.active_max - active_.size());
   const auto candidate = [&](const identity& id) {
     return !active_.contains(id) && !asked_.contains(id) && !is_banned(id, now);
@@ -389,8 +416,8 @@ void hyparview::tick(time_ms now, dissemination_effects& out) {
   check_neighbours(now, out);
   if (active_.size() < before || (look_at_ && *look_at_ <= now)) look_for_more(now, out);
   if (shuffle_at_ && *shuffle_at_ <= now) {
-    shuffle_at_ = now + config_.shuffle_ms;
-    shuffle(out);
+    shuffle_at_ = together(now + config_.shuffle_ms);
+    if (!has_links_ || active_.size() < members_.size()) shuffle(out);
   }
 }
 
@@ -399,7 +426,7 @@ std::optional<time_ms> hyparview::next_timer() const {
   auto next = shuffle_at_;
   const auto sooner = [&](time_ms when) { next = next ? std::min(*next, when) : when; };
   if (look_at_) sooner(*look_at_);
-  for (const auto& [id, n] : active_) sooner(std::min(n.ping_at, n.heard_ms + 3 * std::uint64_t{config_.ping_ms}));
+  for (const auto& [id, n] : active_) sooner(std::min(n.ping_at, dead_at(n)));
   return next;
 }
 

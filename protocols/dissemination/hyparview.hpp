@@ -40,8 +40,12 @@ public:
 
   void members_changed(const std::vector<identity>& members, time_ms now, dissemination_effects& out);
 
-  /// As dissemination::set_reachable.
-  void set_reachable(std::optional<std::vector<identity>> nodes) { reachable_ = std::move(nodes); }
+  /// As dissemination::set_reachable. A caller of this has links that notice a dead peer. So pings become rare while
+  /// nothing else happens.
+  void set_reachable(std::optional<std::vector<identity>> nodes) {
+    reachable_ = std::move(nodes);
+    has_links_ = true;
+  }
   void peer_up(const identity& peer, time_ms now, dissemination_effects& out);
 
   /// The link to a node broke. If the node was a neighbour, it is removed.
@@ -65,8 +69,9 @@ public:
   struct neighbour {
     time_ms heard_ms = 0;
     time_ms ping_at = 0;
-    time_ms pinged_ms = 0;    ///< 0: no ping is under way
-    std::uint32_t rtt_ms = 0; ///< smoothed as in RFC 6298; 0: not measured yet
+    time_ms pinged_ms = 0;         ///< 0: no ping is under way
+    std::uint32_t rtt_ms = 0;      ///< smoothed as in RFC 6298; 0: not measured yet
+    std::uint32_t quiet_pings = 0; ///< answered since the last message that was no ping
   };
   const std::map<identity, neighbour>& active() const noexcept { return active_; }
   const std::set<identity>& passive() const noexcept { return passive_; }
@@ -79,6 +84,10 @@ public:
 
 private:
   enum class kind : std::uint8_t;
+  time_ms ping_pause_ms(const neighbour& n) const;
+  time_ms dead_at(const neighbour& n) const;
+  time_ms together(time_ms at) const;
+  void on_pong(const identity& from, time_ms now);
   void send(const identity& to, kind k, dissemination_effects& out);
   void send_forward_join(const identity& to, const identity& joiner, std::uint32_t ttl, dissemination_effects& out);
   void send_nodes(const identity& to, kind k, const identity& origin, std::uint32_t ttl,
@@ -117,6 +126,7 @@ private:
   std::optional<std::vector<identity>> reachable_; ///< if set, the active view follows the rings
   std::vector<identity> chosen_;                   ///< the neighbours on the rings, ascending
   std::set<identity> guests_;
+  bool has_links_ = false;
   bool is_on_rings_ = false;
   std::optional<time_ms> look_at_;
   std::optional<time_ms> shuffle_at_;

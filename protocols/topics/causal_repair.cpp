@@ -13,8 +13,10 @@ namespace {
 
 constexpr std::size_t hints_max = 4;
 constexpr std::size_t refusals_max = 16;
-constexpr std::uint32_t idle_doublings_max = 5; ///< of the time between idle digests, with `keep_near`
-constexpr std::size_t digest_bytes = 4096;      ///< what answering a digest costs of a peer's quota, roughly
+constexpr std::uint32_t idle_doublings_max = 5; ///< of the time between idle digests
+/// Without `keep_near`, a digest goes to a random member, so it takes many to reach one that lacks something.
+constexpr std::uint32_t steady_idle_rounds = 30;
+constexpr std::size_t digest_bytes = 4096; ///< what answering a digest costs of a peer's quota, roughly
 
 } // namespace
 
@@ -193,9 +195,12 @@ void impl::send_digests(time_ms now, multicast_effects& out) {
   const bool idle = digests_.rounds_left == 0;
   if (!idle) --digests_.rounds_left;
   digests_.at = now + (digests_.rounds_left > 0 ? config_.digest_ms : config_.idle_digest_ms);
-  if (idle && keeps_near_) {
-    digests_.idle_rounds = std::min(digests_.idle_rounds + 1, idle_doublings_max);
-    digests_.at = now + (std::uint64_t{config_.idle_digest_ms} << digests_.idle_rounds);
+  if (idle) {
+    const auto steady = keeps_near_ ? 0 : steady_idle_rounds;
+    digests_.idle_rounds = std::min(digests_.idle_rounds + 1, steady + idle_doublings_max);
+    const auto pause = time_ms{config_.idle_digest_ms} << (std::max(digests_.idle_rounds, steady) - steady);
+    // The idle digests of many topics leave together, under one signature.
+    digests_.at = now + pause - (now + pause) % std::max<time_ms>(config_.idle_digest_ms / 10, 1);
   }
   if (idle && joined_ && members_.empty()) digests_.at.reset(); // until a member comes
   if (!joined_ || members_.empty()) return;

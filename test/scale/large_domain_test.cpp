@@ -28,8 +28,9 @@ struct crowd {
   domain_config config;
   std::map<std::string, std::shared_ptr<block_table>> contents;
   std::map<std::string, std::unique_ptr<node>> nodes;
+  std::string address_of_n3; ///< that it advertises; empty: its real one
 
-  crowd(std::size_t count, std::uint64_t seed) : w(seed) {
+  crowd(std::size_t count, std::uint64_t seed, std::string address = {}) : w(seed), address_of_n3(std::move(address)) {
     for (std::size_t i = 0; i < count; ++i) start("n" + std::to_string(i));
     config.domain = w.key("owner").identity();
     config.version = 1;
@@ -46,6 +47,8 @@ struct crowd {
     node_options options{.key = w.key(name), .log = log_level::quiet};
     options.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content}});
     w.power_on(name, options);
+    options.allow_private = false;
+    if (name == "n3" && !address_of_n3.empty()) options.advertise = {address_of_n3};
     auto started = node::start(w.actors(), std::move(options));
     REQUIRE(started);
     nodes[name] = *std::move(started);
@@ -164,6 +167,23 @@ TEST_CASE("all members learn that a distant one is away, and that it is back") {
   for (const auto& name : c.names) CHECK(c.online(name) == 12);
 }
 
+TEST_CASE("every member can call one that listens behind a NAT") {
+  for (const auto* address : {"mem://nowhere", "tls://192.168.0.3:4000"}) { // a dial fails, or is not even allowed
+    CAPTURE(address);
+    crowd c{16, 3, address};
+    const auto engine = c.at("n3").spawn_engine<idle_actor, idle_engine>({});
+    REQUIRE(engine);
+    c.w.run_for(120'000);
+    REQUIRE(c.links("n3") < 12);
+    for (const auto& name : c.names) {
+      CAPTURE(name);
+      const auto began_ms = c.w.now_ms();
+      CHECK(c.w.ask<void>(c.at(name).remote<idle_actor>(engine->id), std::int32_t{1}));
+      CHECK(c.w.now_ms() - began_ms < 3000);
+    }
+  }
+}
+
 TEST_CASE("the survivors find each other when three quarters of the members and the introducer die") {
   crowd c{16, 3};
   const auto topic = c.keep("news", c.names);
@@ -249,4 +269,21 @@ TEST_CASE("a write right after entering waits until the node is a member, also w
     c.w.run_for(15'000);
     CHECK(late.write(c.config.domain, {key, "value"}, 20'000).code() == errc::not_found);
   }
+}
+
+TEST_CASE("idle topics of a small domain cost few messages and fewer signatures, and still carry the next event") {
+  constexpr std::uint64_t topic_count = 30;
+  crowd c{3, 1};
+  std::vector<identity> topics;
+  for (std::uint64_t i = 0; i < topic_count; ++i) topics.push_back(c.keep("t" + std::to_string(i), c.names));
+  for (const auto& topic : topics) c.publish("n0", topic);
+  c.w.run_for(20 * 60'000);
+  const auto signatures = [&c] { return c.at("n1").core()->services->counters.batches_sent.value.load(); };
+  const auto messages_before = c.messages_sent(), signatures_before = signatures();
+  c.w.run_for(10 * 60'000);
+  CHECK(c.messages_sent() - messages_before < topic_count * 3 * 10 * 4); // four a minute for each topic and node
+  CHECK(signatures() - signatures_before < 10 * 60);
+  c.publish("n2", topics.front());
+  c.w.run_for(1000);
+  for (const auto& name : c.names) CHECK(c.delivered(name, topics.front()) == 2);
 }
