@@ -13,6 +13,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/store_shell.hpp"
 #include "hanse/actors/transport/transport_shell.hpp"
+#include "hanse/crypto/blake3.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/transport/router/start_notices.hpp"
 
@@ -183,6 +184,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   }
 
   transport_options t;
+  // A simulation brings its own sessions. Its runs must not depend on the processor or on optional libraries.
+  if (has_blake3() && !tuning.sessions) tuning.link.ours.protocols.push_back(blake3_protocol);
   HANSE_TRY(t.sessions, tuning.sessions ? std::move(tuning.sessions) : tls_sessions(*core->key));
   auto pool = std::move(tuning.pool);
   pool.self = self;

@@ -13,6 +13,9 @@ inline digest sha256(byte_view data) noexcept {
   return sha256({data});
 }
 
+/// Returns whether OpenSSL uses the processor's instructions for SHA-256.
+bool has_sha256_instructions() noexcept;
+
 /// SHA-256 of bytes that come in parts. A copy continues from the same position, so a common beginning is hashed once.
 class sha256_stream {
 public:

@@ -3,6 +3,7 @@
 // Layout: docs/reference/wire.md.
 #include "hanse/protocols/wire/message_batch.hpp"
 
+#include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/encryption/chacha20.hpp"
 #include "hanse/crypto/sha256.hpp"
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
@@ -16,7 +17,11 @@ namespace {
 
 constexpr std::uint8_t payload_version = 3;
 
-enum class payload_kind : std::uint8_t { alone = 0, tree = 1, list = 2, alone_from_list = 3 };
+/// A batch has the number of its form.
+enum class payload_kind : std::uint8_t { alone, tree, list, alone_from_list, blake3_list, alone_from_blake3_list };
+
+/// The mean size of bodies from which BLAKE3 is faster than a processor's SHA instructions.
+constexpr std::size_t blake3_body_min = 16 * 1024;
 
 /// Precedes the signature of a batch in the hash `root`. No message begins like this.
 constexpr std::string_view root_context = "hanse-payload-v3";
@@ -29,9 +34,20 @@ using salt_seed = std::array<std::byte, 32>;
 /// Fields of a message or burst in the list of a batch.
 constexpr std::size_t burst_field_count = 4;
 
+constexpr bool is_from_list(payload_kind kind) noexcept {
+  return kind == payload_kind::alone_from_list || kind == payload_kind::alone_from_blake3_list;
+}
+
 /// Fields of the whole array.
 constexpr std::size_t field_count_of(payload_kind kind) noexcept {
-  return kind == payload_kind::alone ? 4 : kind == payload_kind::alone_from_list ? 7 : 6;
+  return kind == payload_kind::alone ? 4 : is_from_list(kind) ? 7 : 6;
+}
+
+template <class Stream>
+digest hash_of(std::initializer_list<byte_view> parts) noexcept {
+  Stream stream;
+  for (const auto part : parts) stream.add(part);
+  return stream.finish();
 }
 
 byte_view bytes_of(std::span<const digest> hashes) noexcept {
@@ -47,12 +63,13 @@ std::vector<batch_salt> salts_of(const salt_seed& seed, std::size_t count) {
 }
 
 /// Hashes messages part by part. What the messages of a burst, or consecutive bursts, share is hashed only once.
+template <class Stream>
 class message_hasher {
 public:
   /// For a list, pass one salt for each message. For a tree, pass none, because the tree salts its own leaves.
   explicit message_hasher(std::span<const batch_salt> salts) : salts_(salts) {}
 
-  void set_head(byte_view head) noexcept { after_head_ = sha256_stream{}.add(head); }
+  void set_head(byte_view head) noexcept { after_head_ = Stream{}.add(head); }
   void set_fields(byte_view fields) noexcept {
     after_fields_ = after_head_;
     after_fields_.add(fields);
@@ -71,7 +88,7 @@ public:
 
 private:
   std::span<const batch_salt> salts_;
-  sha256_stream after_head_, after_fields_;
+  Stream after_head_, after_fields_;
   bytes buffer_;
 };
 
@@ -85,7 +102,8 @@ void write_payload_head(msgpack_writer& out, payload_kind kind) {
 std::size_t read_payload_head(msgpack_reader& in, payload_kind& kind) {
   const auto count = in.array(codec_tokens_max);
   if (in.unsigned_integer() != payload_version) in.fail(errc::bad_version);
-  kind = internal::read_number<payload_kind>(in, payload_kind::alone_from_list);
+  kind = internal::read_number<payload_kind>(in, has_blake3() ? payload_kind::alone_from_blake3_list
+                                                              : payload_kind::alone_from_list);
   if (count != field_count_of(kind)) in.fail(errc::bad_value);
   return count;
 }
@@ -95,7 +113,7 @@ expected<unit> read_alone(msgpack_reader& in, payload_kind kind, unopened_batch&
   const auto signature = in.blob(message_signature_size_max);
   batch_salt salt;
   byte_view before, after; // the other hashes of its list
-  if (kind == payload_kind::alone_from_list) {
+  if (is_from_list(kind)) {
     constexpr auto size_max = batch_size_max * digest::size_bytes;
     internal::read_values(in, salt, internal::field(before, size_max), internal::field(after, size_max));
     if (before.size() % digest::size_bytes != 0 || after.size() % digest::size_bytes != 0) in.fail(errc::bad_value);
@@ -104,16 +122,22 @@ expected<unit> read_alone(msgpack_reader& in, payload_kind kind, unopened_batch&
   HANSE_TRY(payload.source, source_of(message));
   HANSE_TRY(payload.signature, decode_message_signature(signature));
   payload.bursts = {{message, {}, 0, {}, 1}};
-  payload.root = message_hash(message);
+  const auto context = as_byte_view(list_context);
+  if (kind == payload_kind::alone_from_blake3_list) {
+    payload.root = hash_of<blake3_stream>({message, salt});
+    payload.signed_hash = hash_of<blake3_stream>({context, before, payload.root.view(), after});
+  } else {
+    payload.root = message_hash(message);
+    payload.signed_hash =
+        is_from_list(kind) ? sha256({context, before, sha256({message, salt}).view(), after}) : payload.root;
+  }
   payload.hashes = {payload.root};
-  payload.signed_hash = kind == payload_kind::alone
-                            ? payload.root
-                            : sha256({as_byte_view(list_context), before, sha256({message, salt}).view(), after});
   return ok();
 }
 
 /// Reads the bodies of a message or burst, and hashes each message.
-void read_bodies(msgpack_reader& in, unopened_burst& burst, message_hasher& hasher) {
+template <class Stream>
+void read_bodies(msgpack_reader& in, unopened_burst& burst, message_hasher<Stream>& hasher) {
   burst.count = in.array(batch_size_max - hasher.hashes.size());
   if (in.good() && burst.count == 0) in.fail(error{errc::bad_value, "a burst without messages"});
   if (in.good() && burst.id > wire_number_max - burst.count) in.fail(error{errc::bad_value, "message id"});
@@ -126,7 +150,8 @@ void read_bodies(msgpack_reader& in, unopened_burst& burst, message_hasher& hash
   }
 }
 
-void read_bursts(msgpack_reader& in, message_hasher& hasher, unopened_batch& payload) {
+template <class Stream>
+void read_bursts(msgpack_reader& in, message_hasher<Stream>& hasher, unopened_batch& payload) {
   const auto items = in.array(burst_field_count * batch_size_max);
   if (in.good() && (items == 0 || items % burst_field_count != 0)) in.fail(errc::bad_value);
   if (!in.good()) return;
@@ -147,13 +172,15 @@ void read_bursts(msgpack_reader& in, message_hasher& hasher, unopened_batch& pay
   if (in.good() && hasher.hashes.size() < 2) in.fail(errc::bad_value); // a single message uses another kind
 }
 
+template <class Stream>
 expected<unit> read_batch(msgpack_reader& in, payload_kind kind, unopened_batch& payload) {
+  payload.form = static_cast<batch_form>(kind);
   salt_seed seed{};
   auto& batch = payload.batch;
   internal::read_values(in, payload.source, batch.signature, seed);
   batch.salts = salts_of(seed, std::min(batch_size_max, payload.payload.size() / 2)); // a body has two bytes or more
-  const bool is_list = kind == payload_kind::list;
-  message_hasher hasher{is_list ? batch.salts : std::span<const batch_salt>{}};
+  const bool is_list = kind != payload_kind::tree;
+  message_hasher<Stream> hasher{is_list ? batch.salts : std::span<const batch_salt>{}};
   hasher.hashes.reserve(batch.salts.size());
   read_bursts(in, hasher, payload);
   HANSE_CHECK(in.finish());
@@ -161,17 +188,18 @@ expected<unit> read_batch(msgpack_reader& in, payload_kind kind, unopened_batch&
   batch.salts.resize(payload.hashes.size());
   payload.root = sha256({as_byte_view(root_context), batch.signature});
   payload.signature = {batch.signature};
-  if (is_list) payload.signed_hash = sha256({as_byte_view(list_context), bytes_of(payload.hashes)});
+  if (is_list) payload.signed_hash = hash_of<Stream>({as_byte_view(list_context), bytes_of(payload.hashes)});
   return ok();
 }
 
 /// Encodes and signs several messages. Each is hashed right after it was written; the signature is filled in last.
+template <class Stream>
 bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, random_source& random, batch_form form) {
   std::size_t size = payload_overhead_max;
   for (const auto& burst : bursts) size += burst.first->body.size() + 128;
   auto out = msgpack_writer::with_capacity(size);
-  const bool is_list = form == batch_form::list;
-  write_payload_head(out, is_list ? payload_kind::list : payload_kind::tree);
+  const bool is_list = form != batch_form::tree;
+  write_payload_head(out, static_cast<payload_kind>(form));
   out.blob(key.identity().wire());
   out.blob(signature_bytes{});
   const auto signature_end = out.size();
@@ -180,7 +208,7 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
   out.blob(seed);
   out.array(burst_field_count * bursts.size());
   const auto salts = salts_of(seed, count_messages(bursts));
-  message_hasher hasher{is_list ? salts : std::span<const batch_salt>{}};
+  message_hasher<Stream> hasher{is_list ? salts : std::span<const batch_salt>{}};
   hasher.hashes.reserve(salts.size());
   bytes part;
   const envelope* before = nullptr;
@@ -207,17 +235,19 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
     });
   }
   auto payload = std::move(out).take();
-  const auto signature = is_list ? sign_single(key, sha256({as_byte_view(list_context), bytes_of(hasher.hashes)}))
-                                 : sign_batch(key, hasher.hashes, salts).signature;
+  const auto signature = is_list
+                             ? sign_single(key, hash_of<Stream>({as_byte_view(list_context), bytes_of(hasher.hashes)}))
+                             : sign_batch(key, hasher.hashes, salts).signature;
   std::ranges::copy(signature, payload.begin() + static_cast<std::ptrdiff_t>(signature_end - signature.size()));
   return payload;
 }
 
 /// The last bytes of the message may be in `body` instead of `message`.
-bytes wrap_parts(byte_view message, byte_view body, const message_signature& proof) {
+bytes wrap_parts(byte_view message, byte_view body, const message_signature& proof,
+                 payload_kind kind = payload_kind::alone) {
   const auto signature = encode(proof);
   auto writer = msgpack_writer::with_capacity(payload_overhead_max + message.size() + body.size() + signature.size());
-  write_payload_head(writer, payload_kind::alone);
+  write_payload_head(writer, kind);
   auto out = std::move(writer).take();
   internal::append_blob_head(out, message.size() + body.size());
   for (const auto part : {message, body})
@@ -228,7 +258,7 @@ bytes wrap_parts(byte_view message, byte_view body, const message_signature& pro
 }
 
 /// Encodes and signs a single message. Its body is copied once.
-bytes seal_alone(const key_pair& key, const envelope& message) {
+bytes seal_alone(const key_pair& key, const envelope& message, batch_form form) {
   bytes front;
   front.reserve(256);
   internal::encode_head_to(front, message);
@@ -237,8 +267,15 @@ bytes seal_alone(const key_pair& key, const envelope& message) {
   writer.unsigned_integer(message.id);
   front = std::move(writer).take();
   internal::append_blob_head(front, message.body.size());
-  const auto hash = sha256({front, message.body.view()});
-  return wrap_parts(front, message.body.view(), message_signature{sign_single(key, hash)});
+  const auto body = message.body.view();
+  if (form != batch_form::blake3_list) return wrap_parts(front, body, {sign_single(key, sha256({front, body}))});
+  const batch_salt salt{}; // a list of one has no other messages to hide
+  const auto hash =
+      hash_of<blake3_stream>({as_byte_view(list_context), hash_of<blake3_stream>({front, body, salt}).view()});
+  auto out = msgpack_writer::appending_to(
+      wrap_parts(front, body, {sign_single(key, hash)}, payload_kind::alone_from_blake3_list));
+  internal::write_values(out, salt, byte_view{}, byte_view{});
+  return std::move(out).take();
 }
 
 } // namespace
@@ -254,7 +291,16 @@ bytes wrap(byte_view message, const message_signature& proof) {
 bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random, batch_form form) {
   assert(!messages.empty() && count_messages(messages) <= batch_size_max);
   const bool is_alone = messages.size() == 1 && messages[0].count == 1;
-  return is_alone ? seal_alone(key, *messages[0].first) : seal_batch(key, messages, random, form);
+  if (is_alone) return seal_alone(key, *messages[0].first, form);
+  return form == batch_form::blake3_list ? seal_batch<blake3_stream>(key, messages, random, form)
+                                         : seal_batch<sha256_stream>(key, messages, random, form);
+}
+
+batch_form fastest_form(batch_form newest, std::span<const message_burst> messages) noexcept {
+  if (newest != batch_form::blake3_list || !has_sha256_instructions()) return newest;
+  std::size_t size = 0;
+  for (const auto& burst : messages) size += burst.first->body.size();
+  return size >= blake3_body_min * count_messages(messages) ? newest : batch_form::list;
 }
 
 bytes seal(const key_pair& key, std::span<const envelope* const> messages, random_source& random) {
@@ -271,8 +317,12 @@ expected<unopened_batch> read_payload(const shared_bytes& payload) {
   if (!in.good()) return in.finish().error();
   expected<unopened_batch> result{unopened_batch{}};
   result->payload = payload;
-  const bool is_batch = kind == payload_kind::tree || kind == payload_kind::list;
-  HANSE_CHECK(is_batch ? read_batch(in, kind, *result) : read_alone(in, kind, *result));
+  if (kind == payload_kind::blake3_list)
+    HANSE_CHECK(read_batch<blake3_stream>(in, kind, *result));
+  else if (kind == payload_kind::tree || kind == payload_kind::list)
+    HANSE_CHECK(read_batch<sha256_stream>(in, kind, *result));
+  else
+    HANSE_CHECK(read_alone(in, kind, *result));
   return result;
 }
 
@@ -334,7 +384,8 @@ bytes payload_alone(const opened_batch& opened, std::size_t index) {
   const std::span hashes{opened.hashes};
   if (!opened.signed_hash) return wrap(message, {prove(opened.batch, hashes, index)});
   msgpack_writer out;
-  write_payload_head(out, payload_kind::alone_from_list);
+  write_payload_head(out, opened.form == batch_form::list ? payload_kind::alone_from_list
+                                                          : payload_kind::alone_from_blake3_list);
   internal::write_values(out, message, encode(opened.signature), opened.batch.salts[index],
                          bytes_of(hashes.first(index)), bytes_of(hashes.subspan(index + 1)));
   return std::move(out).take();

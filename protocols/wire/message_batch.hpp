@@ -18,11 +18,16 @@ struct message_burst {
   std::size_t count = 1;
 };
 
-/// What the signature of a batch covers. With both forms, each message can be forwarded alone (`payload_alone`).
+/// What the signature of a batch covers. With all forms, each message can be forwarded alone (`payload_alone`).
 enum class batch_form : std::uint8_t {
-  tree = 1, ///< the root of a hash tree (signature.hpp); all nodes read it
-  list = 2, ///< the list of all hashes; half the work for small messages, but longer proofs; since link/1.3
+  tree = 1,        ///< the root of a hash tree (signature.hpp); all nodes read it
+  list = 2,        ///< the list of all hashes; half the work for small messages, but longer proofs; since link/1.3
+  blake3_list = 4, ///< a list with BLAKE3 in place of SHA-256; only for nodes that have it (blake3.hpp)
 };
+
+/// Returns the form that signs these messages fastest on this processor, for a peer that reads all forms up to
+/// `newest`.
+batch_form fastest_form(batch_form newest, std::span<const message_burst> messages) noexcept;
 
 /// The hash of a message that signatures and proofs cover: over all bytes of its envelope.
 digest message_hash(byte_view message) noexcept;
@@ -58,6 +63,7 @@ struct unopened_batch {
   /// The hash of the only message or of its list, which `signature` covers. Empty for a tree.
   std::optional<digest> signed_hash;
   message_signature signature;
+  batch_form form = batch_form::tree; ///< of a batch
 };
 
 /// The content of a verified payload. Bodies are slices of it.

@@ -2,6 +2,7 @@
 // known random bytes that of `openssl enc -chacha20`.
 #include "crypto/helpers.hpp"
 
+#include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/keys/secret_bytes.hpp"
 #include "hanse/crypto/sha256.hpp"
 
@@ -80,6 +81,16 @@ TEST_CASE("SHA-256 gives the known digests, also for data in several parts") {
   const auto abc = as_byte_view("abc");
   CHECK(to_hex(sha256(abc).view()) == "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
   CHECK(sha256({abc.first(1), {}, abc.subspan(1)}) == sha256(abc));
+}
+
+TEST_CASE("BLAKE3 gives the digest that b3sum prints, also from a copy of a stream" * doctest::skip(!has_blake3())) {
+  bytes data(5000);
+  for (std::size_t i = 0; i < data.size(); ++i) data[i] = static_cast<std::byte>(i % 251);
+  for (std::size_t cut = 0; cut <= data.size(); cut += 125) {
+    auto copy = blake3_stream{}.add(byte_view{data}.first(cut));
+    CHECK(to_hex(copy.add(byte_view{data}.subspan(cut)).finish().view()) ==
+          "ee78d92070de3df1c57c37002abf0a6b1a6589acdeef4d8ffac7cf3d9e8f2836");
+  }
 }
 
 TEST_CASE("a seeded source gives the same bytes on every platform and for requests of any size") {

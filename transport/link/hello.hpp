@@ -14,6 +14,9 @@ inline constexpr std::string_view link_protocol_name = "link";
 /// The link protocol of this build. Since 1.2, pongs contain the sender's clock. Since 1.3, batches may be lists.
 inline const protocol_id link_protocol{std::string{link_protocol_name}, 1, 3};
 
+/// A node lists this in its hello if it reads batch_form::blake3_list.
+inline const protocol_id blake3_protocol{"blake3", 1, 0};
+
 /// The first message of each side.
 struct hello {
   std::vector<protocol_id> protocols; ///< link protocols it speaks, at most protocol_count_max

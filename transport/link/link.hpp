@@ -112,7 +112,7 @@ public:
   time_ms next_timer() const noexcept;
 
   link_state state() const noexcept { return state_; }
-  batch_form batches() const noexcept { return batches_; } ///< the cheapest form that the peer reads
+  batch_form batches() const noexcept { return batches_; } ///< the newest form that the peer reads
   link_role role() const noexcept { return role_; }
   const identity& peer() const noexcept { return session_->peer(); }
   const link_metrics& metrics() const noexcept { return metrics_; }

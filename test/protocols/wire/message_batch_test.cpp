@@ -3,6 +3,9 @@
 #include "protocols/allocations.hpp"
 #include "protocols/samples.hpp"
 
+#include "hanse/crypto/blake3.hpp"
+#include "hanse/crypto/sha256.hpp"
+
 #include <algorithm>
 
 namespace message_batch_test {
@@ -199,7 +202,8 @@ TEST_CASE("the messages of a burst are signed one by one, and open one by one or
 TEST_CASE("each message of a batch can be forwarded alone, as a tree's and as a list's, and no bit of it can change") {
   const auto all = plain_envelopes(5);
   const auto first = burst_of(all);
-  for (const auto form : {batch_form::tree, batch_form::list}) {
+  for (const auto form : {batch_form::tree, batch_form::list, batch_form::blake3_list}) {
+    if (form == batch_form::blake3_list && !has_blake3()) continue;
     const std::array<message_burst, 1> burst{{{&first, all.size()}}};
     seeded_random random{1};
     const shared_bytes payload{seal(key(1), burst, random, form)};
@@ -211,11 +215,27 @@ TEST_CASE("each message of a batch can be forwarded alone, as a tree's and as a 
       const auto alone = payload_alone(opened, i);
       const auto forwarded = open(shared_bytes{alone}).value();
       CHECK(forwarded.messages == std::vector{all[i]});
-      CHECK(forwarded.root == message_hash(encode(all[i])));
+      CHECK((form == batch_form::blake3_list || forwarded.root == message_hash(encode(all[i]))));
       CHECK(payload_alone(forwarded, 0) == alone);
     }
     for_each_bit_flip(payload_alone(opened, 2), refused);
   }
+}
+
+TEST_CASE("a single message can be signed with BLAKE3, and no bit of it can change" * doctest::skip(!has_blake3())) {
+  const auto one = plain_envelopes(1);
+  const shared_bytes payload{sealed(key(1), one, 1, batch_form::blake3_list)};
+  CHECK(open(payload).value().messages == one);
+  for_each_bit_flip(payload.view(), [](byte_view bad) { CHECK(open_error(bad) != errc::none); });
+}
+
+TEST_CASE("large messages are hashed with BLAKE3 if the peer reads it, and small ones only without SHA instructions") {
+  auto message = plain_envelope();
+  const std::array<message_burst, 1> burst{{{&message}}};
+  CHECK((fastest_form(batch_form::blake3_list, burst) == batch_form::list) == has_sha256_instructions());
+  message.body = shared_bytes{bytes(65'536)};
+  for (const auto form : {batch_form::tree, batch_form::list, batch_form::blake3_list})
+    CHECK(fastest_form(form, burst) == form);
 }
 
 TEST_CASE("the hashes of a list are salted, so that a forwarded message does not confirm guesses about the others") {
@@ -424,7 +444,7 @@ TEST_CASE("a payload of another version or kind is refused, and so is a batch of
   CHECK(payload(4, 1, 8) == errc::bad_version);
   CHECK(payload(2, 1, 8) == errc::bad_version);
   CHECK(payload(3, 2, 8) == errc::bad_signature);
-  CHECK(payload(3, 4, 8) == errc::bad_value);
+  CHECK(payload(3, 6, 8) == errc::bad_value);
   CHECK(payload(3, 1, 4) == errc::bad_value);
   CHECK(payload(3, 1, 0) == errc::bad_value);
   CHECK(payload(3, 1, 9) == errc::bad_value);

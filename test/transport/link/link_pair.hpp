@@ -52,6 +52,7 @@ struct pair_options {
   std::uint8_t dialer = 1, acceptor = 2;
   std::optional<identity> expected;
   link_config config;
+  std::vector<protocol_id> only_the_dialer_speaks = {};
 };
 
 struct link_pair {
@@ -72,6 +73,7 @@ struct link_pair {
     };
     auto dial = config(o.dialer), accept = config(o.acceptor);
     dial.expected_peer = o.expected;
+    for (const auto& protocol : o.only_the_dialer_speaks) dial.ours.protocols.push_back(protocol);
     a.machine = std::make_unique<hanse::link>(link_role::dialer,
                                               o.tls ? context_of(o.dialer).dial(o.expected)
                                                     : make_plain_session(link_role::dialer, dial.self, o.expected),

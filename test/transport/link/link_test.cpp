@@ -43,6 +43,17 @@ TEST_CASE("batches are lists only if the peer is new enough to read them") {
   }
 }
 
+TEST_CASE("a link uses BLAKE3 only if both sides have it") {
+  for (const bool both : {false, true}) {
+    pair_options options;
+    (both ? options.config.ours.protocols : options.only_the_dialer_speaks).push_back(blake3_protocol);
+    link_pair p{options};
+    p.up();
+    for (const auto* s : {&p.a, &p.b})
+      CHECK(s->machine->batches() == (both ? batch_form::blake3_list : batch_form::list));
+  }
+}
+
 TEST_CASE("the handshake and the frames after it work with chunks of any size") {
   const std::uint64_t seed = 20260101;
   CAPTURE(seed);
