@@ -122,7 +122,8 @@ void link_shell::give_back_unsent() {
 void link_shell::send_waiting(bool at_any_rate) {
   link_effects effects;
   const auto send = [&](const key_pair& key, std::span<const message_burst> messages, std::uint64_t receipt) {
-    auto sent = link_.send_data(seal(key, messages, services_->random(), link_.batches()), effects);
+    const auto form = fastest_form(link_.batches(), messages);
+    auto sent = link_.send_data(seal(key, messages, services_->random(), form), effects);
     if (sent && receipt != 0) link_.ask_receipt(receipt, effects);
     return sent;
   };
@@ -201,7 +202,8 @@ void link_shell::open_payload(shared_bytes payload, std::vector<inbound>& messag
     compat::send(self_, peers_.router, misbehaved_atom_v, peer_);
     return services_->counters.drop(opened.code(), count);
   }
-  remember(read->root);
+  // A reliable message that travels alone has the same bytes each time, and the router may have refused its last copy.
+  if (count > 1 || !opened->front().message.stream) remember(read->root);
   services_->counters.batches_received.inc();
   messages.reserve(messages.size() + opened->size());
   for (auto& burst : *opened) {
@@ -315,7 +317,7 @@ void link_shell::write(bytes& data) {
 void link_shell::schedule_tick() {
   if (ended_) return;
   const auto now = services_->now_ms();
-  const auto due = up_ ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
+  const auto due = up_ && has_news() ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
   timer_.set(self_, due, now, [this] {
     run([this](auto& fx) { link_.tick(services_->now_ms(), fx); });
     measure();
@@ -334,10 +336,16 @@ void link_shell::compare_clocks() {
                                  " this node's; messages are refused from 120 s on: set the wrong clock"}});
 }
 
+/// An idle link reports only when its pings wake it anyway.
+bool link_shell::has_news() const {
+  return was_busy_ || !outbox_.empty() || messages_in_ + messages_out_ != measured_messages_;
+}
+
 void link_shell::measure() {
   auto now = services_->now_ms();
   if (!up_ || now - measured_ms_ < measure_every_ms) return;
   measured_ms_ = now;
+  was_busy_ = std::exchange(measured_messages_, messages_in_ + messages_out_) != messages_in_ + messages_out_;
   compare_clocks();
   const auto& measured = link_.metrics();
   const link_load load{messages_in_,

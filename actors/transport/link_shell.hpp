@@ -76,6 +76,7 @@ private:
   void pause_if_due();
   void resume_if_due();
   void schedule_tick();
+  bool has_news() const;
   void measure();
   void compare_clocks();
   void end(const error& why);
@@ -102,6 +103,8 @@ private:
   std::deque<digest> recent_order_;
   tick_timer timer_;
   time_ms measured_ms_ = 0;
+  std::uint64_t measured_messages_ = 0;
+  bool was_busy_ = true; ///< before the last report; then one more shows that the link is idle
 };
 
 } // namespace hanse

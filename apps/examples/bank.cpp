@@ -103,6 +103,7 @@ void money_is_never_made_or_lost(world& w) {
   branches accounts{w};
   int teller_life = 0;
   w.start("teller", [&](hanse::node&) { ++teller_life; });
+  w.run_for(2'000); // for the adverts: a call to an account that its node has never heard of fails with `no_route`
   const auto any_name = [&] { return names[w.random().below(names.size())]; };
   std::vector<transfer> transfers(transfers_per_seed);
   for (std::uint64_t number = 0; number < transfers.size(); ++number) {

@@ -4,8 +4,8 @@
 namespace durable_test {
 namespace {
 
-/// Moves an engine's data, and spawns it at its new node.
-void move_account(world& w, const key_pair& key, const std::string& from, const std::string& to) {
+/// Ends an engine and moves its data. Returns the options with which its new node spawns it.
+engine_options move_data(world& w, const key_pair& key, const std::string& from, const std::string& to) {
   const auto entry = w[from].release(key.identity(), true);
   REQUIRE(entry);
   for (bytes after;;) {
@@ -16,7 +16,7 @@ void move_account(world& w, const key_pair& key, const std::string& from, const 
     REQUIRE(write_engine_data(w[to], key.identity(), std::move(*rows)));
   }
   REQUIRE(erase_engine_data(w[from], key.identity()));
-  REQUIRE(w[to].spawn_engine<account_actor, bank_account>({.key = key, .advert_version = entry->advert_version}));
+  return {.key = key, .advert_version = entry->advert_version};
 }
 
 /// Orders random transfers between accounts for three seconds, and checks the balances after `faults`.
@@ -89,12 +89,32 @@ TEST_CASE("transfers take effect once while their accounts move between nodes") 
         w.run_for(w.random().below(600));
         const auto& name = names[w.random().below(names.size())];
         const auto& to = nodes[w.random().below(nodes.size())];
-        if (to != home[name]) move_account(w, w.key("engine " + name), std::exchange(home[name], to), to);
+        if (to == home[name]) continue;
+        const auto moved = move_data(w, w.key("engine " + name), std::exchange(home[name], to), to);
+        REQUIRE(w[to].spawn_engine<account_actor, bank_account>(moved));
       }
     });
     for (const auto& n : nodes)
       CHECK(stored_engines(w[n])->size() == std::size_t{home["a"] == n} + std::size_t{home["b"] == n});
   }
+}
+
+TEST_CASE("a call that arrives while its engine is stopped for a moment is handled afterwards") {
+  world w{1};
+  w.start("client");
+  host_script(w, "a", only_note);
+  CHECK(run(w, "a", "1", reliably) == "1");
+  const auto key = w.key("engine a");
+  const auto entry = w["a"].release(key.identity(), true);
+  REQUIRE(entry);
+  const auto answer =
+      w.call<std::string>(w["client"].remote<scripted_actor>(key.identity(), reliably), run_atom_v, std::string{"2"});
+  w.run_for(1000);
+  REQUIRE(w["a"].spawn_engine<scripted_actor, scripted>({.key = key, .advert_version = entry->advert_version},
+                                                        script{only_note}));
+  w.run_for(10'000);
+  REQUIRE(answer->has_value());
+  CHECK(**answer == "12");
 }
 
 TEST_CASE("a committed message arrives although its sender dies at once and its receiver is away for an hour") {
@@ -329,6 +349,26 @@ TEST_CASE("a timer fires once, also if it came due while its node was down") {
   reboot(w, "a");
   w.run_for(1000);
   CHECK(balance_of(w, "a") == 1001);
+}
+
+TEST_CASE("a timer and the state follow a supervised engine through a restart, and through a move") {
+  world w{1};
+  w.start("client");
+  w.start("a");
+  w.start("b");
+  const auto key = w.key("engine a");
+  const script handle = [](scripted& e, const std::string& word) {
+    if (word == "later") e.context.set_timer("alarm", 1min, std::string{" rings"});
+    if (word == "throw") throw std::runtime_error{"undone"};
+    return e.note(word);
+  };
+  REQUIRE(w["a"].supervise_engine<scripted_actor, scripted>(1, {.key = key}, handle));
+  CHECK(run(w, "a", "later") == "later");
+  CHECK(mentions(run(w, "a", "throw"), "undone"));
+  CHECK(run(w, "a", "") == "later");
+  REQUIRE(w["b"].spawn_engine<scripted_actor, scripted>(move_data(w, key, "a", "b"), handle));
+  w.run_for(120'000);
+  CHECK(run(w, "a", "") == "later rings");
 }
 
 TEST_CASE("a timer that is cancelled does not fire, even if it is due, and one that fits no handler is refused") {
