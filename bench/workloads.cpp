@@ -59,7 +59,8 @@ double megabytes_per_s(const client& stack, std::uint64_t bursts) {
 void run_workload(const std::string& name, const client& stack) {
   const flood small{.bursts = 2000, .under_way = 8, .messages = 500, .size = 128};
   const flood calls{.bursts = 40'000, .under_way = 64};
-  if (stack.send) (void)bursts_per_s(stack, {.bursts = 4, .under_way = 2, .messages = 100, .size = 128}); // warm up
+  // The warm-up is too small to count as a transfer. After one, the next `count` would make Hanse pace the workload.
+  if (stack.send) (void)bursts_per_s(stack, {.bursts = 10, .under_way = 1, .messages = 40, .size = 128});
   if (name == "small" || name == "many" || name == "local") {
     print_figure("messages_per_s", messages_per_s(stack, small));
     if (name == "small") print_figure("messages", static_cast<double>(stack.count()));

@@ -398,7 +398,7 @@ byte_view internal::read_bytes(msgpack_reader& in, bytes& buffer) {
 
 expected<caf::message> decode_message(caf::type_id_list types, byte_view body, std::size_t* fitting) {
   caf::message result;
-  HANSE_CHECK(internal::read_body(body, types.size(), [&](caf::deserializer& f, std::size_t& read) {
+  const auto load = [&](caf::deserializer& f, std::size_t& read) {
     if (types.empty()) return true;
     auto data = caf::detail::message_data::make_uninitialized(types);
     auto* at = data->storage();
@@ -415,7 +415,8 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
     }
     result = caf::message{caf::message::data_ptr{data.release(), false}};
     return true;
-  }));
+  };
+  HANSE_CHECK(internal::read_body(body, types.size(), std::cref(load))); // a copy would be allocated
   return result;
 }
 

@@ -52,24 +52,30 @@ expected<bytes> encode_default(const caf::detail::meta_object& type) {
 /// How an argument looks in a body, as far as its type tells: a number, any text, or the text of one atom.
 struct argument_form {
   enum { unknown, number, text, atom } kind = unknown;
-  std::string_view atom_name = {};
+  const caf::detail::meta_object* functions = nullptr;
+  bytes atom_body = {};
 
-  explicit argument_form(caf::type_id_t type) {
-    const auto* functions = internal::functions_of(type);
+  explicit argument_form(caf::type_id_t type) : functions(internal::functions_of(type)) {
     if (!functions) return;
     const auto name = compat::type_name(type);
     if (is_number_type(name)) kind = number;
     if (type == caf::type_id_v<std::string>) kind = text;
     if (!name.ends_with("_atom")) return;
-    atom_name = internal::short_name(name);
-    if (const auto body = encode_default(*functions); body && *body == *encode_body(std::string{atom_name}))
-      kind = atom;
+    atom_body = *encode_body(std::string{internal::short_name(name)});
+    if (const auto body = encode_default(*functions); body && *body == atom_body) kind = atom;
+  }
+
+  bool may_take(byte_view body) const {
+    if (!functions) return true;
+    internal::any_value value{*functions};
+    const auto load = [&](caf::deserializer& f, std::size_t&) { return functions->load(f, value.get()); };
+    return internal::read_body(body, 1, load).has_value();
   }
 
   bool excludes(const argument_form& other) const {
-    if (kind == unknown || other.kind == unknown) return false;
-    if (kind == atom && other.kind == atom) return atom_name != other.atom_name;
-    return (kind == number) != (other.kind == number);
+    if (kind == atom) return !other.may_take(atom_body);
+    if (other.kind == atom) return other.excludes(*this);
+    return kind != unknown && other.kind != unknown && kind != other.kind;
   }
 };
 
@@ -106,7 +112,7 @@ template <class Predicate>
 expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, byte_view body,
                                        Predicate is_candidate) {
   constexpr std::string_view none_fits = "no handler of the engine takes this body";
-  error closest{errc::schema_mismatch, std::string{none_fits}};
+  std::string closest; // why the handler that took most of the arguments refused the rest
   std::optional<std::size_t> most;
   std::optional<decoded_call> found;
   std::string fitting_handlers;
@@ -122,14 +128,14 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
       list_handler(fitting_handlers, h);
     } else if (!content.error().detail.empty() && (!most || fitting > *most)) {
       most = fitting;
-      closest.detail = std::string{none_fits} + ": " + content.error().detail;
+      closest = ": " + content.error().detail;
     }
   }
   if (!fitting_handlers.empty())
     return error{errc::schema_mismatch, "the body fits several handlers; choose one with --handler in the shell, or "
                                         "handler= in Python: " +
                                             fitting_handlers};
-  if (!found) return closest;
+  if (!found) return error{errc::schema_mismatch, std::string{none_fits} + closest};
   return std::move(*found);
 }
 

@@ -115,9 +115,10 @@ private:
     for (auto& in : messages) {
       const caller_info who{in.message.source, in.peer};
       scope.peer = who.node ? who.node : who.id;
+      bool is_new_caller = who.id != to.who.id || who.node != to.who.node;
       for_each_in_burst(in.message, in.count, [&](message_id id, byte_view body) {
         const auto [header, payload] = split_call(body);
-        if (who.id != to.who.id || who.node != to.who.node || !equal(header, to.encoded)) to = read_header(header, who);
+        if (std::exchange(is_new_caller, false) || !equal(header, to.encoded)) to = read_header(header, who);
         if (to.receiver != tells.receiver) mark(std::exchange(tells, {to.receiver, {}}), &host);
         if (tells.credits.empty() || tells.credits.back() != in.credit) tells.credits.push_back(in.credit);
         take_one(in, id, to, payload, tells.credits, &host);

@@ -13,6 +13,16 @@
 namespace hanse::internal {
 namespace {
 
+constexpr std::size_t kept_buffer_max = 256 * 1024; ///< bytes that a thread keeps to encode its next message
+constexpr std::size_t kept_plans = 251;             ///< for each thread; a prime, because ids come in strides
+
+/// As `match_elements`, which calls memcmp.
+template <class T>
+bool is_only(const caf::message& content) {
+  const auto types = content.types();
+  return types.size() == 1 && types[0] == caf::type_id_v<T>;
+}
+
 std::uint64_t next_burst_key() {
   static std::atomic<std::uint64_t> last{0};
   return ++last;
@@ -26,12 +36,12 @@ caf::error error_of(const fault_body& fault, std::span<const error_type> errors)
   return to_caf(fault);
 }
 
-bytes joined(byte_view header, byte_view arguments, bytes buffer = {}) {
-  buffer.clear();
-  buffer.reserve(header.size() + arguments.size());
-  buffer.insert(buffer.end(), header.begin(), header.end());
-  buffer.insert(buffer.end(), arguments.begin(), arguments.end());
-  return buffer;
+bytes joined(byte_view header, byte_view arguments) {
+  bytes body;
+  body.reserve(header.size() + arguments.size());
+  body.insert(body.end(), header.begin(), header.end());
+  body.insert(body.end(), arguments.begin(), arguments.end());
+  return body;
 }
 
 } // namespace
@@ -52,9 +62,9 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
     const auto gateway = gateway_;
     guard.unlock();
     answer_through(gateway, *what, host);
-  } else if (what->payload.match_elements<std::vector<answer>>()) {
+  } else if (is_only<std::vector<answer>>(what->payload)) {
     for (const auto& a : what->payload.get_as<std::vector<answer>>(0)) settle(a, host);
-  } else if (what->payload.match_elements<caf::exit_msg>()) {
+  } else if (is_only<caf::exit_msg>(what->payload)) {
     const auto& exit = what->payload.get_as<caf::exit_msg>(0);
     // An exit message without a sender may come while CAF holds the lock of this actor, which forget_link needs.
     const bool is_from_link = what->sender && compat::has_ended(what->sender) && forget_link(exit.source);
@@ -225,19 +235,19 @@ bool remote_actor::transmit(outgoing message, compat::host_type* host) {
     return true;
   }
   const bool is_posted = post_whole(std::move(message), how, *arguments, host);
-  if (arguments->capacity() <= 2 * burst_body_size_max) buffer = std::move(*arguments);
+  if (arguments->capacity() <= kept_buffer_max) buffer = std::move(*arguments);
   return is_posted;
 }
 
-/// Each thread remembers its last plan, because an actor often sends many similar messages. A sweep of the table makes
-/// it plan again, which renews the sender's reference.
+/// Each thread remembers its last plan for a handle, because an actor often sends many similar messages. A sweep of the
+/// table makes it plan again, which renews the sender's reference.
 const remote_actor::plan& remote_actor::plan_for(const outgoing& message) {
   const auto types = message.content.types();
   const std::tuple key{
       static_cast<const void*>(table_.get()),    table_->epoch(), serial, binding_count_.load(), message.kind,
       message.sender ? message.sender->id() : 0, types.data()};
-  thread_local std::remove_const_t<decltype(key)> last_key;
-  thread_local plan last;
+  thread_local std::vector<std::pair<std::remove_const_t<decltype(key)>, plan>> plans(kept_plans);
+  auto& [last_key, last] = plans[serial % kept_plans];
   if (key == last_key) return last;
   plan made;
   {
@@ -303,11 +313,8 @@ bool remote_actor::post_whole(outgoing message, const plan& how, byte_view argum
   const bool is_call = message.kind == call_kind::call;
   const bool is_tell = is_call && !message.request;
   const bool has_outcome = !is_tell || options_.reliable || options_.reports_failures;
-  if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max) {
-    thread_local bytes body;
-    body = joined(how.encoded_header, arguments, std::move(body));
-    return table_->posts().add(how.by->burst_key, how.by->pattern, body, host);
-  }
+  if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max)
+    return table_->posts().add(how.by->burst_key, how.by->pattern, how.encoded_header, arguments, host);
   auto p = how.by->pattern;
   p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
   p.message.body = shared_bytes{joined(how.encoded_header, arguments)};

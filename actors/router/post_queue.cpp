@@ -1,38 +1,52 @@
 #include "hanse/actors/router/post_queue.hpp"
 
+#include "hanse/protocols/wire/internal/envelope_parts.hpp"
+
 namespace hanse {
+
+namespace {
+
+constexpr std::size_t burst_room_min = 1000; ///< bytes; saves a burst its first reallocations
+
+} // namespace
 
 bool post_queue::add(post p, compat::host_type* host) {
   std::unique_lock guard{mutex_};
   if (closed_) return false;
-  end_burst();
+  if (p.message.kind == message_kind::reply || p.message.kind == message_kind::fault)
+    end_bursts();
+  else if (const auto burst = bursts_.find(p.message.destination); burst != bursts_.end())
+    end_burst(burst->second);
   waiting_.push_back(std::move(p));
   const bool is_first = waiting_.size() == 1;
   guard.unlock();
   return !is_first || wake(host);
 }
 
-bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view body, compat::host_type* host) {
+bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments,
+                     compat::host_type* host) {
   std::unique_lock guard{mutex_};
   if (closed_) return false;
-  if (burst_of_ == sender && waiting_.back().count < burst_messages_max && bodies_.size() < burst_bytes_max) {
-    ++waiting_.back().count;
+  const bool is_first = waiting_.empty();
+  auto& burst = bursts_[pattern.message.destination];
+  if (burst.sender == sender && waiting_[burst.place].count < burst_messages_max &&
+      burst.bodies.size() < burst_bytes_max) {
+    ++waiting_[burst.place].count;
   } else {
-    end_burst();
+    end_burst(burst);
+    burst = {sender, waiting_.size()};
+    burst.bodies.reserve(burst_room_min);
     waiting_.push_back(pattern);
-    burst_of_ = sender;
   }
-  auto bodies = msgpack_writer::appending_to(std::move(bodies_));
-  bodies.blob(body);
-  bodies_ = std::move(bodies).take();
-  const bool is_first = waiting_.size() == 1 && waiting_.back().count == 1;
+  internal::append_blob_head(burst.bodies, header.size() + arguments.size());
+  for (const auto part : {header, arguments}) burst.bodies.insert(burst.bodies.end(), part.begin(), part.end());
   guard.unlock();
   return !is_first || wake(host);
 }
 
 std::vector<post> post_queue::take() {
   std::lock_guard guard{mutex_};
-  end_burst();
+  end_bursts();
   return std::exchange(waiting_, {});
 }
 
@@ -43,17 +57,23 @@ bool post_queue::empty() {
 
 std::vector<post> post_queue::close() {
   std::lock_guard guard{mutex_};
-  end_burst();
+  end_bursts();
   closed_ = true;
   return std::exchange(waiting_, {});
 }
 
-/// Completes the last burst, so that the next message does not join it.
-void post_queue::end_burst() {
-  if (std::exchange(burst_of_, 0) == 0) return;
-  auto& last = waiting_.back();
-  const shared_bytes bodies{std::exchange(bodies_, {})};
-  last.message.body = last.count > 1 ? bodies : bodies.slice(msgpack_reader{bodies.view()}.blob(body_size_max));
+/// Completes a burst, so that the next message does not join it.
+void post_queue::end_burst(open_burst& burst) {
+  if (std::exchange(burst.sender, 0) == 0) return;
+  auto& p = waiting_[burst.place];
+  const shared_bytes bodies{std::exchange(burst.bodies, {})};
+  p.message.body = p.count > 1 ? bodies : bodies.slice(msgpack_reader{bodies.view()}.blob(body_size_max));
+}
+
+void post_queue::end_bursts() {
+  if (bursts_.empty()) return; // `clear` would visit all buckets
+  for (auto& [destination, burst] : bursts_) end_burst(burst);
+  bursts_.clear();
 }
 
 bool post_queue::wake(compat::host_type* host) {

@@ -1,10 +1,12 @@
 // The queue from this node's engines to the router. The router takes everything that arrived while it was busy at once.
-// Consecutive one-way messages to the same engine become a burst (protocols/wire/burst.hpp).
+// One-way messages to the same engine become a burst (protocols/wire/burst.hpp). To join it, a message may overtake
+// messages to other engines, but no answer.
 #pragma once
 
 #include "hanse/actors/base/interfaces.hpp"
 
 #include <mutex>
+#include <unordered_map>
 
 namespace hanse {
 
@@ -21,9 +23,9 @@ public:
   /// Adds a message, and wakes the router if it is the first. Returns false if the node has stopped.
   bool add(post p, compat::host_type* host);
 
-  /// Adds an unreliable one-way message that equals `pattern` except for its body. `sender` identifies the pattern: two
-  /// patterns never have the same one. Returns false if the node has stopped.
-  bool add(std::uint64_t sender, const post& pattern, byte_view body, compat::host_type* host);
+  /// Adds an unreliable one-way message that equals `pattern` except for its body, which has two parts. `sender`
+  /// identifies the pattern: two patterns never have the same one. Returns false if the node has stopped.
+  bool add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments, compat::host_type* host);
 
   /// Takes all waiting messages. Called by the router.
   std::vector<post> take();
@@ -34,14 +36,21 @@ public:
   std::vector<post> close();
 
 private:
-  void end_burst();
+  /// A burst that may still grow.
+  struct open_burst {
+    std::uint64_t sender = 0; ///< 0 after its end
+    std::size_t place = 0;    ///< in `waiting_`
+    bytes bodies = {};
+  };
+
+  void end_burst(open_burst& burst);
+  void end_bursts();
   bool wake(compat::host_type* host);
 
   const std::shared_ptr<const router_actor> router_;
   std::mutex mutex_; ///< guards the members below
   std::vector<post> waiting_;
-  std::uint64_t burst_of_ = 0; ///< the sender of the last message, if it is a burst that may grow
-  bytes bodies_;               ///< the bodies of that burst so far
+  std::unordered_map<identity, open_burst> bursts_; ///< by destination
   bool closed_ = false;
 };
 

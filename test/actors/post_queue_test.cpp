@@ -1,0 +1,61 @@
+// Which messages the queue to the router joins into bursts, and which it keeps apart.
+#include "actors/two_nodes.hpp"
+
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/router/post_queue.hpp"
+
+namespace post_queue_test {
+
+using namespace hanse;
+
+namespace {
+
+struct queue_fixture : node_fixture {
+  post_queue queue{
+      std::make_shared<router_actor>(caf::actor_cast<router_actor>(internal::make_sink(system, [](caf::message&) {})))};
+
+  /// The body's first letter names the destination.
+  static post post_with(const std::string& body, message_kind kind) {
+    post p;
+    p.message.destination = key_of(static_cast<std::uint64_t>(body[0])).identity();
+    p.message.kind = kind;
+    p.message.body = shared_bytes{to_bytes(body)};
+    return p;
+  }
+
+  void tell(const std::string& body, std::uint64_t handle = 0) {
+    const auto sender = handle != 0 ? handle : static_cast<std::uint64_t>(body[0]);
+    REQUIRE(queue.add(sender, post_with(body, message_kind::tell), {}, as_byte_view(body), nullptr));
+  }
+
+  std::vector<std::string> bursts() {
+    std::vector<std::string> all;
+    for (const auto& p : queue.take()) {
+      auto& bodies = all.emplace_back();
+      for_each_in_burst(p.message, p.count, [&bodies](message_id, byte_view body) { bodies += as_text(body); });
+    }
+    return all;
+  }
+};
+
+} // namespace
+
+TEST_CASE_FIXTURE(queue_fixture, "messages to several engines in turn form one burst for each engine") {
+  for (const auto* body : {"a1", "b1", "a2", "b2", "a3"}) tell(body);
+  CHECK(bursts() == std::vector<std::string>{"a1a2a3", "b1b2"});
+}
+
+TEST_CASE_FIXTURE(queue_fixture, "a message overtakes no other message to its engine, and no answer") {
+  tell("a1");
+  tell("b1");
+  tell("a2", 7); // through another handle
+  tell("a3");
+  REQUIRE(queue.add(post_with("a?", message_kind::ask), nullptr));
+  tell("a4");
+  tell("b2");
+  REQUIRE(queue.add(post_with("c!", message_kind::reply), nullptr));
+  tell("b3");
+  CHECK(bursts() == std::vector<std::string>{"a1", "b1b2", "a2", "a3", "a?", "a4", "c!", "b3"});
+}
+
+} // namespace post_queue_test
