@@ -184,6 +184,14 @@ class EngineData(unittest.TestCase):
         self.ok(a, "engine", "resume", "ann", "--force")
         self.pay(a)
 
+    def test_a_move_can_be_repeated_after_its_target_has_cancelled_it(self):
+        a, b = self.node("a"), self.node("b")
+        self.open_account(a)
+        b.ask("cancel_import", engine=a.ask("export_engine", engine="ann", to=b.identity)["engine"])
+        self.restart(a)
+        self.ok(a, "engine", "move", "ann", "--to", b.socket)
+        self.assertEqual([a.state_of("ann"), b.state_of("ann")], ["", "running"])
+
     def test_files_of_release_0_2_keep_an_engine_where_it_is(self):
         a, b = self.node("a", engines=[{"name": "sums", "type": "calculator"}]), self.node("b")
         exported = a.ask("export_engine", engine="sums")["engine"]

@@ -55,7 +55,9 @@ control_result move_engine_between(const node_asker& from, const node_asker& to,
     if (!cancelled && !was_never_started) return interrupted_move(arrived.error());
     if (!cancelled || cancelled->at("imported") == false) {
       const auto back = from(about_it("import_engine"));
-      return back ? arrived.error() : interrupted_move(back.error());
+      if (!back) return interrupted_move(back.error());
+      // An earlier attempt may have cancelled this move, so that the other node refuses it for good.
+      return left->value("repeated", false) ? move_engine_between(from, to, engine) : arrived.error();
     }
   }
   if (left->value("kept", false))

@@ -70,9 +70,10 @@ std::optional<engine_record> engine_folder::find(const identity& engine) const {
 }
 
 expected<engine_record> engine_folder::find(const std::string& text) const {
+  const auto named = identity::parse(text);
   std::optional<engine_record> found;
   for (const auto& [id, e] : records_) {
-    if (to_string(id) != text && (e.name != text || e.place == engine_place::gone)) continue;
+    if (!(named && *named == id) && (e.name != text || e.place == engine_place::gone)) continue;
     if (found)
       return error{errc::bad_value,
                    "several engines are called " + text + "; take an identity from `hanse engine list`"};
