@@ -1,5 +1,5 @@
 // Two variants of one protocol on identical seeds: does a rumour spread faster when nodes also ask for it?
-// docs/guide/tutorial.md builds it step by step. Source: Karp et al., "Randomized rumor spreading" (2000).
+// docs/guide/first-protocol.md builds it step by step. Source: Karp et al., "Randomized rumor spreading" (2000).
 // [includes]
 #include <hanse/sim/test_kit.hpp>
 

@@ -257,6 +257,7 @@ private:
       const auto e = log(i);
       if (e.value) store_.put("value/" + e.key, *e.value);
       store_.put("applied", i);
+      context_.event("applied", {{"index", i}, {"term", e.term}});
       while (auto client = clients_.extract(i)) {
         auto& [proposed_in, answer] = client.mapped();
         if (proposed_in == e.term)

@@ -64,9 +64,10 @@ bool fault_driver::apply(const sim::action& a) {
 
 /// Plans an action, which is void if the node stops before.
 void fault_driver::later(std::uint32_t node, time_ms delay, std::function<void()> action) {
-  world_.after(delay, [this, node, stops = nodes_[node].stops, action = std::move(action)] {
-    if (nodes_[node].stops == stops) action();
-  });
+  world_.after(
+      delay, [this, is_alive = std::weak_ptr{is_alive_}, node, stops = nodes_[node].stops, action = std::move(action)] {
+        if (!is_alive.expired() && nodes_[node].stops == stops) action();
+      });
 }
 
 void fault_driver::pause(std::uint32_t node, time_ms until) {

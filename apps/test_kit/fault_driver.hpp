@@ -17,7 +17,7 @@ struct node_switches {
   std::function<void(std::uint32_t node)> restart = {};
 };
 
-/// A world has at most one driver, and must not run after it is destroyed.
+/// A world has at most one driver at a time.
 class fault_driver {
 public:
   /// `names`: the world's names of the nodes that actions refer to by index.
@@ -67,6 +67,7 @@ private:
   std::vector<node_state> nodes_;
   std::set<std::pair<time_ms, time_ms>> partitions_; ///< by begin and end, because each blocks many paths
   sim::counts happened_;
+  std::shared_ptr<void> is_alive_ = std::make_shared<unit>(); ///< for the actions that it has planned
 };
 
 } // namespace hanse::test

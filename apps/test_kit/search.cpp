@@ -12,6 +12,7 @@ namespace hanse::test {
 namespace {
 
 constexpr std::size_t shorter_runs_max = 100;
+constexpr std::chrono::seconds progress_every{10};
 
 } // namespace
 
@@ -23,6 +24,7 @@ std::optional<finding> run_once(const std::function<void(world&)>& test, std::ui
   finding f{seed, {}, {}, {}, {}};
   try {
     test(w);
+    w.expect(!w.broken_, w.broken_.value_or(""));
     return std::nullopt;
   } catch (const std::exception& e) {
     f.what = e.what();
@@ -60,7 +62,14 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
 
 int search(const std::function<void(world&)>& test, const search_options& options) {
   sim::counts faults;
+  std::uint64_t runs = 0;
+  auto shown = std::chrono::steady_clock::now();
   const auto counted = [&](world& w) {
+    if (const auto now = std::chrono::steady_clock::now(); now >= shown + progress_every) {
+      std::cerr << runs << " runs so far" << std::endl;
+      shown = now;
+    }
+    ++runs;
     test(w);
     for (const auto& fault : w.faults_so_far()) { // "fault 3: crash alice at …"
       const auto kind = fault.find(": ") + 2;

@@ -27,21 +27,30 @@ void end_at_once(const caf::strong_actor_ptr& actor) {
 
 } // namespace
 
-/// Turns what one node reports into sightings.
+/// Turns what one node reports into sightings and events.
 class world::tap final : public node_observer {
 public:
-  tap(const world& w, std::string name) : world_(w), name_(std::move(name)) {}
+  tap(world& w, std::string name) : world_(w), name_(std::move(name)) {}
+
+  bool shows_messages = false;
 
   using node_observer::performs;
   void performs(const router&, const router_effects& out) override {
+    if (!shows_messages) return;
     for (const auto& batch : out.to_links)
       for (const auto& m : batch.messages) show(sighting::kind::sent, batch.node, m.message);
   }
   void received(const identity& peer, const std::vector<inbound>& messages) override {
+    if (!shows_messages) return;
     for (const auto& m : messages) show(sighting::kind::received, peer, m.message);
   }
   void dropped(const envelope* message, const error& why) override {
-    if (message) world_.observer_({sighting::kind::refused, name_, {}, *message, why.code});
+    if (message && shows_messages) world_.observer_({sighting::kind::refused, name_, {}, *message, why.code});
+  }
+  void engine_event(const identity&, std::string_view, std::string_view event, const log_fields& fields) override {
+    if (!world_.has_power(name_)) return;
+    world_.events_.push_back({world_.now_ms(), name_, std::string{event}, {fields.begin(), fields.end()}});
+    if (world_.follower_) world_.follower_(world_.events_.back());
   }
 
 private:
@@ -50,7 +59,7 @@ private:
     world_.observer_({what, name_, known == world_.names_.end() ? std::string_view{} : known->second, message});
   }
 
-  const world& world_;
+  world& world_;
   const std::string name_;
 };
 
@@ -63,6 +72,7 @@ struct world::host {
   sim::range commit_ms{1, 8}; ///< as on an SSD
   std::int64_t clock_ahead_ms = 0;
   std::unique_ptr<tap> observer;
+  bool is_own = false; ///< the world starts it, and not the caller
   std::uint32_t life = 0;
   time_ms down_until = 0;         ///< when the last of the planned crashes ends
   std::optional<member_node> now; ///< empty while it is down
@@ -74,6 +84,8 @@ world::world(std::uint64_t seed, const sim_path& path)
 
 world::~world() {
   agenda_ = {};
+  follower_ = {};
+  invariants_.clear();
   observer_ = [](const sighting&) {};
   wires_->rewrite = {};
   for (auto& [name, h] : hosts_) pause(name, false);
@@ -97,6 +109,7 @@ const key_pair& world::key(const std::string& name) {
 member_node& world::start(const std::string& name, set_up engines, node_options options) {
   auto& h = hosts_[name];
   expect(!h.now, "a node is started once");
+  h.is_own = true;
   h.engines = std::move(engines);
   h.options = std::move(options);
   boot(name, h);
@@ -123,8 +136,9 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
   environment.run_actors = [this](const auto& done) { run(now_ms() + answer_ms, done); };
-  if (observer_ && !h.observer) h.observer = std::make_unique<tap>(*this, name);
-  if (h.observer) environment.observers.push_back(h.observer.get());
+  if (!h.observer) h.observer = std::make_unique<tap>(*this, name);
+  h.observer->shows_messages = static_cast<bool>(observer_);
+  environment.observers.push_back(h.observer.get());
   tuning->store = h.records;
   tuning->sessions = [](link_role role, const link_config& link) {
     return make_plain_session(role, link.self, link.expected_peer);
@@ -217,6 +231,13 @@ void world::crash(const std::string& name) {
   h.now.reset(); // this stops nothing, because its actors have ended
 }
 
+std::vector<std::string> world::node_names() const {
+  std::vector<std::string> names;
+  for (const auto& [name, h] : hosts_)
+    if (h.is_own) names.push_back(name);
+  return names;
+}
+
 bool world::is_up(const std::string& name) const {
   const auto i = hosts_.find(name);
   return i != hosts_.end() && i->second.now;
@@ -256,11 +277,15 @@ identity world::topic(const identity& domain, const std::string& name, const std
 // --- time ---
 
 void world::run_for(time_ms duration) {
-  run(now_ms() + duration, {});
+  run_until({}, duration);
 }
 
+/// A broken invariant is thrown here, and not where it is found, because a node may be waiting there.
 bool world::run_until(const std::function<bool()>& done, time_ms timeout_ms) {
-  return run(now_ms() + timeout_ms, done);
+  const auto is_over = [&] { return broken_ || (done && done()); };
+  const bool is_done = run(now_ms() + timeout_ms, invariants_.empty() && !broken_ ? done : is_over);
+  if (const auto what = std::exchange(broken_, {})) throw failure{*what};
+  return is_done;
 }
 
 void world::after(time_ms delay, std::function<void()> action) {
@@ -304,6 +329,16 @@ void world::step() {
   ++steps_;
   spawn_for(number);
   system_.run(job);
+  check_invariants();
+}
+
+void world::check_invariants() {
+  for (const auto& [what, holds] : invariants_) {
+    if (holds()) continue;
+    broken_ = what;
+    note("does not hold: " + what);
+    return invariants_.clear();
+  }
 }
 
 /// Returns whether the store of a life must wait before it runs. A real store blocks while it commits. This one waits
@@ -377,10 +412,14 @@ void world::heal() {
   net_.heal(now_ms());
 }
 
+bool world::number_fault(const std::string& text) {
+  faults_.push_back("fault " + std::to_string(faults_.size() + 1) + ": " + text);
+  return !kept_faults_ || kept_faults_->contains(faults_.size());
+}
+
 void world::plan_fault(const std::string& kind, const std::string& name, time_ms delay, time_ms length) {
-  faults_.push_back("fault " + std::to_string(faults_.size() + 1) + ": " + kind + ' ' + name + " at " +
-                    std::to_string(now_ms() + delay) + " ms for " + std::to_string(length) + " ms");
-  if (kept_faults_ && !kept_faults_->contains(faults_.size())) return;
+  const auto times = " at " + std::to_string(now_ms() + delay) + " ms for " + std::to_string(length) + " ms";
+  if (!number_fault(kind + ' ' + name + times)) return;
   after(delay, [this, kind, name, length] {
     note(kind + ' ' + name);
     if (kind == "crash") {
@@ -405,14 +444,13 @@ void world::run_with(const faults& f, time_ms duration) {
            "faults can happen: they need time, a range of lengths, and nodes (two for a partition)");
   // Separate random numbers, so that a fault can be left out without changing the rest of the run.
   seeded_random random{seed_ + faults_.size()};
-  const auto end = now_ms() + duration;
   for (std::uint32_t i = 0; i < f.partitions + f.crashes; ++i) {
     const auto host = std::next(hosts_.begin(), static_cast<std::ptrdiff_t>(random.below(hosts_.size())));
     const auto delay = random.below(duration);
     const auto length = f.length_min + random.below(f.length_max - f.length_min + 1);
     plan_fault(i < f.partitions ? "partition" : "crash", host->first, delay, std::min(length, duration - delay));
   }
-  run(end + 1, {});
+  run_for(duration + 1);
   heal();
   for (const auto& [name, h] : hosts_) restart(name);
 }
@@ -421,6 +459,10 @@ void world::run_with(const faults& f, time_ms duration) {
 
 void world::expect(bool holds, const std::string& what) {
   if (!holds) throw failure{what};
+}
+
+void world::always(std::string what, std::function<bool()> holds) {
+  invariants_.emplace_back(std::move(what), std::move(holds));
 }
 
 void world::observe(std::function<void(const sighting&)> observer) {

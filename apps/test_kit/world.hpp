@@ -51,6 +51,13 @@ struct sighting {
   errc why = errc::none; ///< if it was refused
 };
 
+/// An event that an engine has reported with `context.event`.
+struct engine_report {
+  time_ms at_ms = 0;
+  std::string node, name;
+  std::map<std::string, std::string> fields;
+};
+
 class disk;
 class wiring;
 struct finding;
@@ -79,6 +86,7 @@ public:
   void pause(const std::string& name, bool paused);
   bool is_paused(const std::string& name) const;
 
+  std::vector<std::string> node_names() const; ///< of all that `start` has started, ascending
   bool is_up(const std::string& name) const;
   member_node& member(const std::string& name); ///< valid until the node crashes
   node& operator[](const std::string& name) { return *member(name).node; }
@@ -133,10 +141,14 @@ public:
 
   // --- faults ---
 
-  /// Runs for this time with faults. At the end, the network is healed and all nodes are up.
+  /// Runs for this time with faults. At the end, the network is healed and all nodes are up. faults.hpp has more kinds.
   void run_with(const faults& f, time_ms duration);
   void cut_off(const std::string& name); ///< until `heal`
   void heal();
+
+  /// Gives a fault the next number, for the report of a failure. The text begins with its kind. Returns false if the
+  /// search tries the run without this fault.
+  bool number_fault(const std::string& text);
 
   /// Lets each commit of a node take a time in this range, instead of 1 to 8 ms. A crash meanwhile loses the commit.
   void set_commit_time(const std::string& name, time_ms least, time_ms most);
@@ -154,6 +166,15 @@ public:
 
   /// Fails the test unless `holds`.
   void expect(bool holds, const std::string& what);
+
+  /// Checks an invariant whenever an actor has handled a message. It must not call the world or its nodes.
+  void always(std::string what, std::function<bool()> holds);
+
+  /// Returns what engines have reported so far, in order.
+  const std::vector<engine_report>& events() const noexcept { return events_; }
+
+  /// Calls `follower` at each event, in place of the one before. It runs within an actor, so it must act by `after`.
+  void on_event(std::function<void(const engine_report&)> follower) { follower_ = std::move(follower); }
 
   /// Shows the messages of nodes that start from now on to `observer`. It must not call the world.
   void observe(std::function<void(const sighting&)> observer);
@@ -185,6 +206,7 @@ private:
   void boot(const std::string& name, host& h);
   bool run(time_ms until, const std::function<bool()>& done);
   void step();
+  void check_invariants();
   void spawn_for(std::uint32_t life);
   std::uint32_t life_of(caf::actor_id actor) const;
   bool is_dead(caf::actor_id actor) const;
@@ -199,6 +221,10 @@ private:
   std::shared_ptr<mem_network> memory_;
   std::unique_ptr<wiring> wires_;
   std::function<void(const sighting&)> observer_;
+  std::vector<engine_report> events_;
+  std::function<void(const engine_report&)> follower_;
+  std::vector<std::pair<std::string, std::function<bool()>>> invariants_;
+  std::optional<std::string> broken_;     ///< the first invariant that did not hold
   std::map<identity, std::string> names_; ///< of nodes
   sim::agenda agenda_, commits_;
   seeded_system system_; ///< its last actors use the members above

@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
-"""Faults follow the events of a simulated Raft, whose history stays linearizable. Usage: raft_faults.py HANSE PLUGIN"""
+"""Faults follow the events of a simulated Raft, whose history stays linearizable, and a search chooses them by itself.
+
+Usage: raft_faults.py HANSE PLUGIN"""
 import json
 import re
 import sys
 from pathlib import Path
 
-from scenario_kit import ROOT, Case, main
+from scenario_kit import HANSE, ROOT, Case, main
 
 PLUGIN = sys.argv.pop(2)
 
@@ -30,6 +32,35 @@ class Raft(Case):
         for crash in crashes:
             self.assertTrue([m for m in those("event", "voted")
                              if m["node"] == crash["node"] and 10_000 <= crash["at_us"] - m["at_us"] <= 11_000], crash)
+
+    def search(self, check, *options, status):
+        """Searches with this step in place of the checks of raft.json, and returns the summary."""
+        scenario = json.loads((ROOT / "apps/scenarios/raft.json").read_text())
+        if check:
+            scenario["steps"][1:] = [{"do": "check_events", **check}]
+        del scenario["faults"]
+        scenario["steps"].insert(0, {"do": "add"})
+        Path("s.json").write_text(json.dumps(scenario))
+        said = self.call(HANSE, "--json", "sim", "search", "s.json", "--set", f"plugin={PLUGIN}", *options, status=status)
+        return json.loads(said.splitlines()[-1])
+
+    def test_a_search_chooses_faults_and_finds_nothing_in_the_correct_raft(self):
+        summary = self.search(None, "--seeds", "6", status=0)
+        self.assertEqual(summary["seeds"], 6)
+        self.assertGreater(sum(summary["faults"].values()), 6)
+        self.assertGreater(summary["checked"]["events"], 100)
+
+    def test_a_search_shrinks_a_failure_and_its_file_repeats_it(self):
+        failure = self.search({"name": "the leader stays", "event": "leader", "same": ["term"]}, status=1)["failure"]
+        self.assertRegex(failure["problem"], r"the leader stays: .*reported term=\d+, and later .* reported term=")
+        self.assertLessEqual(len(failure["schedule"]), 2)
+        self.assertIn('"what":"violation"', Path(failure["picture"]).read_text())
+        self.assertIn(failure["problem"].split(": ", 1)[1], self.call(HANSE, "sim", "run", failure["file"], status=1))
+
+    def test_a_check_of_what_no_engine_reports_fails(self):
+        for check, why in [({"event": "leeder", "same": ["term"]}, "there is nothing to check"),
+                           ({"event": "leader", "same": ["turn"]}, "has no field")]:
+            self.assertIn(why, json.dumps(self.search(check, status=1)))
 
 
 main()

@@ -127,7 +127,7 @@ struct cluster::node {
 cluster::cluster(const scenario_file& plan, cluster_options options)
     : journal(options.measure_every > 0ms, options.is_traced), faults(*this, plan), plan_(plan),
       options_(std::move(options)), choices_(plan.seed.value_or(1)) {
-  if (options_.simulation) options_.simulation->record_to(&journal);
+  if (options_.simulation) options_.simulation->record_to(&journal, &events);
   for (const auto& n : plan_.nodes) {
     auto entry = std::make_unique<node>();
     entry->name = n.name;
@@ -135,13 +135,13 @@ cluster::cluster(const scenario_file& plan, cluster_options options)
     entry->programs = take_programs(entry->config);
     entry->directory = options_.directory / n.name;
     entry->socket = control_socket_of(options_.directory, n.name);
-    events.watch(n.name, entry->log());
+    if (!options_.simulation) events.watch(n.name, entry->log());
     nodes_.push_back(std::move(entry));
   }
 }
 
 cluster::~cluster() {
-  if (options_.simulation) options_.simulation->record_to(nullptr);
+  if (options_.simulation) options_.simulation->record_to(nullptr, nullptr);
   stop_all();
 }
 
@@ -278,7 +278,14 @@ control_result cluster::read_ready_line(node& n, step_scope& scope) {
 }
 
 expected<unit> cluster::await_ready(node& n, step_scope& scope) {
-  HANSE_TRY(auto ready, options_.simulation ? ask(n.name, {{"command", "status"}}, scope) : read_ready_line(n, scope));
+  const auto simulated_status = [&] {
+    auto status = ask(n.name, {{"command", "status"}}, scope);
+    // A clock jump or a disk error may restart the node meanwhile.
+    while (!status && steady_now() < scope.deadline && !scope.abort.wait_until(steady_now() + 20ms))
+      status = ask(n.name, {{"command", "status"}}, scope);
+    return status;
+  };
+  HANSE_TRY(auto ready, options_.simulation ? simulated_status() : read_ready_line(n, scope));
   identities_.put(n.name, ready["identity"]);
   std::lock_guard lock{n.mutex};
   n.ready = std::move(ready);

@@ -79,7 +79,7 @@ void cluster_run::conclude(run_report& report) {
   report.kept = keep_ && !report.interrupted;
   report.nodes = cluster_.nodes();
   report.history = cluster_.journal.so_far();
-  if (measure_every_ > 0ms) report.history.events = cluster_.events.after(0);
+  if (measure_every_ > 0ms || cluster_.simulation()) report.history.events = cluster_.events.after(0);
   for (const auto& f : plan_.scenario.faults) report.faults[std::string{to_string(f.what)}] = 0;
   for (const auto& f : report.history.faults) ++report.faults[f.kind];
   if (const auto* simulation = cluster_.simulation()) {
@@ -128,6 +128,7 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
   } else {
     record.status = step_record::state::failed;
     record.problem = to_string(outcome.error());
+    record.code = outcome.code();
     cluster_.journal.add(trace_moment{cluster_.journal.now_us(), "violation", "", record.name + ": " + record.problem});
   }
   shown_.step_ended(record);

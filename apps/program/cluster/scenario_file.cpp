@@ -114,6 +114,8 @@ struct key_reader {
     if constexpr (std::same_as<T, sim::fault_rule>) in.require("do", joined(all_words<sim::fault_kind>()));
     if constexpr (std::same_as<T, sim::node_group>) read_node_settings(in); // which read_nodes uses
     sim::visit_keys(keys, part);
+    if constexpr (std::same_as<T, sim::fault_rule>)
+      if (!part.on.empty() && !in.has("permille")) part.permille = 1000;
   }
 };
 
@@ -178,10 +180,7 @@ json read_variables(problem_list& problems, const json& root, const scenario_var
                    "the command line sets \"" + name + "\", which is not there" + suggestion(name, keys_of(values)));
       continue;
     }
-    const auto parsed = parse_json(text);
-    // A text stays a text, even if it looks like a number.
-    values[name] =
-        values[name].is_string() || !parsed ? json(name == "file" ? without_variables(text) : text) : *parsed;
+    set_variable(values, name, text);
   }
   return values;
 }
@@ -244,6 +243,16 @@ json base_config(const std::string& name) {
           {"allow_private", true}, {"testing", true}};
 }
 
+/// A node runs in a new directory. So a plug-in with a relative path is looked for in the current one.
+void find_plugins(json& config) {
+  if (!config.contains("plugins") || !config["plugins"].is_array()) return;
+  for (auto& plugin : config["plugins"]) {
+    std::error_code missing; // the node says so
+    const auto found = plugin.is_string() ? std::filesystem::canonical(plugin.get<std::string>(), missing) : "";
+    if (!found.empty() && !plugin.get<std::string>().starts_with('/')) plugin = without_variables(found.string());
+  }
+}
+
 /// Reads the configuration of each node. The node's own parser checks it, to find mistakes before anything starts.
 void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
   std::pair defaults{json::object(), json::array()};
@@ -270,6 +279,7 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
       config.merge_patch(defaults.first);
       config.merge_patch(overrides);
       if (!engines.empty()) config["engines"] = engines;
+      find_plugins(config);
       if (auto checked = parse_node_config(provisional_config(config, "/cluster"), "config"); !checked)
         n.problem("config", "this makes no configuration for " + *name + ": " + checked.error().detail);
       for (const auto& e : config.value("engines", json::array()))
@@ -333,6 +343,12 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names) {
 }
 
 } // namespace
+
+void set_variable(json& variables, const std::string& name, const std::string& text) {
+  const auto parsed = parse_json(text);
+  variables[name] =
+      variables[name].is_string() || !parsed ? json(name == "file" ? without_variables(text) : text) : *parsed;
+}
 
 void fill_variables(json& value, const variable_lookup& look_up, const std::string& path) {
   if (value.is_array())

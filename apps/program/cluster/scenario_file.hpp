@@ -59,6 +59,7 @@ struct scenario_file {
 
   // For processes, and for the simulator if the file has steps or engines.
   network_kind network = network_kind::loopback;
+  bool steps_begin_with_faults = false;
   bool shapes_links = false;          ///< a step or the start shapes them
   milliseconds timeout{300'000};      ///< for the whole run
   milliseconds ready_timeout{30'000}; ///< for a node to be ready
@@ -72,6 +73,10 @@ enum class scenario_runner { simulator, processes };
 
 /// Values of the scenario's variables from the command line. They replace those in "set".
 using scenario_variables = std::map<std::string, std::string>;
+
+/// Gives a variable in the object "set" a value from the command line. A text stays a text, even if it looks like a
+/// number.
+void set_variable(nlohmann::json& variables, const std::string& name, const std::string& text);
 
 /// `seed` replaces that of the file. Errors: `bad_config` with everything that is wrong, one a line with file, line and
 /// key path; `not_found`, `too_long`, `io_error`.

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "hanse/program/cluster/cluster_network.hpp"
-#include "hanse/program/cluster/records/run_journal.hpp"
+#include "hanse/program/cluster/records/engine_events.hpp"
 #include "hanse/program/control/control_backend.hpp"
 
 namespace hanse::app {
@@ -20,7 +20,7 @@ public:
   virtual random_source& random() = 0;
 
   /// Tells `journal` of faults and, if it is traced, of messages, commits and events. Null ends that.
-  virtual void record_to(run_journal* journal) = 0;
+  virtual void record_to(run_journal* journal, engine_events* events) = 0;
 
   /// Begins a fault that only a simulation can do: one of messages, a clock jump or a disk error.
   virtual void inject(const sim::action& fault) = 0;

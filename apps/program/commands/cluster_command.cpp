@@ -20,14 +20,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-expected<fs::path> make_directory() {
-  std::error_code ec;
-  auto base = fs::temp_directory_path(ec);
-  auto text = (fs::absolute(ec ? fs::path{"/tmp"} : base) / "hanse-cluster-XXXXXX").string();
-  if (!::mkdtemp(text.data())) return io_failure(text, errno);
-  return fs::path{text};
-}
-
 /// The command fails if a report cannot be written, even after a successful run, because other programs rely on it.
 void write_reports(command_context& c, const cluster_arguments& o, const run_report& report) {
   const auto write = [&](const std::string& file, const std::string& text) {
@@ -87,6 +79,14 @@ void cluster_relay_command(const relay_options& o) {
 
 } // namespace
 
+expected<fs::path> make_run_directory() {
+  std::error_code ec;
+  auto base = fs::temp_directory_path(ec);
+  auto text = (fs::absolute(ec ? fs::path{"/tmp"} : base) / "hanse-cluster-XXXXXX").string();
+  if (!::mkdtemp(text.data())) return io_failure(text, errno);
+  return fs::path{text};
+}
+
 expected<scenario_variables> variables_of(const cluster_arguments& o) {
   scenario_variables variables;
   if (!o.file.empty()) variables["file"] = fs::absolute(o.file).string();
@@ -118,7 +118,7 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
   std::error_code ec;
   auto program = fs::read_symlink("/proc/self/exe", ec);
   if (ec) return fail("find this program's file", {errc::io_error, ec.message()});
-  auto directory = make_directory();
+  auto directory = make_run_directory();
   if (!directory) return fail("make a directory for the nodes", directory.error());
 
   raise_descriptor_limit(); // each node and each call under way takes some
@@ -126,7 +126,7 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
       runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
   if (!simulation) fs::remove(*directory, ec);
   if (!simulation) return fail("simulate the nodes", simulation.error());
-  timeline shown{c.raw, style_of_stdout(), c.json || measure_every.count() > 0};
+  timeline shown{c.raw, style_of_stdout(), c.json || o.quiet};
   auto report =
       cluster_run{
           plan, {program, *directory, o.keep, *hosts, simulation->get(), measure_every, !o.trace.empty()}, shown, abort}
@@ -135,6 +135,13 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
   if (!o.logs.empty()) collect_logs(c, o.logs, report);
   if (!report.kept && (report.ok || report.interrupted)) fs::remove_all(*directory, ec);
   return report;
+}
+
+bool write_picture(command_context& c, const std::string& file, const scenario_file& plan, const run_report& report) {
+  const auto title = report.scenario + ", seed " + std::to_string(plan.seed.value_or(1));
+  const auto written = replace_file(file, trace_page(title, sim::node_names(plan.scenario), report.history));
+  if (!written) c.fail("write the trace", written.error());
+  return written.has_value();
 }
 
 void run_cluster(command_context& c, const cluster_arguments& o, const scenario_file& plan, scenario_runner runner) {
@@ -147,11 +154,7 @@ void run_cluster(command_context& c, const cluster_arguments& o, const scenario_
   if (runner != scenario_runner::simulator) return;
   if (o.trace.empty() && !report->ok && !report->interrupted && !c.json)
     c.out << "To see what led to it, repeat the command with --trace trace.html\n";
-  if (o.trace.empty()) return;
-  const auto title = report->scenario + ", seed " + std::to_string(plan.seed.value_or(1));
-  if (const auto written = replace_file(o.trace, trace_page(title, sim::node_names(plan.scenario), report->history));
-      !written)
-    c.fail("write the trace", written.error());
+  if (!o.trace.empty()) write_picture(c, o.trace, plan, *report);
 }
 
 void add_cluster_commands(CLI::App& program, command_context& context) {

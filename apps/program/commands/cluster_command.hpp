@@ -12,6 +12,7 @@ struct cluster_arguments {
   std::vector<std::string> set;
   std::optional<std::uint64_t> seed;
   bool keep = false;
+  bool quiet = false; ///< prints no line for each step
 };
 
 /// Returns the variables of `--set` and `--file`. Error: `bad_value`.
@@ -20,10 +21,15 @@ expected<scenario_variables> variables_of(const cluster_arguments& a);
 /// Reads the scenario that the arguments name. Returns nothing after it has reported an error.
 std::optional<scenario_file> read_scenario(command_context& c, const cluster_arguments& a, scenario_runner runner);
 
-/// Runs the steps of a scenario. A run with `measure_every` prints nothing. Returns nothing after it has reported an
-/// error that kept the run from beginning.
+/// Makes a private directory among the temporary files.
+expected<std::filesystem::path> make_run_directory();
+
+/// Runs the steps of a scenario. Returns nothing after it has reported an error that kept the run from beginning.
 std::optional<run_report> run_nodes(command_context& c, const cluster_arguments& a, const scenario_file& plan,
                                     scenario_runner runner, stop_event& abort, milliseconds measure_every = {});
+
+/// Writes the page that shows a traced run. Returns false after it has reported an error.
+bool write_picture(command_context& c, const std::string& file, const scenario_file& plan, const run_report& report);
 
 /// Runs the steps of a scenario, prints the result, and writes the reports.
 void run_cluster(command_context& c, const cluster_arguments& a, const scenario_file& plan, scenario_runner runner);

@@ -111,8 +111,9 @@ public:
 
   random_source& random() override { return world_.random(); }
 
-  void record_to(run_journal* journal) override {
+  void record_to(run_journal* journal, engine_events* events) override {
     journal_ = journal;
+    events_ = events;
     if (journal && journal->is_traced) world_.observe([this](const test::sighting& s) { note_message(s); });
   }
 
@@ -216,6 +217,11 @@ private:
 
   /// The first field names the engine, and the second the event.
   void note_event(const std::string& node, const log_fields& fields) {
+    if (!journal_) return;
+    reported_event event{journal_->now_us(), node, fields[1].second, {fields.begin(), fields.end()}};
+    event.fields.erase("name");
+    events_->add(std::move(event));
+    if (!journal_->is_traced) return;
     std::string text;
     for (std::size_t i = 1; i < fields.size(); ++i)
       text += (i == 1 ? "" : " " + std::string{fields[i].first} + "=") + fields[i].second;
@@ -245,6 +251,7 @@ private:
   const std::vector<std::string> names_;
   std::map<std::string, host> hosts_;
   run_journal* journal_ = nullptr;
+  engine_events* events_ = nullptr;
   node_paths blocked_;
   expected<unit> restarted_ = ok(); ///< the first error of a start after an injected fault
   bool has_injected_ = false, is_closing_ = false;

@@ -13,6 +13,8 @@
 namespace hanse::app {
 namespace {
 
+constexpr std::chrono::milliseconds log_poll{5}; // longer: faults come later; shorter: more processor time
+
 /// Returns the keys and values of a line in logfmt. Of two equal keys the first counts, because the fields that an
 /// engine adds come last.
 std::map<std::string, std::string> logged_fields(const std::string& line) {
@@ -30,10 +32,22 @@ void engine_events::watch(const std::string& node, std::filesystem::path log) {
   logs_.push_back({node, std::move(log)});
 }
 
+void engine_events::add(reported_event event) {
+  std::lock_guard lock{mutex_};
+  note_latest(events_.emplace_back(std::move(event)));
+}
+
+bool engine_events::wait_for_more(std::size_t known, steady_time deadline, const stop_event& abort) const {
+  if (auto* time = virtual_time::current()) // only one thread runs then
+    return time->wait([&] { return abort.is_set() || events_.size() > known; }, deadline) && !abort.is_set();
+  return !abort.wait_until(std::min(deadline, steady_now() + log_poll)) && steady_now() < deadline;
+}
+
+void engine_events::note_latest(const reported_event& event) {
+  if (auto& latest = latest_.emplace(event.name, event).first->second; latest.at_us <= event.at_us) latest = event;
+}
+
 std::int64_t engine_events::time_of(const std::string& line) const {
-  constexpr std::string_view virtual_key = " virtual_ms=";
-  if (const auto at = line.rfind(virtual_key); virtual_time::current() && at != line.npos)
-    return journal_.micros_at(steady_time{std::chrono::milliseconds{std::atoll(&line[at + virtual_key.size()])}});
   std::tm utc{};
   double seconds = 0;
   std::istringstream in{line};
@@ -52,13 +66,14 @@ void engine_events::read_on() {
     for (std::string line; std::getline(in, line) && !in.eof(); log.bytes_read += line.size() + 1) {
       if (line.find("event=engine_event ") == line.npos) continue;
       auto fields = logged_fields(line);
-      if (fields["event"] == "engine_event") events_.push_back({time_of(line), log.node, fields["name"]});
+      if (fields["event"] != "engine_event") continue;
+      auto name = fields["name"];
+      for (const auto* key : {"time", "level", "event", "name"}) fields.erase(key);
+      events_.push_back({time_of(line), log.node, std::move(name), std::move(fields)});
     }
   }
   std::ranges::stable_sort(events_.begin() + known, events_.end(), {}, &reported_event::at_us);
-  for (auto event = events_.begin() + known; event != events_.end(); ++event)
-    if (auto& latest = latest_.emplace(event->name, *event).first->second; latest.at_us <= event->at_us)
-      latest = *event;
+  for (auto event = events_.begin() + known; event != events_.end(); ++event) note_latest(*event);
 }
 
 std::vector<reported_event> engine_events::after(std::size_t known) {

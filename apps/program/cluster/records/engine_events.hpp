@@ -1,8 +1,9 @@
-// The events that engines report, read from the logs of their nodes. That works alike for simulated nodes, for
-// processes, and for other machines, whose logs come back while the nodes run.
+// The events that engines report. Those of processes are read from the logs of their nodes, also on other machines,
+// whose logs come back while the nodes run. A simulation adds them directly.
 #pragma once
 
 #include "hanse/program/cluster/records/run_journal.hpp"
+#include "hanse/program/control/line_channel.hpp"
 
 #include <filesystem>
 
@@ -14,6 +15,10 @@ public:
   explicit engine_events(const run_journal& journal) : journal_(journal) {}
 
   void watch(const std::string& node, std::filesystem::path log);
+  void add(reported_event event);
+
+  /// Waits until there may be more than `known` events. Returns false at `deadline`, or after `abort`.
+  bool wait_for_more(std::size_t known, steady_time deadline, const stop_event& abort) const;
 
   /// Returns the events after the first `known` ones. Later calls only add to the list.
   std::vector<reported_event> after(std::size_t known);
@@ -32,6 +37,7 @@ private:
   };
 
   void read_on();
+  void note_latest(const reported_event& event);
   std::int64_t time_of(const std::string& line) const;
 
   const run_journal& journal_;

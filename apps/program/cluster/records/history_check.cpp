@@ -66,7 +66,7 @@ std::optional<sim::object_model> history_check::chosen_model() const {
 
 expected<unit> history_check::prepare(sim::call_history& history) const {
   if (count_calls(history, sim::call_outcome::ok) == 0)
-    return error{errc::bad_value,
+    return error{errc::not_found,
                  "none of its " + std::to_string(history.size()) + " calls was answered, so there is nothing to check"};
   for (auto& call : history)
     if (const auto name = renamed.find(call.operation); name != renamed.end()) call.operation = name->second;

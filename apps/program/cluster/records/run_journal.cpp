@@ -40,6 +40,11 @@ void run_journal::add_locked(trace_moment moment) {
   ++history_.moments_dropped;
 }
 
+void run_journal::add(const sim::action& event_fault) {
+  std::lock_guard lock{mutex_};
+  history_.event_faults.push_back(event_fault);
+}
+
 void run_journal::add(const call_sample& call) {
   std::lock_guard lock{mutex_};
   if (is_measured_) history_.calls.push_back(call);

@@ -5,6 +5,7 @@
 #include "hanse/program/control/tasks.hpp"
 #include "hanse/sim/checks/history.hpp"
 #include "hanse/sim/counts.hpp"
+#include "hanse/sim/scenarios/plan.hpp"
 
 #include <deque>
 #include <mutex>
@@ -35,6 +36,7 @@ struct traffic_sample {
 struct reported_event {
   std::int64_t at_us = 0;
   std::string node, name;
+  std::map<std::string, std::string> fields = {}; ///< the engine's own, and "engine"
 };
 
 /// One row of the picture of a run.
@@ -52,11 +54,12 @@ struct run_history {
   std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began
   std::int64_t ended_us = 0;
   std::vector<fault_span> faults;
-  std::vector<call_sample> calls;      ///< only in a measured run
-  std::vector<traffic_sample> traffic; ///< the same
-  std::vector<reported_event> events;  ///< the same
-  std::deque<trace_moment> moments;    ///< only in a traced run
-  std::size_t moments_dropped = 0;     ///< from the front, to bound the memory
+  std::vector<sim::action> event_faults; ///< those that events have set off, as a schedule that repeats them
+  std::vector<call_sample> calls;        ///< only in a measured run
+  std::vector<traffic_sample> traffic;   ///< the same
+  std::vector<reported_event> events;    ///< the same, and in a simulation
+  std::deque<trace_moment> moments;      ///< only in a traced run
+  std::size_t moments_dropped = 0;       ///< from the front, to bound the memory
 };
 
 /// Thread-safe.
@@ -73,6 +76,7 @@ public:
   void work_begins();
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
+  void add(const sim::action& event_fault);
   void add(const call_sample& call);
   void add(const traffic_sample& traffic);
   void add(trace_moment moment); ///< does nothing unless the run is traced

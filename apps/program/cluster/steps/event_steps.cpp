@@ -1,13 +1,15 @@
-// What follows the events of engines: the step wait_for_event, and the faults with "on" or with "from": "last:…".
+// What follows the events of engines: the steps wait_for_event and check_events, and the faults with "on" or with
+// "from": "last:…".
 #include "hanse/program/cluster/steps/steps.hpp"
+
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/sim/scenarios/event_faults.hpp"
 
 #include <algorithm>
 
 namespace hanse::app {
 namespace {
 
-// How often the runner looks for new events. A longer pause delays faults, and a shorter one costs processor time.
-constexpr milliseconds simulated_event_poll{1}, real_event_poll{5};
 constexpr std::size_t event_faults_at_once = 256; // each has a thread; further events set nothing off
 
 step_action wait_for_event(step_reader& r) {
@@ -34,82 +36,117 @@ step_action wait_for_event(step_reader& r) {
   };
 }
 
+/// Returns "term=7 node=n2". Errors: `bad_config` for a field that the event lacks.
+expected<std::string> fields_in_words(const reported_event& event, const std::vector<std::string>& names) {
+  auto fields = event.fields;
+  fields.emplace("node", event.node);
+  std::vector<std::string> known, words;
+  for (const auto& [name, value] : fields) known.push_back(name);
+  for (const auto& name : names) {
+    if (!fields.contains(name))
+      return error{errc::bad_config, "\"" + event.name + "\" has no field \"" + name + "\", only " + joined(known)};
+    words.push_back(name + '=' + compact(fields[name]));
+  }
+  return joined(words, " ");
+}
+
+/// Checks, report by report, that those which agree in some fields agree in others, too.
+step_action check_events(step_reader& r) {
+  const auto name = r.in.required_text("event");
+  const auto by = r.in.texts("by"), same = r.in.texts("same");
+  if (same.empty()) r.in.problem("", "the key \"same\" is missing; expected a list of fields, such as [\"node\"]");
+  return [=](step_work& w) -> step_result {
+    std::map<std::string, std::pair<std::string, std::string>> firsts; // by key: the node, and its values
+    std::uint64_t count = 0;
+    for (const auto& event : w.nodes.events.after(0)) {
+      if (event.name != name) continue;
+      ++count;
+      HANSE_TRY(const auto key, fields_in_words(event, by));
+      HANSE_TRY(const auto values, fields_in_words(event, same));
+      const auto& [node, first] = firsts.try_emplace(key, event.node, values).first->second;
+      if (first == values) continue;
+      const auto text = joined({name, key}, " ") + ": " + node + " reported " + first + ", and later " + event.node +
+                        " reported " + values;
+      w.nodes.journal.add(trace_moment{event.at_us, "violation", "", text});
+      return error{errc::bad_value, text};
+    }
+    if (count == 0) return error{errc::not_found, "there is nothing to check: " + w.nodes.events.missing_text(name)};
+    return step_outcome{count, std::to_string(count) + " reports of " + name + " agree"};
+  };
+}
+
 /// One run of a rule. Each fault has a task, so that faults can overlap.
 class event_fault_run {
 public:
-  event_fault_run(const sim::scenario& s, const sim::fault_rule& rule, step_work& w)
-      : scenario_(s), rule_(rule), names_(sim::node_names(s)), w_(w) {}
+  event_fault_run(const sim::scenario& s, const sim::fault_rule& rule, std::uint64_t seed, step_work& w)
+      : end_(begin_ + milliseconds{s.duration_ms}), names_(sim::node_names(s)), w_(w), faults_(s, rule, seed) {}
 
-  /// `times` are those of a rule without "on".
-  step_result run(const std::vector<time_ms>& times) {
-    const auto subject = rule_.on.empty() ? last_event() : rule_.on;
-    if (rule_.on.empty())
-      for (const auto at : times) {
-        if (w_.scope.abort.wait_until(begin_ + milliseconds{at})) break;
-        set_off("");
-      }
-    else
-      follow_events();
+  step_result run() {
+    const auto& rule = faults_.rule;
+    for (const auto at : faults_.times()) {
+      if (w_.scope.abort.wait_until(begin_ + milliseconds{at})) break;
+      set_off("", 0);
+    }
+    if (!rule.on.empty()) follow_events();
     tasks_.clear();
     if (w_.scope.abort.is_set()) return errc::cancelled;
     if (problem_) return *problem_;
-    for (const auto& name : {subject, last_event()})
+    for (const auto& name : {rule.on, faults_.last_event()})
       if (!name.empty() && !w_.nodes.events.last_reporter(name))
         return error{errc::not_found, "this fault can never happen: " + w_.nodes.events.missing_text(name)};
-    return step_outcome{happened_, std::to_string(happened_) + " × " + std::string{to_string(rule_.what)} +
-                                       " after \"" + subject + "\""};
+    return step_outcome{happened_, std::to_string(happened_) + " × " + std::string{to_string(rule.what)} + " after \"" +
+                                       (rule.on.empty() ? faults_.last_event() : rule.on) + "\""};
   }
 
 private:
-  std::string last_event() const {
-    return rule_.from.starts_with(sim::last_reporter_prefix) ? rule_.from.substr(sim::last_reporter_prefix.size()) : "";
+  time_ms elapsed_ms() const {
+    return static_cast<time_ms>(std::chrono::duration_cast<milliseconds>(steady_now() - begin_).count());
+  }
+
+  std::uint32_t index_of(const std::string& node) const {
+    return static_cast<std::uint32_t>(std::ranges::find(names_, node) - names_.begin());
   }
 
   void follow_events() {
-    const auto until_ms = std::min(scenario_.duration_ms, rule_.when.to_ms == 0 ? UINT64_MAX : rule_.when.to_ms);
-    const auto poll = virtual_time::current() ? simulated_event_poll : real_event_poll;
-    if (w_.scope.abort.wait_until(begin_ + milliseconds{rule_.when.from_ms})) return;
     auto known = w_.nodes.events.after(0).size();
-    while (steady_now() < begin_ + milliseconds{until_ms} && !w_.scope.abort.wait_until(steady_now() + poll))
+    while (w_.nodes.events.wait_for_more(known, end_, w_.scope.abort))
       for (const auto& event : w_.nodes.events.after(known)) {
         ++known;
-        if (event.name != rule_.on || w_.nodes.random_below(1000) >= rule_.permille) continue;
-        const auto index = static_cast<std::uint32_t>(std::ranges::find(names_, event.node) - names_.begin());
-        if (!last_event().empty() || sim::in_group(scenario_, index, rule_.from)) set_off(event.node);
+        std::unique_lock lock{mutex_};
+        const auto delay = faults_.take(event.name, index_of(event.node), elapsed_ms());
+        lock.unlock();
+        if (delay) set_off(event.node, *delay);
       }
   }
 
-  milliseconds draw(sim::range r) { return milliseconds{r.min + w_.nodes.random_below(r.max - r.min + 1)}; }
-
-  void set_off(const std::string& reporter) {
+  void set_off(const std::string& reporter, time_ms delay) {
     tasks_.remove_if([](const task& t) { return t.has_ended(); });
     if (tasks_.size() == event_faults_at_once) return;
-    const auto delay = rule_.on.empty() ? milliseconds{0} : draw(rule_.after_ms), length = draw(rule_.length_ms);
-    tasks_.emplace_back([this, reporter, delay, length] {
-      if (w_.scope.abort.wait_until(steady_now() + delay)) return;
-      const auto node = last_event().empty() ? reporter : w_.nodes.events.last_reporter(last_event()).value_or("");
-      if (node.empty()) return; // there is no leader yet, for example
-      const auto done = hit(node, length);
-      std::lock_guard lock{mutex_};
-      happened_ += done.has_value();
-      if (!done && done.code() != errc::not_found && !problem_) problem_ = done.error();
+    tasks_.emplace_back([this, reporter, delay] {
+      if (w_.scope.abort.wait_until(steady_now() + milliseconds{delay})) return;
+      const auto last = faults_.last_event();
+      const auto node = last.empty() ? reporter : w_.nodes.events.last_reporter(last).value_or("");
+      if (!node.empty()) strike(node); // there may be no leader yet, for example
     });
   }
 
-  expected<unit> hit(const std::string& node, milliseconds length) {
-    if (rule_.what != sim::fault_kind::partition)
-      return outage_for(length, rule_.what == sim::fault_kind::crash ? outage_kind::crash : outage_kind::pause, {node},
-                        w_);
-    if (!w_.nodes.network()) return errc::not_found;
-    return partition_for(length, w_.nodes.partition_around(node, rule_.mode), w_);
+  void strike(const std::string& node) {
+    std::unique_lock lock{mutex_};
+    const auto actions = faults_.strike(index_of(node), elapsed_ms());
+    lock.unlock();
+    if (actions.empty() || (faults_.rule.what == sim::fault_kind::partition && !w_.nodes.network())) return;
+    for (const auto& a : actions) w_.nodes.journal.add(a);
+    const auto done = perform_fault(actions, names_, w_);
+    lock.lock();
+    happened_ += done.has_value();
+    if (!done && done.code() != errc::not_found && !problem_) problem_ = done.error();
   }
 
-  const sim::scenario& scenario_;
-  const sim::fault_rule& rule_;
+  const steady_time begin_ = steady_now(), end_;
   const std::vector<std::string> names_;
   step_work& w_;
-  const steady_time begin_ = steady_now();
-  std::mutex mutex_; ///< guards the next two members while tasks run
+  std::mutex mutex_; ///< guards the next three members while tasks run
+  sim::event_faults faults_;
   std::uint64_t happened_ = 0;
   std::optional<error> problem_;
   std::list<task> tasks_;
@@ -118,18 +155,11 @@ private:
 } // namespace
 
 step_action faults_after_events(const sim::scenario& s, const sim::fault_rule& rule, std::uint64_t seed) {
-  sim::scenario timing; // plans the times as for any other fault
-  timing.groups = s.groups;
-  timing.duration_ms = s.duration_ms;
-  timing.faults = {
-      {.what = sim::fault_kind::pause, .per_minute = rule.per_minute, .at_ms = rule.at_ms, .when = rule.when}};
-  std::vector<time_ms> times;
-  for (const auto& a : sim::plan(timing, seed)) times.push_back(a.at);
-  return [s, rule, times](step_work& w) { return event_fault_run{s, rule, w}.run(times); };
+  return [s, rule, seed](step_work& w) { return event_fault_run{s, rule, seed, w}.run(); };
 }
 
 step_kinds event_steps() {
-  return {{"wait_for_event", wait_for_event}};
+  return {{"wait_for_event", wait_for_event}, {"check_events", check_events}};
 }
 
 } // namespace hanse::app

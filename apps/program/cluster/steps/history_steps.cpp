@@ -44,7 +44,7 @@ expected<std::string> judge_broadcasts(const sim::call_history& history, const s
     if (call.outcome != sim::call_outcome::failed) sent.insert(call.arguments[0]);
     if (call.outcome == sim::call_outcome::ok) answered.insert(call.arguments[0]);
   }
-  if (answered.empty()) return error{errc::bad_value, "no broadcast was answered, so there is nothing to check"};
+  if (answered.empty()) return error{errc::not_found, "no broadcast was answered, so there is nothing to check"};
   for (const auto& place : engines) {
     HANSE_TRY(const auto engine, w.nodes.choose(place, w.scope));
     HANSE_TRY(const auto identity, w.nodes.identity_of(engine, w.scope));

@@ -147,11 +147,11 @@ step_action heal(step_reader& r) {
 
 } // namespace
 
-expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w) {
+expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w, const std::string& kind) {
   const auto name = w.nodes.faults.new_name();
-  HANSE_CHECK(w.nodes.faults.block(name, paths));
+  HANSE_CHECK(w.nodes.faults.block(name, paths, kind));
   auto waited = wait_for(length, w);
-  HANSE_CHECK(w.nodes.faults.block(name, {}));
+  HANSE_CHECK(w.nodes.faults.block(name, {}, kind));
   return waited;
 }
 

@@ -19,13 +19,16 @@ const std::set<std::string> set_up_steps{"add",        "domain_create", "domain_
                                          "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create"};
 constexpr const char* schedule_name = "work and faults";
 
-using time_span = std::pair<time_ms, time_ms>; ///< begin and end
-
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
 bool has_step(const json& steps, const std::string& kind) {
   return steps.is_array() && std::ranges::any_of(steps, [&](const json& step) {
            return step.is_object() && (step.value("do", json{}) == kind || has_step(step.value("steps", json{}), kind));
          });
+}
+
+/// Returns how long a crash, a pause or a blocked path lasts.
+time_ms length_of(const sim::action& a) {
+  return a.what == sim::action_kind::crash ? a.y : std::max(a.at, a.y) - a.at;
 }
 
 struct timed_step {
@@ -38,27 +41,38 @@ struct timed_step {
 step_result play(const std::vector<timed_step>& steps, bool has_faults, step_work& w) {
   w.nodes.journal.work_begins();
   const auto begin = steady_now();
-  std::atomic<std::size_t> next[2] = {0, 0}; // faults have their own task, because work may wait until one ends
+  std::atomic<std::size_t> next[2] = {0, 0}; // of work, and of faults
   std::mutex mutex;
   std::size_t failed = 0;
   std::atomic<std::size_t> begun = 0;
   std::optional<error> first, wrong;
-  run_tasks(1 + std::min(actions_at_once, steps.size()), [&](std::size_t task) {
-    for (auto i = next[task == 0]++; i < steps.size(); i = next[task == 0]++) {
-      const auto& [at, step] = steps[i];
-      if ((step.kind == scheduled_fault) != (task == 0)) continue;
-      if (w.scope.abort.wait_until(std::min(begin + at, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
+  const auto act = [&](const timed_step& timed) {
+    const auto& [at, step] = timed;
+    const bool is_fault = step.kind == scheduled_fault;
+    step_scope scope{std::min(w.scope.deadline, steady_now() + step.timeout), w.scope.abort};
+    step_work alone{w.nodes, scope};
+    const auto done = perform(step, alone);
+    if (done || (is_fault && done.code() == errc::not_found)) return; // a node that is down has no more faults
+    std::lock_guard lock{mutex};
+    ++failed;
+    const error why{done.code(), step.name + " after " + std::to_string(at.count()) + " ms: " + done.error().detail};
+    if (!first) first = why;
+    if (!wrong && (done.code() == errc::bad_value || !has_faults || is_fault)) wrong = why;
+    if (wrong) next[0] = next[1] = steps.size();
+  };
+  run_tasks(1 + std::min(actions_at_once, steps.size()), [&](std::size_t worker) {
+    const bool begins_faults = worker == 0;
+    std::list<task> faults; // each lasts for a while
+    for (auto i = next[begins_faults]++; i < steps.size(); i = next[begins_faults]++) {
+      if ((steps[i].step.kind == scheduled_fault) != begins_faults) continue;
+      if (w.scope.abort.wait_until(std::min(begin + steps[i].at, w.scope.deadline))) return;
+      if (steady_now() >= w.scope.deadline) return;
       ++begun;
-      step_scope scope{std::min(w.scope.deadline, steady_now() + step.timeout), w.scope.abort};
-      step_work alone{w.nodes, scope};
-      const auto done = perform(step, alone);
-      if (done || (task == 0 && done.code() == errc::not_found)) continue; // a node that is down has no more faults
-      std::lock_guard lock{mutex};
-      ++failed;
-      const error why{done.code(), step.name + " after " + std::to_string(at.count()) + " ms: " + done.error().detail};
-      if (!first) first = why;
-      if (!wrong && (done.code() == errc::bad_value || !has_faults || task == 0)) wrong = why;
-      if (wrong) next[0] = next[1] = steps.size();
+      faults.remove_if([](const task& t) { return t.has_ended(); });
+      if (begins_faults)
+        faults.emplace_back([&act, &timed = steps[i]] { act(timed); });
+      else
+        act(steps[i]);
     }
   });
   if (w.scope.abort.is_set()) return errc::cancelled;
@@ -78,11 +92,13 @@ public:
   void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
     refuse();
     if (!in_.problems().empty()) return;
-    add({{"do", "add"}, {"name", "exchange tickets"}, {"shape", rules_.contacts == 0 ? "mesh" : "ring"}});
+    if (!has_own_links())
+      add({{"do", "add"}, {"name", "exchange tickets"}, {"shape", rules_.contacts == 0 ? "mesh" : "ring"}});
     if (rules_.domain) add_domain();
     const auto schedule = read_schedule();
     if (!in_.has("timeout_s") && schedule) file_.timeout += schedule->timeout;
     const auto is_beside = schedule && steps_begin_with_faults();
+    file_.steps_begin_with_faults = is_beside;
     if (is_beside) names_.backgrounds.emplace_back(schedule_name);
     auto own = read_own_steps();
     auto rest = own.begin();
@@ -101,6 +117,12 @@ public:
   }
 
 private:
+  /// Returns whether the faults are only there for steps that link the nodes themselves.
+  bool has_own_links() {
+    const auto* steps = in_.find("steps");
+    return steps && has_step(*steps, "add") && in_.has("steps_begin") && rules_.workload.empty() && !rules_.domain;
+  }
+
   /// Faults without work are there for the steps. By default they overlap if one of the steps is a load.
   bool steps_begin_with_faults() {
     const auto* found = in_.find("steps");
@@ -185,16 +207,15 @@ private:
   std::optional<scenario_step> read_schedule() {
     const auto schedule = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
     for (const auto& a : schedule) translate(a);
-    for (const auto& [cut, paths] : cuts_) add_cut(cut.first, cut.second, paths);
+    for (const auto& [kind_and_times, actions] : cuts_) add_fault(actions);
     if (has_injected_)
-      add_fault(rules_.duration_ms, "heal", [](step_work& w) { return w.nodes.simulation()->end_injected(); });
+      add_fault(rules_.duration_ms, 0, "heal", [](step_work& w) { return w.nodes.simulation()->end_injected(); });
     std::ranges::stable_sort(timed_, {}, &timed_step::at);
     std::vector<scenario_step> parts; // which run at the same time
-    auto end = timed_.empty() ? milliseconds{0} : timed_.back().at;
+    auto end = std::max(milliseconds{faults_end_ms_}, timed_.empty() ? milliseconds{0} : timed_.back().at);
     for (std::size_t i = 0; i < rules_.faults.size(); ++i) {
-      auto rule = rules_.faults[i];
+      const auto& rule = rules_.faults[i];
       if (!rule.follows_events()) continue;
-      if (!in_.find("faults")->at(i).contains("permille")) rule.permille = 1000;
       has_faults_ = true;
       end = std::max(end, milliseconds{rules_.duration_ms + rule.after_ms.max + rule.length_ms.max});
       parts.push_back({"faults[" + std::to_string(i) + "]", scheduled_fault});
@@ -211,31 +232,21 @@ private:
     return scenario_step{schedule_name, "schedule", 0, end + after_schedule, std::move(all)};
   }
 
-  void add_fault(time_ms when, const std::string& name, std::function<expected<unit>(step_work&)> act) {
+  void add_fault(time_ms when, time_ms length, const std::string& name, std::function<expected<unit>(step_work&)> act) {
     scenario_step step{name, scheduled_fault};
-    step.timeout *= patience_for(names_.nodes.size());
+    step.timeout = step.timeout * patience_for(names_.nodes.size()) + milliseconds{length};
     step.run = [act = std::move(act)](step_work& w) -> step_result {
       HANSE_CHECK(act(w));
       return step_outcome{1, ""};
     };
     timed_.push_back({milliseconds{when}, std::move(step)});
+    faults_end_ms_ = std::max(faults_end_ms_, when + length);
   }
 
-  void add_outage(outage_kind kind, const std::string& node, time_span span) {
-    const auto is_pause = kind == outage_kind::pause;
-    add_fault(span.first, is_pause ? "pause" : "kill",
-              [=](step_work& w) { return w.nodes.faults.begin_outage(kind, node, w.scope); });
-    add_fault(std::max(span.first, span.second), is_pause ? "resume" : "restart",
-              [=](step_work& w) { return w.nodes.faults.end_outage(kind, node, w.scope); });
-  }
-
-  void add_cut(const std::string& kind, time_span span, const node_paths& paths) {
-    const auto name = kind + " " + std::to_string(span.first) + "-" + std::to_string(span.second);
-    const auto change_to = [&](const node_paths& blocked) {
-      return [=](step_work& w) { return w.nodes.network() ? w.nodes.faults.block(name, blocked, kind) : ok(); };
-    };
-    add_fault(span.first, kind, change_to(paths));
-    add_fault(std::max(span.first, span.second), "heal", change_to({}));
+  void add_fault(const std::vector<sim::action>& actions) {
+    const auto& a = actions.front();
+    add_fault(a.at, length_of(a), std::string{to_string(a.what)},
+              [actions, names = names_.nodes](step_work& w) { return perform_fault(actions, names, w); });
   }
 
   void at(time_ms when, json step) { timed_.push_back({milliseconds{when}, read(std::move(step))}); }
@@ -270,17 +281,13 @@ private:
     case kind::publish:
       return at(a.at, {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}});
     case kind::crash:
-      return add_outage(outage_kind::crash, node, {a.at, a.at + a.y});
     case kind::pause:
-      return add_outage(outage_kind::pause, node, {a.at, a.y});
+      return add_fault({a});
     case kind::clog:
-    case kind::block: {
-      auto& paths = cuts_[{a.what == kind::clog ? "clog" : "partition", {a.at, a.y}}];
-      paths.emplace(node, to);
-      if (a.what == kind::block && !a.flag) paths.emplace(to, node);
+    case kind::block:
+      cuts_[{a.what, a.at, a.y}].push_back(a);
       if (file_.network == network_kind::loopback && (a.what == kind::clog || a.flag)) break;
       return;
-    }
     case kind::loss:
     case kind::duplicate:
     case kind::replay:
@@ -289,7 +296,7 @@ private:
     case kind::disk_error:
       if (!names_.is_simulated) break;
       has_injected_ = true;
-      return add_fault(a.at, std::string{to_string(a.what)}, [a](step_work& w) {
+      return add_fault(a.at, 0, std::string{to_string(a.what)}, [a](step_work& w) {
         w.nodes.simulation()->inject(a);
         return ok();
       });
@@ -307,12 +314,29 @@ private:
   scenario_names& names_;
   std::vector<std::string> members_;
   std::vector<timed_step> timed_;
-  std::map<std::pair<std::string, time_span>, node_paths> cuts_; ///< by kind and time
+  std::map<std::tuple<sim::action_kind, time_ms, time_ms>, std::vector<sim::action>> cuts_; ///< by begin and end
+  time_ms faults_end_ms_ = 0;
   bool has_faults_ = false;
   bool has_injected_ = false; ///< faults that only a simulation can do
 };
 
 } // namespace
+
+expected<unit> perform_fault(const std::vector<sim::action>& actions, const std::vector<std::string>& names,
+                             step_work& w) {
+  using kind = sim::action_kind;
+  const auto& first = actions.front();
+  const milliseconds length{length_of(first)};
+  if (first.what == kind::crash || first.what == kind::pause)
+    return outage_for(length, first.what == kind::crash ? outage_kind::crash : outage_kind::pause, {names[first.a]}, w);
+  if (!w.nodes.network()) return ok(); // the report says why there is none, and counts no such fault
+  node_paths paths;
+  for (const auto& a : actions) {
+    paths.emplace(names[a.a], names[a.b]);
+    if (a.what == kind::block && !a.flag) paths.emplace(names[a.b], names[a.a]);
+  }
+  return partition_for(length, paths, w, first.what == kind::clog ? "clog" : "partition");
+}
 
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
                     const std::function<std::vector<scenario_step>()>& read_own_steps) {

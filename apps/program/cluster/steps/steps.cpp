@@ -100,6 +100,7 @@ step_result perform(const scenario_step& step, step_work& work) {
   static const std::map<std::string, std::string> checks{{"call", "calls"},
                                                          {"load", "calls"},
                                                          {"check_history", "operations"},
+                                                         {"check_events", "events"},
                                                          {"ping", "calls"},
                                                          {"send_file", "files"},
                                                          {"content_get", "files"},

@@ -104,7 +104,12 @@ step_action faults_after_events(const sim::scenario& s, const sim::fault_rule& r
 
 /// These begin a fault, wait, and end it.
 expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w);
-expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w);
+expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w,
+                             const std::string& kind = "partition");
+
+/// The same for one fault of a schedule: a crash, a pause, or blocked paths with one end. `names` has the nodes.
+expected<unit> perform_fault(const std::vector<sim::action>& actions, const std::vector<std::string>& names,
+                             step_work& w);
 
 /// Waits for a fixed time. Errors: `cancelled`, `timed_out`.
 expected<unit> wait_for(milliseconds duration, step_work& w);

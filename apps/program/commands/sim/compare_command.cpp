@@ -160,6 +160,7 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
 
 void compare_variants(command_context& c, compare_arguments a) {
   if (a.scenario.empty() && a.variants.empty()) return c.usage_error("expected the file of a scenario");
+  a.quiet = true;
   if (a.scenario.empty()) {
     a.scenario = a.variants.front();
     a.variants.erase(a.variants.begin());

@@ -6,6 +6,7 @@
 #include "hanse/program/cluster/scenario_file.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/check_command.hpp"
+#include "hanse/program/commands/sim/forked_runs.hpp"
 #include "hanse/program/control/stop_signals.hpp"
 #include "hanse/sim/scenarios/shrink.hpp"
 
@@ -107,6 +108,7 @@ struct soak_arguments {
   std::optional<std::uint32_t> minutes;
   std::optional<std::uint64_t> seeds;
   std::optional<std::uint64_t> from_seed;
+  std::size_t jobs = 0;
   std::string failures = ".";
 };
 
@@ -195,6 +197,10 @@ void run_command(command_context& c, const run_arguments& a) {
   if (report.result.violation) report_failure(c, report, a.failures, abort);
 }
 
+sim_report soak_run(std::uint64_t seed) {
+  return timed_run({sim::random_scenario(seed), seed, {}}, {});
+}
+
 void soak_command(command_context& c, const soak_arguments& a) {
   interrupt_watch interrupts;
   auto& abort = interrupts.abort;
@@ -206,24 +212,30 @@ void soak_command(command_context& c, const soak_arguments& a) {
   auto next = start + progress_every;
   std::uint64_t seed = first, runs = 0, steps = 0, virtual_ms = 0;
   std::vector<std::uint64_t> failed;
-  sim::run_options options;
-  options.stop = [&abort] { return abort.is_set(); };
-  for (; seed < last && clock::now() < end && !abort.is_set(); ++seed) {
-    const auto report = timed_run({sim::random_scenario(seed), seed, {}}, options);
-    if (report.result.interrupted) break;
+  forked_runs workers{a.jobs, abort, [&] {
+                        if (clock::now() < next) return;
+                        next = clock::now() + progress_every;
+                        c.err << runs << " seeds in " << static_cast<int>(seconds_since(start)) << " s, the last one "
+                              << seed - 1 << "; " << failed.size() << " failed\n"
+                              << std::flush;
+                      }};
+  while (true) {
+    for (; workers.has_room() && seed < last && clock::now() < end; ++seed)
+      if (const auto started = workers.start(seed, [seed] { return json_of(soak_run(seed)); }); !started)
+        return c.fail("start a run", started.error());
+    const auto ended = workers.next();
+    if (!ended) break;
     ++runs;
-    steps += report.result.steps;
-    virtual_ms += report.result.virtual_ms;
-    if (report.result.violation) {
-      failed.push_back(seed);
-      report_failure(c, report, a.failures, abort);
-      c.err << "Repeat it with: hanse sim soak --seeds 1 --from-seed " << seed << "\n" << std::flush;
+    if (ended->answer) {
+      steps += ended->answer->value("steps", std::uint64_t{0});
+      virtual_ms += ended->answer->value("virtual_ms", std::uint64_t{0});
+      if (ended->answer->value("ok", false)) continue;
+      report_failure(c, soak_run(ended->seed), a.failures, abort);
+    } else {
+      c.err << "FAILED: seed " << ended->seed << ": " << ended->answer.error().detail << '\n';
     }
-    if (clock::now() < next) continue;
-    next = clock::now() + progress_every;
-    c.err << runs << " seeds in " << static_cast<int>(seconds_since(start)) << " s, the last one " << seed << "; "
-          << failed.size() << " failed\n"
-          << std::flush;
+    failed.push_back(ended->seed);
+    c.err << "Repeat it with: hanse sim soak --seeds 1 --from-seed " << ended->seed << "\n" << std::flush;
   }
   const nlohmann::json summary{{"from_seed", first},
                                {"runs", runs},
@@ -269,10 +281,13 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   s->add_option("--minutes", soak->minutes, "How long at most")->check(CLI::Range(1U, 100'000U));
   s->add_option("--seeds", soak->seeds, "How many seeds at most");
   s->add_option("--from-seed", soak->from_seed, "The first seed; by default one that no soak has run before");
+  s->add_option("--jobs", soak->jobs, "How many runs at once; by default one for each processor")
+      ->check(CLI::Range(1, 1024));
   s->add_option("--failures", soak->failures, "Directory for sim-failure-SEED.json")->capture_default_str();
   s->footer("Ctrl-C ends it early. Exit status 1 if any seed failed.\n\nExample:\n  hanse sim soak --seeds 1000");
   s->callback([&context, soak] { soak_command(context, *soak); });
 
+  add_search_command(*sim, context);
   add_check_command(*sim, context);
   add_compare_command(*sim, context);
   add_reproduce_command(*sim, context);
