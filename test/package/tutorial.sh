@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
-# Does what docs/guide/tutorial.md says, in an empty folder: saves its files and runs its commands.
+# Does what docs/guide/tutorial.md says, in an empty folder: saves its files and runs its commands, in the order of the page.
 # Usage: tutorial.sh PREFIX WORK CAF CXX
 set -euo pipefail
 page=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/tutorial.md
 rm -rf "$2" && mkdir -p "$2/home" "$2/empty" && cd "$2/empty"
 ln -s "$1" ../home/hanse
-export HOME=$2/home PATH=$1/bin:$PATH CXX=$4 CXXFLAGS="-O1 -Wall -Wextra -Werror" CMAKE_GENERATOR=Ninja
-awk 'BEGIN { file["json"] = "scenario.json"; file["cpp"] = "rumour.cpp"; file["cmake"] = "CMakeLists.txt"; file["sh"] = "../steps" }
-  /^```/ { kind = substr($0, 4); next }
-  kind { print > file[kind] }' "$page"
-missing=
-command -v gnuplot >/dev/null || { missing=gnuplot; gnuplot() { :; }; export -f gnuplot; }
-bash -euxo pipefail ../steps
-grep -q '<svg' compare.svg
-[ "$(grep -c '^ *[1-5] ' results.txt)" = 5 ]
-[ -z "$missing" ] || { echo "SKIPPED: the plot, because there is no $missing"; exit 77; }
-grep -q '<svg' rumour.svg
+export HOME=$2/home PATH=$1/bin:$PATH CXX=$4 CXXFLAGS="-Wall -Wextra -Werror" CMAKE_GENERATOR=Ninja
+awk 'BEGIN { file["json"] = "desk.json"; file["cpp"] = "desk_engine.hpp" }
+  /^```/ { if (kind in file) print "END_OF_FILE"; kind = substr($0, 4); if (kind in file) print "cat >" file[kind] " <<\\END_OF_FILE"; next }
+  kind { print }' "$page" >../steps
+bash -euxo pipefail ../steps | tee ../said
+cd desk
+grep -q 'it has found something' ../../said
+grep -A2 '^It needs' ../../said | tr '\n' ' ' | grep -Eq ': +[0-9]+ crash office[^:]*See it' # and no other fault
+grep -q '30 seeds in .* no failure' ../../said
+grep -q '"what":"violation"' sim-failure-*.html
+grep -q 'numbered' results/compare.svg
+[ "$(grep -c 'n=[359]' results/compare-runs.csv)" = 15 ]
