@@ -99,6 +99,27 @@ TEST_CASE("transfers take effect once while their accounts move between nodes") 
   }
 }
 
+TEST_CASE("an engine that moves while ids are ahead of the clocks repeats none of its ids") {
+  world w{1};
+  const auto key = w.key("engine a");
+  std::map<std::string, std::set<message_id>> ids; // by node
+  w.observe([&](const test::sighting& s) {
+    if (s.what == test::sighting::kind::sent && s.message.source == key.identity())
+      ids[std::string{s.node}].insert(s.message.id);
+  });
+  w.start("client");
+  w.start("b");
+  host_script(w, "a", only_note);
+  w.run_for(1000);
+  reboot(w, "client"); // both nodes now continue above the client's floor
+  w.run_for(1000);
+  for (int i = 0; i < 10; ++i) CHECK(run(w, "a", "", reliably) == "");
+  REQUIRE(w["b"].spawn_engine<scripted_actor, scripted>(move_data(w, key, "a", "b"), script{only_note}));
+  CHECK(run(w, "a", "x", reliably) == "x");
+  REQUIRE_FALSE(ids["b"].empty());
+  CHECK(*ids["b"].begin() > *ids["a"].rbegin());
+}
+
 TEST_CASE("a call that arrives while its engine is stopped for a moment is handled afterwards") {
   world w{1};
   w.start("client");

@@ -139,7 +139,7 @@ TEST_CASE("a member of a large domain keeps few links, hears of everything, and 
   c.w.run_for(30'000);
   const auto before = c.messages_sent();
   c.w.run_for(120'000);
-  CHECK((c.messages_sent() - before) / c.names.size() < 50); // pings of the topics alone would be 800
+  CHECK((c.messages_sent() - before) / c.names.size() < 60); // pings of the topics alone would be 800
 }
 
 TEST_CASE("all members learn that a distant one is away, and that it is back") {

@@ -282,6 +282,9 @@ void router::handled(const std::vector<hanse::handled>& done) {
 void router::add_engine(engine_entry e) {
   const auto id = e.id;
   const auto* known = directory_.adverts().engine(id);
+  // An engine that has moved here must not repeat the ids or the epochs of its last node; see `remove_engine`.
+  if (e.advert_version > scope_.now())
+    raise_ids(1000 * std::min(e.advert_version, scope_.now() + clock_skew_max_ms / 2));
   const auto last = std::max(e.advert_version, known ? known->value.version : 0);
   e.advert_version = last_.advert_version = next_advert_version(std::max(last, last_.advert_version), scope_.now());
   engine_advert advert{id, scope_.self, e.advert_version, e.protocols, e.name};
@@ -325,6 +328,9 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
   const auto watchers = watches_.take_watchers(engine);
   if (reason.code == errc::none) {
     watches_.released(engine);
+    // Ids are ahead of the clock for a while after any peer's restart. The version tells the next node how far.
+    if (clock_.last() > scope_.now_us)
+      entry->advert_version = std::max(entry->advert_version, clock_.last() / 1000 + 1);
   } else {
     auto last_advert = advertise_end(*entry);
     if (!exit_reason.empty()) { // it has ended by itself; one that was removed must be silent at once
