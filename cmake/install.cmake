@@ -18,6 +18,9 @@ option(HANSE_BUNDLE_CAF "Install CAF's shared libraries beside the program" ${ha
 
 # The program.
 set_target_properties(hanse_program PROPERTIES INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/hanse")
+if(NOT HANSE_BUNDLE_CAF) # it finds CAF where that is installed
+  set_target_properties(hanse_program PROPERTIES INSTALL_RPATH_USE_LINK_PATH ON)
+endif()
 install(TARGETS hanse_program RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT runtime)
 set(hanse_manual ${CMAKE_BINARY_DIR}/apps/manual)
 install(DIRECTORY ${hanse_manual}/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT runtime FILES_MATCHING PATTERN "*.1")

@@ -1,3 +1,4 @@
+// See internal/engine_state.hpp.
 #include "hanse/actors/durable/internal/engine_state.hpp"
 
 #include "hanse/actors/durable/durable_engine.hpp"

@@ -42,7 +42,7 @@ class Raft(Case):
         scenario["steps"].insert(0, {"do": "add"})
         Path("s.json").write_text(json.dumps(scenario))
         said = self.call(HANSE, "--json", "sim", "search", "s.json", "--set", f"plugin={PLUGIN}", *options, status=status)
-        return json.loads(said.splitlines()[-1])
+        return json.loads(said[said.index("{"):])  # after lines of progress
 
     def test_a_search_chooses_faults_and_finds_nothing_in_the_correct_raft(self):
         summary = self.search(None, "--seeds", "6", status=0)
@@ -56,7 +56,7 @@ class Raft(Case):
 
     def test_a_search_shrinks_a_failure_and_its_file_repeats_it(self):
         failure = self.search({"name": "the leader stays", "event": "leader", "same": ["term"]}, status=1)["failure"]
-        self.assertRegex(failure["problem"], r"the leader stays: .*reported term=\d+, and later .* reported term=")
+        self.assertRegex(failure["problem"], r'the leader stays: .*reported term="\d+", and later .* reported term=')
         self.assertLessEqual(len(failure["schedule"]), 2)
         self.assertIn('"what":"violation"', Path(failure["picture"]).read_text())
         self.assertIn(failure["problem"].split(": ", 1)[1], self.call(HANSE, "sim", "run", failure["file"], status=1))

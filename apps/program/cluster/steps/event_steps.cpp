@@ -65,8 +65,8 @@ step_action check_events(step_reader& r) {
       HANSE_TRY(const auto values, fields_in_words(event, same));
       const auto& [node, first] = firsts.try_emplace(key, event.node, values).first->second;
       if (first == values) continue;
-      const auto text = joined({name, key}, " ") + ": " + node + " reported " + first + ", and later " + event.node +
-                        " reported " + values;
+      const auto text = (key.empty() ? name : name + ' ' + key) + ": " + node + " reported " + first + ", and later " +
+                        event.node + " reported " + values;
       w.nodes.journal.add(trace_moment{event.at_us, "violation", "", text});
       return error{errc::bad_value, text};
     }
