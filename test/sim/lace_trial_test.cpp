@@ -100,7 +100,8 @@ TEST_CASE("an accomplice brings in blocks of a liar for ever, unless it counts a
   const auto seed = hanse::test::fresh_seed();
   CAPTURE(seed);
   const auto late = [&](const lace_rules& rules) {
-    const auto harm = run_lace_trials(rules, seed, 40).harm;
+    const auto harm =
+        run_lace_trials(rules, seed, 200).harm; // a few runs find the liar late, and would decide a small sample
     return harm.back() - harm[harm.size() / 2];
   };
   CHECK(late({.takes_any_evidence = true, .has_accomplice = true}) > 5);
