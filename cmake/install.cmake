@@ -15,6 +15,9 @@ if(hanse_caf_is_private AND hanse_caf_type STREQUAL SHARED_LIBRARY)
   set(hanse_bundle_default ON)
 endif()
 option(HANSE_BUNDLE_CAF "Install CAF's shared libraries beside the program" ${hanse_bundle_default})
+if(NOT hanse_caf_type STREQUAL SHARED_LIBRARY)
+  set(HANSE_BUNDLE_CAF OFF)
+endif()
 
 # The program.
 set_target_properties(hanse_program PROPERTIES INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}/hanse")
