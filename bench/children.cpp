@@ -80,7 +80,7 @@ int main(int argc, char** argv) {
 
   const auto held = heap_mib();
   children = std::vector<caf::actor>{};
-  // A reference stays valid for 30 s after its last holder has let go. CAF keeps each request until its timeout.
-  std::this_thread::sleep_for(45s);
+  // CAF's registry keeps a decoded handle for 30 s, and its reference stays valid for another 30 s.
+  std::this_thread::sleep_for(70s);
   std::printf("heap in MiB: before %.1f, with the children %.1f, afterwards %.1f\n", before, held, heap_mib());
 }
