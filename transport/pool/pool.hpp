@@ -107,7 +107,7 @@ public:
   /// again.
   void set_brief(const identity& peer, bool is_brief);
 
-  /// Lets the next messages to `peer` wait for a while if it has no address to dial, because it may dial this node.
+  /// Expects `peer` to dial this node. For a while, messages to it wait even if it has no address.
   void await_dial(const identity& peer, time_ms now);
 
   /// Closes the link, drops the queue with `why`, and forgets the peer.

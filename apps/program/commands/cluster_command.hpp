@@ -28,7 +28,7 @@ expected<std::filesystem::path> make_run_directory();
 std::optional<run_report> run_nodes(command_context& c, const cluster_arguments& a, const scenario_file& plan,
                                     scenario_runner runner, stop_event& abort, milliseconds measure_every = {});
 
-/// Writes the page that shows a traced run. Returns false after it has reported an error.
+/// Writes the page that shows a traced run. If that fails, it reports the error and returns false.
 bool write_picture(command_context& c, const std::string& file, const scenario_file& plan, const run_report& report);
 
 /// Runs the steps of a scenario, prints the result, and writes the reports.

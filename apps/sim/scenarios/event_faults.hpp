@@ -24,7 +24,7 @@ public:
   /// Takes an event that `node` has reported at `now`. Returns the delay of the fault, if the event sets one off.
   std::optional<time_ms> take(const std::string& event, std::uint32_t node, time_ms now);
 
-  /// Returns the actions of one fault at `node`. They all begin `now`, and have one end.
+  /// Returns the actions of one fault at `node`. They all begin `now` and end together.
   std::vector<action> strike(std::uint32_t node, time_ms now);
 
 private:

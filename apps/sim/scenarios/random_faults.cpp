@@ -17,7 +17,7 @@ public:
 
   /// Adds a fault of the node that reports an event, at that moment or soon after it.
   void follow(const counts& events) {
-    // The rarer of two events, because rare ones mark the changes of a system's state.
+    // Draw two events and take the rarer one, because a rare event often marks a change of state.
     const auto any = [&] {
       return *std::next(events.begin(), static_cast<std::ptrdiff_t>(random_.below(events.size())));
     };

@@ -1,4 +1,4 @@
-// The faults that a search chooses for a system of which it knows nothing but the names of its events.
+// Chooses the faults of a search. It knows only which events the engines report, and how often.
 #pragma once
 
 #include "hanse/sim/counts.hpp"

@@ -1,5 +1,5 @@
 // hanse sim search: runs a scenario under one seed after the other, with faults of the seed's choice. It reduces the
-// first failure to the faults that it needs, and writes a scenario that repeats it, and its picture.
+// first failure to the faults that it needs. Then it writes a scenario that repeats the failure, and a picture.
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
