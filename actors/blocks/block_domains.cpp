@@ -14,11 +14,10 @@ void block_shell::domains_changed() {
   compat::delayed_send_to_self(self_, std::chrono::milliseconds{block_domains_ms}, check_domains_atom_v);
 }
 
-/// Called after changes of domains, and regularly, because changes of trust are not reported.
+/// Called after changes of domains and of trust.
 void block_shell::look_at_domains() {
   if (failed_) return;
   look_scheduled_ = false;
-  looked_ms_ = now();
   const auto known = [this] {
     std::set<identity> all;
     for (const auto& [domain, e] : entries_) all.insert(domain);

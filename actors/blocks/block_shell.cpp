@@ -184,18 +184,13 @@ void block_shell::go_on_all() {
   schedule();
 }
 
-void block_shell::tick() {
-  if (now() >= looked_ms_ + block_again_ms) domains_changed(); // changes of trust are not reported
-  go_on_all();
-}
-
 void block_shell::schedule() {
   if (failed_) return;
   auto next = store().next_timer();
   for (const auto& [domain, e] : entries_)
     if (e.machine)
       if (const auto at = e.machine->next_timer()) next = next ? std::min(*next, *at) : *at;
-  timer_.set(self_, next, now(), [this] { tick(); });
+  timer_.set(self_, next, now(), [this] { go_on_all(); });
 }
 
 void block_shell::send_posts() {

@@ -19,7 +19,6 @@ namespace hanse {
 
 inline constexpr std::uint32_t block_ttl_ms = 15'000;              ///< of messages between nodes
 inline constexpr std::uint32_t block_domains_ms = 20;              ///< how long changes of domains are collected
-inline constexpr std::uint32_t block_again_ms = 5'000;             ///< how often changes of trust are looked for
 inline constexpr std::uint32_t block_save_ms = 1'000;              ///< how often fetched blocks are committed
 inline constexpr std::size_t block_trees_max = 256;                ///< trees of topics per domain
 inline constexpr std::size_t block_gets_max = 64;                  ///< under way at this node; each holds up to 4 MiB
@@ -102,7 +101,6 @@ private:
   void go_on(const identity& domain, block_effects effects);
   void go_on_all();
   void perform(const identity& domain, entry& e, block_effects effects);
-  void tick();
   void schedule();
   void flush(done_function done);
   void settle_commits();
@@ -171,7 +169,6 @@ private:
   std::optional<error> failed_;
   bool look_scheduled_ = false;
   tick_timer timer_;
-  time_ms looked_ms_ = 0;
   time_ms saved_ms_ = 0; ///< when fetched blocks were last committed
 };
 

@@ -5,6 +5,7 @@
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
+#include "hanse/domains/storage/block_message.hpp"
 
 namespace hanse {
 
@@ -187,6 +188,8 @@ router_actor::behavior_type router_shell::make_behavior() {
         run([&] { router_.known().note(node, reputation_event::misbehaved); });
       },
       [this](set_trust_atom, const identity& id, std::uint8_t trust) {
+        if (const auto* blocks = router_.services().of_protocol(blocks_protocol().name))
+          compat::tell(self_, blocks->as<caf::strong_actor_ptr>(), check_domains_atom_v);
         return answer_of(run([&] { return router_.set_trust(id, trust); }));
       },
       [this](datagram_session_atom, const std::string& scheme, bool there) {
@@ -202,11 +205,7 @@ void router_shell::finish() {
   auto out = router_.finish();
   for (auto* observer : services_->observers()) observer->performs(router_, out);
   for (auto& batch : out.writes) save(std::move(batch));
-  for (auto& news : out.adverts) {
-    const auto message = caf::make_message(adverts_atom_v, std::move(news.wires));
-    for (const auto& link : news.links)
-      compat::deliver(link.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(), message, self_->context());
-  }
+  if (!out.adverts.empty()) send_adverts(out.adverts);
   for (auto& batch : out.to_links) {
     services_->counters.sent.inc(count_messages(batch.messages));
     compat::send(self_, actor_of<link_actor>(batch.link), std::move(batch.messages));
@@ -239,6 +238,19 @@ void router_shell::finish() {
   }
   timer_.set(self_, router_.next_timer(), services_->now_ms(), [this] { run([this] { router_.tick(); }); });
   if (router_.may_stop(!posts_->empty())) stop();
+}
+
+/// Each link gets all its adverts in one message, and so in one frame.
+void router_shell::send_adverts(const std::vector<advert_news>& all) {
+  std::vector<std::pair<receiver, std::vector<bytes>>> by_link;
+  std::unordered_map<const void*, std::size_t> places;
+  for (const auto& news : all)
+    for (const auto& link : news.links) {
+      const auto [place, is_new] = places.try_emplace(link.id(), by_link.size());
+      if (is_new) by_link.emplace_back(link, std::vector<bytes>{});
+      std::ranges::copy(news.wires, std::back_inserter(by_link[place->second].second));
+    }
+  for (auto& [link, wires] : by_link) compat::send(self_, actor_of<link_actor>(link), adverts_atom_v, std::move(wires));
 }
 
 void router_shell::deliver(delivery_round round) {

@@ -8,6 +8,8 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t measure_every_ms = 1000;
+constexpr std::uint64_t measure_quiet_ms = 30'000; ///< the same for a link without messages
+constexpr std::int64_t clock_step_min_ms = 1000;   ///< a step of a clock that such a link reports at once
 /// What an advert counts as until the router has verified it. Smaller: messages of other links wait behind more
 /// adverts.
 constexpr std::size_t advert_weight_bytes = link_under_way_max / 64;
@@ -344,6 +346,10 @@ bool link_shell::has_news() const {
 void link_shell::measure() {
   auto now = services_->now_ms();
   if (!up_ || now - measured_ms_ < measure_every_ms) return;
+  const auto ahead_ms = link_.metrics().clock_ahead_ms.value_or(0);
+  const bool has_clock_moved = std::abs(ahead_ms - measured_ahead_ms_) >= clock_step_min_ms;
+  if (!has_news() && !has_clock_moved && now - measured_ms_ < measure_quiet_ms) return;
+  measured_ahead_ms_ = ahead_ms;
   measured_ms_ = now;
   was_busy_ = std::exchange(measured_messages_, messages_in_ + messages_out_) != messages_in_ + messages_out_;
   compare_clocks();

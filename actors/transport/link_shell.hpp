@@ -103,6 +103,7 @@ private:
   std::deque<digest> recent_order_;
   tick_timer timer_;
   time_ms measured_ms_ = 0;
+  std::int64_t measured_ahead_ms_ = 0;
   std::uint64_t measured_messages_ = 0;
   bool was_busy_ = true; ///< before the last report; then one more shows that the link is idle
 };

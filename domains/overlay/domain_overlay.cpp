@@ -16,7 +16,7 @@ constexpr std::size_t dial_request_bytes = 64 * 1024; ///< what a request costs 
 domain_overlay::domain_overlay(const identity& domain, const key_pair& own, const std::set<identity>& links,
                                random_source& random, const overlay_config& config, time_ms now)
     : domain_(domain), own_(own), self_(own.identity()), links_(links), random_(random), config_(config),
-      answered_(overlay_answer_bytes), news_at_(now + config.gather_ms), compare_at_(now + config.busy_ms),
+      answered_(overlay_answer_bytes), rounds_(config.gather_ms, now + config.gather_ms), compare_at_(now + config.busy_ms),
       visit_at_(now + config.visit_min_ms), visit_ms_(config.visit_min_ms) {
   members_[self_];
 }
@@ -167,7 +167,8 @@ void domain_overlay::visit(time_ms now) {
   for (const auto& node : ring_neighbours(self_, all, config_.rings))
     if (!is_reachable(node, members_.at(node))) skipped.push_back(node);
   if (!skipped.empty()) greet(skipped[random_.below(skipped.size())]);
-  if (!all.empty() && (is_isolated_ || visit_ms_ == config_.visit_max_ms)) greet(all[random_.below(all.size())]);
+  const bool strolls = visit_ms_ == config_.visit_max_ms && random_.below(config_.random_visits) == 0;
+  if (!all.empty() && (is_isolated_ || strolls)) greet(all[random_.below(all.size())]);
   if (!is_isolated_) visit_ms_ = std::min(2 * visit_ms_, config_.visit_max_ms);
   visit_at_ = now + visit_ms_ / 2 + random_.below(visit_ms_ / 2 + 1);
 }
@@ -177,7 +178,7 @@ void domain_overlay::visit(time_ms now) {
 bool domain_overlay::flush(time_ms now, std::vector<peer_message>& send) {
   check_dials(now);
   if (std::exchange(must_choose_, false)) choose(now);
-  if (now >= news_at_) spread_news(now);
+  if (now >= rounds_.next()) spread_news(now);
   if (now >= pull_at_) pull(now);
   if (now >= compare_at_) compare(now);
   if (now >= visit_at_) visit(now);
@@ -188,7 +189,7 @@ bool domain_overlay::flush(time_ms now, std::vector<peer_message>& send) {
 time_ms domain_overlay::next_timer() const {
   if (must_choose_ || has_changed_ || !send_.empty()) return 0;
   auto next = std::min(compare_at_, visit_at_);
-  if (needs_bulletin_ || !news_.empty()) next = std::min(next, news_at_);
+  if (needs_bulletin_ || !news_.empty()) next = std::min(next, rounds_.next());
   if (!differing_.empty()) next = std::min(next, pull_at_);
   for (const auto& [node, deadline] : chosen_)
     if (deadline != 0) next = std::min(next, deadline);

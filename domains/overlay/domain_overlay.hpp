@@ -11,6 +11,7 @@
 #include "hanse/protocols/dissemination/rings.hpp"
 #include "hanse/protocols/wire/peer_message.hpp"
 #include "hanse/protocols/wire/quota.hpp"
+#include "hanse/protocols/wire/round_pace.hpp"
 
 #include <map>
 #include <optional>
@@ -23,13 +24,14 @@ struct overlay_config {
   std::size_t members_min = 9;         ///< in a smaller domain, nearly everybody would be a neighbour anyway
   std::size_t rings = 3;               ///< more: fewer hops, more links
   std::size_t guests_max = 64;         ///< neighbours that have chosen this node
-  std::uint32_t gather_ms = 200;       ///< between two rounds of news; longer: fewer messages, slower news
+  std::uint32_t gather_ms = 200;       ///< between two rounds of news, at least; see round_pace
   std::uint32_t busy_ms = 2000;        ///< from the last news to a comparison with a neighbour
   std::uint32_t idle_ms = 30'000;      ///< between later comparisons, which also keep the links in use
   std::uint32_t dial_ms = 10'000;      ///< a new neighbour without a link after this time is away
   std::uint32_t redial_ms = 3000;      ///< the same after its link has ended
   std::uint32_t visit_min_ms = 5000;   ///< from a failure to the next attempt to reach a member that is away; doubles
   std::uint32_t visit_max_ms = 60'000; ///< the end of a long partition is noticed within this time
+  std::uint32_t random_visits = 4;     ///< one in so many of these attempts also goes to a random member
 };
 
 /// Not thread-safe. `own`, `links` and `random` must outlive the machine. After inputs, call `flush`.
@@ -121,7 +123,8 @@ private:
   bool must_choose_ = true;
   bool has_changed_ = true;
   bool is_isolated_ = true; ///< there is no link to any member
-  time_ms news_at_ = 0, pull_at_ = 0, compare_at_ = 0, visit_at_ = 0;
+  round_pace rounds_;
+  time_ms pull_at_ = 0, compare_at_ = 0, visit_at_ = 0;
   std::uint32_t visit_ms_ = 0;
   identity compared_last_;
 };

@@ -130,7 +130,7 @@ void domain_overlay::spread_news(time_ms now) {
     add_news(self_, self_);
   }
   if (news_.empty()) return;
-  news_at_ = now + config_.gather_ms;
+  rounds_.note_round(now);
   compare_at_ = now + config_.busy_ms;
   std::size_t size = 0;
   for (const auto& [subject, from] : news_) size += overlay_mark_bytes + members_.at(subject).signed_bulletin.size();

@@ -38,7 +38,7 @@ std::size_t bucket_of(const identity& creator, unsigned log2_count) {
 } // namespace
 
 lace_sync::lace_sync(blocklace& lace, random_source& random, const lace_sync_config& config)
-    : lace_(lace), random_(random), config_(config) {}
+    : lace_(lace), random_(random), config_(config), rounds_(config.forward_ms) {}
 
 void lace_sync::set_peers(std::vector<identity> peers) {
   std::erase(peers, lace_.self());
@@ -69,8 +69,8 @@ std::vector<identity> lace_sync::near_peers() const {
 }
 
 void lace_sync::forward(time_ms now, std::vector<peer_message>& send) {
-  if (now < forward_at_ || (forwards_.empty() && new_neighbours_.empty())) return;
-  forward_at_ = now + config_.forward_ms;
+  if (now < rounds_.next() || (forwards_.empty() && new_neighbours_.empty())) return;
+  rounds_.note_round(now);
   for (auto& [to, blocks] : std::exchange(forwards_, {})) {
     std::size_t size = 0;
     for (const auto b : blocks) size += lace_.graph()[b].wire.size();
@@ -485,14 +485,16 @@ void lace_sync::tick(time_ms now, std::vector<peer_message>& send) {
   if (now < next_compare_ms_) return;
   if (const auto near = near_peers(); !near.empty() && !waits_for_archive())
     send_root(near[random_.below(near.size())], send);
-  const auto pause = now < busy_until_ms_ ? config_.busy_ms : config_.idle_ms;
+  // In an overlay, each block comes from several neighbours, so it is rarely missed.
+  const auto idle_ms = overlay_.neighbours.empty() ? config_.idle_ms : 3 * config_.idle_ms;
+  const auto pause = now < busy_until_ms_ ? config_.busy_ms : idle_ms;
   next_compare_ms_ = now + pause / 2 + random_.below(pause); // jitter, so that members do not compare all at once
 }
 
 std::optional<time_ms> lace_sync::next_timer() const {
   auto at = next_compare_ms_;
   if (!lace_.is_confirmed() && !peers_.empty()) at = std::min(at, next_ask_ms_);
-  if (!forwards_.empty() || !new_neighbours_.empty()) at = std::min(at, forward_at_);
+  if (!forwards_.empty() || !new_neighbours_.empty()) at = std::min(at, rounds_.next());
   for (const auto& [id, w] : wants_) at = std::min(at, w.asked_ms + config_.want_again_ms);
   return at;
 }

@@ -15,6 +15,7 @@
 #include "hanse/protocols/blocklace/blocklace.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/protocols/wire/peer_message.hpp"
+#include "hanse/protocols/wire/round_pace.hpp"
 
 namespace hanse {
 
@@ -28,10 +29,10 @@ struct lace_sync_config {
   std::uint32_t want_again_ms = 2000;
   std::uint32_t want_tries_max = 4;
   std::uint32_t busy_ms = 1000;     ///< between comparisons while something changes
-  std::uint32_t idle_ms = 10'000;   ///< between comparisons otherwise
+  std::uint32_t idle_ms = 10'000;   ///< between comparisons otherwise; three times as long in an overlay
   std::size_t archive_blocks = 256; ///< a peer that lacks at least this many archived blocks is pointed to the archive
   std::uint32_t archive_again_ms = 60'000;   ///< how long no other archive is taken after one was taken or failed
-  std::uint32_t forward_ms = 100;            ///< between two rounds of forwarding; longer: fewer messages, slower news
+  std::uint32_t forward_ms = 100;            ///< between two rounds of forwarding, at least; see round_pace
   std::size_t forward_bytes_max = 16 * 1024; ///< neighbours fetch more than this, so they get it only once
 };
 
@@ -155,7 +156,7 @@ private:
   lace_overlay overlay_;
   std::map<identity, std::vector<block_index>> forwards_; ///< new blocks of others, by the neighbour that may lack them
   std::set<identity> new_neighbours_;                     ///< to compare with
-  time_ms forward_at_ = 0;
+  round_pace rounds_;
   bool is_stale_ = true;
   digest root_;
   std::map<identity, tips> vector_; ///< the highest seq first

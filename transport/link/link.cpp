@@ -129,6 +129,7 @@ void link::on_hello(byte_view payload, link_effects& fx) {
 
 void link::on_payload(byte_view payload, std::vector<shared_bytes>& into, link_effects& fx) {
   if (payload.empty()) return refuse({errc::bad_value, "empty frame"}, fx);
+  latest_ = traffic::messages;
   into.push_back(reader_.share(payload));
 }
 
@@ -140,6 +141,7 @@ void link::on_ping(byte_view payload, link_effects& fx) {
     metrics_.sample_clock(decode_ping(payload) >> ping_random_bits, started_, now_);
   // A peer that sends pings but does not read gets no answers, because they would pile up here.
   if (state_ != link_state::up || pending() >= config_.pending_max) return;
+  latest_ = traffic::their_pings;
   auto pong = to_bytes(payload);
   if (tells_time_) append(pong, encode_ping(now_));
   put(frame_kind::pong, pong, fx);
@@ -151,6 +153,7 @@ void link::on_pong(byte_view payload, link_effects& fx) {
   const auto ping = payload.first(sizeof(ping_bytes));
   if (!ping_out_ || !equal(ping, *ping_out_)) return fx.receipts.push_back(decode_ping(ping));
   ping_out_.reset();
+  latest_ = traffic::own_pings;
   metrics_.sample_rtt(now_ - last_ping_);
   if (tells_time_) metrics_.sample_clock(decode_ping(payload.last(sizeof(ping_bytes))), last_ping_, now_);
   metrics_.sample_loss(false);
@@ -229,10 +232,17 @@ void link::note_partial() {
   if (!partial_since_) partial_since_ = now_;
 }
 
-/// The accepting side waits a fifth longer, so that only one side sends pings on a quiet link.
+/// Only one side should send pings on a quiet link. So the accepting side begins a fifth later, and a side that gets
+/// pings waits for the next one. All quiet links of a node are due at the same moments, which wakes the node only once.
 time_ms link::ping_at() const noexcept {
-  const auto silence = role_ == link_role::dialer ? config_.ping_ms : config_.ping_ms + config_.ping_ms / 5;
-  return std::min(std::max(last_input_, last_ping_) + silence, last_ping_ + config_.measure_ms);
+  const auto period = config_.ping_ms;
+  const auto after = [&](time_ms silence) {
+    return std::min(std::max(last_input_, last_ping_) + silence, last_ping_ + config_.measure_ms);
+  };
+  if (latest_ == traffic::messages) return after(role_ == link_role::dialer ? period : period + period / 5);
+  const auto at = after(latest_ == traffic::own_pings ? period : std::min(period * 12 / 5, config_.dead_ms * 4 / 5));
+  const auto early = (at + std::hash<identity>{}(config_.self) % period) % period;
+  return at > last_ping_ + early ? at - early : at;
 }
 
 // The reason why the link must end now, if there is one.

@@ -162,6 +162,7 @@ private:
   bool tells_time_ = false;            // pongs contain their sender's clock
   batch_form batches_ = batch_form::tree;
   bool reading_ = true;
+  enum class traffic : std::uint8_t { messages, own_pings, their_pings } latest_ = traffic::messages;
   link_metrics metrics_;
 };
 

@@ -40,6 +40,7 @@ expected<unit> link::send_frame(frame_kind kind, byte_view payload, link_effects
   if (payload.empty()) return errc::bad_value;
   if (payload.size() > writable_budget()) return errc::queue_full;
   const auto before = fx.output.size();
+  latest_ = traffic::messages;
   put(kind, payload, fx);
   account(before, fx);
   if (state_ == link_state::closed) return errc::link_closed;

@@ -270,7 +270,7 @@ void directory::check_waiting() {
 }
 
 void directory::pass_on(const bytes& wire, const identity& from) {
-  if (news_.empty()) news_at_ = scope_.now() + gather_news_ms;
+  if (news_.empty()) news_at_ = std::max(scope_.now() + gather_news_ms, news_rounds_.next());
   auto of_peer = std::ranges::find(news_, from, &advert_news::except);
   if (of_peer == news_.end()) of_peer = news_.insert(of_peer, {{}, from});
   of_peer->wires.push_back(wire);
@@ -285,6 +285,7 @@ std::optional<time_ms> directory::next_timer() const {
 void directory::tick() {
   check_waiting();
   if (news_.empty() || scope_.now() < news_at_) return;
+  news_rounds_.note_round(scope_.now());
   std::ranges::move(std::exchange(news_, {}), std::back_inserter(scope_.out.adverts));
 }
 

@@ -2,6 +2,7 @@
 // It decides and explains routes from this. Part of router.hpp.
 #pragma once
 
+#include "hanse/protocols/wire/round_pace.hpp"
 #include "hanse/transport/link/link_metrics.hpp"
 #include "hanse/transport/pool/ways.hpp"
 #include "hanse/transport/router/router_scope.hpp"
@@ -44,7 +45,7 @@ inline constexpr std::size_t cached_routes_max = 65'536;
 inline constexpr std::uint32_t check_waiting_ms = 40;
 inline constexpr std::size_t checked_at_once = 4;
 inline constexpr std::size_t unchecked_bytes_max = 1 << 20; ///< of adverts that wait
-/// How long new adverts are collected before they are passed on. Longer: fewer frames, slower news.
+/// How long new adverts are collected before they are passed on, at least. Longer: fewer frames, slower news.
 inline constexpr std::uint32_t gather_news_ms = 50;
 
 /// The traffic of a link since it came up, and the messages that wait to be signed and sent.
@@ -234,6 +235,7 @@ private:
   time_ms check_at_ = 0;          ///< when the next ones are verified
   std::vector<advert_news> news_; ///< to be passed on at news_at_; one entry per sender
   time_ms news_at_ = 0;
+  round_pace news_rounds_{2 * gather_news_ms};
   mutable account last_account_; ///< cached, because messages come in bursts from one node
   bool changed_ = false;
   std::uint64_t changes_ = 0;
