@@ -58,7 +58,7 @@ expected<unit> engine_folder::open(const fs::path& directory) {
     auto e = parse_engine_record(text);
     if (!e) return error{e.code(), file.string() + " is damaged: " + e.error().detail + "; take it from a backup"};
     if (!e->key_file.empty()) e->key_file = directory / e->key_file;
-    records_.emplace(e->id, *e);
+    keep(*e);
   }
   return ok();
 }
@@ -70,17 +70,19 @@ std::optional<engine_record> engine_folder::find(const identity& engine) const {
 }
 
 expected<engine_record> engine_folder::find(const std::string& text) const {
-  const auto named = identity::parse(text);
-  std::optional<engine_record> found;
-  for (const auto& [id, e] : records_) {
-    if (!(named && *named == id) && (e.name != text || e.place == engine_place::gone)) continue;
-    if (found)
-      return error{errc::bad_value,
-                   "several engines are called " + text + "; take an identity from `hanse engine list`"};
-    found = e;
-  }
-  if (!found) return error{errc::not_found, "no engine " + text + " is on this node; see `hanse engine list`"};
-  return *found;
+  std::set<identity> found;
+  if (const auto id = identity::parse(text); id && records_.contains(*id)) found.insert(*id);
+  for (auto i = names_.lower_bound({text, {}}); i != names_.end() && i->first == text; ++i) found.insert(i->second);
+  if (found.empty()) return error{errc::not_found, "no engine " + text + " is on this node; see `hanse engine list`"};
+  if (found.size() > 1)
+    return error{errc::bad_value, "several engines are called " + text + "; take an identity from `hanse engine list`"};
+  return records_.at(*found.begin());
+}
+
+void engine_folder::keep(const engine_record& engine) {
+  if (const auto old = records_.find(engine.id); old != records_.end()) names_.erase({old->second.name, engine.id});
+  if (engine.place != engine_place::gone) names_.emplace(engine.name, engine.id);
+  records_.insert_or_assign(engine.id, engine);
 }
 
 std::string engine_folder::text_of(const engine_record& e) const {
@@ -99,13 +101,13 @@ expected<unit> engine_folder::save(const engine_record& engine) {
   const auto text = text_of(engine);
   if (const auto before = find(engine.id); !before || text_of(*before) != text)
     HANSE_CHECK(replace_file(directory_ / (to_string(engine.id) + ".json"), text, 0600));
-  records_.insert_or_assign(engine.id, engine);
+  keep(engine);
   return ok();
 }
 
 expected<unit> engine_folder::remove(const identity& engine) {
   HANSE_CHECK(remove_file(directory_ / (to_string(engine) + ".json")));
-  records_.erase(engine);
+  if (const auto old = records_.extract(engine)) names_.erase({old.mapped().name, old.key()});
   return ok();
 }
 

@@ -8,6 +8,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include <set>
+
 namespace hanse::app {
 
 enum class engine_place {
@@ -66,9 +68,11 @@ public:
 
 private:
   std::string text_of(const engine_record& engine) const;
+  void keep(const engine_record& engine);
 
   std::filesystem::path directory_;
   std::map<identity, engine_record> records_;
+  std::set<std::pair<std::string, identity>> names_; ///< of the records that are not gone
 };
 
 /// Returns the settings that move with an engine: all but its key file.
