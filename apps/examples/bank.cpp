@@ -123,7 +123,8 @@ void money_is_never_made_or_lost(world& w) {
   const auto mover = any_name();
   accounts.move(mover, any_name());
   w.run_with(faults, phase_ms);
-  w.run_for(deadline_ms);
+  // A credit may follow a call that was lost with the teller. It waits until that call expires, and is then repeated.
+  w.run_for(deadline_ms + 40'000);
   check_books(w, accounts, transfers, teller_life);
 }
 
