@@ -1,7 +1,9 @@
 #include "hanse/actors/transport/link_shell.hpp"
 
 #include "hanse/actors/base/internal/adverts.hpp"
-#include "hanse/protocols/wire/message_batch.hpp"
+#include "hanse/domains/storage/block_message.hpp"
+#include "hanse/protocols/topics/topics.hpp"
+#include "hanse/protocols/wire/unsigned_batch.hpp"
 
 namespace hanse {
 
@@ -21,6 +23,13 @@ caf::byte_buffer to_caf_buffer(const bytes& data) {
 
 byte_view view_of(const caf::byte_buffer& data) {
   return {reinterpret_cast<const std::byte*>(data.data()), data.size()};
+}
+
+/// Whether a message may pass a link from the node `from` to the node `to` without a signature.
+bool has_inner_proof(const envelope& e, std::size_t count, const identity& from, const identity& to) {
+  if (count != 1 || e.source != from || e.destination != to || e.kind != message_kind::tell || e.stream) return false;
+  if (e.protocol.name == topics_protocol_name) return is_dissemination(e.body.view());
+  return e.protocol == blocks_protocol() && is_blocks_answer(e.body.view());
 }
 
 } // namespace
@@ -124,8 +133,7 @@ void link_shell::give_back_unsent() {
 void link_shell::send_waiting(bool at_any_rate) {
   link_effects effects;
   const auto send = [&](const key_pair& key, std::span<const message_burst> messages, std::uint64_t receipt) {
-    const auto form = fastest_form(link_.batches(), messages);
-    auto sent = link_.send_data(seal(key, messages, services_->random(), form), effects);
+    auto sent = link_.send_data(payload_of(key, messages), effects);
     if (sent && receipt != 0) link_.ask_receipt(receipt, effects);
     return sent;
   };
@@ -144,10 +152,17 @@ void link_shell::send_waiting(bool at_any_rate) {
   perform(effects);
 }
 
+bytes link_shell::payload_of(const key_pair& key, std::span<const message_burst> messages) {
+  const auto is_proven = [this](const auto& m) { return has_inner_proof(*m.first, m.count, services_->self, peer_); };
+  if (reads_unsigned_ && std::ranges::all_of(messages, is_proven)) return pack_unsigned(messages);
+  return seal(key, messages, services_->random(), fastest_form(link_.batches(), messages));
+}
+
 void link_shell::perform(link_effects& effects) {
   if (effects.up) {
     up_ = true;
     peer_ = effects.up->peer;
+    reads_unsigned_ = negotiate(effects.up->theirs.protocols, inner_proofs_protocol).has_value();
     if (!effects.up->theirs.advert.empty())
       internal::tell_adverts(self_, peers_.router, peer_, {effects.up->theirs.advert}, {});
     link_peer far{peer_, effects.up->theirs.id_floor, effects.up->theirs.life};
@@ -186,33 +201,45 @@ void link_shell::learn(const shared_bytes& payload) {
 
 /// Verifies a payload and appends its messages.
 void link_shell::open_payload(shared_bytes payload, std::vector<inbound>& messages) {
-  auto read = read_payload(payload);
-  if (!read) {
-    spend(refusal_cost_ms);
-    return services_->counters.drop(read.code());
-  }
-  const auto count = read->hashes.size();
-  if (recent_.contains(read->root)) {
-    spend(refusal_cost_ms);
-    return services_->counters.drop(errc::replayed, count);
-  }
-  auto opened = open_bursts(*read);
-  if (!opened) {
-    spend(refusal_cost_ms);
-    services_->log(log_level::warning, "payload_refused",
-                   {{"peer", to_short_string(peer_)}, {"reason", to_string(opened.error())}});
-    compat::send(self_, peers_.router, misbehaved_atom_v, peer_);
-    return services_->counters.drop(opened.code(), count);
-  }
-  // A reliable message that travels alone has the same bytes each time, and the router may have refused its last copy.
-  if (count > 1 || !opened->front().message.stream) remember(read->root);
+  auto opened = is_unsigned(payload.view()) ? open_without_signature(payload) : open_with_signature(payload);
+  if (opened.empty()) return spend(refusal_cost_ms);
   services_->counters.batches_received.inc();
-  messages.reserve(messages.size() + opened->size());
-  for (auto& burst : *opened) {
+  messages.reserve(messages.size() + opened.size());
+  for (auto& burst : opened) {
     auto& in = messages.emplace_back();
     in.message = std::move(burst.message);
     in.count = burst.count;
   }
+}
+
+/// Returns nothing if the payload is refused.
+std::vector<opened_burst> link_shell::open_with_signature(const shared_bytes& payload) {
+  const auto read = read_payload(payload);
+  if (!read || recent_.contains(read->root)) {
+    services_->counters.drop(read ? errc::replayed : read.code(), read ? read->hashes.size() : 1);
+    return {};
+  }
+  const auto count = read->hashes.size();
+  auto opened = open_bursts(*read);
+  if (!opened) return refuse_payload(opened.error(), count);
+  // A reliable message that travels alone has the same bytes each time, and the router may have refused its last copy.
+  if (count > 1 || !opened->front().message.stream) remember(read->root);
+  return *std::move(opened);
+}
+
+std::vector<opened_burst> link_shell::open_without_signature(const shared_bytes& payload) {
+  auto opened = open_unsigned(payload);
+  if (!opened) return refuse_payload(opened.error(), 1);
+  const auto is_proven = [this](const auto& m) { return has_inner_proof(m.message, m.count, peer_, services_->self); };
+  if (std::ranges::all_of(*opened, is_proven)) return *std::move(opened);
+  return refuse_payload({errc::bad_signature, "a message without a signature"}, opened->size());
+}
+
+std::vector<opened_burst> link_shell::refuse_payload(const error& why, std::size_t count) {
+  services_->log(log_level::warning, "payload_refused", {{"peer", to_short_string(peer_)}, {"reason", to_string(why)}});
+  compat::send(self_, peers_.router, misbehaved_atom_v, peer_);
+  services_->counters.drop(why.code, count);
+  return {};
 }
 
 /// Passes verified messages to the router.

@@ -64,6 +64,10 @@ private:
   template <class F>
   void run(F input);
   void perform(link_effects& effects);
+  bytes payload_of(const key_pair& key, std::span<const message_burst> messages);
+  std::vector<opened_burst> open_with_signature(const shared_bytes& payload);
+  std::vector<opened_burst> open_without_signature(const shared_bytes& payload);
+  std::vector<opened_burst> refuse_payload(const error& why, std::size_t count);
   void open_payload(shared_bytes payload, std::vector<inbound>& messages);
   void deliver(std::vector<inbound> messages, std::size_t size);
   void learn(const shared_bytes& payload);
@@ -105,6 +109,7 @@ private:
   time_ms measured_ms_ = 0;
   std::int64_t measured_ahead_ms_ = 0;
   std::uint64_t measured_messages_ = 0;
+  bool reads_unsigned_ = false; ///< the peer does
   bool was_busy_ = true; ///< before the last report; then one more shows that the link is idle
 };
 

@@ -1,7 +1,7 @@
 #include "hanse/test/world.hpp"
 
 #include "hanse/actors/base/node_observer.hpp"
-#include "hanse/protocols/wire/message_batch.hpp"
+#include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/test/disk.hpp"
 #include "hanse/test/wiring.hpp"
 #include "hanse/transport/session/plain_session.hpp"
@@ -468,8 +468,11 @@ void world::always(std::string what, std::function<bool()> holds) {
 void world::observe(std::function<void(const sighting&)> observer) {
   observer_ = std::move(observer);
   wires_->on_loss = [this](const std::string& from, const std::string& to, byte_view payload) {
-    if (const auto opened = open(shared_bytes{to_bytes(payload)}))
+    const shared_bytes lost{to_bytes(payload)};
+    if (const auto opened = open(lost))
       for (const auto& message : opened->messages) observer_({sighting::kind::lost, from, to, message});
+    if (const auto opened = open_unsigned(lost))
+      for (const auto& one : *opened) observer_({sighting::kind::lost, from, to, one.message});
   };
 }
 

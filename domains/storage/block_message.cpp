@@ -64,6 +64,12 @@ bytes encode(const block_message& m) {
   return internal::encode_message(m, block_message_format, block_message_fields, bytes + 64);
 }
 
+bool is_blocks_answer(byte_view body) noexcept {
+  msgpack_reader in{body};
+  in.array(codec_tokens_max);
+  return in.unsigned_integer() == block_message_format.first_kind + block_message{blocks_answer{}}.index() && in.good();
+}
+
 expected<block_message> decode_block_message(byte_view body) {
   return internal::decode_message<block_message>(body, block_message_format, block_message_fields, check_block_message);
 }

@@ -76,6 +76,9 @@ using block_message =
 /// Precondition: the message is within the limits above.
 bytes encode(const block_message& m);
 
+/// Whether the body is a blocks_answer, whose blocks the receiver checks against their names. Reads only its kind.
+bool is_blocks_answer(byte_view body) noexcept;
+
 /// The views in the result point into `body`. Errors: those of msgpack_reader, `bad_version`, `bad_type` (an unknown
 /// kind), `bad_value`.
 expected<block_message> decode_block_message(byte_view body);

@@ -92,6 +92,15 @@ void topics::impl::start_if_ready(instance& i, time_ms now) {
   i.multicast.start(i.history, now);
 }
 
+bool is_dissemination(byte_view body) noexcept {
+  msgpack_reader in{body};
+  in.array_exactly(5);
+  if (in.unsigned_integer() != static_cast<std::uint8_t>(topics_kind::inner)) return false;
+  in.unsigned_integer();
+  in.blob(identity::size_bytes);
+  return in.unsigned_integer() == static_cast<std::uint8_t>(topics_channel::dissemination) && in.good();
+}
+
 void topics::impl::wrap(const identity& to, const identity& topic, topics_channel channel, byte_view body,
                         topics_effects& out) {
   auto message = msgpack_writer::with_capacity(body.size() + 64);

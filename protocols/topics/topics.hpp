@@ -20,6 +20,10 @@ namespace hanse {
 /// The protocol of this machine's messages between nodes.
 inline constexpr std::string_view topics_protocol_name = "hanse.topics";
 
+/// Whether a body of that protocol belongs to the dissemination of a topic, which carries events that their publishers
+/// have signed. Reads only its header.
+bool is_dissemination(byte_view body) noexcept;
+
 inline constexpr std::size_t topic_archive_body_max = 700 * 1024; ///< bytes; fits into body_size_max with its frame
 
 /// Limits and timers.

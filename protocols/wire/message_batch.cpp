@@ -31,6 +31,9 @@ constexpr std::string_view list_context = "hanse-list-v1";
 
 using salt_seed = std::array<std::byte, 32>;
 
+/// A reader expects bodies of this size, and makes more salts if they are smaller.
+constexpr std::size_t usual_body_size = 128;
+
 /// Fields of a message or burst in the list of a batch.
 constexpr std::size_t burst_field_count = 4;
 
@@ -66,8 +69,11 @@ std::vector<batch_salt> salts_of(const salt_seed& seed, std::size_t count) {
 template <class Stream>
 class message_hasher {
 public:
-  /// For a list, pass one salt for each message. For a tree, pass none, because the tree salts its own leaves.
-  explicit message_hasher(std::span<const batch_salt> salts) : salts_(salts) {}
+  /// A tree salts its own leaves. `expected_count` saves work if it is right.
+  message_hasher(const salt_seed& seed, bool is_list, std::size_t expected_count)
+      : salts(salts_of(seed, expected_count)), seed_(seed), is_list_(is_list) {
+    hashes.reserve(expected_count);
+  }
 
   void set_head(byte_view head) noexcept { after_head_ = Stream{}.add(head); }
   void set_fields(byte_view fields) noexcept {
@@ -79,15 +85,18 @@ public:
     number.unsigned_integer(id);
     auto stream = after_fields_;
     stream.add(number.view()).add(body_as_binary);
-    if (!salts_.empty()) stream.add(salts_[hashes.size()]);
+    if (hashes.size() == salts.size()) salts = salts_of(seed_, std::min(batch_size_max, 4 * salts.size()));
+    if (is_list_) stream.add(salts[hashes.size()]);
     hashes.push_back(stream.finish());
     buffer_ = std::move(number).take();
   }
 
   std::vector<digest> hashes;
+  std::vector<batch_salt> salts; ///< at least one for each hash
 
 private:
-  std::span<const batch_salt> salts_;
+  salt_seed seed_;
+  bool is_list_;
   Stream after_head_, after_fields_;
   bytes buffer_;
 };
@@ -178,13 +187,12 @@ expected<unit> read_batch(msgpack_reader& in, payload_kind kind, unopened_batch&
   salt_seed seed{};
   auto& batch = payload.batch;
   internal::read_values(in, payload.source, batch.signature, seed);
-  batch.salts = salts_of(seed, std::min(batch_size_max, payload.payload.size() / 2)); // a body has two bytes or more
   const bool is_list = kind != payload_kind::tree;
-  message_hasher<Stream> hasher{is_list ? batch.salts : std::span<const batch_salt>{}};
-  hasher.hashes.reserve(batch.salts.size());
+  message_hasher<Stream> hasher{seed, is_list, std::min(batch_size_max, 2 + payload.payload.size() / usual_body_size)};
   read_bursts(in, hasher, payload);
   HANSE_CHECK(in.finish());
   payload.hashes = std::move(hasher.hashes);
+  batch.salts = std::move(hasher.salts);
   batch.salts.resize(payload.hashes.size());
   payload.root = sha256({as_byte_view(root_context), batch.signature});
   payload.signature = {batch.signature};
@@ -207,9 +215,7 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
   random.fill(seed);
   out.blob(seed);
   out.array(burst_field_count * bursts.size());
-  const auto salts = salts_of(seed, count_messages(bursts));
-  message_hasher<Stream> hasher{is_list ? salts : std::span<const batch_salt>{}};
-  hasher.hashes.reserve(salts.size());
+  message_hasher<Stream> hasher{seed, is_list, count_messages(bursts)};
   bytes part;
   const envelope* before = nullptr;
   for (const auto& [first, count] : bursts) {
@@ -237,7 +243,7 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
   auto payload = std::move(out).take();
   const auto signature = is_list
                              ? sign_single(key, hash_of<Stream>({as_byte_view(list_context), bytes_of(hasher.hashes)}))
-                             : sign_batch(key, hasher.hashes, salts).signature;
+                             : sign_batch(key, hasher.hashes, hasher.salts).signature;
   std::ranges::copy(signature, payload.begin() + static_cast<std::ptrdiff_t>(signature_end - signature.size()));
   return payload;
 }
@@ -259,14 +265,7 @@ bytes wrap_parts(byte_view message, byte_view body, const message_signature& pro
 
 /// Encodes and signs a single message. Its body is copied once.
 bytes seal_alone(const key_pair& key, const envelope& message, batch_form form) {
-  bytes front;
-  front.reserve(256);
-  internal::encode_head_to(front, message);
-  internal::encode_fields_to(front, message);
-  auto writer = msgpack_writer::appending_to(std::move(front));
-  writer.unsigned_integer(message.id);
-  front = std::move(writer).take();
-  internal::append_blob_head(front, message.body.size());
+  const auto front = internal::encode_front(message);
   const auto body = message.body.view();
   if (form != batch_form::blake3_list) return wrap_parts(front, body, {sign_single(key, sha256({front, body}))});
   const batch_salt salt{}; // a list of one has no other messages to hide

@@ -14,7 +14,7 @@
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
-#include "hanse/protocols/wire/message_batch.hpp"
+#include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/transport/link/hello.hpp"
 #include "hanse/transport/pool/address.hpp"
 #include "hanse/transport/router/watch_table.hpp"
@@ -54,6 +54,7 @@ void reads_envelope(byte_view in) {
 
 void reads_payload(byte_view in) {
   if (auto sealed = read_payload(shared_bytes::copy_of(in))) static_cast<void>(open(*std::move(sealed)));
+  static_cast<void>(open_unsigned(shared_bytes::copy_of(in)));
 }
 
 void reads_fork_proof(byte_view in) {

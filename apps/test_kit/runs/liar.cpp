@@ -5,7 +5,7 @@
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
-#include "hanse/protocols/wire/message_batch.hpp"
+#include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/test/runs/internal/bodies.hpp"
 #include "hanse/test/wiring.hpp"
 
@@ -165,6 +165,8 @@ void liar::forge(const workload_node& victim) {
   auto broken = wrap(own, message_signature{sign_single(node_.engine_key_, message_hash(own))});
   broken.back() ^= std::byte{1};
   send(victim, broken);
+  const auto bare = lie(node_.engine_id(), victim); // and this one has no signature
+  send(victim, pack_unsigned(std::array{message_burst{&bare}}));
   if (random_.below(10) != 0) return;
   engine_advert a;
   a.engine = other.engine_id();

@@ -2,6 +2,7 @@
 // mostly share it. Then come the fields that the messages of a burst share, the id, and the body. Not installed.
 #pragma once
 
+#include "hanse/protocols/wire/codec.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
 namespace hanse::internal {
@@ -17,6 +18,19 @@ inline void append_blob_head(bytes& out, std::size_t size) {
 /// Append a part of an envelope. Precondition: as for `encode` (envelope.hpp).
 void encode_head_to(bytes& out, const envelope& e);
 void encode_fields_to(bytes& out, const envelope& e);
+
+/// Returns all that precedes the bytes of the body, so that a caller need not copy those twice.
+inline bytes encode_front(const envelope& e) {
+  bytes front;
+  front.reserve(256);
+  encode_head_to(front, e);
+  encode_fields_to(front, e);
+  auto writer = msgpack_writer::appending_to(std::move(front));
+  writer.unsigned_integer(e.id);
+  front = std::move(writer).take();
+  append_blob_head(front, e.body.size());
+  return front;
+}
 
 /// Whether both heads have the same bytes.
 bool same_head(const envelope& a, const envelope& b) noexcept;
