@@ -7,6 +7,7 @@
 #include "hanse/actors/durable/internal/outbox.hpp"
 #include "hanse/actors/durable/internal/sender_marks.hpp"
 #include "hanse/actors/durable/internal/turn_inputs.hpp"
+#include "hanse/actors/engine/held_host.hpp"
 #include "hanse/actors/router/post_queue.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -303,8 +304,7 @@ private:
       while (machine_.has_effects()) {
         auto effects = std::exchange(machine_.ready_, {});
         guard_.unlock();
-        for (const auto& perform : effects) perform();
-        effects.clear();
+        machine_.perform(std::move(effects));
         guard_.lock();
       }
       machine_.is_releasing_ = false;
@@ -317,6 +317,16 @@ private:
     turn_machine& machine_;
     std::unique_lock<std::mutex> guard_;
   };
+
+  /// Needs no lock. The router is woken once, so that the answers and acks of a commit share a signature.
+  void perform(std::vector<effect> effects) {
+    held_host host{*sink_->home_system, nullptr};
+    effects_host_ = &host;
+    for (const auto& one : effects) one();
+    effects_host_ = nullptr;
+    if (const auto core = handled_.empty() ? nullptr : core_.lock()) compat::anon_send(core->router, handled_);
+    handled_.clear();
+  }
 
   // The functions below need the lock, unless they take a step.
 
@@ -530,7 +540,7 @@ private:
     const auto core = core_.lock();
     const auto reply_to = p.reply_to;
     const auto token = p.token;
-    if (!core || !core->posts->add(std::move(p), nullptr))
+    if (!core || !core->posts->add(std::move(p), effects_host_))
       tell(reply_to, failed(token, fault_of({errc::cancelled, "the node has stopped"})));
   }
 
@@ -584,9 +594,7 @@ private:
   }
 
   void report_handled(const stream_ref& message, errc result) {
-    after_commit([this, message, result] {
-      if (const auto core = core_.lock()) compat::anon_send(core->router, std::vector<handled>{{message, result}});
-    });
+    after_commit([this, message, result] { handled_.push_back({message, result}); });
   }
 
   void settle(std::vector<answer>& outcomes) {
@@ -635,7 +643,7 @@ private:
   void committed(const error& why) {
     const step s{*this};
     --commits_;
-    rows_.committing.clear();
+    rows_.end_commit();
     commit_is_awaited_ = false;
     if (why.code != errc::none) break_down({errc::cancelled}); // the store has reported it
     auto effects = std::exchange(commit_effects_, {});
@@ -673,6 +681,10 @@ private:
   const identity id_;
   const std::string name_;
   caf::strong_actor_ptr sink_; ///< takes ticks, and the outcomes of the outbox
+
+  // Only the thread that performs the effects uses these two.
+  compat::host_type* effects_host_ = nullptr;
+  std::vector<handled> handled_;
 
   std::mutex mutex_; ///< guards the members below
   engine_rows rows_;

@@ -8,6 +8,7 @@ namespace {
 
 constexpr std::uint64_t engine_header_version = 1;
 constexpr std::size_t rows_per_read = 1024;
+constexpr std::size_t recent_bytes_max = 256 * 1024, recent_value_max = 1024, recent_row_overhead = 128;
 
 /// Returns the lowest key above all that begin with `prefix`. No row_kind is 0xff.
 std::string end_of_prefix(std::string_view prefix) {
@@ -61,10 +62,32 @@ expected<engine_rows::list> engine_rows::read(std::string_view from, std::string
 }
 
 expected<bytes> engine_rows::get(std::string_view key) const {
-  for (const auto* layer : {&turn, &next, &committing})
+  for (const auto* layer : {&turn, &next, &committing, &std::as_const(recent_)})
     if (const auto found = layer->find(key); found != layer->end()) return found->second;
   HANSE_TRY(auto rows, read(key, std::string{key} + '\0', 1));
-  return rows.empty() ? bytes{} : std::move(rows.front().second);
+  auto value = rows.empty() ? bytes{} : std::move(rows.front().second);
+  remember(key, value);
+  return value;
+}
+
+void engine_rows::remember(std::string_view key, const bytes& value) const {
+  const auto cost = [&key](const bytes& v) { return recent_row_overhead + key.size() + v.size(); };
+  if (!key.starts_with(static_cast<char>(row_kind::value))) return;
+  if (const auto old = recent_.find(key); old != recent_.end()) {
+    recent_bytes_ -= cost(old->second);
+    recent_.erase(old);
+  }
+  if (value.size() > recent_value_max) return;
+  if (recent_bytes_ + cost(value) > recent_bytes_max) {
+    recent_.clear();
+    recent_bytes_ = 0;
+  }
+  recent_bytes_ += cost(value);
+  recent_.emplace(key, value);
+}
+
+void engine_rows::end_commit() {
+  for (const auto& [key, value] : std::exchange(committing, {})) remember(key, value);
 }
 
 expected<engine_rows::list> engine_rows::scan(std::string_view prefix, std::string_view from, std::size_t limit) const {

@@ -59,15 +59,21 @@ public:
   /// Moves the changes of `turn` to `next`. Returns their bytes.
   std::size_t end_turn();
 
+  /// The changes of `committing` are on the disk now.
+  void end_commit();
+
   changes turn;       ///< of the open turn
   changes next;       ///< of finished turns, for the next commit
   changes committing; ///< on their way to the disk
 
 private:
   expected<list> read(std::string_view from, std::string_view to, std::size_t limit) const;
+  void remember(std::string_view key, const bytes& value) const;
 
   std::weak_ptr<record_store> disk_;
   identity engine_;
+  mutable changes recent_; ///< small values as they are on the disk; a read from there costs as much as a whole turn
+  mutable std::size_t recent_bytes_ = 0;
 };
 
 /// Returns at most `limit` values whose keys begin with `prefix`, in the order of their keys, starting at `from`.
