@@ -1,4 +1,5 @@
-// Large Plumtree domains of real nodes in a simulated network. HANSE_SCALE_SEEDS runs more seeds of the random test.
+// Large Plumtree domains of real nodes in a simulated network. HANSE_SCALE_SEEDS runs more seeds of the random test,
+// and HANSE_SCALE_MEMBERS makes the crowd that joins at once larger.
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -139,7 +140,20 @@ TEST_CASE("a member of a large domain keeps few links, hears of everything, and 
   c.w.run_for(30'000);
   const auto before = c.messages_sent();
   c.w.run_for(120'000);
-  CHECK((c.messages_sent() - before) / c.names.size() < 60); // pings of the topics alone would be 800
+  CHECK((c.messages_sent() - before) / c.names.size() < 50); // pings of the topics alone would be 800
+}
+
+TEST_CASE("a crowd that joins at once gets an event, and keeps few links") {
+  const auto* wanted = std::getenv("HANSE_SCALE_MEMBERS");
+  crowd c{wanted ? std::stoul(wanted) : 40, 2};
+  const auto topic = c.keep("news", c.names);
+  c.publish(c.names.back(), topic);
+  c.w.run_for(30'000);
+  for (const auto& name : c.names) {
+    CAPTURE(name);
+    CHECK(c.delivered(name, topic) == 1);
+    if (name != "n0") CHECK(c.links(name) <= 20);
+  }
 }
 
 TEST_CASE("all members learn that a distant one is away, and that it is back") {

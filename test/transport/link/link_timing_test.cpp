@@ -101,6 +101,21 @@ TEST_CASE("a quiet link sends one ping every 5 seconds and stays up") {
   CHECK(more <= 15); // 12, and those that measure
 }
 
+TEST_CASE("the quiet links of a node are due at the same moments, whenever they came up") {
+  std::set<time_ms> phases;
+  for (const time_ms start : {1000, 2345, 4999}) {
+    link_pair p;
+    p.now = start;
+    p.up();
+    for (int i = 0; i < 20; ++i) {
+      p.tick(std::min(p.a.machine->next_timer(), p.b.machine->next_timer()));
+      p.run();
+      phases.insert(p.a.machine->next_timer() % 5000);
+    }
+  }
+  CHECK(phases.size() == 1);
+}
+
 TEST_CASE("a silent peer times out after 15 seconds, and its pings count as lost") {
   link_pair p;
   p.up();
