@@ -162,9 +162,11 @@ private:
   void take_from_gateway(inbound in) {
     const auto gateway = engine_->gateway();
     if (!gateway) throw store_error{{errc::cancelled, "the engine has stopped"}};
+    std::vector<inbound> one;
+    one.push_back(std::move(in));
     taking_from_gateway = this;
     compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
-                    caf::make_message(std::vector<inbound>{std::move(in)}), nullptr);
+                    caf::make_message(std::move(one)), nullptr);
     taking_from_gateway = nullptr;
     for (auto& element : std::exchange(from_gateway_, {})) {
       if (element->mid.is_request()) request_ = element->mid;

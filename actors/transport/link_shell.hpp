@@ -110,7 +110,7 @@ private:
   std::int64_t measured_ahead_ms_ = 0;
   std::uint64_t measured_messages_ = 0;
   bool reads_unsigned_ = false; ///< the peer does
-  bool was_busy_ = true; ///< before the last report; then one more shows that the link is idle
+  bool was_busy_ = true;        ///< before the last report; then one more shows that the link is idle
 };
 
 } // namespace hanse

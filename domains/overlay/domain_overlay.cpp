@@ -16,8 +16,8 @@ constexpr std::size_t dial_request_bytes = 64 * 1024; ///< what a request costs 
 domain_overlay::domain_overlay(const identity& domain, const key_pair& own, const std::set<identity>& links,
                                random_source& random, const overlay_config& config, time_ms now)
     : domain_(domain), own_(own), self_(own.identity()), links_(links), random_(random), config_(config),
-      answered_(overlay_answer_bytes), rounds_(config.gather_ms, now + config.gather_ms), compare_at_(now + config.busy_ms),
-      visit_at_(now + config.visit_min_ms), visit_ms_(config.visit_min_ms) {
+      answered_(overlay_answer_bytes), rounds_(config.gather_ms, now + config.gather_ms),
+      compare_at_(now + config.busy_ms), visit_at_(now + config.visit_min_ms), visit_ms_(config.visit_min_ms) {
   members_[self_];
 }
 

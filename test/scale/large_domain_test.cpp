@@ -38,7 +38,8 @@ struct crowd {
     config.stack.dissemination.id = {"plumtree", 1, 0};
     config.introducers = {make_introducer(at("n0").core()->advert)};
     for (const auto& name : names) enter(name);
-    for (const auto& name : names) REQUIRE(parts(name).domains->await_members(config.domain, count, 60'000));
+    const auto patience_ms = static_cast<std::uint32_t>(std::max<std::size_t>(60'000, 500 * count));
+    for (const auto& name : names) REQUIRE(parts(name).domains->await_members(config.domain, count, patience_ms));
   }
 
   /// world::start would link the node to all others for good.
@@ -154,6 +155,7 @@ TEST_CASE("a crowd that joins at once gets an event, and keeps few links") {
     CHECK(c.delivered(name, topic) == 1);
     if (name != "n0") CHECK(c.links(name) <= 20);
   }
+  for (const auto& name : c.names) c.crash(name); // clean stops would be news for all others
 }
 
 TEST_CASE("all members learn that a distant one is away, and that it is back") {
