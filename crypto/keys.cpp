@@ -7,6 +7,7 @@
 #include "hanse/crypto/keys/internal/signature_scheme.hpp"
 #include "hanse/crypto/keys/secret_bytes.hpp"
 
+#include <mutex>
 #include <utility>
 
 namespace hanse {
@@ -27,32 +28,47 @@ struct key_pair::secret {
 
 namespace {
 
-/// Returns the cache entry for a hash. The cache holds what this thread has recently verified or signed. Adverts,
-/// blocks and events reach a node from several neighbours, and hashing them takes a hundredth of the time that checking
-/// them takes. A larger table remembers more of them and costs each thread 32 bytes an entry.
-digest& place_of(const digest& hash) noexcept {
-  thread_local std::array<digest, 2048> good{};
-  std::size_t place = 0;
-  std::memcpy(&place, hash.bytes.data(), sizeof place);
-  return good[place % good.size()];
-}
+/// The hashes of what this process has recently verified or signed. Adverts, blocks and events reach a node from
+/// several neighbours, and hashing them takes a hundredth of the time that checking them takes.
+class good_hashes {
+public:
+  bool contains(const digest& hash) noexcept {
+    const std::lock_guard guard{mutex_};
+    return place_of(hash) == hash;
+  }
+
+  void add(const digest& hash) noexcept {
+    const std::lock_guard guard{mutex_};
+    place_of(hash) = hash;
+  }
+
+private:
+  digest& place_of(const digest& hash) noexcept {
+    std::size_t place = 0;
+    std::memcpy(&place, hash.bytes.data(), sizeof place);
+    return hashes_[place % hashes_.size()];
+  }
+
+  std::mutex mutex_;
+  std::array<digest, 16'384> hashes_{};
+};
+
+constinit good_hashes known_good;
 
 /// Runs `check` unless the same bytes are known to be good.
 template <class Check>
 bool is_good(std::initializer_list<byte_view> checked, Check check) noexcept {
   const auto hash = blake2b_256(checked);
-  auto& known = place_of(hash);
-  if (known == hash) return true;
+  if (known_good.contains(hash)) return true;
   if (!check()) return false;
-  known = hash;
+  known_good.add(hash);
   return true;
 }
 
 signature_bytes sign_ed25519(const std::uint8_t* secret, const identity& signer, byte_view message) {
   signature_bytes sig{};
   crypto_sign_detached(as_uint8(std::span{sig}), nullptr, as_uint8(message), message.size(), secret);
-  const auto hash = blake2b_256({signer.bytes(), sig, message}); // as below: simulated nodes share a thread
-  place_of(hash) = hash;
+  known_good.add(blake2b_256({signer.bytes(), sig, message})); // as below: simulated nodes share a process
   return sig;
 }
 

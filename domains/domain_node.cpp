@@ -281,8 +281,8 @@ void domain_node::lose_membership(entry& e, time_ms now, domain_effects& out) {
 
 /// Another member spoke to this node, so it knows that this node is one.
 void domain_node::heard(entry& e, time_ms now) const {
-  e.asks_again_ms = config_.silence_ms;
-  e.asks_again_at = now + config_.silence_ms;
+  e.asks_again_ms = (e.overlay ? 4 : 1) * config_.silence_ms; // neighbours in an idle overlay speak rarely
+  e.asks_again_at = now + e.asks_again_ms;
 }
 
 /// No member has spoken to this node for long. Perhaps none knows that it is one, because its introducer lost what it

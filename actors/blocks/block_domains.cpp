@@ -11,7 +11,8 @@ namespace hanse {
 
 void block_shell::domains_changed() {
   if (std::exchange(look_scheduled_, true)) return;
-  compat::delayed_send_to_self(self_, std::chrono::milliseconds{block_domains_ms}, check_domains_atom_v);
+  const auto wait_ms = std::max<time_ms>(block_domains_ms, look_at_ - std::min(look_at_, now()));
+  compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, check_domains_atom_v);
 }
 
 /// Called after changes of domains and of trust.
@@ -33,6 +34,7 @@ void block_shell::look_at_domains() {
 
 void block_shell::take_domain(const domain_report& report, const std::vector<domain_member>& members) {
   if (failed_) return;
+  look_at_ = std::max(look_at_, now() + internal::pause_between_looks_ms(members.size()));
   const auto& wanted = report.stack.storage;
   const auto known = entries_.find(report.domain);
   if (known != entries_.end() && known->second.protocol != wanted)

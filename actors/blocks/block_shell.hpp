@@ -169,6 +169,7 @@ private:
   std::optional<error> failed_;
   bool look_scheduled_ = false;
   tick_timer timer_;
+  time_ms look_at_ = 0;  ///< the earliest time for the next look at the domains
   time_ms saved_ms_ = 0; ///< when fetched blocks were last committed
 };
 

@@ -344,7 +344,7 @@ void topic_shell::look_at_domains() {
 
 void topic_shell::take_domain(const domain_report& report, const std::vector<domain_member>& members) {
   auto d = topic_view(report, members);
-  if (!d.overlay.empty()) look_at_ = now() + std::min<time_ms>(members.size(), topic_domains_max_ms);
+  if (!d.overlay.empty()) look_at_ = now() + internal::pause_between_looks_ms(members.size());
   auto& settings = settings_[report.domain];
   settings.members = members.size();
   settings.dissemination = d.dissemination;

@@ -23,7 +23,6 @@ inline constexpr std::string_view topic_life_table = "topic-life"; ///< one valu
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
 inline constexpr std::uint32_t topic_domains_ms = 20;      ///< how long changes of domains are collected
-inline constexpr std::uint32_t topic_domains_max_ms = 500; ///< the same in a busy overlay: 1 ms for each member
 inline constexpr std::uint32_t topic_count_ms = 250;       ///< how often dropped events are counted
 inline constexpr std::uint32_t topic_survey_ms = 20;       ///< for each topic, between two looks at all of them
 inline constexpr std::uint32_t topic_trees_ms = 1000;      ///< how often the trees are checked, while there is traffic

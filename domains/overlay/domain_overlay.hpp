@@ -26,7 +26,7 @@ struct overlay_config {
   std::size_t guests_max = 64;         ///< neighbours that have chosen this node
   std::uint32_t gather_ms = 200;       ///< between two rounds of news, at least; see round_pace
   std::uint32_t busy_ms = 2000;        ///< from the last news to a comparison with a neighbour
-  std::uint32_t idle_ms = 30'000;      ///< between later comparisons, which also keep the links in use
+  std::uint32_t idle_ms = 60'000;      ///< between later comparisons
   std::uint32_t dial_ms = 10'000;      ///< a new neighbour without a link after this time is away
   std::uint32_t redial_ms = 3000;      ///< the same after its link has ended
   std::uint32_t visit_min_ms = 5000;   ///< from a failure to the next attempt to reach a member that is away; doubles

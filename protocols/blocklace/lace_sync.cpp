@@ -486,7 +486,7 @@ void lace_sync::tick(time_ms now, std::vector<peer_message>& send) {
   if (const auto near = near_peers(); !near.empty() && !waits_for_archive())
     send_root(near[random_.below(near.size())], send);
   // In an overlay, each block comes from several neighbours, so it is rarely missed.
-  const auto idle_ms = overlay_.neighbours.empty() ? config_.idle_ms : 3 * config_.idle_ms;
+  const auto idle_ms = overlay_.neighbours.empty() ? config_.idle_ms : 6 * config_.idle_ms;
   const auto pause = now < busy_until_ms_ ? config_.busy_ms : idle_ms;
   next_compare_ms_ = now + pause / 2 + random_.below(pause); // jitter, so that members do not compare all at once
 }

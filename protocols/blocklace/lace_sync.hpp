@@ -29,7 +29,7 @@ struct lace_sync_config {
   std::uint32_t want_again_ms = 2000;
   std::uint32_t want_tries_max = 4;
   std::uint32_t busy_ms = 1000;     ///< between comparisons while something changes
-  std::uint32_t idle_ms = 10'000;   ///< between comparisons otherwise; three times as long in an overlay
+  std::uint32_t idle_ms = 10'000;   ///< between comparisons otherwise; six times as long in an overlay
   std::size_t archive_blocks = 256; ///< a peer that lacks at least this many archived blocks is pointed to the archive
   std::uint32_t archive_again_ms = 60'000;   ///< how long no other archive is taken after one was taken or failed
   std::uint32_t forward_ms = 100;            ///< between two rounds of forwarding, at least; see round_pace

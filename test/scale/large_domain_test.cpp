@@ -46,7 +46,7 @@ struct crowd {
   void start(const std::string& name) {
     if (!contents.contains(name)) names.push_back(name);
     auto& content = contents.try_emplace(name, std::make_shared<memory_block_table>()).first->second;
-    node_options options{.key = w.key(name), .log = log_level::quiet};
+    node_options options{.key = w.key(name), .log = log_level::info};
     options.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content}});
     w.power_on(name, options);
     options.allow_private = false;
@@ -104,6 +104,12 @@ struct crowd {
     return sum;
   }
 
+  /// Counts each link at both ends.
+  std::size_t links_opened() const {
+    const auto is_link = [](const std::string& line) { return line.find(" link_up ") != std::string::npos; };
+    return static_cast<std::size_t>(std::ranges::count_if(w.trace(), is_link));
+  }
+
   bool has(const std::string& name, const std::string& key) {
     return parts(name).domains->get(config.domain, key).has_value();
   }
@@ -142,6 +148,12 @@ TEST_CASE("a member of a large domain keeps few links, hears of everything, and 
   const auto before = c.messages_sent();
   c.w.run_for(120'000);
   CHECK((c.messages_sent() - before) / c.names.size() < 50); // pings of the topics alone would be 800
+
+  // Links to neighbours stay, however quiet they are. Only visits open new ones.
+  const auto links_before = c.links_opened();
+  REQUIRE(links_before > 0);
+  c.w.run_for(600'000);
+  CHECK((c.links_opened() - links_before) / c.names.size() < 12);
 }
 
 TEST_CASE("a crowd that joins at once gets an event, and keeps few links") {

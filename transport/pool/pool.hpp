@@ -33,8 +33,14 @@ struct pool_config {
   time_ms handshake_patience_ms = 1'000;         ///< then a new handshake from the same address may replace one
   std::size_t links_max = 4096;                  ///< handshakes included
   std::size_t peers_max = 16384;                 ///< remembered, with or without link
-  time_ms brief_idle_ms = 15'000;                ///< replaces a longer idle_ms for the links of `set_brief`
+  time_ms brief_idle_ms = 15'000;                ///< replaces a longer idle_ms for link_tenure::brief
   time_ms await_dial_ms = 5'000;                 ///< how long `await_dial` lets messages wait
+};
+
+enum class link_tenure : std::uint8_t {
+  usual,   ///< it is closed after idle_ms
+  brief,   ///< after brief_idle_ms, because it is not expected to be used again
+  lasting, ///< never for being idle; unlike a permanent link, it is not dialled again
 };
 
 /// What to do after a call, in the order of the members. Calls append; the caller clears.
@@ -103,9 +109,8 @@ public:
   /// Makes a link permanent: it is dialled now, redialled whenever it is lost, and not closed when it is idle.
   void set_permanent(const identity& peer, bool permanent, time_ms now, pool_effects& fx);
 
-  /// Sets whether the present link to `peer` is closed after `brief_idle_ms`, because it is not expected to be used
-  /// again.
-  void set_brief(const identity& peer, bool is_brief);
+  /// Sets how long the present link to `peer` may be idle.
+  void set_tenure(const identity& peer, link_tenure tenure);
 
   /// Expects `peer` to dial this node. For a while, messages to it wait even if it has no address.
   void await_dial(const identity& peer, time_ms now);
@@ -160,7 +165,7 @@ private:
     link_id dialling = 0;
     std::uint64_t previous_life = 0; // of the link that was replaced because the peer restarted
     bool permanent = false;
-    bool is_brief = false;
+    link_tenure tenure = link_tenure::usual;
     bool idle_close = false; // we dialled the current link and close it when it is idle
     bool waiting = false;    // for a free handshake
     bool announced = false;  // `up` was reported and `down` was not

@@ -25,17 +25,18 @@ bool pool::idle_entry(const peer_entry& p) const {
 }
 
 bool pool::closes_idle(const peer_entry& p) const {
-  return p.current != 0 && p.idle_close && !p.permanent && p.queue.empty();
+  return p.current != 0 && p.idle_close && !p.permanent && p.tenure != link_tenure::lasting && p.queue.empty();
 }
 
 time_ms pool::idle_at(const peer_entry& p) const {
-  return p.last_active + (p.is_brief ? std::min(config_.idle_ms, config_.brief_idle_ms) : config_.idle_ms);
+  return p.last_active +
+         (p.tenure == link_tenure::brief ? std::min(config_.idle_ms, config_.brief_idle_ms) : config_.idle_ms);
 }
 
-void pool::set_brief(const identity& peer, bool is_brief) {
+void pool::set_tenure(const identity& peer, link_tenure tenure) {
   const auto it = peers_.find(peer);
   if (it == peers_.end()) return;
-  it->second.is_brief = is_brief;
+  it->second.tenure = tenure;
   rearm(*it);
 }
 

@@ -197,6 +197,13 @@ bool directory::is_distant(const identity& node) const {
   return is_member;
 }
 
+bool directory::is_overlay_neighbour(const identity& node) const {
+  return std::ranges::any_of(domains_, [&](const auto& entry) {
+    const auto& d = entry.second;
+    return !d.distant.empty() && d.contains(node) && !std::ranges::binary_search(d.distant, node);
+  });
+}
+
 bool directory::has_only_private_addresses(const identity& node) const {
   const auto can_dial = [&](const address_policy& policy) {
     return !select_addresses(node, addresses_of(node), origin_of(node), {}, policy, {}, 0).candidates.empty();

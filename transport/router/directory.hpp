@@ -109,6 +109,9 @@ public:
   /// Whether the overlays of all common domains reach `node` through others, so that none of them needs a link to it.
   bool is_distant(const identity& node) const;
 
+  /// Whether this node talks to `node` directly in a domain that has distant members.
+  bool is_overlay_neighbour(const identity& node) const;
+
   /// Whether `node` has no link, and only `allow_private` keeps this node from dialling it.
   bool has_only_private_addresses(const identity& node) const;
 

@@ -89,7 +89,7 @@ void router::follow_directory() {
     if (watches_.is_watched(moved.engine)) watch_at(moved.engine, moved.to);
   }
   if (!directory_.take_change()) return;
-  mark_brief_links();
+  for (const auto& [peer, link] : links_) set_tenure(peer, link);
   for (auto& held : std::exchange(unrouted_, {})) resolve_again(std::move(held));
   for (const auto& engine : watches_.unplaced())
     if (const auto node = reporter_of(engine)) watch_at(engine, node);

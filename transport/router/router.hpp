@@ -208,7 +208,7 @@ private:
 
   // router_links.cpp
   void note_use(const identity& peer, link_entry& link, const envelope& e);
-  void mark_brief_links();
+  void set_tenure(const identity& peer, const link_entry& link);
   void forget_link(link_id id);
   void peer_up(const identity& peer);
   void peer_down(const identity& peer);

@@ -75,16 +75,18 @@ void router::close_links() {
 void router::note_use(const identity& peer, link_entry& link, const envelope& e) {
   if (!link.serves_programs && (!services_.of_protocol(e.protocol.name) || e.protocol.name == actors_protocol().name)) {
     link.serves_programs = true;
-    pool_.set_brief(peer, false);
+    set_tenure(peer, link);
   }
   if (scope_.now() < link.used_ms + note_use_ms) return;
   link.used_ms = scope_.now();
   pool_.active(link.id, link.used_ms);
 }
 
-/// A link that only a domain's own protocols have used is closed soon, unless it leads to a neighbour in the overlay.
-void router::mark_brief_links() {
-  for (const auto& [peer, link] : links_) pool_.set_brief(peer, !link.serves_programs && directory_.is_distant(peer));
+/// The link to a neighbour in an overlay stays. One that only a domain's own protocols have used is closed soon.
+void router::set_tenure(const identity& peer, const link_entry& link) {
+  const bool is_brief = !link.serves_programs && directory_.is_distant(peer);
+  const auto otherwise = is_brief ? link_tenure::brief : link_tenure::usual;
+  pool_.set_tenure(peer, directory_.is_overlay_neighbour(peer) ? link_tenure::lasting : otherwise);
 }
 
 /// Stops sending messages to this link.

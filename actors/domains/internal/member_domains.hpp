@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/interfaces.hpp"
 
+#include <algorithm>
 #include <set>
 
 namespace hanse::internal {
@@ -12,6 +13,11 @@ namespace hanse::internal {
 inline bool is_about_value(const domain_change& change) {
   const auto* value = std::get_if<value_changed>(&change.what);
   return value != nullptr && std::holds_alternative<std::string>(value->key);
+}
+
+/// The least time between two looks at a large domain, because a look costs time for each member.
+inline time_ms pause_between_looks_ms(std::size_t members) {
+  return std::min<time_ms>(3 * members, 500);
 }
 
 /// Calls `take(report, members)` for each domain that the node is a member of, and `gone(domains)` with those of
