@@ -24,6 +24,7 @@ constexpr std::size_t ring_links = 6;
 
 /// A domain whose first member introduces the others.
 struct crowd {
+  std::size_t links_opened = 0; ///< at either end
   test::world w;
   std::vector<std::string> names;
   domain_config config;
@@ -49,6 +50,9 @@ struct crowd {
     node_options options{.key = w.key(name), .log = log_level::info};
     options.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content}});
     w.power_on(name, options);
+    options.sink = [this](log_level, std::string_view event, const log_fields&) {
+      links_opened += event == "link_up" ? 1 : 0;
+    };
     options.allow_private = false;
     if (name == "n3" && !address_of_n3.empty()) options.advertise = {address_of_n3};
     auto started = node::start(w.actors(), std::move(options));
@@ -104,12 +108,6 @@ struct crowd {
     return sum;
   }
 
-  /// Counts each link at both ends.
-  std::size_t links_opened() const {
-    const auto is_link = [](const std::string& line) { return line.find(" link_up ") != std::string::npos; };
-    return static_cast<std::size_t>(std::ranges::count_if(w.trace(), is_link));
-  }
-
   bool has(const std::string& name, const std::string& key) {
     return parts(name).domains->get(config.domain, key).has_value();
   }
@@ -150,10 +148,10 @@ TEST_CASE("a member of a large domain keeps few links, hears of everything, and 
   CHECK((c.messages_sent() - before) / c.names.size() < 50); // pings of the topics alone would be 800
 
   // Links to neighbours stay, however quiet they are. Only visits open new ones.
-  const auto links_before = c.links_opened();
+  const auto links_before = c.links_opened;
   REQUIRE(links_before > 0);
   c.w.run_for(600'000);
-  CHECK((c.links_opened() - links_before) / c.names.size() < 12);
+  CHECK((c.links_opened - links_before) / c.names.size() < 12);
 }
 
 TEST_CASE("a crowd that joins at once gets an event, and keeps few links") {
