@@ -148,6 +148,7 @@ TEST_CASE("a member of a large domain keeps few links, hears of everything, and 
   CHECK((c.messages_sent() - before) / c.names.size() < 50); // pings of the topics alone would be 800
 
   // Links to neighbours stay, however quiet they are. Only visits open new ones.
+  c.w.run_for(900'000); // until each node has made its hourly search for the nodes near it
   const auto links_before = c.links_opened;
   REQUIRE(links_before > 0);
   c.w.run_for(600'000);
