@@ -131,17 +131,21 @@ TEST_CASE("a payload stays valid after its reader is gone") {
   CHECK(as_text(kept.view()) == "kept");
 }
 
-TEST_CASE("reading a long frame byte by byte takes linear time") {
+TEST_CASE("reading a long frame byte by byte copies each byte only a few times") {
   bytes stream;
   append_frame(stream, frame_kind::data, bytes(frame_payload_max));
   frame_reader reader{frame_size_max};
   std::vector<got> out;
-  const auto began = std::chrono::steady_clock::now();
-  for (const auto& byte : stream) REQUIRE(feed(reader, {&byte, 1}, out));
-  const auto took = std::chrono::steady_clock::now() - began;
+  std::size_t copied = 0; // when the buffer moves
+  const std::byte* expected = nullptr;
+  for (std::size_t i = 0; i < stream.size(); ++i) {
+    const auto* room = reader.prepare(1).data();
+    if (std::exchange(expected, room + 1) != room) copied += i;
+    if (!feed(reader, {&stream[i], 1}, out)) FAIL("byte ", i, " is refused");
+  }
   REQUIRE(out.size() == 1);
   CHECK(out[0].payload.size() == frame_payload_max);
-  CHECK(took < std::chrono::seconds{10}); // some 50 ms; quadratic would be minutes
+  CHECK(copied <= 2 * stream.size());
 }
 
 } // namespace framing_test
