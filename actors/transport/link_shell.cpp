@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t measure_every_ms = 1000;
 constexpr std::uint64_t measure_quiet_ms = 30'000; ///< the same for a link without messages
+constexpr std::uint64_t quiet_bytes_max = 1024;    ///< what the pings of such a link take meanwhile, at most
 constexpr std::int64_t clock_step_min_ms = 1000;   ///< a step of a clock that such a link reports at once
 /// What an advert counts as until the router has verified it. Smaller: messages of other links wait behind more
 /// adverts.
@@ -375,7 +376,10 @@ void link_shell::measure() {
   if (!up_ || now - measured_ms_ < measure_every_ms) return;
   const auto ahead_ms = link_.metrics().clock_ahead_ms.value_or(0);
   const bool has_clock_moved = std::abs(ahead_ms - measured_ahead_ms_) >= clock_step_min_ms;
-  if (!has_news() && !has_clock_moved && now - measured_ms_ < measure_quiet_ms) return;
+  const auto traffic = link_.metrics().bytes_in + link_.metrics().bytes_out;
+  const bool is_quiet = !has_news() && !has_clock_moved && traffic - measured_bytes_ <= quiet_bytes_max;
+  if (is_quiet && now - measured_ms_ < measure_quiet_ms) return;
+  measured_bytes_ = traffic;
   measured_ahead_ms_ = ahead_ms;
   measured_ms_ = now;
   was_busy_ = std::exchange(measured_messages_, messages_in_ + messages_out_) != messages_in_ + messages_out_;

@@ -108,6 +108,7 @@ private:
   tick_timer timer_;
   time_ms measured_ms_ = 0;
   std::int64_t measured_ahead_ms_ = 0;
+  std::uint64_t measured_bytes_ = 0;
   std::uint64_t measured_messages_ = 0;
   bool reads_unsigned_ = false; ///< the peer does
   bool was_busy_ = true;        ///< before the last report; then one more shows that the link is idle
