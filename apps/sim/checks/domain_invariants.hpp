@@ -27,8 +27,9 @@ public:
   domain_checker(checker& judge, std::uint32_t nodes) : judge_(judge), nodes_(nodes) {}
 
   void named(std::uint32_t node) { nodes_[node].named = true; } ///< the domain's owner named it as an introducer
-  void entering(std::uint32_t node);                            ///< it may and should become a member
-  void leaving(std::uint32_t node); ///< it should not be a member; its latest writes may be lost
+  bool wants_in(std::uint32_t node) const { return nodes_[node].wanted; }
+  void entering(std::uint32_t node); ///< it may and should become a member
+  void leaving(std::uint32_t node);  ///< it should not be a member; its latest writes may be lost
 
   /// A member has written that `node` is expelled. This may take effect or not, so the node's writes may be void.
   void expelling(std::uint32_t node) { nodes_[node].doubtful = true; }
