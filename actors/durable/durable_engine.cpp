@@ -318,7 +318,7 @@ private:
     std::unique_lock<std::mutex> guard_;
   };
 
-  /// Needs no lock. The router is woken once, so that the answers and acks of a commit share a signature.
+  /// Wakes the router only after the last effect, so that the answers of a commit share a signature. Needs no lock.
   void perform(std::vector<effect> effects) {
     held_host host{*sink_->home_system, nullptr};
     effects_host_ = &host;

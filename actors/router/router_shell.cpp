@@ -240,7 +240,7 @@ void router_shell::finish() {
   if (router_.may_stop(!posts_->empty())) stop();
 }
 
-/// Each link gets all its adverts in one message, and so in one frame.
+/// Sends each link all its adverts in one message, so that they share frames.
 void router_shell::send_adverts(const std::vector<advert_news>& all) {
   std::vector<std::pair<receiver, std::vector<bytes>>> by_link;
   std::unordered_map<const void*, std::size_t> places;

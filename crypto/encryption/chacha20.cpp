@@ -1,4 +1,5 @@
-// ChaCha20 by OpenSSL, which is twice as fast as libsodium on processors with AVX-512, but slow to set up.
+// ChaCha20. OpenSSL encrypts long inputs, because it is twice as fast with AVX-512. libsodium encrypts short ones,
+// because it starts sooner.
 #include "hanse/crypto/encryption/chacha20.hpp"
 
 #include "hanse/crypto/internal/evp.hpp"
@@ -11,7 +12,7 @@ namespace hanse {
 
 namespace {
 
-constexpr std::size_t chacha_short_max = 4096; ///< bytes that libsodium is done with first
+constexpr std::size_t chacha_short_max = 4096; ///< bytes; longer inputs go to OpenSSL
 
 } // namespace
 

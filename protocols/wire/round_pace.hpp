@@ -7,8 +7,8 @@
 
 namespace hanse {
 
-/// Rare news leave at once. While they keep coming, the pause between two rounds doubles up to eight times its
-/// shortest length. So when a hundred members join, their news share a few messages.
+/// After a quiet time, news leave at once. While more keep coming, each pause is twice as long as the last, up to eight
+/// times `shortest_ms`. So when a hundred members join, their news share a few messages.
 class round_pace {
 public:
   explicit round_pace(time_ms shortest_ms, time_ms first = 0) : shortest_ms_(shortest_ms), next_(first) {}
