@@ -46,7 +46,7 @@ expected<session_maker> tls_sessions(const key_pair& key) {
 link_shell::link_shell(pointer self, services_ptr services, link_role role, const session_maker& sessions,
                        link_config config, link_wire wire, link_peers peers)
     : self_(self), services_(std::move(services)), id_(wire.id), peers_(std::move(peers)),
-      link_(role, sessions(role, config), config, services_->random()) {
+      link_(role, sessions(role, config), config, services_->random()), recent_max_(config.recent_max) {
   compat::ignore_stray_errors(self_);
   if (wire.fd < 0) return;
   socket_.emplace(std::move(wire.poller), socket_fd{wire.fd},
@@ -297,7 +297,7 @@ void link_shell::resume_if_due() {
 void link_shell::remember(const digest& root) {
   recent_.insert(root);
   recent_order_.push_back(root);
-  if (recent_order_.size() <= recent_payloads_max) return;
+  if (recent_order_.size() <= recent_max_) return;
   recent_.erase(recent_order_.front());
   recent_order_.pop_front();
 }

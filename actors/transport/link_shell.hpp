@@ -21,7 +21,6 @@
 namespace hanse {
 
 inline constexpr std::size_t link_under_way_max = 4 << 20; ///< bytes received but not handled; then reading pauses
-inline constexpr std::size_t recent_payloads_max = 1024;   ///< payloads remembered to recognise replays quickly
 inline constexpr std::uint32_t last_bytes_ms = 5000;       ///< how long a link that has ended may still write
 
 /// Makes TLS sessions that prove `key`. Errors: those of tls_context::make.
@@ -103,6 +102,7 @@ private:
   bool leaving_ = false;    ///< no more messages come: this actor ends when its last bytes are written
   bool has_warned_ = false; ///< about different clocks
   link_debt debt_{services_->now_ms()};
+  const std::size_t recent_max_;
   std::set<digest> recent_;
   std::deque<digest> recent_order_;
   tick_timer timer_;

@@ -69,6 +69,7 @@ const std::vector<matrix_row>& rows() {
       {"everything",
        {loss, twice, late, mixed, clog, partition(partition_mode::asymmetric), pause, crash, disk, jump,
         byzantine(byzantine_behaviour::replay)}},
+      {"replays soon after crashes", {fault(fault_kind::replay, 500, 0, {0, 8000}), crash}},
   };
   return all;
 }
@@ -93,7 +94,7 @@ TEST_CASE("no seed of the fault matrix violates an invariant") {
   std::uint64_t runs = 0, delivered = 0, real = 0;
   for (const auto& row : rows())
     for (std::uint64_t seed = 0; seed < seeds_each; ++seed) {
-      INFO(row.name, ", seed ", seed);
+      INFO(std::string{row.name}, ", seed ", seed);
       const auto s = scenario_of(row, seed);
       REQUIRE(problems_of(s).empty());
       const auto r = run(s, seed);
@@ -102,8 +103,8 @@ TEST_CASE("no seed of the fault matrix violates an invariant") {
       real += r.real_signatures;
       delivered += r.counters.at("delivered");
     }
-  CHECK(runs == 208);
-  CHECK(real == 26);
+  CHECK(runs == 216);
+  CHECK(real == 27);
   CHECK(delivered > 10'000); // the workload did run
 }
 
@@ -140,7 +141,7 @@ TEST_CASE("no seed of the fault matrix violates an invariant of domains and topi
   std::uint64_t writes = 0, events = 0, proofs = 0, seed = 0;
   for (const auto& row : rows())
     for (const auto end = seed + domain_seeds_each; seed < end; ++seed) {
-      INFO(row.name, ", seed ", seed);
+      INFO(std::string{row.name}, ", seed ", seed);
       const auto s = domain_scenario_of(row, seed);
       REQUIRE(problems_of(s).empty());
       const auto r = run(s, seed);
@@ -152,6 +153,21 @@ TEST_CASE("no seed of the fault matrix violates an invariant of domains and topi
   CHECK(writes > 500);
   CHECK(events > 3000);
   CHECK(proofs > 0); // the liars did lie
+}
+
+TEST_CASE("no seed loses the events of a new member that others hear of late") {
+  for (std::uint64_t seed = 0; seed < 8; ++seed) {
+    INFO("seed ", seed);
+    auto s = test::quiet(5, 6000);
+    s.domain.emplace().enter_ms = {0, 4000};
+    s.topics.emplace_back().name = "news";
+    s.workload = {{.what = work_kind::publish, .per_minute = 600}};
+    s.workload[0].topic = "news";
+    s.faults = {fault(fault_kind::reorder, 300, 0, {0, 2000})};
+    const auto r = run(s, seed);
+    CHECK(test::say(r) == "");
+    CHECK(r.counters.at("gaps") == 0); // the judge excuses a loss that a node reports
+  }
 }
 
 TEST_CASE("random mixtures of faults violate no invariant") {

@@ -14,6 +14,8 @@
 
 namespace hanse {
 
+inline constexpr std::size_t recent_payloads_max = 1024;
+
 struct link_config {
   hello ours{{link_protocol}, {}};              ///< at most hello_size_max bytes
   identity self;                                ///< a link to oneself is refused (`wrong_peer`)
@@ -26,6 +28,7 @@ struct link_config {
   time_ms stall_ms = 60'000;                    ///< time for the peer to read any output, else `timed_out`
   time_ms drain_ms = 5'000;                     ///< how long `finish` waits for the peer's bye
   std::size_t pending_max = 2 * frame_size_max; ///< bytes that are not yet written; a frame must fit
+  std::size_t recent_max = recent_payloads_max; ///< payloads whose replays are refused before they are verified
 };
 
 /// The link is up. Says who the peer is and what its hello contained.

@@ -35,6 +35,8 @@ node_options workload_node::options() {
   if (run_.domain) o.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content_}});
   auto& tuning = run_.world.power_on(host_, o);
   tuning.share_adverts = run_.what.gossip;
+  // A busy link soon forgets a payload. Then only the router can recognise its replay.
+  if ((run_.seed + index_) % 2 == 0) tuning.link.recent_max = 0;
   tuning.adjust_directory = [this](directory_options& directory) {
     directory.established_trust = trust_default; // the nodes of a run have one operator
     directory.read_advert = [this](const bytes& wire) { return run_.read_advert(wire); };
