@@ -51,6 +51,8 @@ endpoint_id sim_network::connect(const std::string& from, const std::string& to,
   auto& s = *streams_.emplace_back(std::make_unique<stream>());
   s.ways[0].path = {from, to};
   s.ways[1].path = {to, from};
+  ends_of_[from].push_back(end);
+  ends_of_[to].push_back(other(end));
   put(end, item_kind::syn, {}, now);
   return end;
 }
@@ -108,21 +110,12 @@ void sim_network::reset(endpoint_id endpoint, time_ms now) {
   if (find(endpoint)) streams_[endpoint / 2].reset();
 }
 
-void sim_network::crash(const std::string& host, time_ms now) {
+std::vector<endpoint_id> sim_network::crash(const std::string& host, time_ms now) {
   listeners_.erase(host);
-  const auto dies = [&](const stream& s, std::size_t side) { return s.open[side] && s.ways[side].path.first == host; };
-  for (const auto end : ends_where(dies)) {
-    find(end)->open[side_of(end)] = false;
-    put(end, item_kind::rst, {}, now);
-  }
-}
-
-/// Returns the ends for which `holds` is true.
-template <class Condition>
-std::vector<endpoint_id> sim_network::ends_where(Condition holds) const {
-  std::vector<endpoint_id> ends;
-  for (endpoint_id end = 0; end < 2 * streams_.size(); ++end)
-    if (const auto& s = streams_[end / 2]; s && holds(*s, side_of(end))) ends.push_back(end);
+  auto ends = ends_of_[host];
+  std::erase_if(ends_of_[host], [this](endpoint_id end) { return !find(end); });
+  for (const auto end : ends)
+    if (auto* s = find(end); s && std::exchange(s->open[side_of(end)], false)) put(end, item_kind::rst, {}, now);
   return ends;
 }
 
@@ -169,16 +162,15 @@ void sim_network::heal(time_ms now) {
 // Resumes delivery on paths that are not blocked any more.
 void sim_network::release(time_ms now) {
   std::erase_if(blocks_, [&](const auto& block) { return block.second <= now; });
-  const auto is_free = [&](const stream& s, std::size_t side) {
-    return s.ways[side].blocked_since && !blocked(s.ways[side].path, now);
-  };
-  for (const auto end : ends_where(is_free)) {
+  for (endpoint_id end = 0; end < 2 * streams_.size(); ++end) {
+    if (!find(end)) continue;
     auto& way = find(end)->ways[side_of(end)];
+    if (!way.blocked_since || blocked(way.path, now)) continue;
     way.blocked_since.reset();
     time_ms at = now + latency(path_of(way.path));
     for (auto& i : way.under_way) {
       at = i.at = std::max(i.at, at);
-      agenda_.at(at, [this, end = end] { run_way(end); });
+      agenda_.at(at, [this, end] { run_way(end); });
     }
     way.last_at = std::max(way.last_at, at);
   }

@@ -76,7 +76,8 @@ public:
   void reset(endpoint_id endpoint, time_ms now);
 
   /// Stops listening and breaks all streams of `host`. The host itself gets no event, because it has crashed.
-  void crash(const std::string& host, time_ms now);
+  /// Returns the ends that it has had since its last crash.
+  std::vector<endpoint_id> crash(const std::string& host, time_ms now);
 
   void send_datagram(const std::string& from, const std::string& to, byte_view data, time_ms now);
 
@@ -120,8 +121,6 @@ private:
   bool blocked(const path_key& path, time_ms now) const;
   stream* find(endpoint_id endpoint);
   void put(endpoint_id sender, item_kind what, bytes data, time_ms now);
-  template <class Condition>
-  std::vector<endpoint_id> ends_where(Condition holds) const;
   void run_way(endpoint_id sender);
   void deliver(endpoint_id sender, item what);
   void end_at(endpoint_id endpoint, const error& why, time_ms now);
@@ -136,6 +135,7 @@ private:
   std::map<path_key, time_ms> blocks_; // time at which each block ends; UINT64_MAX: with heal()
   std::set<std::string> listeners_;
   std::vector<std::unique_ptr<stream>> streams_; // stream i has the ends 2i (dialling) and 2i + 1; null if it is over
+  std::map<std::string, std::vector<endpoint_id>> ends_of_; // by host; a crash removes those that are over
   sim::agenda agenda_;
   time_ms now_ = 0;                // time of the agenda entry that is running
   std::vector<sim_event> pending_; // returned by the next `advance`

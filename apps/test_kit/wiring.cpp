@@ -109,10 +109,9 @@ void wiring::close(endpoint_id endpoint) {
 }
 
 void wiring::crash(const std::string& node) {
-  network_.crash(node, now_);
+  for (const auto end : network_.crash(node, now_)) ends_.erase(end);
   memory_.forget(node);
   ++crashes_[node];
-  std::erase_if(ends_, [&](const auto& end) { return end.second.here == node; });
   open_.erase(open_.lower_bound({node, "", 0}), open_.lower_bound({node + '\0', "", 0}));
 }
 

@@ -52,6 +52,16 @@ TEST_CASE("without faults, every reliable message is confirmed, or failed by its
   CHECK(r.converged_ms > 0);
 }
 
+TEST_CASE("nodes that know only their contacts settle at once, although they cannot ask about others' messages") {
+  auto s = quiet(30, 2000);
+  s.contacts = 2;
+  s.gossip = false;
+  s.converge_ms = 5000;
+  const auto r = run(s, 1);
+  CHECK(test::say(r) == "");
+  CHECK(r.counters.at("drop.no_route") > 0);
+}
+
 TEST_CASE("each kind of fault occurs when a scenario asks for it") {
   const auto count = [](fault_rule f, const char* counter) {
     auto s = quiet(5);

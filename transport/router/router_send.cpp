@@ -1,6 +1,8 @@
 // How the router sends messages: from a post to a link, a carrier, a local engine, or a fault. See router.hpp.
 #include "hanse/transport/router/router.hpp"
 
+#include "hanse/protocols/unicast/unicast_control.hpp"
+
 namespace hanse {
 
 namespace {
@@ -11,6 +13,13 @@ expected<unit> check_post(const envelope& e) {
   if (!is_protocol_name(e.protocol.name))
     return error{errc::unsupported_protocol, "no protocol: declare the interface's with HANSE_PROTOCOL"};
   return check(e);
+}
+
+/// A probe asks an engine that this node may never hear of, and is repeated until its answer no longer matters.
+bool is_probe(const envelope& e) {
+  if (e.protocol != unicast_protocol()) return false;
+  const auto control = decode_unicast_control(e.body.view());
+  return control && std::holds_alternative<unicast_probe>(*control);
 }
 
 } // namespace
@@ -187,7 +196,7 @@ void router::resolve(envelope e, time_ms since_ms) {
       decided && decided->what == route::kind::local; // but not here: it is starting, or has just moved away
   const bool waits =
       is_local ? is_expected(to) || watches_.is_released(to) : !decided && decided.code() == errc::no_route;
-  if (waits && scope_.now() < since_ms + route_patience_ms) {
+  if (waits && !is_probe(e) && scope_.now() < since_ms + route_patience_ms) {
     if (unrouted_.size() < unresolved_posts_max) return unrouted_.push_back({std::move(e), since_ms});
     return refuse(e, {errc::queue_full, "too many messages wait for a route"});
   }
