@@ -117,6 +117,12 @@ TEST_CASE_FIXTURE(small_lab, "one node: joining needs the right key, and creatin
   CHECK(c.get("colour").code() == errc::not_found);
 }
 
+TEST_CASE_FIXTURE(small_lab, "one node: a value survives a crash right after it was set") {
+  w.set_commit_time("a", 300, 300);
+  must(a->set("colour", "red"));
+  CHECK(must(restarted("a").get("colour")) == "red");
+}
+
 TEST_CASE_FIXTURE(small_lab, "one node: values are set, read, listed, erased and watched at all members") {
   const std::string binary{"\0\xff\n", 3};
   must(a->set("lamp/colour", "red"));

@@ -1,6 +1,7 @@
 // The faults of the world that need more than its network: of commits, clocks and single messages.
 #include "actors/gauge.hpp"
 
+#include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/test/fault_driver.hpp"
 #include "hanse/test/wiring.hpp"
 #include "hanse/test/world.hpp"
@@ -98,6 +99,21 @@ TEST_CASE("test kit: an observer sees where a message is sent, lost and received
   w.wires().disturb({.from = "b", .permille = 1000});
   CHECK_FALSE(add());
   CHECK(seen == std::vector<std::string>{"b sent to a", "a received from b", "b sent to a", "b lost to a"});
+}
+
+TEST_CASE("a link refuses a message to an engine whose signature was taken away") {
+  world w{5};
+  w.start("a", [&w](node& n) { REQUIRE(n.spawn_engine<calculator_actor, calculator_engine>({.key = w.key("sum")})); });
+  w.start("b");
+  w.run_for(5000);
+  w.wires().rewrite = [](const std::string&, const std::string&, frame_kind, bytes& payload) {
+    const auto opened = open(shared_bytes{payload});
+    if (opened && opened->messages.back().protocol.name == "calculator")
+      payload = pack_unsigned(std::array{message_burst{&opened->messages.back()}});
+    return true;
+  };
+  CHECK_FALSE(w.ask<std::int32_t>(w["b"].remote<calculator_actor>(w.key("sum").identity()), calc::add_atom_v, 1, 2));
+  CHECK(w["a"].services().counters.drops().at("bad_signature") == 1);
 }
 
 } // namespace world_faults_test

@@ -120,7 +120,7 @@ TEST_CASE("a silent peer times out after 15 seconds, and its pings count as lost
   link_pair p;
   p.up();
   const auto began = p.now;
-  while (!p.a.closed && p.now < began + 60'000) p.tick(p.a.machine->next_timer());
+  while (!p.a.closed && p.now < began + 60'000) p.tick(std::max(p.a.machine->next_timer(), p.now + 1));
   REQUIRE(p.a.closed);
   CHECK(p.a.closed->code == errc::timed_out);
   CHECK(p.now == began + 15'000);
