@@ -1,5 +1,5 @@
 # Benchmarks; scripts/bench builds them (release) and runs them.
-add_executable(end_to_end end_to_end.cpp workloads.cpp stacks.cpp nats.cpp zenoh.cpp bare.cpp)
+add_executable(end_to_end end_to_end.cpp workloads.cpp stacks.cpp nats.cpp zenoh.cpp bare.cpp thin_link.cpp)
 target_include_directories(end_to_end PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(end_to_end PRIVATE hanse::actors nlohmann_json::nlohmann_json hanse_build_options)
 find_package(CAF QUIET COMPONENTS io) # optional: CAF's own remoting is one more column

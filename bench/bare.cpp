@@ -5,7 +5,6 @@
 
 #include "hanse/crypto/signatures/signature.hpp"
 
-#include <netinet/in.h>
 #include <sys/socket.h>
 
 namespace bench {
@@ -37,20 +36,11 @@ bool receive_note(int fd, const identity& signer) {
 void run_bare(const process& self) {
   const auto server = key_of(1), client = key_of(2);
   seeded_random random{1};
-  sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
-  auto* name = reinterpret_cast<sockaddr*>(&address);
-  socklen_t size = sizeof address;
-  const int fd = socket(AF_INET, SOCK_STREAM, 0);
+  const int fd = connect_pair(self);
   if (self.is_server) {
-    if (bind(fd, name, size) != 0 || listen(fd, 1) != 0 || getsockname(fd, name, &size) != 0) fail("cannot listen");
-    std::printf("%d\n", ntohs(address.sin_port));
-    std::fflush(stdout);
-    for (const int peer = accept(fd, nullptr, nullptr); receive_note(peer, client.identity());)
-      send_note(peer, server, random);
+    while (receive_note(fd, client.identity())) send_note(fd, server, random);
     return;
   }
-  address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(self.address)));
-  if (connect(fd, name, size) != 0) fail("cannot connect");
   const auto round_trip = [&] {
     send_note(fd, client, random);
     if (!receive_note(fd, server.identity())) std::abort();

@@ -1,5 +1,6 @@
 // Compares Hanse with Zenoh and NATS over TLS and with CAF's own remoting, in pairs of processes on loopback. Only
-// Hanse signs. CAF does not encrypt either. `bare` only signs (bare.cpp). Prints medians of interleaved rounds.
+// Hanse signs. CAF does not encrypt either. `thin` and `bare` are bounds (thin_link.hpp, bare.cpp). Prints
+// medians of interleaved rounds.
 // Usage: end_to_end [--rounds N] [--json FILE] [--only WORKLOAD,…] [--quick] [--beside PROGRAM]
 // --quick only shows that everything runs. PROGRAM is the end_to_end of another build.
 #include "bench/stacks.hpp"
@@ -138,6 +139,7 @@ std::vector<stack> built_stacks() {
 #ifdef BENCH_HAS_CAF_IO
       {"caf", bench::run_caf, common_workloads + ",many,local"},
 #endif
+      {"thin", bench::run_thin, "small,many,large,calls,reliable,round_trip,local"},
       {"bare", bench::run_bare, "round_trip,beside_others"},
   };
 }

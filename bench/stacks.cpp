@@ -1,7 +1,9 @@
 // Hanse and CAF's own remoting, as a user's program runs them: the public API and default settings. The same typed
-// actor serves both. Only the client's handle differs.
+// actor serves both, and the thin link. Only the client's handle differs.
 #include "bench/stacks.hpp"
+#include "bench/thin_link.hpp"
 
+#include "hanse/actors/engine/held_host.hpp"
 #include "hanse/actors/node.hpp"
 
 #include <caf/actor_system_config.hpp>
@@ -14,7 +16,10 @@
 #endif
 
 #include <atomic>
+#include <cstring>
 #include <sstream>
+
+#include <unistd.h>
 
 namespace bench {
 struct sync_atom;
@@ -95,13 +100,90 @@ struct flooder {
   std::_Exit(0);
 }
 
-template <class Expected>
-auto value_or_fail(Expected result) {
-  if (!result) fail(to_string(result.error()));
-  return std::move(*result);
-}
+/// Passes messages between a thin_link and the actors of one process.
+class thin_end {
+public:
+  thin_end(caf::actor_system& system, const process& self)
+      : system_(system), is_server_(self.is_server), link_(self, [this](const auto& messages) { take(messages); }) {
+    for (std::uint32_t i = 0; i < sinks_for(self); ++i)
+      sinks.push_back(is_server_ || self.workload == "local"
+                          ? sink_actor{system.spawn<sink_actor::stateful_impl<sink_engine>>()}
+                          : caf::actor_cast<sink_actor>(make_handle(i)));
+    link_.start();
+  }
+
+  std::vector<sink_actor> sinks;
+
+private:
+  struct handle final : hanse::compat::proxy {
+    handle(caf::actor_config& config, thin_end* end, std::uint32_t sink)
+        : hanse::compat::proxy(config), end(end), sink(sink) {}
+    const char* name() const override { return "thin"; }
+    void kill_proxy(hanse::compat::host_type*, caf::error) override {}
+    bool enqueue(caf::mailbox_element_ptr what, hanse::compat::host_type*) override {
+      end->send(sink, std::move(what));
+      return true;
+    }
+    thin_end* end;
+    std::uint32_t sink;
+  };
+
+  caf::strong_actor_ptr make_handle(std::uint32_t sink) {
+    return hanse::compat::make_proxy<handle>(system_, system_.next_actor_id(), this, sink);
+  }
+
+  void send(std::uint32_t sink, caf::mailbox_element_ptr what) {
+    const auto& content = what->payload;
+    if (what->mid.is_response())
+      return link_.send(what->mid.request_id().integer_value(), sink,
+                        std::as_bytes(std::span{&content.get_as<std::uint64_t>(0), 1}));
+    if (!what->mid.is_request())
+      return link_.send(0, sink, std::as_bytes(std::span{content.get_as<caf::byte_buffer>(0)}));
+    const std::lock_guard guard{mutex_};
+    requests_.emplace(++last_request_, std::move(what));
+    link_.send(last_request_, sink, {});
+  }
+
+  void take(const std::vector<thin_link::message>& messages) {
+    hanse::held_host host{system_, nullptr};
+    for (const auto& [to, body] : messages) {
+      if (is_server_) {
+        const auto* first = reinterpret_cast<const hanse::compat::byte_type*>(body.data());
+        auto content = to.request ? caf::make_message(sync_atom_v)
+                                  : caf::make_message(caf::byte_buffer{first, first + body.size()});
+        hanse::compat::deliver(caf::actor_cast<caf::strong_actor_ptr>(sinks[to.receiver]),
+                               to.request ? caller_ : nullptr, caf::make_message_id(to.request), std::move(content),
+                               &host);
+        continue;
+      }
+      std::uint64_t count = 0;
+      std::memcpy(&count, body.data(), sizeof count);
+      const std::lock_guard guard{mutex_};
+      hanse::compat::respond(std::move(requests_.extract(to.request).mapped()), caller_, caf::make_message(count),
+                             &host);
+    }
+  }
+
+  caf::actor_system& system_;
+  const bool is_server_;
+  thin_link link_;
+  const caf::strong_actor_ptr caller_ = make_handle(0);
+  std::mutex mutex_; ///< guards the members below
+  std::unordered_map<std::uint64_t, caf::mailbox_element_ptr> requests_;
+  std::uint64_t last_request_ = 0;
+};
 
 } // namespace
+
+void run_thin(const process& self) {
+  hanse::init_global_meta_objects();
+  caf::init_global_meta_objects<caf::id_block::bench>();
+  caf::actor_system_config config;
+  caf::actor_system system{config};
+  thin_end end{system, self};
+  if (!self.is_server) run_on(system, end.sinks, self.workload);
+  while (true) pause(); // the link ends this process when the client has gone
+}
 
 void run_hanse(const process& self, bool sharing) {
   hanse::init_global_meta_objects();

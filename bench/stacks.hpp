@@ -70,7 +70,16 @@ void run_workload(const std::string& name, const client& stack);
 /// Prints the server's address, and blocks until this process gets SIGTERM.
 void serve_until_sigterm(const std::string& address);
 
+/// Returns a TCP connection between the two processes. The server prints its port first.
+int connect_pair(const process& self);
+
 [[noreturn]] void fail(const std::string& why);
+
+template <class Expected>
+auto value_or_fail(Expected result) {
+  if (!result) fail(to_string(result.error()));
+  return std::move(*result);
+}
 
 /// Makes a temporary directory, which end_to_end.cpp removes.
 std::filesystem::path scratch_directory();
@@ -80,6 +89,9 @@ std::filesystem::path make_certificate();
 
 /// Runs Hanse. `sharing` chooses CAF's work-sharing scheduler instead of its default.
 void run_hanse(const process& self, bool sharing);
+
+/// Runs the same actors with CAF's default settings over a thin_link. In `local`, they are plain CAF actors.
+void run_thin(const process& self);
 
 /// Runs CAF's own remoting. It needs CAF's middleman: `scripts/bootstrap --caf-io`.
 void run_caf(const process& self);

@@ -9,6 +9,10 @@
 #include <thread>
 #include <vector>
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
 namespace bench {
 
 namespace {
@@ -96,6 +100,23 @@ void serve_until_sigterm(const std::string& address) {
   sigaddset(&set, SIGTERM);
   int number = 0;
   sigwait(&set, &number);
+}
+
+int connect_pair(const process& self) {
+  sockaddr_in address{.sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
+  auto* name = reinterpret_cast<sockaddr*>(&address);
+  socklen_t size = sizeof address;
+  const int fd = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+  setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  if (self.is_server) {
+    if (bind(fd, name, size) != 0 || listen(fd, 1) != 0 || getsockname(fd, name, &size) != 0) fail("cannot listen");
+    std::printf("%d\n", ntohs(address.sin_port));
+    std::fflush(stdout);
+    return accept(fd, nullptr, nullptr);
+  }
+  address.sin_port = htons(static_cast<std::uint16_t>(std::stoi(self.address)));
+  if (connect(fd, name, size) != 0) fail("cannot connect");
+  return fd;
 }
 
 void fail(const std::string& why) {
