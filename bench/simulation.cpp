@@ -1,5 +1,4 @@
 // Measures the speed of the simulator: events and virtual seconds per second, for different numbers of nodes.
-// docs/guide/simulation.md has the goals.
 #include "hanse/sim/simulation.hpp"
 
 #include <benchmark/benchmark.h>
