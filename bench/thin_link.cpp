@@ -53,7 +53,8 @@ digest split_and_hash(byte_view data, std::vector<thin_link::message>& messages)
 } // namespace
 
 thin_link::thin_link(const process& self, receiver take)
-    : key_(key_of(self.is_server ? 1 : 2)), take_(std::move(take)), socket_(connect_pair(self)) {
+    : is_server_(self.is_server), key_(key_of(self.is_server ? 1 : 2)), take_(std::move(take)),
+      socket_(connect_pair(self)) {
   const auto tls = value_or_fail(tls_context::make(key_));
   session_ = self.is_server ? tls.accept() : tls.dial(std::nullopt);
   bytes output;
@@ -132,14 +133,19 @@ void thin_link::read_batches() {
   }
 }
 
+void thin_link::lose_peer() const {
+  if (is_server_) std::_Exit(0); // the client is done
+  fail("the server has closed the connection");
+}
+
 void thin_link::write(bytes& ciphertext) const {
-  if (::send(socket_, ciphertext.data(), ciphertext.size(), MSG_NOSIGNAL) < 0) std::_Exit(0); // the peer is done
+  if (::send(socket_, ciphertext.data(), ciphertext.size(), MSG_NOSIGNAL) < 0) lose_peer();
   ciphertext.clear();
 }
 
 void thin_link::receive() {
   const auto count = recv(socket_, input_.data(), input_.size(), 0);
-  if (count <= 0) std::_Exit(0); // the peer is done
+  if (count <= 0) lose_peer();
   unread_ = byte_view{input_}.first(static_cast<std::size_t>(count));
 }
 

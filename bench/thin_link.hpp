@@ -40,10 +40,12 @@ private:
 
   void write_batches();
   void read_batches();
+  [[noreturn]] void lose_peer() const;
   void write(hanse::bytes& ciphertext) const;
   void receive();
   void read(std::span<std::byte> plaintext);
 
+  const bool is_server_;
   const hanse::key_pair key_;
   const receiver take_;
   const int socket_;
