@@ -1,6 +1,6 @@
 // Compares Hanse with Zenoh and NATS over TLS and with CAF's own remoting, in pairs of processes on loopback. Only
-// Hanse signs. CAF does not encrypt either. `thin` and `bare` are bounds (thin_link.hpp, bare.cpp). Prints
-// medians of interleaved rounds.
+// Hanse signs. CAF does not encrypt either. The stacks `thin` and `bare` show how fast a signing stack could be.
+// Prints medians of interleaved rounds.
 // Usage: end_to_end [--rounds N] [--json FILE] [--only WORKLOAD,…] [--quick] [--beside PROGRAM]
 // --quick only shows that everything runs. PROGRAM is the end_to_end of another build.
 #include "bench/stacks.hpp"

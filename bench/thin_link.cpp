@@ -32,7 +32,7 @@ digest hash_with(byte_view data) {
   return Stream{}.add(data).finish();
 }
 
-/// Appends the messages of a batch, and returns the hash of their hashes. It chooses the hash function as a link does.
+/// Splits a batch into messages and appends them to `messages`. Returns the hash that the batch's signature covers.
 digest split_and_hash(byte_view data, std::vector<thin_link::message>& messages) {
   thread_local std::vector<digest> hashes;
   hashes.clear();

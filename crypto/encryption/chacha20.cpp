@@ -1,5 +1,5 @@
 // ChaCha20. OpenSSL encrypts long inputs, because it is twice as fast with AVX-512. libsodium encrypts short ones,
-// because it starts sooner.
+// because each call costs less to set up.
 #include "hanse/crypto/encryption/chacha20.hpp"
 
 #include "hanse/crypto/internal/evp.hpp"

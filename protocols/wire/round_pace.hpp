@@ -7,8 +7,8 @@
 
 namespace hanse {
 
-/// After a quiet time, news leave at once. While more keep coming, each pause is twice as long as the last, up to eight
-/// times `shortest_ms`. So when a hundred members join, their news share a few messages.
+/// Spaces out rounds of updates, so that many updates share a few messages. The first round after a quiet time leaves
+/// at once. While updates keep coming, the pause between rounds doubles, up to eight times `shortest_ms`.
 class round_pace {
 public:
   explicit round_pace(time_ms shortest_ms, time_ms first = 0) : shortest_ms_(shortest_ms), next_(first) {}

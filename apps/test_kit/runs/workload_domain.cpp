@@ -107,7 +107,7 @@ void workload_node::act(const action& a) {
 void workload_node::rule(const action& a) {
   auto& d = *run_.domain;
   const auto& target = run_.nodes[a.b]->node_id();
-  // A promotion also admits, and a node that has left or never asked would rightly stay outside.
+  // Promoting a node also admits it. The judge expects a node that has left, or never joined, to stay outside.
   if (a.what == action_kind::promote && !d.members.wants_in(a.b)) return run_.count("operations_refused");
   if (a.what == action_kind::promote)
     return count_operation(parts_.domains->promote(d.domain(), target, static_cast<member_level>(a.x)), "promotions",
