@@ -19,6 +19,22 @@ std::size_t hanse::test::allocation_count() noexcept {
   return allocations;
 }
 
+#ifdef __has_feature
+#if __has_feature(thread_sanitizer)
+#define HANSE_SANITIZER_OWNS_NEW
+#endif
+#endif
+
+#ifdef HANSE_SANITIZER_OWNS_NEW
+
+// The operator new of Clang's ThreadSanitizer cannot be replaced, but it calls this function.
+extern "C" void __sanitizer_malloc_hook(const volatile void*, std::size_t size) {
+  allocated += size;
+  ++allocations;
+}
+
+#else
+
 void* operator new(std::size_t size) {
   allocated += size;
   ++allocations;
@@ -40,3 +56,5 @@ void operator delete(void* memory) noexcept {
 void operator delete(void* memory, std::size_t) noexcept {
   std::free(memory);
 }
+
+#endif
