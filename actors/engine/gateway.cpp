@@ -18,6 +18,9 @@ namespace {
 using internal::open_request;
 
 constexpr std::size_t numbered_senders_max = 4096; ///< durable senders whose repetitions a gateway recognises
+/// Bytes of one-way messages that an engine gets without holding their credit, as long as it keeps up. Smaller: more
+/// marks, each of which costs as much as three messages. Larger: more memory for each engine that is stuck.
+constexpr std::size_t bytes_on_trust_max = 16 * 1024;
 
 bool is_stream_message(std::string_view types) {
   return types.starts_with("caf::stream_") && types.ends_with("_msg") && types.find(';') == types.npos;
@@ -54,6 +57,12 @@ public:
   /// Releases the engine.
   void kill_proxy(compat::host_type*, caf::error) override { replace(nullptr); }
 
+  /// Makes `requests` cover all messages that were delivered so far.
+  void end_trust() {
+    const auto receiver = engine();
+    if (bytes_on_trust_.exchange(0) > 0 && receiver) answer_after_mailbox(receiver, {}, nullptr);
+  }
+
   internal::request_book requests;
 
 private:
@@ -71,6 +80,7 @@ private:
   struct unmarked {
     caf::strong_actor_ptr receiver;
     std::vector<credit_ptr> credits;
+    std::size_t size_bytes = 0;
   };
 
   bool is_for_references() const noexcept { return id_ == table_->services().self; }
@@ -121,6 +131,7 @@ private:
         if (std::exchange(is_new_caller, false) || !equal(header, to.encoded)) to = read_header(header, who);
         if (to.receiver != tells.receiver) mark(std::exchange(tells, {to.receiver, {}}), &host);
         if (tells.credits.empty() || tells.credits.back() != in.credit) tells.credits.push_back(in.credit);
+        tells.size_bytes += body.size();
         take_one(in, id, to, payload, tells.credits, &host);
       });
     }
@@ -147,6 +158,9 @@ private:
   /// Keeps the credit of one-way messages until the receiver has handled them.
   void mark(unmarked tells, compat::host_type* host) {
     if (!tells.receiver || tells.credits.empty()) return;
+    const bool keeps_up = !is_for_references() && !options_.durable && requests.size() == 0;
+    if (keeps_up && (bytes_on_trust_ += tells.size_bytes) <= bytes_on_trust_max) return;
+    bytes_on_trust_ = 0;
     answer_after_mailbox(tells.receiver, {.credits = std::move(tells.credits)}, host);
   }
 
@@ -300,6 +314,7 @@ private:
   const identity id_;
   const gateway_options options_;
   std::map<identity, std::uint64_t> last_numbers_; ///< by sender; only the router's thread uses it
+  std::atomic<std::size_t> bytes_on_trust_{0};     ///< since the last mark
   std::mutex mutex_;                               ///< guards the engine
   caf::strong_actor_ptr engine_;
 };
@@ -315,7 +330,9 @@ caf::strong_actor_ptr make_gateway(const node_core& core, caf::strong_actor_ptr 
 
 std::size_t open_requests(const caf::strong_actor_ptr& gateway) {
   auto* known = gateway ? dynamic_cast<engine_gateway*>(gateway->get()) : nullptr;
-  return known ? known->requests.size() : 0; // an engine in a client counts its own
+  if (!known) return 0; // an engine in a client counts its own
+  known->end_trust();
+  return known->requests.size();
 }
 
 void internal::forget_request(const caf::strong_actor_ptr& gateway, caf::message_id request) {

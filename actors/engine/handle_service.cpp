@@ -40,6 +40,17 @@ private:
   const caf::strong_actor_ptr gateway_;
 };
 
+/// Belongs to an action in a mailbox. An actor that ends destroys the action without running it.
+struct mailbox_mark {
+  explicit mailbox_mark(std::function<void(bool)> done) : done(std::move(done)) {}
+  mailbox_mark(const mailbox_mark&) = delete;
+  mailbox_mark& operator=(const mailbox_mark&) = delete;
+  ~mailbox_mark() { done(is_reached); }
+
+  std::function<void(bool)> done;
+  bool is_reached = false;
+};
+
 } // namespace
 
 expected<unit> start_handles(node_core& core) {
@@ -63,13 +74,9 @@ caf::strong_actor_ptr remote_handle(const node_core& core, const engine_interfac
 void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool is_handled)> done,
                    compat::host_type* host) {
   if (compat::is_blocking(actor)) return done(true);
-  // An actor that ends destroys the action without running it.
-  const std::shared_ptr<bool> has_run{new bool{false}, [done = std::move(done)](const bool* flag) {
-                                        const std::unique_ptr<const bool> owned{flag};
-                                        done(*flag);
-                                      }};
+  auto mark = std::make_shared<mailbox_mark>(std::move(done));
   compat::deliver(actor, nullptr, caf::make_message_id(),
-                  caf::make_message(caf::make_action([has_run] { *has_run = true; })), host);
+                  caf::make_message(caf::make_action([mark = std::move(mark)] { mark->is_reached = true; })), host);
 }
 
 void when_handled(const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
