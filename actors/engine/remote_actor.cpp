@@ -70,8 +70,10 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
     const bool is_from_link = what->sender && compat::has_ended(what->sender) && forget_link(exit.source);
     if (!is_from_link) take_exit(exit, host);
   } else {
-    outgoing message{.sender = what->sender, .content = std::exchange(what->payload, {})};
-    if (what->mid.is_request()) message.request = std::move(what);
+    const bool is_request = what->mid.is_request();
+    outgoing message{.sender = is_request ? what->sender : std::exchange(what->sender, nullptr),
+                     .content = std::exchange(what->payload, {})};
+    if (is_request) message.request = std::move(what);
     return send(std::move(message), host);
   }
   return true;
@@ -164,7 +166,7 @@ void remote_actor::when_handled(caf::strong_actor_ptr sender, std::function<void
 
 // --- sending ---
 
-bool remote_actor::send(outgoing message, compat::host_type* host) {
+bool remote_actor::send(outgoing&& message, compat::host_type* host) {
   if (auto* turn = durable_engine::current()) {
     send_in_turn(*turn, std::move(message));
     return true;
@@ -207,7 +209,7 @@ void remote_actor::send_in_turn(durable_engine& turn, outgoing message) {
   post_whole(std::move(message), how, *arguments, nullptr);
 }
 
-bool remote_actor::transmit(outgoing message, compat::host_type* host) {
+bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   if (has_ended_ && (message.request || message.done)) {
     fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
     return false;
@@ -309,7 +311,7 @@ void remote_actor::send_large(outgoing message, const plan& how, bytes arguments
   send_in_pieces(*table_, how.by->pattern.message, std::move(arguments), std::move(proceed), host);
 }
 
-bool remote_actor::post_whole(outgoing message, const plan& how, byte_view arguments, compat::host_type* host) {
+bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arguments, compat::host_type* host) {
   const bool is_call = message.kind == call_kind::call;
   const bool is_tell = is_call && !message.request;
   const bool has_outcome = !is_tell || options_.reliable || options_.reports_failures;

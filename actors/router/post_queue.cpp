@@ -7,6 +7,10 @@ namespace hanse {
 namespace {
 
 constexpr std::size_t burst_room_min = 1000; ///< bytes; saves a burst its first reallocations
+constexpr std::size_t burst_room_growth = 8; ///< a vector's own doubling would copy each byte twice
+constexpr std::size_t blob_head_size_max = 5;
+constexpr std::size_t burst_room_max = burst_bytes_max + blob_head_size_max + burst_body_size_max;
+constexpr std::size_t reserved_posts_max = 256; ///< the queue expects as many posts as last time, up to this number
 
 } // namespace
 
@@ -38,7 +42,10 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
     burst.bodies.reserve(burst_room_min);
     waiting_.push_back(pattern);
   }
-  internal::append_blob_head(burst.bodies, header.size() + arguments.size());
+  const auto size = header.size() + arguments.size();
+  if (const auto needed = burst.bodies.size() + blob_head_size_max + size; needed > burst.bodies.capacity())
+    burst.bodies.reserve(std::max(needed, std::min(burst_room_growth * burst.bodies.size(), burst_room_max)));
+  internal::append_blob_head(burst.bodies, size);
   for (const auto part : {header, arguments}) burst.bodies.insert(burst.bodies.end(), part.begin(), part.end());
   guard.unlock();
   return !is_first || wake(host);
@@ -47,7 +54,9 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
 std::vector<post> post_queue::take() {
   std::lock_guard guard{mutex_};
   end_bursts();
-  return std::exchange(waiting_, {});
+  auto taken = std::exchange(waiting_, {});
+  waiting_.reserve(std::min(taken.size(), reserved_posts_max));
+  return taken;
 }
 
 bool post_queue::empty() {

@@ -53,6 +53,7 @@ expected<protocol_id> parse_protocol_id(std::string_view text) {
 }
 
 expected<protocol_id> negotiate(const std::vector<protocol_id>& ours, const protocol_id& theirs) {
+  if (ours.size() == 1 && ours[0] == theirs) return theirs; // without an allocation
   return negotiate(ours, std::vector{theirs}, theirs.name);
 }
 

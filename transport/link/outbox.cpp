@@ -17,7 +17,8 @@ void outbox::note_small(const envelope& message, time_us now) {
 }
 
 std::vector<outbound> outbox::push(std::vector<outbound> messages, time_us now) {
-  std::vector<outbound> quick, bulk, refused;
+  std::vector<outbound> bulk, refused;
+  auto quick_end = messages.begin(); // quick messages stay where they are
   for (auto& m : messages) {
     if (bytes_ > outbox_bytes_max) {
       refused.push_back(std::move(m));
@@ -31,10 +32,12 @@ std::vector<outbound> outbox::push(std::vector<outbound> messages, time_us now) 
       bulk.push_back(std::move(m));
     } else {
       note_small(m.message, now);
-      quick.push_back(std::move(m));
+      if (&*quick_end != &m) *quick_end = std::move(m);
+      ++quick_end;
     }
   }
-  if (!quick.empty()) quick_.batches.push_back({std::move(quick)});
+  messages.erase(quick_end, messages.end());
+  if (!messages.empty()) quick_.batches.push_back({std::move(messages)});
   if (!bulk.empty()) bulk_.batches.push_back({std::move(bulk), quick_.done + quick_.batches.size()});
   return refused;
 }

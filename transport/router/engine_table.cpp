@@ -26,6 +26,7 @@ std::optional<engine_entry> engine_table::take(const identity& engine) {
 std::vector<engine_entry> engine_table::all() const {
   std::vector<engine_entry> result;
   for (const auto& [id, e] : engines_) result.push_back(e);
+  std::ranges::sort(result, {}, &engine_entry::id);
   return result;
 }
 

@@ -4,6 +4,7 @@
 #include "hanse/transport/router/local_messages.hpp"
 
 #include <map>
+#include <unordered_map>
 
 namespace hanse {
 
@@ -15,7 +16,7 @@ public:
   /// Adds an engine. It replaces the one with the same identity.
   void add(engine_entry e);
   std::optional<engine_entry> take(const identity& engine);
-  std::vector<engine_entry> all() const;
+  std::vector<engine_entry> all() const; ///< ordered by identity
 
   /// Returns the next engine, in turn, that serves `domain` and speaks `protocol`. Errors: `engine_down` (none serves
   /// it), `unsupported_protocol`, `unsupported_version`.
@@ -26,7 +27,7 @@ public:
 private:
   void set_serving(const engine_entry& e, bool serving);
 
-  std::map<identity, engine_entry> engines_;
+  std::unordered_map<identity, engine_entry> engines_;
   std::map<identity, std::vector<identity>> serving_; ///< domain -> engines, the next one first
 };
 

@@ -160,7 +160,7 @@ private:
   // router_send.cpp
   bool post_burst(post& p);
   void accept(post p);
-  void admit(post p);
+  void admit(post&& p);
   void start_group(post p);
   void send_copies();
   void fail_post(const post& p, const error& why);
@@ -168,11 +168,11 @@ private:
   bool deliver_here(envelope& e);
   void resolve(envelope e, time_ms since_ms);
   void resolve_again(unrouted_message held);
-  void forward(envelope e, const route& r);
+  void forward(envelope&& e, const route& r);
   void send_to_node(const identity& node, envelope e, bool dials);
-  void hand_over(envelope e, const route& r);
-  void hand_to_link(const identity& node, envelope e, bool dials = true, std::size_t count = 1);
-  std::optional<outbound> make_outbound(const identity& node, envelope e, bool leaves);
+  void hand_over(envelope&& e, const route& r);
+  void hand_to_link(const identity& node, envelope&& e, bool dials = true, std::size_t count = 1);
+  std::optional<outbound> make_outbound(const identity& node, envelope&& e, bool leaves);
   void refuse(const envelope& e, const error& why);
   void give_up(message_id id, const error& why);
   void refused_there(message_id id, const fault_body& fault);
@@ -186,13 +186,13 @@ private:
   const key_pair* key_of(const identity& source) const;
 
   // router_receive.cpp
-  void receive(inbound in);
+  void receive(inbound&& in);
   bool receive_burst(inbound& in);
   bool is_from_host(const inbound& in) const;
   void screen(inbound in);
-  void dispatch(inbound in);
+  void dispatch(inbound&& in);
   bool remove_header(inbound& in);
-  void to_engine(inbound in);
+  void to_engine(inbound&& in);
   void to_engine_once(inbound in);
   void note_answer(const post& p);
   void to_service(const receiver& service, inbound in);

@@ -26,7 +26,7 @@ bool router::is_from_host(const inbound& in) const {
   return in.message.source == in.peer || directory_.host_of(in.message.source) == in.peer;
 }
 
-void router::receive(inbound in) {
+void router::receive(inbound&& in) {
   const auto& m = in.message;
   scope_.trace(m, "receive", [&] { return to_short_string(in.peer); });
   if (is_from_host(in)) return screen(std::move(in));
@@ -101,7 +101,7 @@ bool router::may_be_taken(const envelope& e) {
          directory_.domain(e.destination);
 }
 
-void router::dispatch(inbound in) {
+void router::dispatch(inbound&& in) {
   const auto& m = in.message;
   if (m.protocol.name == unicast_protocol().name) {
     if (m.destination != scope_.self && !engines_.contains(m.destination)) return scope_.drop(errc::wrong_recipient);
@@ -131,7 +131,7 @@ bool router::remove_header(inbound& in) {
   return false;
 }
 
-void router::to_engine(inbound in) {
+void router::to_engine(inbound&& in) {
   const auto& m = in.message;
   if (const auto* service = services_.claimant(m)) return to_service(*service, std::move(in));
   const auto refuse_it = [&](const error& why, errc result) {

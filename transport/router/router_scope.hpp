@@ -112,10 +112,10 @@ public:
 
 /// Adds to the batch of `key` in a short list of (key, items) pairs.
 template <class Batches, class Key, class T>
-void add_to_batch(Batches& batches, const Key& key, T item) {
+void add_to_batch(Batches& batches, const Key& key, T&& item) {
   for (auto& [k, items] : batches)
-    if (k == key) return items.push_back(std::move(item));
-  batches.emplace_back(key, typename Batches::value_type::second_type{}).second.push_back(std::move(item));
+    if (k == key) return items.push_back(std::forward<T>(item));
+  batches.emplace_back(key, typename Batches::value_type::second_type{}).second.push_back(std::forward<T>(item));
 }
 
 struct router_scope {

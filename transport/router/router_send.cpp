@@ -79,7 +79,7 @@ void router::accept(post p) {
   fail_post(p, {errc::queue_full, "the node has no ids yet"});
 }
 
-void router::admit(post p) {
+void router::admit(post&& p) {
   auto& e = p.message;
   e.sent_ms = scope_.now();
   if (p.traced && !e.trace) random_.fill(e.trace.bytes);
@@ -209,7 +209,7 @@ void router::resolve_again(unrouted_message held) {
   if (!held.message.stream || unicast_.is_under_way(held.message)) resolve(std::move(held.message), held.since_ms);
 }
 
-void router::forward(envelope e, const route& r) {
+void router::forward(envelope&& e, const route& r) {
   switch (r.what) {
   case route::kind::local:
     return refuse(e, {errc::engine_down, "the engine is not running"});
@@ -237,7 +237,7 @@ void router::send_to_node(const identity& node, envelope e, bool dials) {
   hand_over(std::move(e), *decided);
 }
 
-void router::hand_over(envelope e, const route& r) {
+void router::hand_over(envelope&& e, const route& r) {
   const auto& scheme = r.by.carrier;
   if (scheme.empty()) return hand_to_link(r.next_hop, std::move(e));
   const auto* carrier = services_.carrier(scheme);
@@ -254,7 +254,7 @@ void router::hand_over(envelope e, const route& r) {
   batches.back().messages.push_back(std::move(*out));
 }
 
-void router::hand_to_link(const identity& node, envelope e, bool dials, std::size_t count) {
+void router::hand_to_link(const identity& node, envelope&& e, bool dials, std::size_t count) {
   scope_.trace(e, "send", [&] { return to_short_string(node); });
   auto out = make_outbound(node, std::move(e), links_.contains(node));
   if (!out) return;
@@ -270,7 +270,7 @@ void router::hand_to_link(const identity& node, envelope e, bool dials, std::siz
 }
 
 /// Returns nothing if the message was refused because its engine has gone. `leaves`: false if it waits for a link.
-std::optional<outbound> router::make_outbound(const identity& node, envelope e, bool leaves) {
+std::optional<outbound> router::make_outbound(const identity& node, envelope&& e, bool leaves) {
   const auto* key = key_of(e.source);
   if (!key) {
     refuse(e, {errc::engine_down, "the sending engine is not on this node"});

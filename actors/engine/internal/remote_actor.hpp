@@ -85,14 +85,14 @@ private:
   bool remove_backlink(caf::abstract_actor* other) override;
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
 
-  bool send(outgoing message, compat::host_type* host);
+  bool send(outgoing&& message, compat::host_type* host);
   void send_in_turn(durable_engine& turn, outgoing message);
-  bool transmit(outgoing message, compat::host_type* host);
+  bool transmit(outgoing&& message, compat::host_type* host);
   const plan& plan_for(const outgoing& message);
   const binding& bind(const engine_interface& interface);
   void probe_first(outgoing message, compat::host_type* host);
   void send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host);
-  bool post_whole(outgoing message, const plan& how, byte_view arguments, compat::host_type* host);
+  bool post_whole(outgoing&& message, const plan& how, byte_view arguments, compat::host_type* host);
   caf::actor_id block_lane(const outgoing& message);
   void resume_lane(caf::actor_id key, compat::host_type* host);
   caf::actor_id lane_of(const outgoing& message) const;

@@ -10,9 +10,8 @@ namespace hanse::internal {
 /// Appends the msgpack header of a blob of `size` bytes.
 inline void append_blob_head(bytes& out, std::size_t size) {
   const unsigned width = size <= UINT8_MAX ? 1 : size <= UINT16_MAX ? 2 : 4;
-  std::array<std::byte, 5> head{width == 1 ? std::byte{0xc4} : width == 2 ? std::byte{0xc5} : std::byte{0xc6}};
-  for (unsigned i = 0; i < width; ++i) head[1 + i] = static_cast<std::byte>(size >> 8 * (width - 1 - i) & 0xff);
-  append(out, std::span{head}.first(1 + width));
+  out.push_back(width == 1 ? std::byte{0xc4} : width == 2 ? std::byte{0xc5} : std::byte{0xc6});
+  for (unsigned i = width; i-- > 0;) out.push_back(static_cast<std::byte>(size >> 8 * i & 0xff));
 }
 
 /// Append a part of an envelope. Precondition: as for `encode` (envelope.hpp).
