@@ -27,27 +27,20 @@ std::span<std::byte> memory_of(T& value) {
   return std::as_writable_bytes(std::span{&value, 1});
 }
 
-template <class Stream>
-digest hash_with(byte_view data) {
-  return Stream{}.add(data).finish();
+/// Returns the hash that the signature of a batch covers.
+digest hash_of(byte_view data) {
+  const bool by_blake3 = has_blake3() && (data.size() >= bulk_message_min || !has_sha256_instructions());
+  return by_blake3 ? blake3(data) : sha256(data);
 }
 
-/// Splits a batch into messages and appends them to `messages`. Returns the hash that the batch's signature covers.
-digest split_and_hash(byte_view data, std::vector<thin_link::message>& messages) {
-  thread_local std::vector<digest> hashes;
-  hashes.clear();
-  const auto hash = [](byte_view part) {
-    const bool by_blake3 = has_blake3() && (part.size() >= bulk_message_min || !has_sha256_instructions());
-    return by_blake3 ? hash_with<blake3_stream>(part) : hash_with<sha256_stream>(part);
-  };
+/// Appends the messages of a batch.
+void split(byte_view data, std::vector<thin_link::message>& messages) {
   while (!data.empty()) {
     thin_link::head to;
     std::memcpy(&to, data.data(), sizeof to);
     messages.push_back({to, data.subspan(sizeof to, to.size)});
-    hashes.push_back(hash(data.first(sizeof to + to.size)));
     data = data.subspan(sizeof to + to.size);
   }
-  return hash(std::as_bytes(std::span{hashes}));
 }
 
 } // namespace
@@ -92,7 +85,6 @@ void thin_link::send(std::uint64_t request, std::uint32_t to, byte_view body) {
 }
 
 void thin_link::write_batches() {
-  std::vector<message> messages;
   bytes output;
   std::unique_lock guard{mutex_};
   while (true) {
@@ -100,9 +92,8 @@ void thin_link::write_batches() {
     auto data = std::move(waiting_.front().data);
     waiting_.pop_front();
     guard.unlock();
-    messages.clear();
     const auto content = byte_view{data}.subspan(sizeof(batch_head));
-    const batch_head first{content.size(), sign_single(key_, split_and_hash(content, messages))};
+    const batch_head first{content.size(), sign_single(key_, hash_of(content))};
     std::memcpy(data.data(), &first, sizeof first);
     {
       const std::lock_guard session_guard{session_mutex_};
@@ -124,7 +115,8 @@ void thin_link::read_batches() {
       read(memory_of(first));
       const auto content = std::span{buffer}.subspan(size, first.size);
       read(content);
-      if (!verify_single(session_->peer(), split_and_hash(content, messages), first.signature)) fail("a bad signature");
+      if (!verify_single(session_->peer(), hash_of(content), first.signature)) fail("a bad signature");
+      split(content, messages);
       size += first.size;
     } while (!unread_.empty() && size < bulk_message_min);
     if (journal_ >= 0 && (pwrite(journal_, buffer.data(), size, 0) < 0 || fdatasync(journal_) != 0))

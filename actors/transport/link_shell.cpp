@@ -132,9 +132,12 @@ void link_shell::give_back_unsent() {
 /// Sends the next payload if the socket accepts it. The mailbox is read between payloads, so that small messages and
 /// answers need not wait for a long transfer. With `at_any_rate`, continues until the link accepts no more.
 void link_shell::send_waiting(bool at_any_rate) {
+  thread_local bytes payload, output; // large buffers are used again, because new ones cause page faults
   link_effects effects;
+  effects.output = std::exchange(output, {});
   const auto send = [&](const key_pair& key, std::span<const message_burst> messages, std::uint64_t receipt) {
-    auto sent = link_.send_data(payload_of(key, messages), effects);
+    payload = payload_of(key, messages, std::move(payload));
+    auto sent = link_.send_data(payload, effects);
     if (sent && receipt != 0) link_.ask_receipt(receipt, effects);
     return sent;
   };
@@ -151,12 +154,13 @@ void link_shell::send_waiting(bool at_any_rate) {
     break;
   }
   perform(effects);
+  output = std::move(effects.output);
 }
 
-bytes link_shell::payload_of(const key_pair& key, std::span<const message_burst> messages) {
+bytes link_shell::payload_of(const key_pair& key, std::span<const message_burst> messages, bytes buffer) {
   const auto is_proven = [this](const auto& m) { return has_inner_proof(*m.first, m.count, services_->self, peer_); };
   if (reads_unsigned_ && std::ranges::all_of(messages, is_proven)) return pack_unsigned(messages);
-  return seal(key, messages, services_->random(), fastest_form(link_.batches(), messages));
+  return seal(key, messages, services_->random(), fastest_form(link_.batches(), messages), std::move(buffer));
 }
 
 void link_shell::perform(link_effects& effects) {
@@ -205,26 +209,22 @@ void link_shell::open_payload(shared_bytes payload, std::vector<inbound>& messag
   auto opened = is_unsigned(payload.view()) ? open_without_signature(payload) : open_with_signature(payload);
   if (opened.empty()) return spend(refusal_cost_ms);
   services_->counters.batches_received.inc();
-  messages.reserve(messages.size() + opened.size());
-  for (auto& burst : opened) {
-    auto& in = messages.emplace_back();
-    in.message = std::move(burst.message);
-    in.count = burst.count;
-  }
+  if (messages.empty()) messages.reserve(opened.size());
+  for (auto& burst : opened) messages.push_back({.message = std::move(burst.message), .count = burst.count});
 }
 
 /// Returns nothing if the payload is refused.
 std::vector<opened_burst> link_shell::open_with_signature(const shared_bytes& payload) {
   const auto read = read_payload(payload);
   if (!read || recent_.contains(read->root)) {
-    services_->counters.drop(read ? errc::replayed : read.code(), read ? read->hashes.size() : 1);
+    services_->counters.drop(read ? errc::replayed : read.code(), read ? count_messages(read->bursts) : 1);
     return {};
   }
-  const auto count = read->hashes.size();
+  const auto count = count_messages(read->bursts);
   auto opened = open_bursts(*read);
   if (!opened) return refuse_payload(opened.error(), count);
   // A reliable message that travels alone has the same bytes each time, and the router may have refused its last copy.
-  if (count > 1 || !opened->front().message.stream) remember(read->root);
+  if (!read->is_alone() || !opened->front().message.stream) remember(read->root);
   return *std::move(opened);
 }
 

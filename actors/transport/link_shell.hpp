@@ -63,7 +63,7 @@ private:
   template <class F>
   void run(F input);
   void perform(link_effects& effects);
-  bytes payload_of(const key_pair& key, std::span<const message_burst> messages);
+  bytes payload_of(const key_pair& key, std::span<const message_burst> messages, bytes buffer);
   std::vector<opened_burst> open_with_signature(const shared_bytes& payload);
   std::vector<opened_burst> open_without_signature(const shared_bytes& payload);
   std::vector<opened_burst> refuse_payload(const error& why, std::size_t count);

@@ -184,7 +184,7 @@ void msgpack_writer::map(std::size_t count) {
 }
 
 void msgpack_writer::raw(byte_view encoded) {
-  append(out_, encoded);
+  out_.insert(out_.end(), encoded.begin(), encoded.end());
 }
 
 msgpack_reader::msgpack_reader(byte_view wire, std::size_t size_max) : at_(wire.data()), end_(at_ + wire.size()) {
@@ -214,9 +214,14 @@ inline bool msgpack_reader::next(token& t) {
   if (depth_ > 0 && levels_[depth_ - 1].is_map && levels_[depth_ - 1].left % 2 == 0)
     levels_[depth_ - 1].key_start = at_;
   const auto first = std::to_integer<unsigned>(*at_);
-  if (first >= 0x80) return next_form(t);
+  if (first == 0xc4 && left() > 1) {
+    t = {token_kind::blob, std::to_integer<std::uint64_t>(take(2)[1])};
+    return true;
+  }
+  if (first >= 0xc0) return next_form(t);
   ++at_;
-  t = {token_kind::unsigned_integer, first};
+  const auto h = head_of(first);
+  t = {h.kind, h.value};
   return true;
 }
 
@@ -225,7 +230,7 @@ bool msgpack_reader::refuse_next() {
   return false;
 }
 
-/// `next` for everything except small numbers.
+/// `next` for everything except short values.
 bool msgpack_reader::next_form(token& t) {
   const auto& h = read_head(std::to_integer<unsigned>(*at_));
   t = {h.kind, h.value};

@@ -58,7 +58,7 @@ public:
   void array(std::size_t count);
   void map(std::size_t count);
 
-  /// Appends bytes that are already one canonical value.
+  /// Appends bytes that are already canonical values.
   void raw(byte_view encoded);
 
   std::size_t size() const noexcept { return out_.size(); }
@@ -107,6 +107,7 @@ public:
   void fail(error e);
 
   bool good() const noexcept { return !error_; }
+  byte_view rest() const noexcept { return {at_, end_}; } ///< what is not read yet; empty after an error
 
   /// Succeeds if there was no error and no bytes are left. Otherwise returns the error.
   expected<unit> finish();

@@ -18,11 +18,12 @@ struct message_burst {
   std::size_t count = 1;
 };
 
-/// What the signature of a batch covers. With all forms, each message can be forwarded alone (`payload_alone`).
+/// What the signature of a batch covers. A message of a tree or a list can be forwarded without the others.
 enum class batch_form : std::uint8_t {
-  tree = 1,        ///< the root of a hash tree (signature.hpp); all nodes read it
-  list = 2,        ///< the list of all hashes; half the work for small messages, but longer proofs; since link/1.3
-  blake3_list = 4, ///< a list with BLAKE3 in place of SHA-256; only for nodes that have it (blake3.hpp)
+  tree = 1,         ///< the root of a hash tree (signature.hpp); all nodes read it
+  list = 2,         ///< the list of all hashes; half the work for small messages, but longer proofs; since link/1.3
+  whole = 7,        ///< one hash of all its bytes; the least work, but only the whole batch proves a message
+  blake3_whole = 8, ///< the same with BLAKE3 in place of SHA-256; only for nodes that have it (blake3.hpp)
 };
 
 /// Returns the form that signs these messages fastest on this processor, for a peer that reads all forms up to
@@ -34,9 +35,9 @@ digest message_hash(byte_view message) noexcept;
 
 /// Encodes and signs 1 to batch_size_max messages as one payload. The source of each must be `key.identity()`. One
 /// message gets a single signature, several get a batch signature. Precondition: with the overheads above, the messages
-/// fit payload_size_max.
+/// fit payload_size_max. `buffer` is reused as memory.
 bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random,
-           batch_form form = batch_form::tree);
+           batch_form form = batch_form::tree, bytes buffer = {});
 bytes seal(const key_pair& key, std::span<const envelope* const> messages, random_source& random);
 
 /// A payload with one message and a proof that can be verified on its own (for forwarding and composite sources).
@@ -57,13 +58,14 @@ struct unopened_batch {
   shared_bytes payload;               ///< contains the messages
   identity source;                    ///< the claimed signer
   std::vector<unopened_burst> bursts; ///< views into `payload`
-  std::vector<digest> hashes;         ///< one for each message
+  std::vector<digest> hashes;         ///< one for each message, unless the batch is signed whole
   digest root; ///< identifies the payload, to detect replays: the hash of the only message, or of a batch's signature
-  signed_batch batch; ///< salts and signature of a batch, without its root; no salts: one message
-  /// The hash of the only message or of its list, which `signature` covers. Empty for a tree.
+  signed_batch batch; ///< salts and signature of a batch, without its root; only trees and lists have salts
+  /// The hash of the only message, of a list or of a whole batch, which `signature` covers. Empty for a tree.
   std::optional<digest> signed_hash;
   message_signature signature;
-  batch_form form = batch_form::tree; ///< of a batch
+
+  bool is_alone() const noexcept { return bursts.size() == 1 && bursts[0].bodies.empty(); }
 };
 
 /// The content of a verified payload. Bodies are slices of it.
@@ -97,7 +99,8 @@ expected<std::vector<opened_burst>> decode_bursts(const unopened_batch& payload)
 expected<opened_batch> open(const shared_bytes& payload);
 
 /// Returns a payload with only message `index` and its proof, which anybody can verify. It reveals nothing of the other
-/// messages except their number. Precondition: a valid index.
+/// messages except their number. A batch that is signed whole cannot be split, and is returned as it is.
+/// Precondition: a valid index.
 bytes payload_alone(const opened_batch& opened, std::size_t index);
 
 } // namespace hanse

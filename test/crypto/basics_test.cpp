@@ -83,14 +83,10 @@ TEST_CASE("SHA-256 gives the known digests, also for data in several parts") {
   CHECK(sha256({abc.first(1), {}, abc.subspan(1)}) == sha256(abc));
 }
 
-TEST_CASE("BLAKE3 gives the digest that b3sum prints, also from a copy of a stream" * doctest::skip(!has_blake3())) {
+TEST_CASE("BLAKE3 gives the digest that b3sum prints" * doctest::skip(!has_blake3())) {
   bytes data(5000);
   for (std::size_t i = 0; i < data.size(); ++i) data[i] = static_cast<std::byte>(i % 251);
-  for (std::size_t cut = 0; cut <= data.size(); cut += 125) {
-    auto copy = blake3_stream{}.add(byte_view{data}.first(cut));
-    CHECK(to_hex(copy.add(byte_view{data}.subspan(cut)).finish().view()) ==
-          "ee78d92070de3df1c57c37002abf0a6b1a6589acdeef4d8ffac7cf3d9e8f2836");
-  }
+  CHECK(to_hex(blake3(data).view()) == "ee78d92070de3df1c57c37002abf0a6b1a6589acdeef4d8ffac7cf3d9e8f2836");
 }
 
 TEST_CASE("a seeded source gives the same bytes on every platform and for requests of any size") {

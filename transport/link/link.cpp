@@ -120,7 +120,11 @@ void link::on_hello(byte_view payload, link_effects& fx) {
   state_ = link_state::up;
   tells_time_ = spoken->minor >= 2;
   if (spoken->minor >= 3) batches_ = batch_form::list;
-  if (negotiate(config_.ours.protocols, theirs->protocols, blake3_protocol.name)) batches_ = batch_form::blake3_list;
+  const auto both_speak = [&](const protocol_id& p) {
+    return negotiate(config_.ours.protocols, theirs->protocols, p.name).has_value();
+  };
+  if (both_speak(whole_batches_protocol))
+    batches_ = both_speak(blake3_protocol) ? batch_form::blake3_whole : batch_form::whole;
   reader_.set_limit(frame_size_max);
   fx.up = link_up{session_->peer(), *std::move(theirs), *std::move(spoken)};
   config_.ours = {}; // frees memory that is not needed any more

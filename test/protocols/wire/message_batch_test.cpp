@@ -202,8 +202,7 @@ TEST_CASE("the messages of a burst are signed one by one, and open one by one or
 TEST_CASE("each message of a batch can be forwarded alone, as a tree's and as a list's, and no bit of it can change") {
   const auto all = plain_envelopes(5);
   const auto first = burst_of(all);
-  for (const auto form : {batch_form::tree, batch_form::list, batch_form::blake3_list}) {
-    if (form == batch_form::blake3_list && !has_blake3()) continue;
+  for (const auto form : {batch_form::tree, batch_form::list}) {
     const std::array<message_burst, 1> burst{{{&first, all.size()}}};
     seeded_random random{1};
     const shared_bytes payload{seal(key(1), burst, random, form)};
@@ -215,26 +214,68 @@ TEST_CASE("each message of a batch can be forwarded alone, as a tree's and as a 
       const auto alone = payload_alone(opened, i);
       const auto forwarded = open(shared_bytes{alone}).value();
       CHECK(forwarded.messages == std::vector{all[i]});
-      CHECK((form == batch_form::blake3_list || forwarded.root == message_hash(encode(all[i]))));
+      CHECK(forwarded.root == message_hash(encode(all[i])));
       CHECK(payload_alone(forwarded, 0) == alone);
     }
     for_each_bit_flip(payload_alone(opened, 2), refused);
   }
 }
 
+TEST_CASE("a batch that is signed whole opens as it was sealed, and no bit of it can change") {
+  auto all = plain_envelopes(5);
+  const auto first = burst_of(all);
+  auto other = plain_envelope(50, "for another engine");
+  other.destination = id(3);
+  all.push_back(other);
+  const std::array<message_burst, 2> bursts{{{&first, 5}, {&other}}};
+  for (const auto form : {batch_form::whole, batch_form::blake3_whole}) {
+    if (form == batch_form::blake3_whole && !has_blake3()) continue;
+    seeded_random random{1};
+    const shared_bytes payload{seal(key(1), bursts, random, form)};
+    const auto opened = open(payload).value();
+    CHECK(opened.messages == all);
+    CHECK(equal(payload_alone(opened, 2), payload.view()));
+    for_each_bit_flip(payload.view(), [](byte_view bad) { CHECK(open_error(bad) != errc::none); });
+    CHECK(read_payload(shared_bytes{seal(key(1), bursts, random, form)})->root != opened.root);
+  }
+}
+
+TEST_CASE("the signature of a whole batch is the one that the reference describes") {
+  const auto payload = sealed(key(1), plain_envelopes(2), 1, batch_form::whole);
+  msgpack_reader in{payload};
+  in.array_exactly(6);
+  CHECK(in.unsigned_integer() == 3);
+  CHECK(in.unsigned_integer() == 7);
+  CHECK(equal(in.blob(33), id(1).wire()));
+  const auto signature = in.blob_exactly(64);
+  const auto covered = sha256({as_byte_view("hanse-whole-v1\7"), sha256(in.rest()).view()});
+  CHECK(equal(signature, sign_single(key(1), covered)));
+}
+
+TEST_CASE("a whole batch is refused if it names another form, or has a message of another source") {
+  auto messages = plain_envelopes(2);
+  auto payload = sealed(key(1), messages, 1, batch_form::whole);
+  for (const auto form : {1, 2, 4, 5, 8}) {
+    payload[2] = static_cast<std::byte>(form);
+    CHECK(open_error(payload) != errc::none);
+  }
+  messages[1].source = id(3);
+  CHECK(open_error(sealed(key(1), messages, 1, batch_form::whole)) == errc::wrong_signer);
+}
+
 TEST_CASE("a single message can be signed with BLAKE3, and no bit of it can change" * doctest::skip(!has_blake3())) {
   const auto one = plain_envelopes(1);
-  const shared_bytes payload{sealed(key(1), one, 1, batch_form::blake3_list)};
+  const shared_bytes payload{sealed(key(1), one, 1, batch_form::blake3_whole)};
   CHECK(open(payload).value().messages == one);
   for_each_bit_flip(payload.view(), [](byte_view bad) { CHECK(open_error(bad) != errc::none); });
 }
 
-TEST_CASE("large messages are hashed with BLAKE3 if the peer reads it, and small ones only without SHA instructions") {
+TEST_CASE("large batches are hashed with BLAKE3 if the peer reads it, and small ones only without SHA instructions") {
   auto message = plain_envelope();
   const std::array<message_burst, 1> burst{{{&message}}};
-  CHECK((fastest_form(batch_form::blake3_list, burst) == batch_form::list) == has_sha256_instructions());
+  CHECK((fastest_form(batch_form::blake3_whole, burst) == batch_form::whole) == has_sha256_instructions());
   message.body = shared_bytes{bytes(65'536)};
-  for (const auto form : {batch_form::tree, batch_form::list, batch_form::blake3_list})
+  for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole})
     CHECK(fastest_form(form, burst) == form);
 }
 

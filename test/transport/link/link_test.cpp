@@ -43,14 +43,16 @@ TEST_CASE("batches are lists only if the peer is new enough to read them") {
   }
 }
 
-TEST_CASE("a link uses BLAKE3 only if both sides have it") {
-  for (const bool both : {false, true}) {
+TEST_CASE("a link signs whole batches, and hashes them with BLAKE3, only if both sides read that") {
+  const std::array additions{whole_batches_protocol, blake3_protocol};
+  const std::array forms{batch_form::list, batch_form::whole, batch_form::blake3_whole};
+  for (std::size_t common = 0; common < forms.size(); ++common) {
     pair_options options;
-    (both ? options.config.ours.protocols : options.only_the_dialer_speaks).push_back(blake3_protocol);
+    for (std::size_t i = 0; i < additions.size(); ++i)
+      (i < common ? options.config.ours.protocols : options.only_the_dialer_speaks).push_back(additions[i]);
     link_pair p{options};
     p.up();
-    for (const auto* s : {&p.a, &p.b})
-      CHECK(s->machine->batches() == (both ? batch_form::blake3_list : batch_form::list));
+    for (const auto* s : {&p.a, &p.b}) CHECK(s->machine->batches() == forms[common]);
   }
 }
 
