@@ -19,7 +19,7 @@ carry() { # carry FROM TO: all bundles, as a courier would who copies slowly and
     cp "$f" carried/
   done
 }
-carrying() { while sleep 0.1; do carry a b; carry b a; done; }
+carrying() { until [ -e courier-rests ]; do sleep 0.1; carry a b; carry b a; done; } # it leaves no half of a file
 count() { number "$(on "$1" --json counters)" "$2" || echo 0; }
 until_counts() { # until_counts NODE COUNTER AT_LEAST
   for _ in $(seq 600); do [ "$(count "$1" "$2")" -ge "$3" ] && return; sleep 0.1; done
@@ -44,8 +44,10 @@ says 7 on a send b-calculator --protocol calculator/1.0 --body '["add", 3, 4]' -
 says 7 on a send b-calculator --protocol calculator/1.0 --body '["add", 3, 4]' --expect-reply --from a-echo $any
 says hello on b send a-echo --protocol echo/1.0 --body '["hello"]' --expect-reply $any
 refused 'does not wait for a courier' on a send b-calculator --protocol calculator/1.0 --body '["add", 3, 4]' --reliable $any
-kill "${nodes[-1]}"; wait "${nodes[-1]}" 2>/dev/null || true
-[ -z "$(ls spool-a spool-b | grep -F "$(value "$(cat b/ready)" identity)" | sort | uniq -d)" ] || fail "taken bundles stay"
+touch courier-rests; wait "${nodes[-1]}"
+in_both() { ls spool-a spool-b | grep -F "$(value "$(cat b/ready)" identity)" | sort | uniq -d; }
+for _ in $(seq 600); do [ -z "$(in_both)" ] && break; sleep 0.1; done # until b's next scan
+[ -z "$(in_both)" ] || fail "taken bundles stay"
 
 # What comes again is dropped, also after a crash.
 delivered=$(count b delivered)
