@@ -33,7 +33,7 @@ digest hash_of(byte_view data) {
   return by_blake3 ? blake3(data) : sha256(data);
 }
 
-/// Appends the messages of a batch.
+/// Splits a batch into its messages, and appends them to `messages`.
 void split(byte_view data, std::vector<thin_link::message>& messages) {
   while (!data.empty()) {
     thin_link::head to;

@@ -18,8 +18,8 @@ namespace {
 using internal::open_request;
 
 constexpr std::size_t numbered_senders_max = 4096; ///< durable senders whose repetitions a gateway recognises
-/// Bytes of one-way messages that an engine gets without holding their credit, as long as it keeps up. Smaller: more
-/// marks, each of which costs as much as three messages. Larger: more memory for each engine that is stuck.
+/// While an engine keeps up, the gateway sets a mark only after so many bytes of one-way messages. Smaller: more
+/// marks, and each costs as much as three messages. Larger: an engine that is stuck holds more memory.
 constexpr std::size_t bytes_on_trust_max = 16 * 1024;
 
 bool is_stream_message(std::string_view types) {

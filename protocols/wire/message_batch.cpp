@@ -46,7 +46,7 @@ byte_view bytes_of(std::span<const digest> hashes) noexcept {
   return std::as_bytes(hashes);
 }
 
-/// Returns what the signature of a whole batch covers. `content`: all that follows the signature.
+/// Returns the hash that is signed for a whole batch. `content` is the part of the payload after the signature.
 digest hash_whole(payload_kind kind, byte_view content) noexcept {
   const auto hash = kind == payload_kind::blake3_whole ? blake3(content) : sha256(content);
   return sha256({as_byte_view(whole_context), std::array{static_cast<std::byte>(kind)}, hash.view()});

@@ -39,6 +39,20 @@ struct busy_engine : calculator_engine {
   std::shared_future<void> go_on;
 };
 
+/// Two nodes. The engine on `b` handles nothing until `finished` is set.
+struct busy_pair : node_fixture {
+  std::unique_ptr<node> a = start("tls://127.0.0.1:0"), b = start("tls://127.0.0.1:0");
+  std::promise<void> finished;
+  calculator_actor remote;
+
+  busy_pair() {
+    const auto hosted = b->spawn_engine<calculator_actor, busy_engine>({}, finished.get_future().share());
+    REQUIRE(hosted);
+    REQUIRE(a->add(b->ticket()));
+    remote = a->remote<calculator_actor>(hosted->id);
+  }
+};
+
 } // namespace
 
 TEST_CASE("a remote handle is down after its engine has ended") {
@@ -185,34 +199,23 @@ TEST_CASE("a node with a busy engine keeps its link, and finally answers every c
 }
 
 TEST_CASE("one-way messages that a busy engine has not handled count as open, however small they are") {
-  node_fixture f;
-  auto a = f.start("mem://a"), b = f.start("mem://b");
-  std::promise<void> finished;
-  const auto hosted = b->spawn_engine<calculator_actor, busy_engine>({}, finished.get_future().share());
-  REQUIRE(hosted);
-  REQUIRE(a->add(b->ticket()));
-  const auto gateway = b->local_engines()->at(0).gateway.as<caf::strong_actor_ptr>();
+  busy_pair f;
+  const auto gateway = f.b->local_engines()->at(0).gateway.as<caf::strong_actor_ptr>();
   CHECK(open_requests(gateway) == 0);
-  compat::anon_send(a->remote<calculator_actor>(hosted->id), calc::note_atom_v, std::string{"small"});
+  compat::anon_send(f.remote, calc::note_atom_v, std::string{"small"});
   CHECK(f.eventually([&] { return open_requests(gateway) > 0; }));
-  finished.set_value();
+  f.finished.set_value();
   CHECK(f.eventually([&] { return open_requests(gateway) == 0; }));
 }
 
 TEST_CASE("a node stops reading when small one-way messages pile up at a busy engine, and loses none") {
   constexpr std::size_t size = 8192;
-  node_fixture f;
-  auto a = f.start("tls://127.0.0.1:0"), b = f.start("tls://127.0.0.1:0");
-  std::promise<void> finished;
-  const auto hosted = b->spawn_engine<calculator_actor, busy_engine>({}, finished.get_future().share());
-  REQUIRE(hosted);
-  REQUIRE(a->add(b->ticket()));
-  const auto remote = a->remote<calculator_actor>(hosted->id);
+  busy_pair f;
   const caf::scoped_actor self{f.system};
   std::uint64_t sent = 0;
-  const auto has_arrived = [&] { return b->services().counters.delivered.value >= sent; };
+  const auto has_arrived = [&] { return f.b->services().counters.delivered.value >= sent; };
   const auto send = [&] {
-    compat::send(self.ptr(), remote, calc::note_atom_v, std::string(size, 'x'));
+    compat::send(self.ptr(), f.remote, calc::note_atom_v, std::string(size, 'x'));
     ++sent;
   };
   while (sent < link_under_way_max / size * 3 / 4) { // one by one, so that each is a delivery of its own
@@ -220,10 +223,10 @@ TEST_CASE("a node stops reading when small one-way messages pile up at a busy en
     CHECK(f.eventually(has_arrived));
   }
   while (sent < link_under_way_max / size * 3 / 2) send();
-  CHECK(f.eventually([&] { return b->services().counters.delivered.value >= link_under_way_max / size * 9 / 10; }));
+  CHECK(f.eventually([&] { return f.b->services().counters.delivered.value >= link_under_way_max / size * 9 / 10; }));
   std::this_thread::sleep_for(std::chrono::milliseconds{300});
   CHECK_FALSE(has_arrived());
-  finished.set_value();
+  f.finished.set_value();
   CHECK(f.eventually(has_arrived));
 }
 

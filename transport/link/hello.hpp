@@ -14,8 +14,11 @@ inline constexpr std::string_view link_protocol_name = "link";
 /// The link protocol of this build. Since 1.2, pongs contain the sender's clock. Since 1.3, batches may be lists.
 inline const protocol_id link_protocol{std::string{link_protocol_name}, 1, 3};
 
-/// A node lists these in its hello if it reads batch_form::whole and batch_form::blake3_whole.
-inline const protocol_id whole_batches_protocol{"whole-batches", 1, 0}, blake3_protocol{"blake3", 2, 0};
+/// A node lists this in its hello if it reads batch_form::whole.
+inline const protocol_id whole_batches_protocol{"whole-batches", 1, 0};
+
+/// A node lists this in its hello if it also reads batch_form::blake3_whole.
+inline const protocol_id blake3_protocol{"blake3", 2, 0};
 
 /// A node lists this in its hello if it reads the payloads of unsigned_batch.hpp.
 inline const protocol_id inner_proofs_protocol{"inner-proofs", 1, 0};
