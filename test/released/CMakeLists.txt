@@ -1,6 +1,6 @@
 # What released versions stored and offered still works. README.md says how these tests get the releases.
 set(data ${CMAKE_CURRENT_BINARY_DIR}/data)
-foreach(version 0.1 0.2)
+foreach(version 0.1 0.2 0.3)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS data-${version}.tar.gz)
   file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/data-${version}.tar.gz DESTINATION ${data}/${version})
 endforeach()
@@ -11,6 +11,10 @@ if(HANSE_SANITIZE) # the others preload a library, or link to the installed ones
   return()
 endif()
 
+hanse_add_plugin(diary_plugin SOURCES diary_plugin.cpp)
+target_link_libraries(diary_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(diary_plugin)
+
 # released_test(SCRIPT VERSION ARGUMENTS…)
 function(released_test script version)
   set(name released_${script}_${version})
@@ -19,11 +23,12 @@ function(released_test script version)
 endfunction()
 
 get_filename_component(caf_prefix ${CAF_DIR}/../../.. ABSOLUTE) # <prefix>/lib/cmake/CAF
-foreach(version 0.1 0.2)
-  released_test(open_data ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE:other_clock>)
-  released_test(scenarios ${version} $<TARGET_FILE:hanse_program>)
+foreach(version 0.1 0.2 0.3)
+  released_test(open_data ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE:other_clock> $<TARGET_FILE:diary_plugin>)
+  released_test(scenarios ${version} $<TARGET_FILE:hanse_program> $<TARGET_FILE:raft_plugin>)
   released_test(programs ${version} ${CMAKE_BINARY_DIR}/package/prefix ${CMAKE_CURRENT_BINARY_DIR}/programs-${version}
     ${caf_prefix} ${CMAKE_CXX_COMPILER})
   set_tests_properties(released_programs_${version} PROPERTIES FIXTURES_REQUIRED hanse_installed PROCESSORS 2)
 endforeach()
 released_test(python 0.2 $<TARGET_FILE:hanse_program>)
+released_test(python 0.3 $<TARGET_FILE:hanse_program>)

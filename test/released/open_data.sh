@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Today's program finds everything that a released program stored (write_data.sh), and goes on from there. It also has every
-# command and option of that program. Usage: open_data.sh HANSE OTHER_CLOCK VERSION
+# command and option of that program. Usage: open_data.sh HANSE OTHER_CLOCK DIARY_PLUGIN VERSION
 released=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=test/cluster/nodes.bash
 . "$released/../cluster/nodes.bash"
-version=$3
+version=$4
+ln -s "$3" diary.so
 tar --no-same-owner -xpf "$released/data-$version.tar.gz"
 
 while IFS=: read -r command options; do
@@ -49,6 +50,19 @@ says '"trust": 7' on b --json peers
 says hi on b send a/echo --protocol echo/1.0 --body '["hi"]' --reliable --expect-reply
 says "$(value "$(cat calculator.json)" identity)" on a --json engine import calculator.engine
 says '[7]' on a send calculator --protocol calculator/1.0 --body '["add", 3, 4]' --expect-reply
+
+# Timers fire, the unsent message arrives, and the subscriber gets the event that it has missed. Nothing comes twice.
+entries() { echo "<$(on "$1" engine get "$2" entries | tr -d '"' | tr ';' '\n' | sort | xargs)>"; } # entries NODE ENGINE
+durable_engines_go_on() {
+  until_says '<due heard missed written>' entries b diary
+  until_says '<due sent unsent>' entries a friend
+  says '["blot"]' on b engine failed diary
+  says 100 on b engine get counter greeted
+}
+if [ -f friend.engine ]; then
+  on a engine import friend.engine >/dev/null
+  durable_engines_go_on
+fi
 
 # The formats of pictures, and the keys of answers, that 0.1 had.
 says 'digraph lace' on a domain graph lab --format dot
@@ -96,6 +110,7 @@ if [ -d backup ]; then
   started b
   meets b a
   agrees b
+  [ "$version" = 0.2 ] || durable_engines_go_on
 fi
 
 # A database of a later release is refused and stays as it is. Byte 63 of an SQLite file ends its version.

@@ -17,12 +17,22 @@ endfunction()
 add_subdirectory(apps/examples)
 add_subdirectory(greeter)
 
-# Every program with actors includes node.hpp, so it is compiled only once for all of them.
+# The test of an earlier release builds and runs the examples in COVERED. The plug-ins only wrap the engines of other examples.
 get_directory_property(examples DIRECTORY apps/examples BUILDSYSTEM_TARGETS)
-target_precompile_headers(first_engine PRIVATE <hanse/actors/node.hpp>)
-foreach(program IN LISTS examples ITEMS greeter_test)
+foreach(example IN LISTS examples)
+  if(example IN_LIST COVERED OR example MATCHES "_plugin$")
+    set_target_properties(${example} PROPERTIES EXCLUDE_FROM_ALL ON)
+    string(REGEX REPLACE "^(local|networked)_" "" test ${example}) # the two calculators share one
+    string(APPEND ignored " example_${test}")
+  endif()
+endforeach()
+file(WRITE ${CMAKE_BINARY_DIR}/CTestCustom.cmake "set(CTEST_CUSTOM_TESTS_IGNORE${ignored})")
+
+# Every program with actors includes node.hpp, so it is compiled only once for all of them.
+target_precompile_headers(greeter_test PRIVATE <hanse/actors/node.hpp>)
+foreach(program IN LISTS examples)
   get_target_property(libraries ${program} LINK_LIBRARIES)
-  if(libraries MATCHES "hanse::(actors|test)" AND NOT program STREQUAL first_engine)
-    target_precompile_headers(${program} REUSE_FROM first_engine)
+  if(libraries MATCHES "hanse::(actors|test)")
+    target_precompile_headers(${program} REUSE_FROM greeter_test)
   endif()
 endforeach()

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The examples and the template of a release build, unchanged, against today's installation, and pass that release's tests.
-# Every header that the release offered is still there. Usage: programs.sh PREFIX WORK CAF CXX VERSION
+# Examples that the release before has too are left to its test. Every header that the release offered is still there.
+# Usage: programs.sh PREFIX WORK CAF CXX VERSION
 set -euo pipefail
 # shellcheck source=test/released/releases.bash
 . "$(dirname "$0")/releases.bash"
@@ -12,17 +13,20 @@ cd "$folder"
 if [ "$version" = 0.1 ]; then # the headers that its documents and programs name
   grep -rhoE 'hanse/(crypto|protocols|transport|domains|actors|sim)/[a-z_]+\.hpp' README.md docs apps/examples apps/templates
 else
-  find crypto protocols transport domains actors apps/sim apps/test_kit -name '*.hpp' -not -name '*_shell.hpp' -not -path '*/internal/*' |
+  find crypto protocols transport domains actors apps/sim apps/test_kit -name '*.hpp' -not -name '*_shell.hpp' -not -name '*_0_1.hpp' \
+    -not -path '*/internal/*' |
     sed 's|^apps/test_kit|test|; s|^apps/||; s|^|hanse/|'
 fi | sort -u | (cd "$prefix/include" && xargs ls >/dev/null)
 
-mkdir greeter
-for file in apps/templates/engine/*.in; do
-  name=$(basename "$file" .in)
-  sed "s/@NAME@/greeter/g; s/@OFFSET@/2000/; s/@VERSION@/$version.0/" "$file" >"greeter/${name/NAME/greeter}"
+shopt -s nullglob
+write_template greeter greeter "$version" apps/templates/{engine,durable}/*{pp,txt,json}.in # the durable one, if there is one
+covered=()
+for file in apps/examples/*.cpp; do
+  if unchanged "$version" "$file"; then covered+=("$(basename "$file" .cpp)"); fi
 done
 cp "$released/programs.cmake" CMakeLists.txt
-cmake -B build -G Ninja -DRELEASE="$version" -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
+cmake -B build -G Ninja -DRELEASE="$version" -DCOVERED="$(IFS=';' && echo "${covered[*]}")" -DCMAKE_CXX_COMPILER="$cxx" \
+  -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
 cmake --build build --parallel "$(nproc)"
 ctest --test-dir build --output-on-failure --no-tests=error
 

@@ -4,18 +4,25 @@
 set -euo pipefail
 # shellcheck source=test/released/releases.bash
 . "$(dirname "$0")/releases.bash"
-python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { echo "SKIPPED: there is no python3 from 3.11 on" && exit 77; }
+# shellcheck source=test/cluster/python/python.bash
+. "$repository/test/cluster/python/python.bash"
 version=$2
 # shellcheck source=test/cluster/nodes.bash
 . "$repository/test/cluster/nodes.bash"
-extract "$version" release apps/python apps/templates/python test/cluster/python_client.py
+extract "$version" release apps/python apps/templates test/cluster/python_client.py
 new_nodes '' a b
 joined_lab a b
 "$hanse" id new --no-passphrase --out news.key >/dev/null
 on a topic create --key news.key --domain lab --name news >/dev/null
 for n in a b; do until_says news on $n topic list; done
-export PYTHONDONTWRITEBYTECODE=1 HANSE_CLIENT_SOCKET=a/data/client.sock
-PYTHONPATH=release/apps/python python3 release/test/cluster/python_client.py {a,b}/data/client.sock || fail "the package of $version fails"
+export HANSE_CLIENT_SOCKET=a/data/client.sock
+PYTHONPATH=release/apps/python "$python" release/test/cluster/python_client.py {a,b}/data/client.sock || fail "the package of $version fails"
 
-for name in NAME test_NAME; do sed 's/@NAME@/novice/g' release/apps/templates/python/$name.py.in >"${name/NAME/novice}.py"; done
-PYTHONPATH=$repository/apps/python python3 test_novice.py || fail "the template of $version fails with today's package"
+for template in python durable; do
+  [ -d release/apps/templates/$template ] || continue
+  write_template $template novice_$template "$version" release/apps/templates/$template/*.py.in
+  "$python" $template/test_novice_$template.py || fail "the template $template of $version fails with today's package"
+done
+if [ "$version" != 0.2 ]; then # durable engines speak another protocol with their node
+  PYTHONPATH=$work/release/apps/python "$python" durable/test_novice_durable.py || fail "a durable engine of $version fails"
+fi

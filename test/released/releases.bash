@@ -7,6 +7,7 @@ commit_of() { # commit_of VERSION
   case $1 in
   0.1) echo fb4dd99 ;;
   0.2) echo f6b8037 ;;
+  0.3) echo ea0bef8e ;;
   *) echo "no release has the version $1" >&2 && return 1 ;;
   esac
 }
@@ -21,4 +22,20 @@ extract() {
   fi
   mkdir -p "$2"
   git -C "$repository" archive "$commit" "${@:3}" | tar -x -C "$2"
+}
+
+# unchanged VERSION FILE: whether the release before VERSION has the same file, so that its test has covered it.
+unchanged() {
+  local before
+  before=$(commit_of "0.$((${1#0.} - 1))" 2>/dev/null) && git -C "$repository" diff --quiet "$before" "$(commit_of "$1")" -- "$2"
+}
+
+# write_template FOLDER NAME VERSION FILE… fills in a release's template as `hanse new engine` does. Later files replace earlier ones.
+write_template() {
+  local file name
+  mkdir -p "$1"
+  for file in "${@:4}"; do
+    name=$(basename "$file" .in)
+    sed -E "s/@(NAME|MODULE|TYPE)@/$2/g; s/@OFFSET@/2000/; s/@VERSION@/$3.0/" "$file" >"$1/${name/NAME/$2}"
+  done
 }

@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
 # Lets a released program store one of everything, and packs the result as data-VERSION.tar.gz, which open_data.sh opens.
-# The keys in it protect nothing. Usage: write_data.sh PROGRAM, where build_release.sh makes the program.
-released=$(cd "$(dirname "$0")" && pwd)
+# The keys in it protect nothing. Usage: write_data.sh PROGRAM [DIARY], where build_release.sh makes the program. From 0.3 on,
+# DIARY is diary_plugin.cpp, built against the headers of that release.
+# shellcheck source=test/released/releases.bash
+. "$(dirname "$0")/releases.bash"
+diary=${2:+$(realpath "$2")}
 set -- "$(realpath "$1")"
 # shellcheck source=test/cluster/nodes.bash
 . "$released/../cluster/nodes.bash"
@@ -14,6 +17,10 @@ settings='' parameter=()
 if [ "$version" = 0.1 ]; then
   settings=', "gossip_domains": true, "limits": {"adverts": 1000}, "relay": {"octets_per_minute": 100000}'
   parameter=(--parameter dissemination.queue_octets=2000000)
+fi
+if [ -n "$diary" ]; then
+  settings=', "plugins": ["../diary.so"]'
+  cp "$diary" diary.so
 fi
 for n in a b c; do
   "$hanse" node init $n --no-passphrase --name $n >/dev/null
@@ -73,12 +80,38 @@ says hi on b send a/echo --protocol echo/1.0 --body '["hi"]' --reliable --expect
 on b engine spawn calculator --type calculator >/dev/null
 on b --json engine export calculator --out calculator.engine >calculator.json
 sed -i "s|$work/||" calculator.json
+
+# Durable engines with values, timers, marks, a subscription, a message that is set aside, and one that is unsent because its
+# receiver is in a file. One engine runs in Python.
+if [ -n "$diary" ]; then
+  tell() { on a send "b/$1" --protocol diary/1.0 --body "$2" --reliable --expect-reply; } # tell ENGINE BODY
+  friend=$(value "$(on b --json engine spawn friend --type diary)" identity)
+  on b engine spawn diary --type diary --parameters '{"topic": "notes"}' --peers "{\"friend\": \"$friend\"}" >/dev/null
+  until_says name=subscribed cat b/log
+  until_says diary on a engines
+  on a topic keep notes >/dev/null
+  until_says '"joined": true' on a --json topic show notes
+  tell diary '["written"]'
+  on a pub notes --body '["heard"]' >/dev/null
+  until_says 'written;heard;' on b engine get diary entries
+  refused 'the ink has run' tell diary '["blot"]'
+  tell diary '["forward", "friend", "sent"]'
+  until_says 'sent;' on b engine get friend entries
+  for engine in diary friend; do tell $engine '["later", 30, "due"]'; done
+  on b engine export friend --out friend.engine >/dev/null
+  tell diary '["forward", "friend", "unsent"]'
+
+  extract "$version" release apps/python apps/templates
+  write_template release counter "$version" release/apps/templates/durable/*.py.in
+  HANSE_CLIENT_SOCKET=b/data/client.sock PYTHONPATH=release/apps/python /usr/bin/python3 release/test_counter.py
+fi >/dev/null
 [ "$version" = 0.1 ] || on b node backup "$work/backup" >/dev/null
 
 for question in members graph status; do on a --json domain $question lab >$question.json; done
 on a --json engines >engines.json
-on a node stop >/dev/null
 crash b # so that its database has a write-ahead log
+[ -z "$diary" ] || on a pub notes --body '["missed"]' >/dev/null
+on a node stop >/dev/null
 date +%s >written_at
 
 # commands_below COMMAND… prints each command with its options, as --help lists them.
@@ -92,6 +125,6 @@ commands_below() {
 }
 commands_below >commands.txt
 
-rm -rf c ./?/log ./?/ready ./?/link.sock ./?/data/*.sock
+rm -rf c release diary.so ./?/data/clients ./?/log ./?/ready ./?/link.sock ./?/data/*.sock
 tar --owner=0 --group=0 --numeric-owner --sort=name -czf "$released/data-$version.tar.gz" -- *
 echo "wrote $released/data-$version.tar.gz"
