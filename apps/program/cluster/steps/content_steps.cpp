@@ -57,7 +57,7 @@ step_action content_put(step_reader& r) {
     kept_content c{answer.at("content"), domain.identity, node, hash.hash, hash.size, {}};
     for (const auto& replica : answer.at("replicas"))
       for (const auto& n : w.nodes.nodes())
-        if (n.identity == replica.at("node")) c.keepers.push_back(n.name);
+        if (replica.at("node") == n.identity) c.keepers.push_back(n.name);
     if (c.keepers.size() < replicas)
       return error{errc::not_found,
                    "only " + std::to_string(c.keepers.size()) + " other nodes keep it: " + answer.at("refusal").dump()};
