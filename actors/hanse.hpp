@@ -18,7 +18,5 @@
 #include "hanse/actors/domain_handle.hpp"
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/node.hpp"
+#include "hanse/actors/system_config.hpp"
 #include "hanse/actors/topic_handle.hpp"
-
-#include <caf/actor_system_config.hpp>
-#include <caf/init_global_meta_objects.hpp>

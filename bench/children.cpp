@@ -1,9 +1,8 @@
 // What a child actor costs that an engine hands out to another node, while the caller keeps all of them. Both nodes are
 // in this process. Prints the processor time of the first and the last thousand, and the heap before and after.
 // Usage: children [THOUSANDS]
-#include "hanse/actors/node.hpp"
+#include "hanse/actors/system_config.hpp"
 
-#include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
 #include <caf/scoped_actor.hpp>
 
@@ -60,8 +59,7 @@ double get_thousand(caf::actor_system& system, const parent_actor& from, std::ve
 
 int main(int argc, char** argv) {
   const auto thousands = argc > 1 ? std::strtol(argv[1], nullptr, 10) : 100;
-  hanse::init_global_meta_objects();
-  caf::actor_system_config config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
   const auto server = value_or_exit(hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));
   const auto client = value_or_exit(hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));

@@ -120,7 +120,8 @@ struct stack {
 };
 
 const std::string common_workloads = "small,large,calls,round_trip,beside_bulk,beside_others";
-const std::string hanse_workloads = "small,many,large,calls,reliable,round_trip,beside_bulk,beside_others,local";
+const std::string hanse_workloads =
+    "small,many,large,calls,many_calls,reliable,round_trip,beside_bulk,beside_others,local";
 
 bool lists(const std::string& list, const std::string& word) {
   return (',' + list + ',').find(',' + word + ',') != std::string::npos;
@@ -128,8 +129,10 @@ bool lists(const std::string& list, const std::string& word) {
 
 std::vector<stack> built_stacks() {
   return {
-      {"hanse", [](const bench::process& self) { bench::run_hanse(self, false); }, hanse_workloads},
-      {"sharing", [](const bench::process& self) { bench::run_hanse(self, true); }, hanse_workloads},
+      {"hanse", [](const bench::process& self) { bench::run_hanse(self, bench::settings::chosen); }, hanse_workloads},
+      {"plain", [](const bench::process& self) { bench::run_hanse(self, bench::settings::plain); }, hanse_workloads},
+      {"stealing", [](const bench::process& self) { bench::run_hanse(self, bench::settings::stealing); },
+       hanse_workloads},
 #ifdef BENCH_HAS_ZENOH
       {"zenoh", bench::run_zenoh, common_workloads},
 #endif
@@ -137,9 +140,9 @@ std::vector<stack> built_stacks() {
       {"nats", bench::run_nats, common_workloads},
 #endif
 #ifdef BENCH_HAS_CAF_IO
-      {"caf", bench::run_caf, common_workloads + ",many,local"},
+      {"caf", bench::run_caf, common_workloads + ",many,many_calls,local"},
 #endif
-      {"thin", bench::run_thin, "small,many,large,calls,reliable,round_trip,local"},
+      {"thin", bench::run_thin, "small,many,large,calls,many_calls,reliable,round_trip,local"},
       {"bare", bench::run_bare, "round_trip,beside_others"},
   };
 }

@@ -5,8 +5,7 @@
 #include "bench/rates.hpp"
 
 #include "hanse/actors/domains/member_node.hpp"
-
-#include <caf/actor_system_config.hpp>
+#include "hanse/actors/system_config.hpp"
 
 #include <csignal>
 #include <filesystem>
@@ -27,10 +26,6 @@ T must(expected<T> result, const char* what) {
 
 /// A member_node with its actor system.
 struct bench_node {
-  struct config : caf::actor_system_config {
-    config() { hanse::init_global_meta_objects(); }
-  };
-
   /// Without a directory, it keeps everything in memory.
   explicit bench_node(std::uint64_t seed, const std::filesystem::path& directory = {}) {
     node_options o;
@@ -46,7 +41,7 @@ struct bench_node {
     must(parts.blocks->await_members(advert.value.domain, members), "members");
   }
 
-  config cfg;
+  hanse::system_config<> cfg;
   caf::actor_system system{cfg};
   member_node parts;
 };

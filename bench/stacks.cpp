@@ -1,14 +1,13 @@
-// Hanse and CAF's own remoting, as a user's program runs them: the public API and default settings. The same typed
+// Hanse and CAF's own remoting, as a user's program runs them: through the public API. The same typed
 // actor serves both, and the thin link. Only the client's handle differs.
 #include "bench/stacks.hpp"
+#include "bench/stealing.hpp"
 #include "bench/thin_link.hpp"
 
 #include "hanse/actors/engine/held_host.hpp"
-#include "hanse/actors/node.hpp"
+#include "hanse/actors/system_config.hpp"
 
-#include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
-#include <caf/init_global_meta_objects.hpp>
 #include <caf/scoped_actor.hpp>
 #include <caf/typed_event_based_actor.hpp>
 #ifdef BENCH_HAS_CAF_IO
@@ -49,7 +48,7 @@ struct sink_engine {
 
 /// Returns how many engines a workload needs. The last of them answers `client::count`.
 std::size_t sinks_for(const process& self) {
-  return self.workload == "many" ? 101 : 2;
+  return self.workload.starts_with("many") ? 101 : 2;
 }
 
 void request_failed(const caf::error& why) {
@@ -176,20 +175,20 @@ private:
 } // namespace
 
 void run_thin(const process& self) {
-  hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::bench>();
-  caf::actor_system_config config;
+  hanse::system_config<caf::id_block::bench> config;
   caf::actor_system system{config};
   thin_end end{system, self};
   if (!self.is_server) run_on(system, end.sinks, self.workload);
   while (true) pause(); // the link ends this process when the client has gone
 }
 
-void run_hanse(const process& self, bool sharing) {
+void run_hanse(const process& self, settings which) {
   hanse::init_global_meta_objects();
   caf::init_global_meta_objects<caf::id_block::bench>();
-  caf::actor_system_config config;
-  if (sharing) config.set("caf.scheduler.policy", "sharing");
+  caf::actor_system_config defaults;
+  std::optional<hanse::system_config<>> chosen; // it also sets up the allocator
+  auto& config = which == settings::plain ? defaults : chosen.emplace();
+  if (which == settings::stealing) steal_without_polling(config);
   caf::actor_system system{config};
   const bool reliable = self.workload == "reliable";
   const auto node = value_or_fail(hanse::node::start(

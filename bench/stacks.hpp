@@ -87,10 +87,15 @@ std::filesystem::path scratch_directory();
 /// Writes cert.pem and key.pem for 127.0.0.1 into a new temporary directory, and returns it.
 std::filesystem::path make_certificate();
 
-/// Runs Hanse. `sharing` chooses CAF's work-sharing scheduler instead of its default.
-void run_hanse(const process& self, bool sharing);
+enum class settings {
+  chosen,   ///< hanse::system_config
+  plain,    ///< the defaults of CAF and the allocator
+  stealing, ///< as `chosen`, with the scheduler of stealing.hpp
+};
 
-/// Runs the same actors with CAF's default settings over a thin_link. In `local`, they are plain CAF actors.
+void run_hanse(const process& self, settings which);
+
+/// Runs the same actors with the same settings over a thin_link. In `local`, they are plain CAF actors.
 void run_thin(const process& self);
 
 /// Runs CAF's own remoting. It needs CAF's middleman: `scripts/bootstrap --caf-io`.

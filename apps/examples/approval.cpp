@@ -2,10 +2,7 @@
 // that refuses, or is away, is replaced by another one. Three nodes in this process talk over TLS on loopback.
 // The group decides whether something happens; a proof for others is a composite signature
 // (crypto/signatures/signature.hpp).
-#include <hanse/actors/node.hpp>
-
-#include <caf/actor_system_config.hpp>
-#include <caf/init_global_meta_objects.hpp>
+#include <hanse/hanse.hpp>
 
 #include <iostream>
 #include <set>
@@ -45,9 +42,7 @@ struct approver_engine {
 const std::vector<std::string> names{"alice", "bob", "carol"};
 
 int main() {
-  hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::approval>();
-  caf::actor_system_config config;
+  hanse::system_config<caf::id_block::approval> config;
   caf::actor_system system{config};
   caf::scoped_actor self{system};
 

@@ -42,8 +42,7 @@ hanse::expected<hanse::unit> share(caf::actor_system& system, const std::filesys
 }
 
 int main() {
-  hanse::init_global_meta_objects();
-  caf::actor_system_config config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
   auto name = (std::filesystem::temp_directory_path() / "hanse-file-sharing-XXXXXX").string();
   if (!mkdtemp(name.data())) return std::perror(name.c_str()), 1;

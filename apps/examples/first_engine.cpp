@@ -1,9 +1,6 @@
 // The README's first engine: a typed actor on one node, called from another through the same typed handle.
 // Both nodes live in this process and talk over TLS on loopback, as two processes would.
-#include <hanse/actors/node.hpp>
-
-#include <caf/actor_system_config.hpp>
-#include <caf/init_global_meta_objects.hpp>
+#include <hanse/hanse.hpp>
 
 #include <iostream>
 
@@ -26,9 +23,7 @@ struct greeter_engine {
 // clang-format on
 
 int main() {
-  hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::greeter>();
-  caf::actor_system_config config;
+  hanse::system_config<caf::id_block::greeter> config;
   caf::actor_system system{config};
 
   // [use]

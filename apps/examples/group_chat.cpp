@@ -53,8 +53,7 @@ int main(int argc, char** argv) {
   options.add_option("--listen", address, "the address to listen on, for use between machines")->capture_default_str();
   CLI11_PARSE(options, argc, argv);
 
-  hanse::init_global_meta_objects();
-  caf::actor_system_config config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
   const auto done = chat(system, name, address, ticket);
   if (!done) std::cerr << to_string(done.error()) << std::endl;

@@ -1,6 +1,6 @@
 // A calculator with several clients. local_calculator.cpp is an ordinary CAF program, networked_calculator.cpp the same
 // with the calculator in another process; docs/guide/embedding.md shows the difference, and a test compares the two.
-#include <hanse/actors/node.hpp>
+#include <hanse/hanse.hpp>
 
 #include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
@@ -37,9 +37,7 @@ void client(caf::event_based_actor* self, const calculator& server, std::int32_t
 }
 
 int main(int argc, char** argv) {
-  hanse::init_global_meta_objects();
-  caf::init_global_meta_objects<caf::id_block::calculator_app>();
-  caf::actor_system_config config;
+  hanse::system_config<caf::id_block::calculator_app> config;
   caf::actor_system system{config};
 
   auto node = hanse::node::start(system, {.name = "calculator", .listen = {"tls://127.0.0.1:0"}});

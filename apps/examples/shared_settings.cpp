@@ -41,8 +41,7 @@ hanse::expected<hanse::unit> run(caf::actor_system& system) {
 }
 
 int main() {
-  hanse::init_global_meta_objects();
-  caf::actor_system_config config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
   const auto done = run(system);
   if (!done) std::cerr << to_string(done.error()) << '\n';

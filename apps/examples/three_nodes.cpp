@@ -34,8 +34,7 @@ int main() {
   std::ofstream{folder / "data.txt"} << "42 measurements\n";
 
   std::promise<std::string> heard;
-  hanse::init_global_meta_objects();
-  caf::actor_system_config config;
+  hanse::system_config<> config;
   caf::actor_system system{config};
   const auto done = run(system, "a-key-that-only-the-lab-knows", folder, heard);
   if (done)

@@ -76,9 +76,6 @@ expected<unit> register_types(const node_config& config) {
 }
 
 runtime_config::runtime_config() {
-  auto threads = std::max(2u, std::thread::hardware_concurrency());
-  set("caf.scheduler.max-threads", std::size_t{threads});
-  set("caf.scheduler.policy", "sharing"); // an idle worker of the default policy sleeps before it looks for work again
   set("caf.logger.console.verbosity", "quiet");
   set("caf.logger.file.verbosity", "quiet");
 }

@@ -3,12 +3,11 @@
 
 #include "hanse/actors/engine/engine_registry.hpp"
 #include "hanse/actors/node_parts.hpp"
+#include "hanse/actors/system_config.hpp"
 #include "hanse/program/commands/node_runtime.hpp"
 #include "hanse/program/control/control_server.hpp"
 #include "hanse/program/control/json_members.hpp"
 #include "hanse/program/runtime/engine_folder.hpp"
-
-#include <caf/actor_system_config.hpp>
 
 #include <shared_mutex>
 
@@ -42,8 +41,8 @@ control_result dial_engine(runtime_backend& n, control_request& request);
 /// Loads the plug-ins and registers all message types. CAF needs them before the first actor system exists.
 expected<unit> register_types(const node_config& config);
 
-/// CAF's configuration for the program: two or more workers, no log of its own.
-struct runtime_config : caf::actor_system_config {
+/// CAF's configuration for the program, which has a log of its own.
+struct runtime_config : system_config<> {
   runtime_config();
 };
 

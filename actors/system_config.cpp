@@ -1,0 +1,15 @@
+#include "hanse/actors/system_config.hpp"
+
+#include "hanse/actors/base/machine.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+void choose_settings(caf::actor_system_config& config) {
+  config.set("caf.scheduler.max-threads", std::max(std::size_t{2}, usable_cores()));
+  config.set("caf.scheduler.policy", "sharing"); // the workers of the default policy nap, and so delay new work
+  keep_freed_memory();
+}
+
+} // namespace hanse::internal
