@@ -1,4 +1,6 @@
 // Reads message bodies (body.hpp), which other nodes have written.
+#include "hanse/actors/engine/internal/body_loader.hpp"
+
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/inspected_object.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
@@ -18,6 +20,7 @@ namespace {
 /// Structs inside of each other that are given by the names of their fields. Each level reads its bytes once more.
 constexpr std::size_t named_struct_depth_max = 32;
 constexpr std::size_t message_types_max = 1024; ///< of a caf::message inside of a body
+constexpr std::size_t place_size_max = 100;     ///< bytes of the path to a field in an error
 
 /// Whether `type` is an enum of one byte with the value `code`. CAF prints the code of an error as a value of its
 /// category, so any other category would make it read foreign memory.
@@ -42,7 +45,8 @@ public:
     body_.array_exactly(arguments);
   }
 
-  bool is_stored = false; ///< then optional fields may be missing at the end of a struct
+  bool as_oldest = false; ///< see load_message
+  bool is_exact = true;   ///< see body_fit
 
   msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
 
@@ -51,8 +55,10 @@ public:
     const bool is_refused = !complete && in().good();
     if (is_refused) in().fail({errc::bad_value, "its type refuses the value: " + to_string(get_error())});
     auto done = in().finish();
-    if (done || complete || (read == 0 && !is_refused && done.error().detail.empty())) return done;
-    return error{done.error().code, "argument " + std::to_string(read + 1) + ": " + to_string(done.error())};
+    if (done || complete) return done;
+    const bool is_in_field = !objects_.empty() && !objects_.front().field.empty();
+    if (read == 0 && !is_refused && !is_in_field && done.error().detail.empty()) return done;
+    return error{done.error().code, "argument " + std::to_string(read + 1) + place() + ": " + to_string(done.error())};
   }
 
   bool read_handle(caf::strong_actor_ptr& x, const engine_interface* interface) {
@@ -80,6 +86,7 @@ public:
     if (type == caf::type_id_v<caf::strong_actor_ptr> && !begin_handle()) return false;
     auto& begun = objects_.emplace_back();
     begun.type = type;
+    begun.is_argument = is_argument;
     begun.name = compat::to_std(name);
     if (in().peek() == token_kind::map) return read_named_fields(begun);
     if (is_argument && in().peek() == token_kind::text) { // an atom
@@ -93,24 +100,38 @@ public:
   bool end_object() override {
     const auto& ended = objects_.back();
     if (ended.named && !ended.named->empty())
-      in().fail({errc::schema_mismatch, "there is no field \"" + std::string{ended.named->begin()->first} + '"'});
-    if (ended.fields != 0 || (ended.named && ended.field.empty())) in().fail(errc::schema_mismatch);
+      return refuse({errc::schema_mismatch, "there is no field \"" + std::string{ended.named->begin()->first} + '"'});
+    const bool is_atom = ended.is_argument && !ended.has_fields; // it must not fit every struct
+    if ((ended.named && !ended.has_fields) || (ended.fields != 0 && (is_atom || ended.is_wrapper)))
+      return refuse(errc::schema_mismatch);
+    if (ended.fields != 0) is_exact = false; // a later version of the type has added these fields
+    for (auto left = ended.fields; left > 0 && in().good(); --left) (void)in().raw();
     const bool is_handle = ended.type == caf::type_id_v<caf::strong_actor_ptr>;
     objects_.pop_back();
     return is_handle ? end_detour() : in().good();
   }
   bool begin_field(string_view_type name) override { return enter_field(compat::to_std(name), false); }
   bool begin_field(string_view_type name, bool& is_present) override {
-    if (is_stored && !objects_.back().named && objects_.back().fields == 0) {
-      is_present = false;
+    const auto& within = objects_.back();
+    const bool is_wrapper = !within.has_fields && within.wraps(compat::to_std(name));
+    if (!within.named && within.fields == 0 && !is_wrapper) { // an earlier version of the type lacks this field
+      is_exact = is_present = objects_.back().is_wrapper = false;
       return true;
     }
     if (!enter_field(compat::to_std(name), true)) return false;
+    objects_.back().is_wrapper = is_wrapper;
     is_present = !in().nil();
+    if (is_present && as_oldest && !is_wrapper) {
+      (void)in().raw();
+      is_present = false;
+    }
     return in().good();
   }
   bool begin_field(string_view_type name, caf::span<const caf::type_id_t> types, size_t& index) override {
-    return begin_field(name) && read_alternative(types, index);
+    const bool is_wrapper = !objects_.back().has_fields && objects_.back().wraps(compat::to_std(name));
+    if (!begin_field(name)) return false;
+    objects_.back().is_wrapper = is_wrapper;
+    return read_alternative(types, index);
   }
   bool begin_field(string_view_type name, bool& is_present, caf::span<const caf::type_id_t> types,
                    size_t& index) override {
@@ -124,7 +145,9 @@ public:
       if (within.field == "types")
         if (const auto kept = internal::keep_types(within.types); !kept) return refuse(kept.error());
     }
-    return within.named ? end_detour() : in().good();
+    if (within.named ? !end_detour() : !in().good()) return false;
+    within.field = {};
+    return true;
   }
   bool begin_tuple(size_t size) override {
     const bool is_entry = size == 2 && !lists_.empty() && lists_.back() == list{list::map, objects_.size()};
@@ -223,6 +246,9 @@ private:
     std::size_t fields = 0;                                     ///< that remain in its array
     std::optional<std::map<std::string_view, byte_view>> named; ///< the remaining fields, if it came as a map
     std::vector<caf::type_id_t> types;                          ///< of a caf::message
+    bool has_fields = false;                                    ///< its `inspect` has named one
+    bool is_argument = false;
+    bool is_wrapper = false; ///< of an optional or a variant, which cannot grow
   };
   struct list {
     enum { array, map, binary } form;
@@ -240,6 +266,18 @@ private:
   bool refuse(error why) {
     in().fail(std::move(why));
     return false;
+  }
+
+  /// Names the type and the field at which reading has stopped: " (job.owner.name)".
+  std::string place() const {
+    std::string path;
+    for (const auto& open : objects_) {
+      if (open.is_wrapper) continue;
+      if (path.empty() && open.type != caf::invalid_type_id) path = open.name;
+      if (!open.field.empty()) (path += path.empty() ? "" : ".") += open.field;
+      if (path.size() > place_size_max) break;
+    }
+    return path.empty() ? path : " (" + path + ')';
   }
 
   bool end_detour() {
@@ -284,13 +322,14 @@ private:
   bool enter_field(std::string_view name, bool is_optional) {
     auto& within = objects_.back();
     within.field = name;
-    if (!within.named) {
-      if (within.fields-- == 0) in().fail(errc::schema_mismatch);
-      return in().good();
-    }
-    const auto given = within.named->extract(name);
-    if (!given && !is_optional)
+    within.has_fields = true;
+    within.is_wrapper = false;
+    const auto missing = [&] {
       return refuse({errc::schema_mismatch, "the field \"" + std::string{name} + "\" is missing"});
+    };
+    if (!within.named) return within.fields-- == 0 ? missing() : in().good();
+    const auto given = within.named->extract(name);
+    if (!given && !is_optional) return missing();
     static constexpr std::array nil{std::byte{0xc0}};
     detours_.emplace_back(given ? given.mapped() : byte_view{nil});
     return true;
@@ -345,6 +384,16 @@ private:
   std::uint8_t last_byte_ = 0; ///< the code of an error, when its category is read
 };
 
+template <class Read>
+expected<unit> read_arguments(body_loader& f, std::size_t& done, const Read& read) {
+  try {
+    const bool complete = f.in().good() && read(f, done);
+    return f.finish(complete, done);
+  } catch (const std::exception& e) {
+    return error{errc::bad_value, "argument " + std::to_string(done + 1) + ": its inspect() threw: " + e.what()};
+  }
+}
+
 } // namespace
 
 msgpack_reader* internal::reader_of(caf::deserializer& f) noexcept {
@@ -356,17 +405,10 @@ bool internal::read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const
 }
 
 expected<unit> internal::read_body(byte_view body, std::size_t arguments,
-                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read,
-                                   bool is_stored) {
+                                   const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool) {
   body_loader f{body, arguments};
-  f.is_stored = is_stored;
   std::size_t done = 0;
-  try {
-    const bool complete = f.in().good() && read(f, done);
-    return f.finish(complete, done);
-  } catch (const std::exception& e) {
-    return error{errc::bad_value, "argument " + std::to_string(done + 1) + ": its inspect() threw: " + e.what()};
-  }
+  return read_arguments(f, done, read);
 }
 
 bool internal::read_identity(msgpack_reader& in, identity& x) {
@@ -396,7 +438,7 @@ byte_view internal::read_bytes(msgpack_reader& in, bytes& buffer) {
   return buffer;
 }
 
-expected<caf::message> decode_message(caf::type_id_list types, byte_view body, std::size_t* fitting) {
+expected<caf::message> internal::load_message(caf::type_id_list types, byte_view body, body_fit& fit, bool as_oldest) {
   caf::message result;
   const auto load = [&](caf::deserializer& f, std::size_t& read) {
     if (types.empty()) return true;
@@ -411,13 +453,22 @@ expected<caf::message> decode_message(caf::type_id_list types, byte_view body, s
       if (!is_read) return false;
       at += functions.padded_size;
       ++read;
-      if (fitting) *fitting = read;
     }
     result = caf::message{caf::message::data_ptr{data.release(), false}};
     return true;
   };
-  HANSE_CHECK(internal::read_body(body, types.size(), std::cref(load))); // a copy would be allocated
+  body_loader f{body, types.size()};
+  f.as_oldest = as_oldest;
+  HANSE_CHECK(read_arguments(f, fit.arguments, load));
+  fit.is_exact = f.is_exact;
   return result;
+}
+
+expected<caf::message> decode_message(caf::type_id_list types, byte_view body, std::size_t* fitting) {
+  internal::body_fit fit;
+  auto content = internal::load_message(types, body, fit);
+  if (fitting) *fitting = fit.arguments;
+  return content;
 }
 
 } // namespace hanse

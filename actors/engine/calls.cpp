@@ -2,6 +2,7 @@
 #include "hanse/actors/engine/internal/calls.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/engine/internal/body_loader.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 
@@ -107,7 +108,7 @@ void list_handler(std::string& list, const handler_types& h) {
   list += (list.empty() ? "\"" : ", \"") + internal::names_of(h.arguments, ",") + '"';
 }
 
-/// Decodes the body for the one candidate that it fits.
+/// Decodes the body for the one candidate that it fits. A candidate that it fits exactly wins over the others.
 template <class Predicate>
 expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, byte_view body,
                                        Predicate is_candidate) {
@@ -115,19 +116,22 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
   std::string closest; // why the handler that took most of the arguments refused the rest
   std::optional<std::size_t> most;
   std::optional<decoded_call> found;
+  bool is_exact = false;
   std::string fitting_handlers;
   for (const auto& h : handlers) {
     if (!is_candidate(h) || (found && !h.has_lookalike)) continue;
-    std::size_t fitting = 0;
-    auto content = decode_message(h.arguments, body, &fitting);
-    if (content && !found) {
+    internal::body_fit fit;
+    auto content = internal::load_message(h.arguments, body, fit);
+    if (content && (!found || (fit.is_exact && !is_exact))) {
       found = {std::move(*content), &h};
+      is_exact = fit.is_exact;
+      fitting_handlers.clear();
       if (!h.has_lookalike) break;
-    } else if (content) {
+    } else if (content && fit.is_exact == is_exact) {
       if (fitting_handlers.empty()) list_handler(fitting_handlers, *found->handler);
       list_handler(fitting_handlers, h);
-    } else if (!content.error().detail.empty() && (!most || fitting > *most)) {
-      most = fitting;
+    } else if (!content && !content.error().detail.empty() && (!most || fit.arguments > *most)) {
+      most = fit.arguments;
       closest = ": " + content.error().detail;
     }
   }
@@ -148,6 +152,24 @@ expected<decoded_call> decode_for_name(std::span<const handler_types> handlers, 
   std::string all;
   for (const auto& h : handlers) list_handler(all, h);
   return error{errc::schema_mismatch, "the engine has no handler for the types that the caller sent; it has " + all};
+}
+
+/// Writes the name of `handler` into a body that fits another handler exactly, or with `in_any_version` fits any
+/// version of its types.
+void name_if_taken_by_another(bytes& body, const handler_types& handler, std::span<const handler_types> handlers,
+                              bool in_any_version) {
+  const auto fits_too = [&](const handler_types& other) {
+    internal::body_fit fit;
+    return &other != &handler && other.has_lookalike && other.arguments.size() == handler.arguments.size() &&
+           internal::load_message(other.arguments, body, fit, in_any_version) && (fit.is_exact || in_any_version);
+  };
+  bool is_ambiguous = as_named(body).has_value();
+  if (!is_ambiguous && handler.has_lookalike && body.size() <= body_size_max) {
+    std::optional<internal::handle_scope> trial;
+    if (auto* outer = internal::handle_scope::now) trial.emplace(outer->table, outer->self).is_trial = true;
+    is_ambiguous = std::ranges::any_of(handlers, fits_too);
+  }
+  if (is_ambiguous) body = with_name(internal::names_of(handler.arguments, ","), body);
 }
 
 } // namespace
@@ -189,23 +211,15 @@ expected<caf::message> decode_message(std::span<const handler_types> handlers, b
 }
 
 void internal::name_if_ambiguous(bytes& body, const handler_types& handler, std::span<const handler_types> handlers) {
-  const auto fits_too = [&](const handler_types& other) {
-    return &other != &handler && other.has_lookalike && other.arguments.size() == handler.arguments.size() &&
-           hanse::decode_message(other.arguments, body).has_value();
-  };
-  bool is_ambiguous = as_named(body).has_value();
-  if (!is_ambiguous && handler.has_lookalike && body.size() <= body_size_max) {
-    std::optional<handle_scope> trial;
-    if (auto* outer = handle_scope::now) trial.emplace(outer->table, outer->self).is_trial = true;
-    is_ambiguous = std::ranges::any_of(handlers, fits_too);
-  }
-  if (is_ambiguous) body = with_name(names_of(handler.arguments, ","), body);
+  name_if_taken_by_another(body, handler, handlers, false);
 }
 
+// Events and timers have no call header. An older reader that lacks this handler must not take the body for a grown
+// version of another one.
 expected<bytes> internal::for_handler(expected<bytes> body, caf::type_id_list arguments,
                                       std::span<const handler_types> handlers) {
   for (const auto& h : handlers)
-    if (body && h.arguments.compare(arguments) == 0) name_if_ambiguous(*body, h, handlers);
+    if (body && h.arguments.compare(arguments) == 0) name_if_taken_by_another(*body, h, handlers, true);
   return body;
 }
 

@@ -72,18 +72,20 @@ TEST_CASE("a store gives what a map gives, whether the writes are in this turn, 
   CHECK(stored_values(w["a"], id_of(w, "a"), "", "", 10'000)->size() == model.size());
 }
 
-TEST_CASE("a stored struct may gain fields with a fallback, and any other change is an error that names the key") {
+TEST_CASE("a stored struct may gain fields with a fallback, which older versions skip, and another type is an error with the key") {
   world w{1};
   w.start("client");
   host_script(w, "a", [](scripted& e, const std::string& word) -> std::string {
     if (word == "old") e.store.put("ann", old_person{"Ann"});
     if (word == "new") e.store.put("ann", new_person{"Ann", 40});
     if (word == "as old") return e.store.get<old_person>("ann")->name;
+    if (word == "as text") return *e.store.get<std::string>("ann");
     return std::to_string(e.store.get<new_person>("ann")->age);
   });
   CHECK(run(w, "a", "old") == "18");
   CHECK(run(w, "a", "new") == "40");
-  const auto refusal = run(w, "a", "as old");
+  CHECK(run(w, "a", "as old") == "Ann");
+  const auto refusal = run(w, "a", "as text");
   CHECK(mentions(refusal, "schema_mismatch"));
   CHECK(mentions(refusal, "ann"));
   CHECK(run(w, "a", "") == "40");

@@ -14,6 +14,12 @@ struct inspected_object {
   std::string_view name = {};
   std::string_view field = {}; ///< that is inspected now
 
+  /// CAF puts an optional or a variant that is not a field into an object with one field. Returns whether this is such
+  /// an object, given that its first field is an optional or a variant with this name.
+  bool wraps(std::string_view first_field) const noexcept {
+    return first_field == "value" && (type == caf::invalid_type_id || name.find('<') != name.npos);
+  }
+
   /// A typed_stream has the name that the program gave it.
   bool holds_stream_end() const noexcept {
     return (field == "source" || field == "sink") && name.find("stream") != name.npos;

@@ -1,0 +1,17 @@
+// What the choice of a handler needs to know about a body, beyond the values that body.hpp returns.
+#pragma once
+
+#include "hanse/actors/engine/body.hpp"
+
+namespace hanse::internal {
+
+/// How well a body fits a list of types.
+struct body_fit {
+  std::size_t arguments = 0; ///< that were read, also after an error
+  bool is_exact = true;      ///< false: a struct has fewer or more fields, so it may be another version of its type
+};
+
+/// Like decode_message. `as_oldest`: skips optional fields, as the earliest version of the types may do.
+expected<caf::message> load_message(caf::type_id_list types, byte_view body, body_fit& fit, bool as_oldest = false);
+
+} // namespace hanse::internal
