@@ -11,14 +11,16 @@
 `connect` needs a node of the same user on this machine: `hanse node run`. `start` runs a node of the program's own.
 """
 
+from .declared import convert
 from .domains import Domain
 from .durable import Context, Store
-from .engines import Engine, Remote
+from .engines import Engine
 from .errors import Error
 from .node import Node, connect
 from .process import OwnNode, start
+from .remotes import Remote
 from .topics import Event, Events, Topic
 from .values import Identity
 
 __all__ = ["Context", "Domain", "Engine", "Error", "Event", "Events", "Identity", "Node", "OwnNode", "Remote", "Store", "Topic",
-           "connect", "start"]
+           "connect", "convert", "start"]

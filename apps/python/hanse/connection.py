@@ -9,11 +9,12 @@ import itertools
 import json
 import os
 import socket
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .errors import BadType, BadValue, Error, NoNode, NoSocket
+from .errors import BadType, BadValue, Error, NoNode, NoSocket, WrongLoop
 from .values import utf8
 
 Line = dict[str, Any]
@@ -23,6 +24,7 @@ REQUESTS_MAX = 32  # under way at once, because each takes a thread of the node;
 RETRY_SECONDS = 0.1  # between attempts to connect
 
 _encoder = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False)
+_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 
 
 def encode(line: Line) -> bytes:
@@ -65,6 +67,7 @@ class Connection:
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
         self._loop.add_reader(self._socket, self._read)
+        _connections.add(self)
 
     def open(self, request: Line, progress: Callable[[Line], None] = lambda _: None, file: int | None = None) -> Channel:
         """Sends a request, with a copy of the descriptor `file`."""
@@ -107,6 +110,12 @@ class Connection:
             for channel in self._channels.values():
                 channel.ended.set_result(why)
         self._channels.clear()
+        self._socket.close()
+
+    def leave_to_parent(self) -> None:
+        """Closes a forked child's copy of the socket. It leaves the event loop alone, whose selector is the parent's, too."""
+        self.failure = self.failure or _wrong_loop()
+        self._drop_output()
         self._socket.close()
 
     def _continue_writing(self) -> None:
@@ -175,6 +184,19 @@ class Connection:
             self._channels[line["channel"]].progress(line)
 
 
+def _leave_connections_to_parent() -> None:
+    for connection in _connections:
+        connection.leave_to_parent()
+
+
+os.register_at_fork(after_in_child=_leave_connections_to_parent)
+
+
+def _wrong_loop() -> Error:
+    return WrongLoop("wrong_loop", "an engine or a subscription belongs to the process and the event loop that made it; "
+                                   "make another one here, or call the engine through node.remote()")
+
+
 def _connect(path: Path) -> socket.socket:
     connected = None
     try:
@@ -200,8 +222,14 @@ class Link:
         self._requests = asyncio.Semaphore(REQUESTS_MAX)
         self._is_closed = False
 
+    def check_loop(self) -> None:
+        """Raises "wrong_loop" unless the caller runs in this link's event loop."""
+        if asyncio.get_running_loop() is not self.loop:
+            raise _wrong_loop()
+
     async def connection(self) -> Connection:
         """Returns an open connection. Fails at once if there has never been one."""
+        self.check_loop()
         deadline = self.loop.time() + self.patience
         while not self.current or self.current.failure:
             if self._is_closed:
@@ -218,6 +246,7 @@ class Link:
 
     async def ask(self, command: str, /, **arguments: Any) -> Line:
         """Sends a request that changes something. Raises "link_closed" if the connection ends before the answer."""
+        self.check_loop()
         async with self._requests:
             return await self.exchange({"command": command, **arguments})
 

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-import concurrent.futures
-import inspect
+import contextlib
 import math
 import queue
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .connection import Line, Link, encode, error_in
-from .engines import LINE_BYTES, Engine, Remote, _handlers_of, _pack_answer, _Session, _why
+from .engines import Engine
 from .errors import BadType, BadValue, Error
+from .handlers import Handlers, log_failure, pack_answer, why_of
+from .session import LINE_BYTES, Session
 from .values import Identity, pack, pack_results, unpack
+
+if TYPE_CHECKING:
+    from .remotes import Receiver, Remote
 
 VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
 
@@ -22,7 +26,7 @@ VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
 class _Turn:
     """One run of a handler, in the engine's thread. Its steps leave when it reads or ends."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, session: _Session):
+    def __init__(self, loop: asyncio.AbstractEventLoop, session: Session):
         self._loop = loop
         self._steps: list[bytes] = []
         self._size = 0
@@ -39,7 +43,8 @@ class _Turn:
     def flush(self) -> None:
         line = b'{"channel":%d,"steps":[%b]}' % (self.session.channel.number, b",".join(self._steps))
         self._steps, self._size = [], 0
-        self._loop.call_soon_threadsafe(self.session.connection.write, line)
+        with contextlib.suppress(RuntimeError):  # the event loop has ended, and the node undoes the turn
+            self._loop.call_soon_threadsafe(self.session.connection.write, line)
 
     def read(self, step: Line) -> list[tuple[str, Any]]:
         self.add(step)
@@ -135,19 +140,19 @@ class Context:
 class DurableEngine(Engine):
     """`Node.durable_engine` makes it. Its handlers run one at a time, in a thread of the engine's own."""
 
-    def __init__(self, link: Link, make: Callable[[Context], Any], protocols: Sequence[str], name: str):
-        super().__init__(link, object(), protocols, name, durable=True)
+    def __init__(self, link: Link, make: Callable[[Context], Any], protocols: Sequence[str], name: str, options: Line,
+                 named: dict[str, Engine]):
+        super().__init__(link, object(), protocols, name, {**options, "durable": True}, named)
         self._make = make
         self._context = Context()
-        self._thread = concurrent.futures.ThreadPoolExecutor(1, f"hanse engine {name}")
+        self._turns: queue.SimpleQueue[tuple[_Turn, Line] | None] = queue.SimpleQueue()  # None ends the thread
         self._open_turn: _Turn | None = None
-        self._hosting.add_done_callback(self._end)
+        threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()
 
-    def remote(self, engine: str | Identity | Engine, protocol: str = "", *, timeout: float = 10.0,
-               reliable: bool = False) -> Remote:
+    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
         raise Error("permission_denied", "a durable engine sends in its handlers, with context.send()")
 
-    def _called(self, session: _Session, call: Line) -> None:
+    def _called(self, session: Session, call: Line) -> None:
         if "read" in call:
             assert self._open_turn
             self._open_turn.replies.put(call["read"])
@@ -157,34 +162,35 @@ class DurableEngine(Engine):
         if self._open_turn:
             self._end_reads(self._open_turn.session)
         self._open_turn = _Turn(self._link.loop, session)
-        if not self._hosting.done():
-            self._thread.submit(self._run, self._open_turn, call["turn"])
+        self._turns.put((self._open_turn, call["turn"]))
 
-    def _end_reads(self, session: _Session) -> None:
+    def _end_reads(self, session: Session) -> None:
         if self._open_turn and self._open_turn.session is session:
             self._open_turn.replies.put({"ended": True, "error": {"code": "link_closed", "detail": "the turn was undone"}})
 
-    def _end(self, _: object) -> None:
+    def _end(self) -> None:
+        super()._end()
         if self._open_turn:
             self._end_reads(self._open_turn.session)
-        self._thread.shutdown(wait=False, cancel_futures=True)
+        self._turns.put(None)
 
-    def _run(self, turn: _Turn, message: Line) -> None:
-        self._context._local.turn = turn
-        try:
-            turn.add({"do": "commit", "msgpack": _pack_answer(self._perform(message)).hex()})
-        except BaseException as e:  # the node waits for the end of each turn
-            turn.add({"do": "abort", **_why(e)})
-        self._context._local.turn = None
-        turn.flush()
+    def _run(self) -> None:
+        while (work := self._turns.get()) and not self._failure:
+            turn, message = work
+            self._context._local.turn = turn
+            try:
+                turn.add({"do": "commit", "msgpack": pack_answer(self._perform(message)).hex()})
+            except BaseException as e:  # the node waits for the end of each turn
+                log_failure(e, self.name, message, message.get("from") != self._context.identity)
+                turn.add({"do": "abort", **why_of(e)})
+            self._context._local.turn = None
+            turn.flush()
 
     def _perform(self, message: Line) -> Any:
         if "start" not in message:
-            return self._handle(message["from"], unpack(bytes.fromhex(message["msgpack"])))
+            return self._handlers.run(message)
         self._context.identity = message["identity"]
-        state = self._make(self._context)
-        self._handlers = _handlers_of(state)
-        for name in self._handlers:
-            if inspect.iscoroutinefunction(getattr(state, name)):
-                raise BadType("bad_type", f"the handler {name} of a durable engine is async; a turn cannot await")
+        self._handlers = Handlers(self._make(self._context))
+        for name in self._handlers.that_await():
+            raise BadType("bad_type", f"the handler {name} of a durable engine is async; a turn cannot await")
         return None

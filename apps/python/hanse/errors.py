@@ -31,5 +31,9 @@ class NoNode(Error, ConnectionRefusedError):
     """No node answers at the socket."""
 
 
+class WrongLoop(Error, RuntimeError):
+    """An engine or a subscription is used outside the event loop that made it."""
+
+
 class FileFailed(Error, OSError):
     """A file of the program cannot be read or written."""

@@ -7,16 +7,19 @@ import inspect
 import os
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import content as transfers
 from .connection import RETRY_SECONDS, Link
 from .domains import Domain
 from .durable import Context, DurableEngine
-from .engines import ADVERT_SECONDS, EVENT_PROTOCOL, Engine, Remote, is_identity
+from .engines import Engine
 from .errors import Error
+from .remotes import ADVERT_SECONDS, EVENT_PROTOCOL, Remote, is_identity
 from .topics import Event, Subscription
-from .values import Identity
+
+if TYPE_CHECKING:
+    from .remotes import Receiver
 
 
 def connect(socket: str | os.PathLike[str] | None = None, *, reconnect: float = 30.0) -> Node:
@@ -26,40 +29,74 @@ def connect(socket: str | os.PathLike[str] | None = None, *, reconnect: float = 
     return Node(Path(socket or os.environ.get("HANSE_CLIENT_SOCKET") or config / "hanse/data/client.sock"), reconnect)
 
 
+class _Client:
+    """What a node has in one event loop."""
+
+    def __init__(self, link: Link):
+        self.link = link
+        self.engines: list[Engine] = []
+        self.caller: Engine | None = None
+        self.topics: dict[str, Remote] = {}
+        self.finding_topic = asyncio.Lock()
+
+    def add(self, engine: Engine) -> Engine:
+        self.engines.append(engine)
+        engine._hosting.add_done_callback(lambda _: self.engines.remove(engine))
+        return engine
+
+
 class Node:
-    """A node on this machine. Use it in `async with`. Its engines end with the block."""
+    """A node on this machine. Use it in `async with`. Its engines end with the block.
+
+    Each event loop that uses the node gets a connection of its own, also in another thread or process."""
 
     def __init__(self, socket: Path, reconnect: float = 30.0):
         self._socket = socket
         self._reconnect = reconnect
-        self._current_link: Link | None = None
-        self._engines: list[Engine] = []
-        self._caller: Engine | None = None
-        self._topics: dict[str, Remote] = {}
-        self._finding_topic = asyncio.Lock()
+        self._clients: dict[asyncio.AbstractEventLoop, _Client] = {}
+        self._named: dict[str, Engine] = {}  # the latest engine of each name
+        self._process_id = os.getpid()
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return Node, (self._socket.absolute(), self._reconnect)
 
     async def __aenter__(self) -> Node:
         await self.status()
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        try:
-            await asyncio.gather(*(engine._close() for engine in self._engines))
-        finally:
-            self._disconnect()
+        self._forget_parent()
+        client = self._clients.pop(asyncio.get_running_loop(), None) if self._clients else None
+        if client:
+            try:
+                await asyncio.gather(*(engine._close() for engine in client.engines))
+            finally:
+                client.link.close()
+
+    def _forget_parent(self) -> None:
+        if self._process_id != os.getpid():
+            self._process_id, self._clients, self._named = os.getpid(), {}, {}
+
+    @property
+    def _client(self) -> _Client:
+        loop = asyncio.get_running_loop()
+        if loop not in self._clients:
+            self._forget_parent()
+            for other in list(self._clients):
+                if other.is_closed() and (ended := self._clients.pop(other, None)):
+                    ended.link.close()
+            self._clients[loop] = _Client(Link(self._socket, self._reconnect))
+        return self._clients[loop]
 
     @property
     def _link(self) -> Link:
-        if self._current_link and self._current_link.loop.is_closed():  # an earlier asyncio.run() has used the node
-            self._disconnect()
-        self._current_link = self._current_link or Link(self._socket, self._reconnect)
-        return self._current_link
+        return self._client.link
 
-    def _disconnect(self) -> None:
-        if self._current_link:
-            self._current_link.close()
-        self._current_link = self._caller = None
-        self._engines, self._topics, self._finding_topic = [], {}, asyncio.Lock()
+    def _caller(self) -> Engine:
+        client = self._client
+        if client.caller is None or client.caller._failure:
+            client.caller = self.engine()(object())
+        return client.caller
 
     async def status(self) -> dict[str, Any]:
         """Name, identity, addresses, ticket and counts."""
@@ -71,32 +108,24 @@ class Node:
 
     def engine(self, *protocols: str, name: str = "") -> Callable[[Any], Engine]:
         """Makes an engine of a class, as a decorator, or of an object. Its public methods answer calls and get the caller's
-        identity first. `await` the engine until other nodes can reach it. With a `name`, it keeps its identity."""
+        identity first. `await` the engine until other nodes can reach it. With a `name`, it keeps its identity, and
+        replaces the engine that this program has made here under that name."""
 
         def host(handlers: Any) -> Engine:
-            engine = Engine(self._link, handlers() if inspect.isclass(handlers) else handlers, protocols, name)
-            self._engines.append(engine)
-            return engine
+            state = handlers() if inspect.isclass(handlers) else handlers
+            return self._client.add(Engine(self._link, state, protocols, name, {}, self._named))
 
         return host
 
     def durable_engine(self, *protocols: str, name: str) -> Callable[[Callable[[Context], Any]], Engine]:
         """Like `engine`, for a class whose constructor takes a `Context`. All that a handler stores and sends commits
         together with its answer. If it raises, that is undone, and the class is constructed again."""
+        return lambda make: self._client.add(DurableEngine(self._link, make, protocols, name, {}, self._named))
 
-        def host(make: Callable[[Context], Any]) -> Engine:
-            self._engines.append(DurableEngine(self._link, make, protocols, name))
-            return self._engines[-1]
-
-        return host
-
-    def remote(self, engine: str | Identity | Engine, protocol: str = "", *, timeout: float = 10.0,
-               reliable: bool = False) -> Remote:
+    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
         """Returns an engine on any node, by identity, name or address. `protocol` is by default the first one that it
         advertises."""
-        if self._caller is None or self._caller._failure:
-            self._caller = self.engine()(object())
-        return self._caller.remote(engine, protocol, timeout=timeout, reliable=reliable)
+        return Remote(self._caller, engine, protocol, timeout, reliable)
 
     async def create_domain(self, name: str, *, psk: str | None = None) -> Domain:
         """Creates a domain that this node owns, or returns the one that it has created under this name. With `psk`, a
@@ -116,11 +145,11 @@ class Node:
 
     async def publish(self, topic: str, *values: Any, handler: str | None = None) -> None:
         """Publishes an event. Returns when it is on its way."""
-        link = self._link
-        async with self._finding_topic:  # events that begin together share one look-up, and keep their order
-            if topic not in self._topics or self._topics[topic]._caller._failure:
-                self._topics[topic] = self.remote(await _topic_identity(link, str(topic)), EVENT_PROTOCOL)
-        await self._topics[topic](*values, handler=handler)
+        client = self._client
+        async with client.finding_topic:  # events that begin together share one look-up, and keep their order
+            if topic not in client.topics or client.caller and client.caller._failure:  # the node has been away
+                client.topics[topic] = self.remote(await _topic_identity(client.link, str(topic)), EVENT_PROTOCOL)
+        await client.topics[topic](*values, handler=handler)
 
     async def events(self, topic: str, history: int = 0) -> AsyncGenerator[Event, None]:
         """Yields `history` earlier events of a topic and all new ones. Raises "missed" if the program was too slow."""

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import atexit
+import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -18,8 +21,17 @@ from .node import Node
 
 STOP_SECONDS = 30.0  # a node that has not stopped by then is killed
 
-# Runs the node beside a shell that stops it when standard input ends. So the node ends even if this program is killed.
-_UNTIL_INPUT_ENDS = 'exec 3<&0; { read -r _ <&3; kill 0; } >/dev/null 2>&1 & exec "$@" </dev/null 3<&-'
+# Runs the node until standard input has a line or ends. Then it stops the node, and removes the folder $1 if there is one.
+# So nothing stays behind even if this program is killed.
+_UNTIL_INPUT_ENDS = """
+temporary=$1; shift
+"$@" </dev/null &
+trap '' TERM; exec >/dev/null 2>&1
+read -r _; kill 0; wait
+[ -z "$temporary" ] || rm -rf -- "$temporary"
+"""
+
+_running: set[OwnNode] = set()
 
 
 def start(name: str = "python", *, directory: str | os.PathLike[str] | None = None,
@@ -41,6 +53,7 @@ class OwnNode(Node):
         self._directory = directory
         self._program = program
         self._settings = settings
+        self._is_of_parent = False  # a forked child may use the node, but neither starts nor stops it
         self._temporary: str | None = None
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -48,7 +61,7 @@ class OwnNode(Node):
         return self.__aenter__().__await__()
 
     async def __aenter__(self) -> OwnNode:
-        if self._process:
+        if self._process or self._is_of_parent:
             return self
         try:
             try:
@@ -66,22 +79,29 @@ class OwnNode(Node):
 
     async def stop(self) -> None:
         """Ends the program's engines, stops the node and waits until it has ended."""
-        process, self._process = self._process, None
         try:
             await super().__aexit__()
         finally:
-            temporary, self._temporary = self._temporary, None
-            await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, _end, process, temporary))
+            process, temporary = self._disown()
+            if process or temporary:
+                await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, _end, process, temporary))
+
+    def _disown(self) -> tuple[subprocess.Popen[bytes] | None, str | None]:
+        _running.discard(self)
+        owned = self._process, self._temporary
+        self._process = self._temporary = None
+        return owned
 
     async def _launch(self) -> None:
         program = os.fspath(self._program or _find_program())
+        _running.add(self)
         if self._directory is None:
             self._temporary = tempfile.mkdtemp(prefix="hanse-")
         directory = Path(self._temporary or self._directory or ".").expanduser().absolute()
         config = directory / "config.json"
         if not config.exists():
             await _run(program, "node", "init", str(directory), "--no-passphrase", f"--name={self._name}")
-        settings = json.loads(config.read_bytes()) | self._settings
+        settings = _read_config(config) | self._settings
         if all(str(address).startswith("tls://127.") for address in settings.get("listen") or [""]):
             settings["allow_private"] = self._settings.get("allow_private", True)  # its peers are on loopback, too
         config = config.with_name("python.json")  # config.json stays as the user wrote it
@@ -89,15 +109,22 @@ class OwnNode(Node):
         with open(directory / "log", "ab+") as log:
             begin = log.tell()
             self._process = subprocess.Popen(
-                ["/bin/sh", "-c", _UNTIL_INPUT_ENDS, "sh", program, "--json", "node", "run", str(config)],
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
+                ["/bin/sh", "-c", _UNTIL_INPUT_ENDS, "sh", self._temporary or "", program, "--json", "node", "run", str(config)],
+                bufsize=0, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, start_new_session=True)
             assert self._process.stdout
             ready = await asyncio.to_thread(self._process.stdout.readline)
             if b'"ready"' not in ready:
-                await asyncio.to_thread(self._process.wait)
                 log.seek(begin)
                 raise Error("bad_config", "the node does not start: " + log.read().decode(errors="replace").strip())
         self._socket = Path(json.loads(ready)["control_socket"])
+
+
+def _read_config(path: Path) -> dict[str, Any]:
+    """Reads JSON as the node does: with comments and trailing commas."""
+    text = path.read_text(encoding="utf-8-sig")
+    for ignored in (r"//[^\n]*|/\*.*?\*/", r",(?=\s*[]}])"):
+        text = re.sub(rf'("(?:\\.|[^"\\])*")|{ignored}', lambda match: match[1] or " ", text, flags=re.DOTALL)
+    return dict(json.loads(text))
 
 
 def _find_program() -> str:
@@ -117,13 +144,34 @@ async def _run(*command: str) -> None:
 def _end(process: subprocess.Popen[bytes] | None, temporary: str | None) -> None:
     if process:
         assert process.stdin and process.stdout
-        process.send_signal(signal.SIGTERM)
+        with contextlib.suppress(BrokenPipeError), process.stdin:
+            process.stdin.write(b"\n")
         try:
             process.wait(STOP_SECONDS)
         except subprocess.TimeoutExpired:
-            process.kill()
+            os.killpg(process.pid, signal.SIGKILL)
             process.wait()
-        process.stdin.close()
         process.stdout.close()
     if temporary:
         shutil.rmtree(temporary, ignore_errors=True)
+
+
+@atexit.register
+def _end_all() -> None:
+    for node in list(_running):
+        _end(*node._disown())
+
+
+def _leave_nodes_to_parent() -> None:
+    """Closes a forked child's copies of the pipes, which would keep the nodes running after the parent's end."""
+    for node in list(_running):
+        node._is_of_parent = True
+        process, _ = node._disown()
+        if process:
+            assert process.stdin and process.stdout
+            process.stdin.close()
+            process.stdout.close()
+            process.returncode = 0  # only the parent can wait for it
+
+
+os.register_at_fork(after_in_child=_leave_nodes_to_parent)

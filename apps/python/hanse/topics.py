@@ -36,7 +36,7 @@ class Subscription:
     raises "missed" at a gap."""
 
     def __init__(self, link: Link, topic: str, history: int):
-        self._link = link
+        self.link = link
         self._topic = topic
         self._history = history
         self._opened: tuple[Connection, int] | None = None
@@ -50,21 +50,22 @@ class Subscription:
         since_ms = int(time.time() * 1000)
         self._is_resumed = self._since_ms is not None
         history = max(self._history, CATCH_UP) if self._is_resumed else self._history
-        opened = await self._link.look("topic_subscribe", topic=self._topic, history=history)
-        assert self._link.current
-        self._opened = self._link.current, opened["subscription"]
+        opened = await self.link.look("topic_subscribe", topic=self._topic, history=history)
+        assert self.link.current
+        self._opened = self.link.current, opened["subscription"]
         self._topic = opened["topic"]
         self._since_ms = self._since_ms or since_ms
 
     async def await_joined(self) -> None:
         """Waits until the node gets all that is published in the topic from now on."""
-        deadline = self._link.loop.time() + JOIN_SECONDS
-        while not any(t["topic"] == self._topic and t["joined"] for t in await self._link.list_all("topic_list", "topics")):
-            if self._link.loop.time() > deadline:
+        deadline = self.link.loop.time() + JOIN_SECONDS
+        while not any(t["topic"] == self._topic and t["joined"] for t in await self.link.list_all("topic_list", "topics")):
+            if self.link.loop.time() > deadline:
                 raise Error("timed_out", f"the node has not joined the topic in {JOIN_SECONDS:g} s; see `hanse topic show`")
             await asyncio.sleep(RETRY_SECONDS)
 
     async def next(self) -> Event:
+        self.link.check_loop()
         while True:
             while self._fetched:
                 e = self._fetched.popleft()
@@ -74,7 +75,7 @@ class Subscription:
 
     def close(self) -> None:
         """Unsubscribes without waiting, so a cancelled task can do it."""
-        if self._opened and not self._opened[0].failure and not self._link.loop.is_closed():
+        if self._opened and not self._opened[0].failure and not self.link.loop.is_closed():
             self._opened[0].open({"command": "topic_unsubscribe", "subscription": self._opened[1]})
         self._opened = None
 
@@ -132,6 +133,7 @@ class Events:
         """Returns the next event. A caller that is cancelled, by a timeout for example, loses none."""
         if self._is_closed:
             raise StopAsyncIteration
+        self._subscription.link.check_loop()
         task = self._next = self._next or asyncio.create_task(self._subscription.next())
         task.add_done_callback(lambda done: done.cancelled() or done.exception())  # nobody may come back for an error
         await asyncio.wait([task])
@@ -142,6 +144,8 @@ class Events:
 
     async def aclose(self) -> None:
         """Ends the subscription."""
+        if not self._subscription.link.loop.is_closed():
+            self._subscription.link.check_loop()
         self._is_closed = True
         if self._next:
             self._next.cancel()

@@ -3,9 +3,9 @@ sender gets an error. docs/reference/values.md lists the types."""
 
 from __future__ import annotations
 
+import dataclasses
+import functools
 import math
-import types
-import typing
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -30,10 +30,14 @@ _IDENTITY_HEAD = b"\xc4\x21"  # msgpack: 33 bytes follow
 
 class Identity(bytes):
     """33 bytes that can be an identity. C++ sends an identity as such bytes, and nothing tells it from other bytes. So they
-    stay bytes, but `str()` gives the identity's text, "hk1…", and they are equal to that text, too."""
+    stay bytes, but `str()` gives the identity's text, "hk1…". They are equal to that text, and hash as it does."""
+
+    @functools.cached_property
+    def _text(self) -> str:
+        return _bech32m(_IDENTITY_PREFIXES[self[0]], self[1:])
 
     def __str__(self) -> str:
-        return _bech32m(_IDENTITY_PREFIXES[self[0]], self[1:])
+        return self._text
 
     def __eq__(self, other: object) -> bool:
         return str(self) == other if isinstance(other, str) else bytes.__eq__(self, other)
@@ -41,7 +45,34 @@ class Identity(bytes):
     def __ne__(self, other: object) -> bool:
         return not self == other
 
-    __hash__ = bytes.__hash__
+    def __hash__(self) -> int:
+        return hash(self._text)
+
+
+def _identity_if_possible(value: Any) -> Any:
+    return Identity(value) if type(value) is bytes and len(value) == 33 and value[0] in _IDENTITY_PREFIXES else value
+
+
+def _by_identity(method: Callable[..., Any]) -> Any:
+    return lambda self, key, *rest: method(self, _identity_if_possible(key), *rest)
+
+
+class _IdentityDict(dict[Any, Any]):
+    """A dict with an `Identity` among its keys. It also finds that key by the plain bytes that the sender has used."""
+
+    __getitem__ = _by_identity(dict.__getitem__)
+    __setitem__ = _by_identity(dict.__setitem__)
+    __delitem__ = _by_identity(dict.__delitem__)
+    __contains__ = _by_identity(dict.__contains__)
+    get = _by_identity(dict.get)
+    pop = _by_identity(dict.pop)
+    setdefault = _by_identity(dict.setdefault)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, dict) and dict(self) == {_identity_if_possible(k): v for k, v in other.items()}
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
 
 
 def _bech32m(prefix: str, data: bytes) -> str:
@@ -109,8 +140,7 @@ def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
     elif isinstance(value, memoryview):
         parts.append(packer.pack(value.tobytes()))
     elif not isinstance(value, (list, tuple, Mapping)):
-        raise BadType("bad_type", f"{type(value).__name__} cannot be sent; convert it to None, bool, int, float, str, bytes, "
-                                  "list or dict")
+        _write(_fields_of(value), packer, parts, depth)
     elif depth > DEPTH_MAX:
         raise BadValue("too_deep", f"a body has at most {DEPTH_MAX} levels of lists and dicts")
     elif isinstance(value, Mapping):
@@ -119,6 +149,13 @@ def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
         parts.append(packer.pack_array_header(len(value)))
         for item in value:
             _write(item, packer, parts, depth + 1)
+
+
+def _fields_of(value: Any) -> dict[str, Any]:
+    if isinstance(value, type) or not dataclasses.is_dataclass(value):
+        raise BadType("bad_type", f"{type(value).__name__} cannot be sent; convert it to None, bool, int, float, str, bytes, "
+                                  "list, dict or a dataclass")
+    return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
 
 
 def _write_map(value: Mapping[Any, Any], packer: Any, parts: list[bytes], depth: int) -> None:
@@ -138,18 +175,19 @@ def _write_map(value: Mapping[Any, Any], packer: Any, parts: list[bytes], depth:
 def unpack(body: bytes) -> Any:
     """Returns the value of a body. Raises `Error` if it is no msgpack, or if Python has no such value."""
     try:
-        value = msgpack.unpackb(body, strict_map_key=False, object_pairs_hook=_dict_of)
+        value = msgpack.unpackb(body, strict_map_key=False, object_pairs_hook=dict_of)
         return _with_identities(value) if _IDENTITY_HEAD in body else value
     except (TypeError, ValueError, RecursionError, msgpack.UnpackException) as e:
         raise Error("schema_mismatch", f"the body has no value in Python: {e}") from None
 
 
-def _dict_of(pairs: Any) -> dict[Any, Any]:
+def dict_of(pairs: Any) -> dict[Any, Any]:
+    """Returns a dict of keys and values. Raises ValueError if it would lose one."""
     pairs = list(pairs)
     result = {_key_of(key): value for key, value in pairs}
     if len(result) != len(pairs):
         raise ValueError("a map has keys that are equal in Python, such as 1 and 1.0")
-    return result
+    return _IdentityDict(result) if Identity in map(type, result) else result
 
 
 def _key_of(key: Any) -> Any:
@@ -157,54 +195,8 @@ def _key_of(key: Any) -> Any:
 
 
 def _with_identities(value: Any) -> Any:
-    if isinstance(value, bytes) and len(value) == 33 and value[0] in _IDENTITY_PREFIXES:
-        return Identity(value)
     if isinstance(value, list):
         return [_with_identities(item) for item in value]
     if isinstance(value, dict):
-        return {_with_identities(key): _with_identities(item) for key, item in value.items()}
-    return value
-
-
-def reader_for(declared: Any) -> Callable[[Any], Any]:
-    """Returns a function that converts an argument to the type that its handler declares, where other languages spell that
-    type differently. The function raises ValueError or TypeError if the argument does not fit."""
-    kind, inner = typing.get_origin(declared) or declared, typing.get_args(declared)
-    if kind is bytes:
-        return _as_bytes
-    if kind is str:
-        return _as_text
-    if kind is list and inner:
-        item = reader_for(inner[0])
-        return lambda value: [item(v) for v in value] if isinstance(value, list) else value
-    if kind is tuple:
-        return lambda value: tuple(value) if isinstance(value, list) else value
-    if kind is dict:  # C++ sends a map as a list of pairs
-        key, item = map(reader_for, inner or (Any, Any))
-        return lambda value: _dict_of((key(k), item(v)) for k, v in _pairs_of(value))
-    if kind in (typing.Union, types.UnionType) and len(inner) == 2 and type(None) in inner:
-        present = reader_for(inner[inner[0] is type(None)])
-        return lambda value: None if value is None else present(value)
-    return lambda value: value
-
-
-def _pairs_of(value: Any) -> Any:
-    if isinstance(value, dict):
-        return value.items()
-    if isinstance(value, list) and all(isinstance(pair, list) for pair in value):
-        return value
-    raise TypeError(f"expected a dict, found {type(value).__name__}")
-
-
-def _as_bytes(value: Any) -> bytes:
-    if isinstance(value, str):
-        return bytes.fromhex(value.removeprefix("0x"))
-    if not isinstance(value, bytes):
-        raise TypeError(f"expected bytes, found {type(value).__name__}")
-    return bytes(value)
-
-
-def _as_text(value: Any) -> Any:
-    if isinstance(value, Identity):
-        return str(value)
-    return "0x" + value.hex() if isinstance(value, bytes) else value
+        return dict_of([(_identity_if_possible(key), _with_identities(item)) for key, item in value.items()])
+    return _identity_if_possible(value)

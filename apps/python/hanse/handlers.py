@@ -1,0 +1,81 @@
+"""Runs an object's methods for the messages of an engine, and reports their failures."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from .connection import Line
+from .declared import argument_readers
+from .errors import BadType, BadValue, Error
+from .values import pack_results, unpack
+
+log = logging.getLogger("hanse")
+
+
+class _Handler:
+    """A method that answers calls. Its arguments are converted to the types that it declares."""
+
+    def __init__(self, method: Callable[..., Any]):
+        self.method = method
+        self._readers = argument_readers(method)[1:]
+
+    def __call__(self, caller: str, values: list[Any]) -> Any:
+        try:
+            values[: len(self._readers)] = [read(value) for read, value in zip(self._readers, values)]
+        except (TypeError, ValueError) as e:
+            raise Error("schema_mismatch", str(e)) from None
+        try:
+            return self.method(caller, *values)
+        except TypeError as e:
+            if e.__traceback__ and e.__traceback__.tb_next:
+                raise  # by the handler
+            raise Error("schema_mismatch", str(e)) from None  # the arguments do not fit
+
+
+class Handlers:
+    """The public methods of an object, and its `__call__`."""
+
+    def __init__(self, state: Any):
+        methods = inspect.getmembers(state, inspect.ismethod)
+        self._by_name = {name: _Handler(method) for name, method in methods if not name.startswith("_") or name == "__call__"}
+
+    def that_await(self) -> list[str]:
+        return [name for name, handler in self._by_name.items() if inspect.iscoroutinefunction(handler.method)]
+
+    def run(self, message: Line) -> Any:
+        """Returns what the message's handler returns."""
+        body = unpack(bytes.fromhex(message["msgpack"]))
+        if body and isinstance(body[0], str) and body[0] in self._by_name:
+            return self._by_name[body[0]](message["from"], body[1:])
+        if "__call__" in self._by_name:
+            return self._by_name["__call__"](message["from"], body)
+        raise Error("schema_mismatch", "the engine has no such handler")
+
+
+def pack_answer(result: Any) -> bytes:
+    try:
+        return pack_results(() if result is None else result if isinstance(result, tuple) else (result,))
+    except Error as e:
+        raise BadValue("engine_error", f"hanse.Error: the result cannot be sent: {e.detail}") from None
+
+
+def log_failure(failure: BaseException, engine: str, message: Line, is_awaited: bool) -> None:
+    """Logs a handler's exception with its traceback. An `Error` is an answer, and matters only if nobody waits for it."""
+    is_answer = isinstance(failure, Error) and not isinstance(failure, (BadType, BadValue))
+    level = logging.ERROR if not is_answer else logging.DEBUG if is_awaited else logging.WARNING
+    when = f"on a message of {message['protocol']} from {message['from']}" if "from" in message else "to start"
+    log.log(level, "the engine %s has failed %s", engine, when, exc_info=failure)
+
+
+def why_of(failure: BaseException) -> Line:
+    """Returns the error that the caller gets."""
+    why = failure if isinstance(failure, Error) else Error("engine_error", f"{type(failure).__name__}: {failure}")
+    return {"code": _short(why.code), "detail": _short(why.detail)}
+
+
+def _short(text: object) -> str:
+    """Returns as much of a text as fits an error on the wire."""
+    return str(text).encode(errors="backslashreplace")[:500].decode(errors="ignore")

@@ -1,0 +1,158 @@
+"""Calls to engines anywhere."""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import functools
+import weakref
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any
+
+from .connection import Line, Link
+from .errors import BadValue, Error
+from .values import EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
+
+if TYPE_CHECKING:
+    from .domains import Domain
+    from .engines import Engine
+    from .session import Session
+
+    Receiver = str | Identity | Engine | Domain
+
+EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
+ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
+TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
+MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
+
+
+class Remote:
+    """An engine to call. `await remote.add(3)` calls its handler `add`, `await remote("text")` the one without a name."""
+
+    def __init__(self, caller: Callable[[], Engine], engine: Receiver, protocol: str, timeout: float, reliable: bool):
+        self._caller = caller
+        self._engine = engine if hasattr(engine, "protocols") else str(getattr(engine, "identity", engine))
+        self._protocol = str(protocol)
+        self._timeout = timeout
+        self._reliable = reliable
+
+    def __getattr__(self, name: str) -> Callable[..., Awaitable[Any]]:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return functools.partial(self, name)
+
+    async def __call__(self, *values: Any, handler: str | None = None) -> Any:
+        """Returns None, one value, or a tuple of several. `handler` chooses among handlers of a C++ engine that the values
+        fit; the error lists their names. Raises `Error`."""
+        body = pack(values, handler, EVENT_BYTES_MAX if self._protocol == EVENT_PROTOCOL else MESSAGE_BYTES_MAX)
+        if not isinstance(self._timeout, (int, float)) or self._timeout != self._timeout:
+            raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
+        timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
+        caller = self._caller()
+        route = await caller._routes.to(self, caller)
+        try:
+            async with asyncio.timeout(timeout):
+                answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
+                                                   "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable)})
+        except TimeoutError:
+            route.is_doubtful = True
+            raise Error("timed_out", f"no answer within {timeout:g} s") from None
+        except Error as e:
+            route.is_doubtful |= e.code in MAY_BE_GONE
+            raise
+        results = unpack(bytes.fromhex(answer["msgpack"]))
+        return results[0] if len(results) == 1 else tuple(results) or None
+
+
+@dataclasses.dataclass
+class _Route:
+    """Where the calls of a `Remote` go."""
+
+    session: Session  # a node that restarts may forget the way to the engine
+    identity: str
+    protocol: str
+    engine: Engine | None = None  # if it is one of this program
+    is_doubtful: bool = False
+
+    @property
+    def holds(self) -> bool:
+        return self.session.is_open and not self.is_doubtful and not (self.engine and self.engine._failure)
+
+
+class _Search:
+    """Calls that begin together share one search for their engine, and keep their order."""
+
+    def __init__(self) -> None:
+        self.lock = asyncio.Lock()
+        self.route: _Route | None = None
+        self.failure: Error | None = None
+
+
+class Routes:
+    """Finds the engines that one engine calls."""
+
+    def __init__(self, link: Link, named: dict[str, Engine]):
+        self._link = link
+        self._named = named
+        self._searches: weakref.WeakKeyDictionary[Remote, _Search] = weakref.WeakKeyDictionary()
+
+    async def to(self, remote: Remote, caller: Engine) -> _Route:
+        """Waits for the caller's node if it is away, and finds the engine."""
+        self._link.check_loop()
+        search = self._searches.get(remote) or self._searches.setdefault(remote, _Search())
+        earlier = search.failure
+        async with search.lock:
+            if search.failure and search.failure is not earlier:
+                raise Error(search.failure.code, search.failure.detail)
+            if not search.route or not search.route.holds:
+                try:
+                    search.route = await self._find(await caller._connected(), remote._engine, remote._protocol, search.route)
+                except Error as e:
+                    search.failure = Error(e.code, e.detail)  # without the traceback, which would keep `remote` alive
+                    raise
+            return search.route
+
+    async def _find(self, session: Session, wanted: Any, protocol: str, before: _Route | None) -> _Route:
+        own = self._own(wanted)
+        if own:
+            if own._link.loop is self._link.loop and not own._is_stopped:
+                await own
+            if not protocol and not own.protocols:
+                raise Error("unsupported_protocol", "the engine speaks no protocol; name one in node.engine()")
+            return _Route(session, own.identity, protocol or own.protocols[0], own)
+        if protocol and is_identity(wanted):
+            return _Route(session, wanted, protocol)
+        if wanted.startswith("hengine1"):
+            wanted = (await self._link.look("dial_engine", address=wanted))["identity"]
+        found = await self._listed(wanted, protocol, before.identity if before else "")
+        return _Route(session, found["identity"], protocol or found["protocols"][0])
+
+    def _own(self, wanted: str | Engine) -> Engine | None:
+        """Returns the engine of this program that `wanted` stands for. It may have replaced `wanted`, and still be starting."""
+        if isinstance(wanted, str):
+            return self._running(wanted)
+        return self._running(wanted.name) or wanted if wanted._is_stopped and wanted._link is self._link else wanted
+
+    def _running(self, name: str) -> Engine | None:
+        latest = self._named.get(name)
+        return latest if latest and latest._link is self._link and latest.protocols and not latest._failure else None
+
+    async def _listed(self, wanted: str, protocol: str, before: str) -> Line:
+        """Of several engines with a name, prefers one that runs, then the one called before, a local one, and the newest."""
+        deadline = self._link.loop.time() + ADVERT_SECONDS
+        while True:
+            listed = [e for e in await self._link.list_all("engines", "engines") if wanted in (e["identity"], e["name"])]
+            best = max(listed, default=None, key=lambda e: (bool(e["protocols"]), e.get("present", True),
+                                                            e["identity"] == before, e["local"], e.get("version", 0)))
+            is_late = self._link.loop.time() > deadline
+            if best and (best["protocols"] or protocol and is_late):  # an engine without protocols has ended, or only calls
+                return best
+            if is_late:
+                advice = ", or name a protocol" if is_identity(wanted) else ""
+                raise Error("not_found", f"no engine {wanted} is known here; see `hanse engines`{advice}")
+            await asyncio.sleep(0.05)
+
+
+def is_identity(text: str) -> bool:
+    """Whether `text` is an identity and not a name."""
+    return text.startswith(("hk1", "hg1"))

@@ -1,0 +1,105 @@
+"""The lines of one engine in one connection."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import Callable
+
+from .connection import Channel, Connection, Line, encode, error_in
+from .errors import Error
+
+CALLS_MAX = 4096  # the node refuses more calls at once; others wait here
+LINE_BYTES = 1 << 20  # longer lines are split
+
+
+class Session:
+    """The channel of an engine in one connection. Both sides send calls, and answers with the ids of the calls."""
+
+    def __init__(self, connection: Connection, request: Line, called: Callable[[Session, Line], None]):
+        self._loop = asyncio.get_running_loop()
+        self._called = called
+        self._output: dict[str, list[bytes]] = {"answers": [], "calls": []}
+        self._output_bytes = 0
+        self._calls: dict[int, asyncio.Future[Line | Error]] = {}
+        self._ids = itertools.count(1)
+        self._room = asyncio.Semaphore(CALLS_MAX)
+        self._is_closed = False
+        self.connection = connection
+        self.announced: asyncio.Future[Line] = self._loop.create_future()
+        self.channel: Channel = connection.open(request, self._take)
+        self.channel.ended.add_done_callback(self._end)
+
+    @property
+    def is_open(self) -> bool:
+        return self.announced.done() and not self._is_closed and not self.channel.ended.done()
+
+    @property
+    def failure(self) -> Error:
+        """Why the channel has ended."""
+        why = self.channel.ended.result()
+        assert isinstance(why, Error)
+        return why
+
+    async def call(self, call: Line) -> Line:
+        """Returns the answer. A cancelled call keeps its room until the node has answered it."""
+        await self._room.acquire()
+        try:
+            if self.channel.ended.done():
+                raise self.failure
+            number = next(self._ids)
+            self.add("calls", {**call, "id": number})
+        except Error:
+            self._room.release()
+            raise
+        answer = self._calls[number] = self._loop.create_future()
+        outcome = await answer
+        if isinstance(outcome, Error):
+            raise outcome
+        return outcome
+
+    def add(self, kind: str, item: Line) -> None:
+        """Adds an item to the next line, which is sent at the end of this turn of the event loop."""
+        text = encode(item)
+        if self._output_bytes == 0:
+            self._loop.call_soon(self.flush)
+        elif self._output_bytes + len(text) > LINE_BYTES:
+            self.flush()
+        self._output[kind].append(text)
+        self._output_bytes += len(text)
+
+    def close(self) -> None:
+        """Sends what is left and ends the channel. No handler runs after this."""
+        if not self._is_closed:
+            self.flush()
+            self._is_closed = True
+            self.connection.cancel(self.channel)
+
+    def flush(self) -> None:
+        if self._output_bytes == 0 or self._is_closed:
+            return
+        lists = (b'"%b":[%b]' % (kind.encode(), b",".join(items)) for kind, items in self._output.items() if items)
+        self.connection.write(b'{"channel":%d,%b}' % (self.channel.number, b",".join(lists)))
+        self._output = {"answers": [], "calls": []}
+        self._output_bytes = 0
+
+    def _take(self, line: Line) -> None:
+        if "identity" in line:
+            self.announced.set_result(line)
+        for answer in line.get("answers", ()):
+            self._settle(answer["id"], error_in(answer) if "error" in answer else answer)
+        for call in [line] if "turn" in line or "read" in line else line.get("calls", ()):  # the first for a durable engine
+            if not self._is_closed:
+                self._called(self, call)
+
+    def _settle(self, number: int, outcome: Line | Error) -> None:
+        answer = self._calls.pop(number, None)
+        if answer is None:
+            return
+        self._room.release()
+        if not answer.done():
+            answer.set_result(outcome)
+
+    def _end(self, _: object) -> None:
+        for number in list(self._calls):
+            self._settle(number, self.failure)
