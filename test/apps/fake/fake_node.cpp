@@ -134,7 +134,7 @@ private:
   /// Passes a request on to the peer that is its destination or hosts it.
   control_result forward(const json& request) {
     for (const auto& [who, socket] : known_peers()) {
-      if (who == request.at("destination")) return ask_node(socket, request, 10s);
+      if (request.at("destination") == who) return ask_node(socket, request, 10s);
       auto engines = ask_node(socket, {{"command", "engines"}}, 5s);
       if (!engines) continue;
       for (const auto& e : engines->at("engines"))

@@ -47,7 +47,7 @@ void check_positive(const nlohmann::json& v, const std::map<digest, bytes>& bloc
     REQUIRE(encoder.update(byte_view{content}.subspan(at, std::min<std::size_t>(1000, content.size() - at))));
   auto capability = encoder.finish();
   REQUIRE(capability);
-  CHECK(to_urn(*capability) == v["urn"]);
+  CHECK(to_urn(*capability) == v["urn"].get<std::string>());
   CHECK(made == blocks);
 }
 
@@ -92,7 +92,7 @@ TEST_CASE("all test vectors of ERIS 1.0 pass, and the negative ones fail with th
     CHECK(capability->level == v["read-capability"]["level"]);
     CHECK(capability->root.reference == to_digest(from_base32(v["read-capability"]["root-reference"])));
     CHECK(capability->root.key == to_digest(from_base32(v["read-capability"]["root-key"])).bytes);
-    CHECK(to_urn(*capability) == v["urn"]);
+    CHECK(to_urn(*capability) == v["urn"].get<std::string>());
     auto content = decode(*capability, blocks);
     if (v["type"] == "positive") {
       check_positive(v, blocks);

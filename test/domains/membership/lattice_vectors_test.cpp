@@ -126,7 +126,7 @@ TEST_CASE("vectors: this code produces the file of test vectors, and reads it wi
     std::vector<bytes> wires;
     for (const auto& b : c["blocks"]) {
       wires.push_back(*from_hex(b["wire"].get<std::string>()));
-      CHECK(hex(decode_block(shared_bytes{wires.back()})->id.view()) == b["id"]);
+      CHECK(hex(decode_block(shared_bytes{wires.back()})->id.view()) == b["id"].get<std::string>());
     }
     CHECK(replay(wires) == c["result"]);
   }
