@@ -1,5 +1,11 @@
 #include "hanse/test/wiring.hpp"
 
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/codec.hpp"
+#include "hanse/protocols/wire/unsigned_batch.hpp"
+
+#include <algorithm>
+
 namespace hanse::test {
 
 namespace {
@@ -11,7 +17,35 @@ void append_frame(bytes& out, frame_kind kind, byte_view payload) {
   append(out, payload);
 }
 
+/// Returns the name that a message's arguments begin with, or the name of its handler (actors/engine/body.hpp).
+std::string handler_of(const envelope& m) {
+  const auto arguments = split_call(m.body.view()).arguments;
+  msgpack_reader in{arguments, arguments.size()};
+  in.allow_arguments();
+  if (in.array(codec_tokens_max) == 0) return {};
+  if (in.peek() == token_kind::text) return std::string{in.text(arguments.size())};
+  const auto name = in.peek() == token_kind::blob ? as_text(in.blob(arguments.size())) : "";
+  return std::string{name.starts_with("h:") ? name.substr(2) : ""};
+}
+
+bool is_aimed_at(const message_fault& f, byte_view payload) {
+  if (f.protocol.empty() && f.handler.empty()) return true;
+  return std::ranges::any_of(messages_in(payload), [&](const envelope& m) {
+    return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
+           (f.handler.empty() || f.handler == handler_of(m));
+  });
+}
+
 } // namespace
+
+std::vector<envelope> messages_in(byte_view payload) {
+  const shared_bytes copy{to_bytes(payload)};
+  std::vector<envelope> messages;
+  if (auto opened = open(copy)) messages = std::move(opened->messages);
+  if (auto opened = open_unsigned(copy))
+    for (auto& one : *opened) messages.push_back(std::move(one.message));
+  return messages;
+}
 
 /// What a link writes to. It has no mailbox, and closes its stream when the link lets go of it.
 class wiring::wire final : public compat::proxy {
@@ -148,8 +182,8 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
 /// Appends a frame to `out`, unless a fault loses, repeats or delays it.
 void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out) {
   if (kind == frame_kind::data) ++counts_.payloads;
-  if (kind != frame_kind::data || faults_.empty()) return append_frame(out, kind, payload);
-  const auto delays = draw_delays(end);
+  if (kind != frame_kind::data || (faults_.empty() && cut_until_.empty())) return append_frame(out, kind, payload);
+  const auto delays = is_cut_off(end, payload) ? std::vector<time_ms>{} : draw_delays(end, payload);
   if (delays.empty()) ++counts_.lost;
   if (delays.empty() && on_loss) on_loss(end.here, end.there, payload);
   if (delays.size() > 1) ++counts_.repeated;
@@ -166,13 +200,31 @@ void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, byt
   }
 }
 
+void wiring::cut(const std::set<std::pair<std::string, std::string>>& paths, time_ms wall_ms) {
+  for (auto& [path, until] : cut_until_) until = std::min(until, wall_ms);
+  for (const auto& path : paths) cut_until_[path] = UINT64_MAX;
+}
+
+bool wiring::is_cut_off(const stream_end& end, byte_view payload) {
+  const auto cut = cut_until_.find({end.here, end.there});
+  if (cut == cut_until_.end()) return false;
+  bool has_newer = false;
+  for (const auto& m : messages_in(payload)) {
+    if (m.stream || m.protocol.name.starts_with("hanse.")) continue;
+    if (m.sent_ms < cut->second) return true;
+    has_newer = true;
+  }
+  if (has_newer) cut_until_.erase(cut); // the node has sent all that it kept
+  return false;
+}
+
 /// Returns the delay of each copy of a payload: {0} if nothing happens to it, and none if it is lost.
-std::vector<time_ms> wiring::draw_delays(const stream_end& end) {
+std::vector<time_ms> wiring::draw_delays(const stream_end& end, byte_view payload) {
   std::erase_if(faults_, [this](const message_fault& f) { return f.until_ms <= now_; });
   std::vector<time_ms> delays{0};
   for (const auto& f : faults_) {
     if ((!f.from.empty() && f.from != end.here) || (!f.to.empty() && f.to != end.there)) continue;
-    if (random_.below(1000) >= f.permille) continue;
+    if (random_.below(1000) >= f.permille || !is_aimed_at(f, payload)) continue;
     ++counts_.hits[f.what];
     if (f.what == sim::action_kind::loss) return {};
     if (f.what == sim::action_kind::duplicate)

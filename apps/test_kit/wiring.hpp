@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/transport/mem_network.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
 #include "hanse/sim/scenarios/plan.hpp"
 #include "hanse/sim/sim_network.hpp"
 #include "hanse/transport/link/framing.hpp"
@@ -19,8 +20,12 @@ struct message_fault {
   std::string from = {}, to = {};                 ///< names of nodes; empty: all
   std::uint64_t permille = 0;
   time_ms until_ms = UINT64_MAX;
-  time_ms late_ms = 0; ///< the longest delay, for replay and reorder
+  time_ms late_ms = 0;                     ///< the longest delay, for replay and reorder
+  std::string protocol = {}, handler = {}; ///< only payloads with such a message; empty: any
 };
+
+/// Returns the messages in the payload of a frame, or none if it is damaged.
+std::vector<envelope> messages_in(byte_view payload);
 
 struct wire_counts {
   std::uint64_t bytes = 0, payloads = 0, lost = 0, repeated = 0, late = 0;
@@ -34,6 +39,10 @@ public:
 
   void disturb(message_fault fault) { faults_.push_back(std::move(fault)); }
   void calm() { faults_.clear(); } ///< ends all faults of messages
+
+  /// Loses the unreliable messages of engines on these paths, and on no others. Those that a node has sent before a
+  /// path leaves this set stay lost, even if the node kept them for a new link. `wall_ms` is the time of the nodes.
+  void cut(const std::set<std::pair<std::string, std::string>>& paths, time_ms wall_ms);
 
   /// Sends a frame on the newest link between two nodes, as if `from` had. Does nothing if they have no link.
   void inject(const std::string& from, const std::string& to, frame_kind kind, byte_view payload);
@@ -74,7 +83,8 @@ private:
   void accepted(endpoint_id endpoint, const caf::strong_actor_ptr& link);
   void write(endpoint_id endpoint, byte_view data);
   void pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out);
-  std::vector<time_ms> draw_delays(const stream_end& end);
+  bool is_cut_off(const stream_end& end, byte_view payload);
+  std::vector<time_ms> draw_delays(const stream_end& end, byte_view payload);
   void send(endpoint_id endpoint, byte_view data);
   void close(endpoint_id endpoint);
 
@@ -86,6 +96,7 @@ private:
   std::set<std::tuple<std::string, std::string, endpoint_id>> open_; ///< ends between their hello and their bye
   std::map<std::string, std::uint64_t> crashes_;                     ///< by node; a crash ends its late payloads
   std::vector<message_fault> faults_;
+  std::map<std::pair<std::string, std::string>, time_ms> cut_until_; ///< by path, in the time of the nodes
   sim::agenda late_;
   wire_counts counts_;
 };

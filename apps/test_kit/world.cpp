@@ -1,7 +1,6 @@
 #include "hanse/test/world.hpp"
 
 #include "hanse/actors/base/node_observer.hpp"
-#include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/test/disk.hpp"
 #include "hanse/test/wiring.hpp"
 #include "hanse/transport/session/plain_session.hpp"
@@ -276,6 +275,10 @@ identity world::topic(const identity& domain, const std::string& name, const std
 
 // --- time ---
 
+time_ms world::wall_ms() const noexcept {
+  return wall_start_us / 1000 + now_ms();
+}
+
 void world::run_for(time_ms duration) {
   run_until({}, duration);
 }
@@ -468,11 +471,7 @@ void world::always(std::string what, std::function<bool()> holds) {
 void world::observe(std::function<void(const sighting&)> observer) {
   observer_ = std::move(observer);
   wires_->on_loss = [this](const std::string& from, const std::string& to, byte_view payload) {
-    const shared_bytes lost{to_bytes(payload)};
-    if (const auto opened = open(lost))
-      for (const auto& message : opened->messages) observer_({sighting::kind::lost, from, to, message});
-    if (const auto opened = open_unsigned(lost))
-      for (const auto& one : *opened) observer_({sighting::kind::lost, from, to, one.message});
+    for (const auto& message : messages_in(payload)) observer_({sighting::kind::lost, from, to, message});
   };
 }
 

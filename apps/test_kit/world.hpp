@@ -133,6 +133,7 @@ public:
   // --- time ---
 
   time_ms now_ms() const noexcept { return system_.now_us() / 1000; } ///< since the world began
+  time_ms wall_ms() const noexcept;                                   ///< since 1970, on a node whose clock is right
   bool is_idle() const noexcept { return system_.jobs() == 0; }       ///< no actor has work until time passes
   std::uint64_t steps() const noexcept { return steps_; }             ///< how many messages its actors have handled
   void run_for(time_ms duration);

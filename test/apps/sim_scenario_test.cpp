@@ -49,8 +49,8 @@ TEST_CASE("errors in a scenario name their place and what was expected") {
   CHECK(has(problem_with(R"({})"), "nodes: expected at least one group"));
   CHECK(has(problem_beside_nodes(R"("faults": [{"do": "flood"}])"), "faults[0].do: "));
   CHECK(has(problem_beside_nodes(R"("faults": [{}])"), "faults[0]: the key \"do\" is missing"));
-  CHECK(has(problem_beside_nodes(R"("faults": [{"do": "loss", "permille": 400}])"),
-            "faults[0].permille: expected a whole number from 0 to 300, found the number 400"));
+  CHECK(has(problem_beside_nodes(R"("faults": [{"do": "loss", "permille": 1001}])"),
+            "faults[0].permille: expected a whole number from 0 to 1000, found the number 1001"));
   CHECK(has(problem_beside_nodes(R"("faults": [{"do": "loss", "mode": "flapping"}])"), "faults[0].mode: "));
   CHECK(has(problem_beside_nodes(R"("links": [{"latency_ms": [1, 2, 3]}])"), "[least, most]"));
   CHECK(has(problem_beside_nodes(R"("faults": [{"do": "crash", "at_ms": 7}])"), "expected a list of times"));

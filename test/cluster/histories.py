@@ -51,6 +51,16 @@ class Histories(Case):
         self.run_scenario("sim", under("pause", "server", load(no_effect=["timed_out", "expired"])))
         self.assertEqual({call["outcome"] for call in history()}, {"ok", "failed"})
 
+    def test_a_part_of_a_word_declares_nothing(self):
+        self.run_scenario("sim", under("pause", "server", load(no_effect=["imed_out", "pired"])))
+        self.assertEqual({call["outcome"] for call in history()}, {"ok", "unknown"})
+
+    def test_progress_after_the_last_fault_can_be_demanded(self):
+        progress = {"do": "check_progress", "protocol": "counter/1.0", "within_ms": 500}
+        self.run_scenario("sim", under("pause", "server", load(), progress))
+        self.refused("no call was answered within 500 ms", under("pause", "server", load(bodies=[["nonsense"]]), progress))
+        self.assertTrue(self.run_scenario("sim", under("pause", "server", load(seconds=1), progress), status=1)["inconclusive"])
+
     def test_single_calls_and_calls_under_way_belong_to_the_history(self):
         first = {"do": "call", "from": "client", "to": "server/c", "protocol": "counter/1.0", "body": ["count", 100]}
         self.run_scenario("sim", {"nodes": NODES, "links": [{"latency_ms": [1, 60]}], "steps": [
@@ -75,6 +85,28 @@ class Histories(Case):
         self.assertNotEqual(first, calls("client/c", "2"))
         self.assertEqual({call[:2] for call in calls("./c", "1")}, {("client1", "client1/c"), ("client2", "client2/c")})
         self.refused("the count of possible values", {"nodes": NODES, "steps": [load(bodies=[["${random:0}"]])]})
+
+
+class Losses(Case):
+    def counted(self, fault, **more):
+        """Returns how many of 20 calls have reached the counter, of which the first ten meet the fault."""
+        last = {"do": "call", "from": "client1", "to": "server/c", "protocol": "counter/1.0", "body": ["count", 0]}
+        calls = load(bodies=[["count", 1]], at_once=20, call_timeout_ms=30_000, timeout_s=60, **{"from": ["client1"]}, **more)
+        self.run_scenario("sim", {"nodes": NODES, "faults": [fault], "steps": [calls, {**last, "do": "load", "from": ["client1"],
+                                  "per_second": 1, "seconds": 1, "history": "calls.jsonl"}]})
+        return history()[-1]["reply"][0]
+
+    def test_a_partition_loses_unreliable_messages_and_a_clog_delays_them(self):
+        cut = {"do": "partition", "from": "server", "mode": "one", "at_ms": [0], "length_ms": 950}
+        self.assertIn(self.counted(cut), (10, 11))
+        self.assertEqual(self.counted(cut, reliable=True), 20)
+        self.assertEqual(self.counted({"do": "clog", "from": "client", "to": "server", "at_ms": [0], "length_ms": 950}), 20)
+
+    def test_loss_can_be_total_and_aimed_at_a_protocol_and_a_handler(self):
+        loss = {"do": "loss", "permille": 1000, "to_ms": 950, "protocol": "counter"}
+        self.assertIn(self.counted({**loss, "handler": "count"}), (10, 11))
+        self.assertEqual(self.counted({**loss, "handler": "other"}), 20)
+        self.assertEqual(self.counted({**loss, "protocol": "echo/1.0"}), 20)
 
 
 class Pictures(Case):

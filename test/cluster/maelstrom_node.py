@@ -1,4 +1,4 @@
-"""A program for Maelstrom's three workloads, for programs.py. n1 has the map, and the others forward requests to it under the
+"""A program for Maelstrom's three workloads, for programs.py. n0 has the map, and the others forward requests to it under the
 client's name. The argument names a bug to plant. Not a test."""
 import json
 import sys
@@ -14,6 +14,8 @@ def send(to, body, source=None):
 
 def use_map(body):
     key = body["key"]
+    if bug == "read_only" and body["type"] != "read":
+        return {"type": "error", "code": 10}
     if body["type"] != "write" and key not in values:
         return {"type": "error", "code": 20}
     if body["type"] == "read":
@@ -21,10 +23,10 @@ def use_map(body):
     if body["type"] == "cas" and values[key] != body["from"]:
         return {"type": "error", "code": 22}
     values[key] = body.get("value", body.get("to"))
-    return {}
+    return {"type": "error", "code": 13, "text": "no definite error 1"} if bug == "unsure" else {}
 
 
-for line in sys.stdin:
+for line in open("/dev/stdin", encoding="utf-8"):  # which a socket would not allow
     message = json.loads(line)
     body, reply = message["body"], {}
     if body["type"] == "init":
@@ -40,14 +42,15 @@ for line in sys.stdin:
     elif body["type"] == "broadcast":
         if body["message"] not in seen:
             seen.append(body["message"])
+            assert body.get("id", 10**30 + 1) == 10**30 + 1
             for neighbour in neighbours if bug != "mute" else []:
-                send(neighbour, {"type": "broadcast", "message": body["message"]})
+                send(neighbour, {"type": "broadcast", "message": body["message"], "id": 10**30 + 1})
     elif "key" not in body:
         reply = {"messages": seen}
-    elif me == "n1" or bug == "split":
+    elif me == "n0" or bug == "split":
         reply = use_map(body)
     else:
-        send("n1", body, message["src"])
+        send("n0", body, message["src"])
         continue
     if "msg_id" in body:
         send(message["src"], {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], **reply})

@@ -38,7 +38,8 @@ class Programs(Case):
 class Maelstrom(Case):
     def workload(self, name, bug="", status=0, **values):
         scenario = json.loads((ROOT / f"apps/scenarios/maelstrom_{name}.json").read_text())
-        scenario["set"].update(command=subprocess.list2cmdline([*NODE, bug]), seconds=1, rate=10, partitions=0, **values)
+        scenario["set"].update(command=subprocess.list2cmdline([*NODE, bug]), seconds=1, rate=10, partitions=0)
+        scenario["set"].update(values)
         return self.run_scenario("cluster", scenario, status=status)
 
     def test_echo(self):
@@ -50,8 +51,31 @@ class Maelstrom(Case):
         self.assertIn("3 engines have all", self.workload("broadcast", n=3)["said"])
         self.assertRegex(self.workload("broadcast", "mute", 1, n=2, settle_s=5)["said"], r"node1/m lacks \d+ values")
 
+    def test_a_broadcast_that_never_repeats_fails_under_a_partition(self):
+        scenario = json.loads((ROOT / "apps/scenarios/maelstrom_broadcast.json").read_text())
+        scenario["set"].update(command=subprocess.list2cmdline(NODE), n=2, seconds=1, settle_s=4)
+        scenario["faults"] = [{"do": "partition", "at_ms": [0], "length_ms": 1000}]
+        report = self.run_scenario("cluster", scenario, status=None)
+        if report["network"]["kind"] != "namespaces":
+            self.skipTest("partitions need root and iproute2")
+        self.assertRegex(report["said"], r"node\d/m lacks \d+ values")
+
     def test_lin_kv(self):
-        self.assertIn("linearizable: 20 calls", self.workload("lin_kv", n=2)["said"])
+        self.assertIn("linearizable: 80 calls", self.workload("lin_kv", n=2, rate=40)["said"])
+
+    def test_a_single_store_that_refuses_all_writes_is_inconclusive(self):
+        report = self.workload("lin_kv", "read_only", 1, n=1, partitions=6)
+        self.assertTrue(report["inconclusive"])
+        self.assertIn("no answer shows the effect of a write", report["said"])
+
+    def test_the_code_of_an_error_says_whether_the_call_had_an_effect_and_values_arrive_unchanged(self):
+        call = {"do": "call", "from": "a", "to": "a/m", "protocol": "maelstrom/1.0", "no_effect": ["definite error"]}
+        value = {"x": ["0xAB", {}, 1.5]}
+        self.run_scenario("cluster", {
+            "nodes": [{"name": "a", "engines": [{"name": "m", "maelstrom": "lin-kv", "command": [*NODE, "unsure"]}]}],
+            "steps": [{**call, "body": ["write", 1, value], "expect_error": "engine_error"},
+                      {**call, "body": ["read", 1], "expect": [value]},
+                      {"do": "check_history", "protocol": "maelstrom/1.0", "model": "map"}]})
 
     def test_a_map_at_each_node_is_not_linearizable(self):
         def call(node, *body, **more):

@@ -33,9 +33,9 @@ class Raft(Case):
             self.assertTrue([m for m in those("event", "voted")
                              if m["node"] == crash["node"] and 10_000 <= crash["at_us"] - m["at_us"] <= 11_000], crash)
 
-    def search(self, check, *options, status):
+    def search(self, check, *options, status, **keys):
         """Searches with this step in place of the checks of raft.json, and returns the summary."""
-        scenario = json.loads((ROOT / "apps/scenarios/raft.json").read_text())
+        scenario = json.loads((ROOT / "apps/scenarios/raft.json").read_text()) | keys
         if check:
             scenario["steps"][1:] = [{"do": "check_events", **check}]
         del scenario["faults"]
@@ -60,6 +60,17 @@ class Raft(Case):
         self.assertLessEqual(len(failure["schedule"]), 2)
         self.assertIn('"what":"violation"', Path(failure["picture"]).read_text())
         self.assertIn(failure["problem"].split(": ", 1)[1], self.call(HANSE, "sim", "run", failure["file"], status=1))
+
+    def test_a_failure_that_needs_no_fault_has_a_file_and_a_picture(self):
+        failure = self.search({"event": "applied", "same": ["index"]}, status=1)["failure"]
+        self.assertEqual(failure["schedule"], [])
+        self.assertIn('"what":"violation"', Path(failure["picture"]).read_text())
+        self.assertIn(failure["problem"].split(": ", 1)[1], self.call(HANSE, "sim", "run", failure["file"], status=1))
+
+    def test_a_search_fails_if_no_seed_reaches_an_event_that_the_scenario_demands(self):
+        summary = self.search(None, "--seeds", "1", status=1, sometimes=["leader", "snapshot"])
+        self.assertEqual(summary["never"], ["snapshot"])
+        self.assertGreater(summary["events"]["leader"], 0)
 
     def test_a_check_of_what_no_engine_reports_fails(self):
         for check, why in [({"event": "leeder", "same": ["term"]}, "there is nothing to check"),

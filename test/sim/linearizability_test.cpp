@@ -130,6 +130,15 @@ TEST_CASE("the verdict is unknown when the budget runs out") {
   CHECK(check_linearizable(history, register_model(), {.stop = [] { return true; }})->verdict == linearizable::unknown);
 }
 
+TEST_CASE("a key that is hard to decide does not hide another one that fails") {
+  call_history history{call(2, 3, "read", {"1"}, "-1"), call(2, 3, "read", {"2"}, "7")};
+  for (int i = 0; i < 30; ++i) history.push_back(call(0, 1, "write", {"1", std::to_string(i)}));
+  int looks = 0;
+  const auto report = check_linearizable(history, map_model(), {.stop = [&] { return ++looks > 100; }});
+  CHECK(report->verdict == linearizable::no);
+  CHECK(report->culprit == 1);
+}
+
 TEST_CASE("a call that the model does not know is an error, and so is an answer before its call") {
   CHECK(check_linearizable({call(0, 1, "write", {})}, register_model()).code() == errc::bad_value);
   CHECK(check_linearizable({call(0, 1, "read", {})}, map_model()).code() == errc::bad_value);

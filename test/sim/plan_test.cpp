@@ -69,8 +69,8 @@ TEST_CASE("problems of a scenario are reported with their place") {
   auto s = quiet(3);
   CHECK(first(s) == "");
   SUBCASE("a rate out of range") {
-    s.faults = {fault(fault_kind::duplicate, 0), fault(fault_kind::loss, 301)};
-    CHECK(first(s) == "faults[1].permille: expected 0..300, found 301");
+    s.faults = {fault(fault_kind::duplicate, 0), fault(fault_kind::loss, 1001)};
+    CHECK(first(s) == "faults[1].permille: expected 0..1000, found 1001");
   }
   SUBCASE("an unknown group") {
     s.workload[0].to = "nobody";

@@ -13,10 +13,10 @@
 #include <poll.h>
 #include <sched.h>
 #include <sstream>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 
 namespace hanse::app {
@@ -26,9 +26,19 @@ constexpr std::size_t tool_output_max = 4 << 20;           // bytes that are kep
 constexpr int deadline_check_ms = 100;                     // a tool may run this much longer than its deadline
 constexpr auto passing_on_grace = std::chrono::seconds{1}; // for a signal to reach another machine
 
-// Called by number, because glibc 2.36 declares it without C linkage for C++.
-void send_signal(int pidfd, int number) noexcept {
-  ::syscall(SYS_pidfd_send_signal, pidfd, number, nullptr, 0);
+/// Returns a descriptor that becomes readable when a child has ended. Before Linux 5.3, a thread waits for that.
+unique_fd watch_child(pid_t pid) {
+  if (auto pidfd = open_process(pid)) return pidfd;
+  unique_fd ended{::eventfd(0, EFD_CLOEXEC)};
+  unique_fd copy{::fcntl(ended.get(), F_DUPFD_CLOEXEC, 0)};
+  if (!copy) return {};
+  std::thread{[pid, copy = std::move(copy)] {
+    siginfo_t info{};
+    while (::waitid(P_PID, static_cast<id_t>(pid), &info, WEXITED | WNOWAIT) != 0 && errno == EINTR) {
+    }
+    ::eventfd_write(copy.get(), 1);
+  }}.detach();
+  return ended;
 }
 
 /// Runs in the child, so it calls only async-signal-safe functions. `files` are its standard input, output and error.
@@ -132,7 +142,7 @@ child_process::~child_process() {
 void child_process::kill_at(steady_time deadline) {
   if (ended(deadline)) return;
   ::kill(-pid_, SIGKILL); // the number is still this child's, because it has not been reaped
-  send_signal(pidfd_.get(), SIGKILL);
+  ::kill(pid_, SIGKILL);
   while (!ended(std::chrono::steady_clock::now() + std::chrono::seconds{1})) {
   }
 }
@@ -141,15 +151,15 @@ void child_process::signal(int number) const noexcept {
   const auto line = std::to_string(number) + '\n';
   if (input_)
     (void)::send(input_.get(), line.data(), line.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-  else if (pidfd_)
-    send_signal(pidfd_.get(), number);
+  else if (pidfd_ && !status_)
+    ::kill(pid_, number);
 }
 
 bool child_process::ended(steady_time deadline) {
   if (status_ || !pidfd_) return true;
   if (!await_readable(pidfd_.get(), deadline)) return false;
   siginfo_t info{};
-  if (::waitid(P_PIDFD, static_cast<id_t>(pidfd_.get()), &info, WEXITED) == 0)
+  if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED) == 0)
     status_ = info.si_code == CLD_EXITED ? info.si_status : -info.si_status;
   else
     status_ = -SIGKILL; // reaped elsewhere, so the status is unknown
@@ -199,8 +209,13 @@ void process_starter::work() {
 expected<child_process> process_starter::start_here(const process_spec& spec) {
   HANSE_TRY(const auto log, spec.log.empty() ? unique_fd{} : open_file(spec.log, O_WRONLY | O_CREAT | O_APPEND));
   unique_fd input, child_input;
-  if (spec.signals_by_input) {
-    int ends[2];
+  int ends[2];
+  if (spec.has_input_pipe) {
+    if (::pipe2(ends, O_CLOEXEC) != 0) return io_failure(spec.arguments[0], errno);
+    child_input = unique_fd{ends[0]};
+    input = unique_fd{ends[1]};
+    ::fcntl(input.get(), F_SETFL, O_NONBLOCK);
+  } else if (spec.signals_by_input) {
     if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return io_failure(spec.arguments[0], errno);
     input = unique_fd{ends[0]};
     child_input = unique_fd{ends[1]};
@@ -226,7 +241,7 @@ expected<child_process> child_process::fork_and_exec(const process_spec& spec, i
   const auto parent = ::getpid(), pid = ::fork();
   if (pid < 0) return io_failure(spec.arguments[0], errno);
   if (pid == 0) become(spec, program.c_str(), pointers.data(), files, parent);
-  unique_fd pidfd = open_process(pid); // safe, because only this process reaps the child
+  unique_fd pidfd = watch_child(pid); // safe, because only this process reaps the child
   if (!pidfd) {
     auto failure = io_failure(spec.arguments[0], errno);
     ::kill(pid, SIGKILL);

@@ -1,4 +1,4 @@
-// Starts child processes that cannot outlive this one, and signals and awaits them by pidfd. Needs Linux 5.4.
+// Starts child processes that cannot outlive this one, and signals and awaits them.
 #pragma once
 
 #include "hanse/program/control/line_channel.hpp"
@@ -21,6 +21,7 @@ struct process_spec {
   bool die_with_parent = true;        ///< the kernel kills it when this process ends, for whatever reason
   int network = -1;                   ///< an open network namespace to run in, not owned; -1: the current one
   bool signals_by_input = false; ///< it reads signals as numbers, one a line, and passes them on to another machine
+  bool has_input_pipe = false;   ///< the caller writes to it, after `take_input`
 };
 
 /// When to stop waiting.
@@ -60,10 +61,10 @@ public:
   /// Returns the reading end of its standard output, once.
   unique_fd take_output() noexcept { return std::move(output_); }
 
-  /// Returns the socket to its standard input, once, with `signals_by_input`. Signals then go to the process itself.
+  /// Returns the socket or pipe to its standard input, once. Signals then go to the process itself.
   unique_fd take_input() noexcept { return std::move(input_); }
 
-  /// Sends `signal`, or does nothing if the process has ended. A pidfd never refers to another process.
+  /// Sends `signal`, or does nothing if the process has ended.
   void signal(int number) const noexcept;
 
   /// Returns whether it has ended, and waits for that until `deadline`.
@@ -89,9 +90,9 @@ private:
   static expected<child_process> fork_and_exec(const process_spec& spec, int input, int errors);
 
   pid_t pid_;
-  unique_fd pidfd_; ///< none if moved from or released
+  unique_fd pidfd_; ///< is readable after its end; none if moved from or released
   unique_fd output_;
-  unique_fd input_;           ///< with `signals_by_input`
+  unique_fd input_;           ///< see `take_input`
   std::optional<int> status_; ///< exit status, or minus the signal
 };
 

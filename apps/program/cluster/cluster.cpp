@@ -4,6 +4,7 @@
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/cluster/programs/maelstrom.hpp"
 #include "hanse/program/cluster/socket_relay.hpp"
 #include "hanse/program/config/node_config.hpp"
 #include "hanse/program/control/control_client.hpp"
@@ -314,10 +315,12 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope) {
 /// Starts a program beside its node, and waits until the node has its engine.
 expected<unit> cluster::start_program(node& n, const engine_program& program, step_scope& scope) {
   const auto place = endpoint{n.name, program.name}.text();
-  std::vector<std::string> peers;
-  for (const auto& other : nodes_)
-    if (std::ranges::count(other->programs, program.name, &engine_program::name) > 0)
-      peers.push_back(*identities_.get(endpoint{other->name, program.name}.text()));
+  std::vector<std::string> peers, peer_nodes;
+  for (const auto& other : nodes_) {
+    if (std::ranges::count(other->programs, program.name, &engine_program::name) == 0) continue;
+    peers.push_back(*identities_.get(endpoint{other->name, program.name}.text()));
+    peer_nodes.push_back(other->name);
+  }
   HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
   std::error_code unknown; // then the program runs in the node's directory
   const auto here = fs::current_path(unknown);
@@ -327,6 +330,7 @@ expected<unit> cluster::start_program(node& n, const engine_program& program, st
                                  "HANSE_ENGINE=" + program.name,
                                  "HANSE_IDENTITY=" + *identities_.get(place),
                                  "HANSE_PEERS=" + joined(peers, " "),
+                                 "HANSE_PEER_NODES=" + joined(peer_nodes, " "),
                                  "sh",
                                  "-c",
                                  engine_script,
@@ -431,6 +435,21 @@ control_result cluster::ask(const std::string& name, const json& request, step_s
                                       : ask_node(find(name).socket, request, limit, &scope.abort, file);
   if (answer || answer.error() == errc::cancelled) return answer;
   return error{answer.error().code, name + ": " + answer.error().detail};
+}
+
+expected<unit> cluster::lose_messages(const node_paths& paths) {
+  const auto before = std::exchange(losing_, paths);
+  if (options_.simulation) {
+    options_.simulation->lose_messages(paths);
+    return ok();
+  }
+  std::error_code missing;
+  for (const auto& [from, to] : before)
+    if (!paths.contains({from, to})) fs::remove(partition_mark(directory() / from, to), missing);
+  for (const auto& [from, to] : paths)
+    if (!find(from).programs.empty())
+      HANSE_CHECK(open_file(partition_mark(directory() / from, to), O_WRONLY | O_CREAT));
+  return ok();
 }
 
 expected<unit> cluster::check_alive(milliseconds grace, step_scope& scope) {

@@ -181,6 +181,9 @@ public:
   /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
   control_result ask(const std::string& node, const nlohmann::json& request, step_scope& scope, int file = -1);
 
+  /// Loses the unreliable messages of engines on these paths, and on no others. For overlapping_faults.
+  expected<unit> lose_messages(const node_paths& paths);
+
   /// Returns the source of keys, which follows from the seed in a simulation.
   random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
 
@@ -265,6 +268,7 @@ private:
   std::unique_ptr<remote_hosts> hosts_;      ///< fixed after `prepare`
   network_summary network_facts_;            ///< fixed after `prepare`
   std::vector<std::unique_ptr<node>> nodes_;
+  node_paths losing_;
   std::atomic<std::uint64_t> next_number_ = 0;            ///< that ${number} gives
   named_table<std::string> identities_{"engine or node"}; ///< by endpoint text
 };

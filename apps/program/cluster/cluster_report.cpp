@@ -58,6 +58,7 @@ json to_json(const run_report& report) {
   json document{{"scenario", report.scenario},
                 {"ok", report.ok},
                 {"interrupted", report.interrupted},
+                {"inconclusive", report.inconclusive},
                 {"kept", report.kept},
                 {"elapsed_us", report.elapsed_us},
                 {"directory", report.directory.string()},
@@ -91,9 +92,10 @@ void print_summary(std::ostream& out, const run_report& report) {
   out << printable(report.scenario) << ": " << (all ? "all " : "") << done
       << (all ? "" : " of " + std::to_string(report.steps.size())) << " steps done in "
       << duration_text(report.elapsed_us)
-      << (report.ok            ? ""
-          : report.interrupted ? "; INTERRUPTED"
-                               : "; FAILED")
+      << (report.ok             ? ""
+          : report.interrupted  ? "; INTERRUPTED"
+          : report.inconclusive ? "; INCONCLUSIVE"
+                                : "; FAILED")
       << '\n';
   out << "Faults: " << sim::counts_text(report.faults) << ". Checked: " << sim::counts_text(report.checked) << ".\n";
   for (const auto& note : report.notes) out << "Note: " << note << '\n';

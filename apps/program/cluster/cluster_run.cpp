@@ -73,6 +73,7 @@ void cluster_run::conclude(run_report& report) {
     if (r.status == step_record::state::waiting || r.status == step_record::state::running)
       r.status = step_record::state::skipped;
     if (r.status != step_record::state::failed) continue;
+    report.inconclusive = r.kind.starts_with("check_") && (r.code == errc::not_found || r.code == errc::timed_out);
     for (const auto& node : r.involved)
       report.logs.push_back({node, cluster_.directory() / node / "node.log", cluster_.log_tail(node, log_lines)});
   }

@@ -19,8 +19,9 @@ struct run_report {
   std::string scenario;
   bool ok = false;
   bool interrupted = false;
-  bool kept = false;   ///< the nodes keep running
-  std::string problem; ///< a problem that no step caused
+  bool inconclusive = false; ///< it is not ok, because a check had no evidence either way
+  bool kept = false;         ///< the nodes keep running
+  std::string problem;       ///< a problem that no step caused
   std::uint64_t elapsed_us = 0;
   std::filesystem::path directory;
   network_summary network;

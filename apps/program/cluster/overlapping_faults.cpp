@@ -45,9 +45,13 @@ expected<unit> overlapping_faults::end_outage(outage_kind kind, const std::strin
 expected<unit> overlapping_faults::block(const std::string& name, const node_paths& paths, const std::string& kind) {
   std::lock_guard lock{network_mutex_};
   blocked_.erase(name);
-  if (!paths.empty()) blocked_[name] = paths;
-  node_paths all;
-  for (const auto& [other, its_paths] : blocked_) all.insert(its_paths.begin(), its_paths.end());
+  if (!paths.empty()) blocked_[name] = {paths, kind == "partition"};
+  node_paths all, losing;
+  for (const auto& [other, fault] : blocked_) {
+    all.insert(fault.paths.begin(), fault.paths.end());
+    if (fault.loses_messages) losing.insert(fault.paths.begin(), fault.paths.end());
+  }
+  HANSE_CHECK(cluster_.lose_messages(losing));
   HANSE_CHECK(cluster_.network()->block(all));
   cluster_.journal.fault_ends(kind, name);
   if (!paths.empty()) cluster_.journal.fault_begins(kind, name, paths_in_words(paths));

@@ -39,10 +39,15 @@ private:
     outages& of(outage_kind kind) { return kind == outage_kind::pause ? paused : down; }
   };
 
+  struct blockage {
+    node_paths paths;
+    bool loses_messages = false; ///< as a partition does; a clog only delays them
+  };
+
   cluster& cluster_;
   std::map<std::string, node_outages> nodes_; ///< has all nodes from the start
   std::mutex network_mutex_;
-  std::map<std::string, node_paths> blocked_; ///< by name; guarded by network_mutex_
+  std::map<std::string, blockage> blocked_; ///< by name; guarded by network_mutex_
   std::atomic<std::uint64_t> names_ = 0;
 };
 

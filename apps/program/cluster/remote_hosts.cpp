@@ -121,8 +121,9 @@ std::vector<std::string> remote_hosts::command(const host& h, const std::string&
   std::vector<std::string> there{"sh", "-c", script, "sh"};
   there.insert(there.end(), arguments.begin(), arguments.end());
   if (h.by_srun) { // all steps share the job's processors and memory
-    there.insert(there.begin(), {"srun", "--quiet", "--overlap", "--whole", "--cpu-bind=none", "--mpi=none",
-                                 "--nodes=1", "--ntasks=1", "--nodelist=" + h.name, "--chdir=/", "--unbuffered"});
+    there.insert(there.begin(),
+                 {"srun", "--quiet", "--overlap", "--whole", "--cpu-bind=none", "--mpi=none", "--nodes=1", "--ntasks=1",
+                  "--nodelist=" + h.name, "--chdir=/", "--export=ALL", "--unbuffered"});
     return there;
   }
   // ssh hands one line to the user's shell on the host, which may be any.

@@ -19,6 +19,10 @@ bool hits_messages(const sim::fault_rule& f) {
   return f.what <= fault_kind::reorder;
 }
 
+bool is_rate_of_partitions(const sim::fault_rule& f) {
+  return f.what == fault_kind::partition && f.at_ms.empty() && !f.follows_events();
+}
+
 /// Returns why a period is empty, or nothing.
 std::string why_empty(const sim::period& p, const sim::scenario& s) {
   if (p.from_ms >= s.duration_ms) return "\"from_ms\" is not before \"duration_ms\", " + std::to_string(s.duration_ms);
@@ -26,7 +30,7 @@ std::string why_empty(const sim::period& p, const sim::scenario& s) {
 }
 
 /// Returns why a fault can never happen, or nothing. `given` is the rule as the file has it.
-std::string why_never(const sim::fault_rule& f, const json& given, const sim::scenario& s) {
+std::string why_never(const sim::fault_rule& f, const json& given, const sim::scenario& s, bool has_steps) {
   if (f.what == fault_kind::byzantine)
     return s.domain && nodes_of(s, f.from) == std::vector{domain_nodes(s).front()}
                ? "the domain's first introducer never misbehaves; name other nodes in \"from\""
@@ -35,6 +39,8 @@ std::string why_never(const sim::fault_rule& f, const json& given, const sim::sc
   if (!hits_messages(f) && f.on.empty() && !given.contains("per_minute") && !given.contains("at_ms"))
     return "expected \"per_minute\" or \"at_ms\"";
   const auto senders = nodes_of(s, f.from);
+  // A scenario with partitions at a rate may be run with any number of nodes. unused_keys says so for one.
+  if (is_rate_of_partitions(f) && s.node_count() == 1 && has_steps) return "";
   if ((hits_messages(f) || f.what == fault_kind::clog) && senders.size() == 1 && senders == nodes_of(s, f.to))
     return "\"from\" and \"to\" are the same single node";
   if (f.what == fault_kind::partition && s.node_count() == 1) return "there is only one node";
@@ -86,7 +92,7 @@ void check_rules(problem_list& problems, const json& root, const scenario_file& 
       problems.add(item_path("faults", i), "this fault can never happen: no node has engines that could report events");
   if (f.schedule) return; // it replaces the other rules
   for (std::size_t i = 0; i < s.faults.size(); ++i)
-    if (const auto why = why_never(s.faults[i], root["faults"][i], s); !why.empty())
+    if (const auto why = why_never(s.faults[i], root["faults"][i], s, root.contains("steps")); !why.empty())
       problems.add(item_path("faults", i), "this fault can never happen: " + why);
   for (std::size_t i = 0; i < s.workload.size(); ++i)
     if (const auto why = why_empty(s.workload[i].when, s); !why.empty())
@@ -102,6 +108,9 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
   for (std::size_t i = 0; i < s.faults.size(); ++i) {
     const auto path = item_path("faults", i);
     for (const auto& key : keys_beside(s.faults[i])) note(true, path + "." + key, "this fault does not use it");
+    note(is_rate_of_partitions(s.faults[i]) && s.node_count() == 1, path, "there is only one node");
+    if (!f.nodes.empty() && (s.faults[i].what == fault_kind::duplicate || s.faults[i].what == fault_kind::replay))
+      notes.push_back(path + " tests the nodes, and no engine can see it: a node drops a message that it has had");
     for (const auto at : s.faults[i].at_ms)
       note(at >= s.duration_ms, path + ".at_ms " + std::to_string(at), "it is not before \"duration_ms\"");
   }

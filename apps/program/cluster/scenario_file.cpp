@@ -216,7 +216,11 @@ void read_schedule(object_reader& in, scenario_file& f) {
     a.y = number(form.y);
     a.z = number(form.z);
     if (!form.flag.empty()) a.flag = o.flag(std::string{form.flag});
-    schedule.push_back(a);
+    if (a.what != sim::action_kind::send && a.what <= sim::action_kind::reorder) {
+      a.protocol = o.text("protocol");
+      a.handler = o.text("handler");
+    }
+    schedule.push_back(std::move(a));
   });
   std::ranges::stable_sort(schedule, {}, &sim::action::at);
 }
@@ -233,6 +237,8 @@ ordered_json json_of(const sim::action& a, const sim::scenario& s) {
   if (!form.y.empty()) out[std::string{form.y}] = a.y;
   if (!form.z.empty()) out[std::string{form.z}] = a.z;
   if (a.flag) out[std::string{form.flag}] = true;
+  if (!a.protocol.empty()) out["protocol"] = a.protocol;
+  if (!a.handler.empty()) out["handler"] = a.handler;
   return out;
 }
 
@@ -292,7 +298,9 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
 /// Reads the part that the simulator and processes share, without the schedule.
 void read_common(object_reader& in, scenario_file& f) {
   for (const auto* key : {"$schema", "description"}) (void)in.text(key); // for editors and people
+  f.scenario.duration_ms = 1000 * in.number("duration_s", 1, 86'400, f.scenario.duration_ms / 1000);
   key_reader::read(in, f.scenario);
+  f.sometimes = in.texts("sometimes");
   if (in.has("seed")) f.seed = in.number("seed", 0, wire_number_max, 0);
   const auto network = in.choice("network", {"loopback", "namespaces", "auto"});
   if (network != "loopback") f.network = network == "auto" ? network_kind::automatic : network_kind::namespaces;
@@ -338,6 +346,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names) {
   } else {
     in.require("steps", "a list of objects, or a \"workload\"");
     f.steps = read_own_steps();
+    link_peers(in, f, names);
   }
   f.shapes_links = names.shapes_links;
 }

@@ -57,6 +57,8 @@ struct scenario_file {
 
   std::vector<std::string> notes = {}; ///< what has no effect in this runner
 
+  std::vector<std::string> sometimes = {}; ///< events that a search has to see in at least one seed
+
   // For processes, and for the simulator if the file has steps or engines.
   network_kind network = network_kind::loopback;
   bool steps_begin_with_faults = false;

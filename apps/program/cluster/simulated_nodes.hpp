@@ -17,6 +17,7 @@ public:
   virtual void pause(const std::string& node, bool paused) = 0;
   virtual control_result ask(const std::string& node, const nlohmann::json& request, milliseconds timeout,
                              int file) = 0;
+  virtual void lose_messages(const node_paths& paths) = 0;
   virtual random_source& random() = 0;
 
   /// Tells `journal` of faults and, if it is traced, of messages, commits and events. Null ends that.

@@ -190,6 +190,7 @@ expected<unit> line_channel::write_line(std::string line, steady_time deadline, 
   while (!rest.empty()) {
     auto n = file >= 0 ? send_with_file(socket_.get(), rest, file)
                        : ::send(socket_.get(), rest.data(), rest.size(), MSG_NOSIGNAL);
+    if (n < 0 && errno == ENOTSOCK) n = ::write(socket_.get(), rest.data(), rest.size()); // a pipe
     if (n > 0) {
       file = -1; // sent with the first bytes
       rest.remove_prefix(static_cast<std::size_t>(n));

@@ -8,6 +8,7 @@
 #include "hanse/program/control/body_text.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/test/fault_driver.hpp"
+#include "hanse/test/wiring.hpp"
 #include "hanse/test/world.hpp"
 
 namespace hanse::app {
@@ -108,6 +109,8 @@ public:
     for (const auto& [from, to] : blocked_) world_.network().partition({from}, {to}, true, world_.now_ms());
     return ok();
   }
+
+  void lose_messages(const node_paths& paths) override { world_.wires().cut(paths, world_.wall_ms()); }
 
   random_source& random() override { return world_.random(); }
 

@@ -1,5 +1,5 @@
 // A depth-first search that remembers where it has been (G. Lowe, "Testing for Linearizability", 2017), for each key
-// on its own.
+// on its own. The keys take turns with a growing budget, so a hard key does not hide an easy one that fails.
 #include "hanse/sim/checks/linearizability.hpp"
 
 #include <algorithm>
@@ -11,6 +11,9 @@
 namespace hanse::sim {
 
 namespace {
+
+constexpr std::size_t first_round_positions = 1024; // beyond one for each call; more: a failing key is found later
+constexpr std::size_t round_growth = 8; // smaller: more work is repeated; larger: a failing key waits longer
 
 /// The search for an order of the calls to one key.
 class order_search {
@@ -28,10 +31,13 @@ public:
     }
   }
 
-  linearizable run() {
+  std::size_t calls() const { return answered_.size(); }
+
+  /// Precondition: this object has not run before.
+  linearizable run(std::size_t positions_max) {
     enter({.state = model_->initial});
     for (std::uint64_t turn = 0; !stack_.empty(); ++turn) {
-      if (positions_ > budget_->positions_max || (turn % 64 == 0 && budget_->stop && budget_->stop()))
+      if (positions_ > positions_max || (turn % 64 == 0 && budget_->stop && budget_->stop()))
         return linearizable::unknown;
       const auto at = std::move(stack_.back());
       stack_.pop_back();
@@ -152,15 +158,19 @@ expected<linearizability_report> check_linearizable(const call_history& history,
     if (!scope) return error{scope.code(), name + ": " + scope.error().detail};
     searches.try_emplace(scope->key, model, budget).first->second.add(call, scope->read_only);
   }
-  linearizability_report report;
-  while (!searches.empty()) {
-    auto search = std::move(searches.extract(searches.begin()).mapped()); // frees its memory before the next begins
-    const auto verdict = search.run();
-    if (verdict == linearizable::no)
-      return linearizability_report{verdict, static_cast<std::size_t>(search.culprit() - history.data())};
-    if (verdict == linearizable::unknown) report.verdict = verdict;
+  for (auto spare = first_round_positions; !searches.empty(); spare *= round_growth) {
+    const bool is_last = spare >= budget.positions_max || searches.size() == 1;
+    for (auto key = searches.begin(); key != searches.end();) {
+      auto search = key->second; // each round begins anew, so that only one search takes memory
+      const auto limit = is_last ? budget.positions_max : std::min(budget.positions_max, spare + 2 * search.calls());
+      const auto verdict = search.run(limit);
+      if (verdict == linearizable::no)
+        return linearizability_report{verdict, static_cast<std::size_t>(search.culprit() - history.data())};
+      key = verdict == linearizable::yes ? searches.erase(key) : std::next(key);
+    }
+    if (is_last) break;
   }
-  return report;
+  return linearizability_report{searches.empty() ? linearizable::yes : linearizable::unknown};
 }
 
 } // namespace hanse::sim

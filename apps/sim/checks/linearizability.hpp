@@ -12,7 +12,7 @@ namespace hanse::sim {
 
 /// What a model knows about a call without looking at the object.
 struct call_scope {
-  std::string key = {};   ///< Calls with different keys go to independent objects, which are checked one by one.
+  std::string key = {};   ///< Calls with different keys go to independent objects, which are checked side by side.
   bool read_only = false; ///< The call never changes the state. Saying so makes the search faster.
 };
 

@@ -176,6 +176,8 @@ private:
     a.what = kinds[static_cast<std::size_t>(f.what)];
     a.x = f.permille;
     a.y = to;
+    a.protocol = f.protocol;
+    a.handler = f.handler;
     if (f.what == fault_kind::replay) a.z = std::min(f.length_ms.max, replay_late_ms);
     if (f.what == fault_kind::reorder) a.z = f.length_ms.max;
     const auto one = [](const std::string& group, const std::vector<std::uint32_t>& nodes) {

@@ -70,6 +70,7 @@ struct action {
   std::uint32_t a = 0, b = 0; ///< nodes, by index
   std::uint64_t x = 0, y = 0, z = 0;
   bool flag = false;
+  std::string protocol = {}, handler = {}; ///< a fault of messages hits only these; empty: any
   friend bool operator==(const action&, const action&) = default;
 };
 

@@ -159,7 +159,7 @@ struct fault_rule {
   fault_kind what = fault_kind::loss;
   std::string from = "*";          ///< affected nodes, or senders
   std::string to = "*";            ///< receivers, for loss, duplicate, replay, reorder and clog
-  std::uint32_t permille = 0;      ///< share of messages: loss (at most 300), duplicate, replay, reorder (at most 500)
+  std::uint32_t permille = 0;      ///< share of messages: loss; duplicate, replay, reorder (at most 500)
   std::uint32_t per_minute = 0;    ///< occurrences over all nodes, for the other kinds
   std::vector<time_ms> at_ms = {}; ///< exact times of occurrences
   range length_ms{100, 3000};      ///< duration of an occurrence
@@ -169,6 +169,7 @@ struct fault_rule {
   period when = {};
   std::string on = {};  ///< an engine's event, which sets the fault off at its node with the chance `permille`
   range after_ms{0, 0}; ///< time from that event to the fault
+  std::string protocol = {}, handler = {}; ///< a fault of messages hits only these; empty: any
 
   /// Returns whether the events of engines decide where the fault happens, so that no schedule can have it.
   bool follows_events() const { return !on.empty() || from.starts_with(last_reporter_prefix); }
@@ -224,7 +225,7 @@ struct scenario {
   std::uint32_t node_count() const noexcept;
 };
 
-/// Returns what is wrong, with its place in the scenario: "faults[2].permille: expected 0..300". Empty if it is valid.
+/// Returns what is wrong, with its place in the scenario: "faults[2].permille: expected 0..500". Empty if it is valid.
 std::vector<std::string> problems_of(const scenario& s);
 
 /// Returns a small scenario with a random choice of faults. `hanse sim soak` and the test matrix run it.

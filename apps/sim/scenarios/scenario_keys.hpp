@@ -83,7 +83,11 @@ void visit_keys(auto& v, some<fault_rule> auto& f) {
     v.key("on", f.on);
     v.range("after_ms", f.after_ms.min, f.after_ms.max, 0, duration_max_ms);
   }
-  v.number("permille", f.permille, 0, !f.on.empty() ? 1000 : f.what == fault_kind::loss ? 300 : 500);
+  v.number("permille", f.permille, 0, !f.on.empty() || f.what == fault_kind::loss ? 1000 : 500);
+  if (f.what <= fault_kind::reorder) {
+    v.key("protocol", f.protocol);
+    v.key("handler", f.handler);
+  }
   v.number("per_minute", f.per_minute, 0, per_minute_max);
   v.key("at_ms", f.at_ms);
   v.range("length_ms", f.length_ms.min, f.length_ms.max, 0, duration_max_ms);

@@ -4,10 +4,25 @@
 
 #include "hanse/crypto/error.hpp"
 
+#include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace hanse::app {
+
+inline constexpr const char* maelstrom_protocol = "maelstrom/1.0";
+
+/// Returns the code of the program's error that has ended a call. Returns nothing for an error of Hanse.
+std::optional<int> maelstrom_code_of(const error& why);
+
+/// Returns whether an error with this code says that the call has had no effect.
+bool is_definite_in_maelstrom(int code);
+
+/// While this file exists in a node's directory, the messages of its programs to the node `to` are lost.
+inline std::filesystem::path partition_mark(const std::filesystem::path& node_directory, const std::string& to) {
+  return node_directory / ("cannot-reach-" + to);
+}
 
 inline std::vector<std::string> maelstrom_workloads() {
   return {"echo", "broadcast", "lin-kv"};

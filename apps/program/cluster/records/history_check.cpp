@@ -1,5 +1,6 @@
 #include "hanse/program/cluster/records/history_check.hpp"
 
+#include "hanse/crypto/bytes.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/control/json_document.hpp"
 #include "hanse/program/control/json_field.hpp"
@@ -9,6 +10,34 @@
 #include <nlohmann/json.hpp>
 
 namespace hanse::app {
+namespace {
+
+/// Returns a value as it comes back from an engine. In the plain JSON of steps, an object travels as a list of pairs,
+/// and "0x…" as bytes (runtime/json_body.hpp).
+nlohmann::json as_returned(nlohmann::json value) {
+  if (value.is_object()) {
+    auto pairs = nlohmann::json::array();
+    for (const auto& [key, item] : value.items()) pairs.push_back(nlohmann::json::array({key, item}));
+    value = std::move(pairs);
+  }
+  if (value.is_array())
+    for (auto& item : value) item = as_returned(std::move(item));
+  if (const auto* text = value.get_ptr<const std::string*>(); text && text->starts_with("0x"))
+    if (const auto data = from_hex(std::string_view{*text}.substr(2))) return "0x" + to_hex(*data);
+  return value;
+}
+
+error inconclusive(const std::string& why) {
+  return {errc::not_found, "inconclusive: " + why + ", so there is nothing to check"};
+}
+
+} // namespace
+
+std::string comparable(const std::string& value) {
+  if (value.find('{') == value.npos && value.find("0x") == value.npos) return value;
+  const auto parsed = parse_json(value);
+  return parsed ? to_line(as_returned(*parsed)) : value;
+}
 
 expected<sim::recorded_call> call_of_line(const nlohmann::json& line) {
   const auto member = [&](const char* key) {
@@ -58,26 +87,40 @@ std::optional<sim::object_model> history_check::chosen_model() const {
   const auto first = json_document::parse(!initial.empty() ? initial : model == "counter" ? "0" : "null", {});
   if (!first) return {};
   const auto& value = first->root();
-  if (model == "register") return sim::register_model(to_line(value));
-  if (model == "map") return sim::map_model(to_line(value));
+  if (model == "register") return sim::register_model(comparable(to_line(value)));
+  if (model == "map") return sim::map_model(comparable(to_line(value)));
   if (!value.is_number_integer() || std::to_string(value.get<std::int64_t>()) != to_line(value)) return {};
   return sim::counter_model(value.get<std::int64_t>());
 }
 
 expected<unit> history_check::prepare(sim::call_history& history) const {
   if (count_calls(history, sim::call_outcome::ok) == 0)
-    return error{errc::not_found,
-                 "none of its " + std::to_string(history.size()) + " calls was answered, so there is nothing to check"};
+    return inconclusive("none of its " + std::to_string(history.size()) + " calls was answered");
   for (auto& call : history)
     if (const auto name = renamed.find(call.operation); name != renamed.end()) call.operation = name->second;
   return jepsen.empty() ? ok() : replace_file(jepsen, sim::write_jepsen(history, keys()));
 }
 
-expected<sim::linearizability_report> history_check::judge(const sim::call_history& history,
+expected<sim::linearizability_report> history_check::judge(sim::call_history history,
                                                            const std::function<bool()>& is_cancelled) const {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{seconds};
   const auto stop = [&] { return std::chrono::steady_clock::now() >= deadline || (is_cancelled && is_cancelled()); };
-  return sim::check_linearizable(history, *chosen_model(), {.stop = stop});
+  for (auto& call : history) {
+    for (auto& argument : call.arguments) argument = comparable(argument);
+    call.result = comparable(call.result);
+  }
+  const auto object = *chosen_model();
+  HANSE_TRY(const auto report, sim::check_linearizable(history, object, {.stop = stop}));
+  const auto is_read = [](const sim::recorded_call& call) { return call.operation == "read"; };
+  const auto shows_change = [&](const sim::recorded_call& call) {
+    if (call.outcome != sim::call_outcome::ok) return false;
+    const auto after = object.step(object.initial, call);
+    return !after || (*after != object.initial && !object.step(*after, call)); // its answer depends on the state
+  };
+  if (report.verdict == sim::linearizable::yes && !std::ranges::all_of(history, is_read) &&
+      std::ranges::none_of(history, shows_change))
+    return inconclusive("no answer shows the effect of a write in " + outcomes_in_words(history));
+  return report;
 }
 
 } // namespace hanse::app

@@ -21,6 +21,9 @@ std::string outcomes_in_words(const sim::call_history& history);
 
 std::size_t count_calls(const sim::call_history& history, sim::call_outcome outcome);
 
+/// Returns the same JSON text for a value that a step sends and for what an engine makes of it.
+std::string comparable(const std::string& value);
+
 /// How to judge a history.
 struct history_check {
   std::string model;                          ///< "register", "map" or "counter"
@@ -36,11 +39,12 @@ struct history_check {
   /// Returns nothing if `initial` does not fit the model.
   std::optional<sim::object_model> chosen_model() const;
 
-  /// Renames the operations and writes the file `jepsen`. Errors: `bad_value` if no call was answered, `io_error`.
+  /// Renames the operations and writes the file `jepsen`. Errors: `not_found` if no call was answered, `io_error`.
   expected<unit> prepare(sim::call_history& history) const;
 
   /// Searches until the time is up or `is_cancelled` returns true. Precondition: `chosen_model` returns a model.
-  expected<sim::linearizability_report> judge(const sim::call_history& history,
+  /// Errors: `not_found` if an object that ignores all writes would pass, too; those of check_linearizable.
+  expected<sim::linearizability_report> judge(sim::call_history history,
                                               const std::function<bool()>& is_cancelled = {}) const;
 };
 

@@ -70,7 +70,8 @@ step_action check_events(step_reader& r) {
       w.nodes.journal.add(trace_moment{event.at_us, "violation", "", text});
       return error{errc::bad_value, text};
     }
-    if (count == 0) return error{errc::not_found, "there is nothing to check: " + w.nodes.events.missing_text(name)};
+    if (count == 0)
+      return error{errc::not_found, "inconclusive: there is nothing to check: " + w.nodes.events.missing_text(name)};
     return step_outcome{count, std::to_string(count) + " reports of " + name + " agree"};
   };
 }

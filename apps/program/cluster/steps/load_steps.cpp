@@ -3,9 +3,11 @@
 
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/cluster/programs/maelstrom.hpp"
 #include "hanse/program/cluster/records/history_check.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <cmath>
 #include <cstring>
 
@@ -14,6 +16,17 @@ namespace hanse::app {
 using nlohmann::json;
 
 namespace {
+
+/// Returns whether `text` contains `words`, other than as a part of longer words.
+bool has_words(const std::string& text, const std::string& words) {
+  const auto is_within_word = [&](std::size_t at) {
+    const auto is_letter = [&](std::size_t i) { return std::isalnum(static_cast<unsigned char>(text[i])) != 0; };
+    return at > 0 && at < text.size() && is_letter(at - 1) && is_letter(at);
+  };
+  for (auto at = text.find(words); at != text.npos; at = text.find(words, at + 1))
+    if (!is_within_word(at) && !is_within_word(at + words.size())) return true;
+  return false;
+}
 
 /// What `call` and `load` have in common.
 struct call_plan {
@@ -31,8 +44,10 @@ struct call_plan {
   }
 
   bool had_no_effect(const error& why) const {
+    if (const auto code = protocol == maelstrom_protocol ? maelstrom_code_of(why) : std::nullopt)
+      return is_definite_in_maelstrom(*code);
     const auto text = to_string(why);
-    return std::ranges::any_of(no_effect, [&](const auto& part) { return text.find(part) != text.npos; });
+    return std::ranges::any_of(no_effect, [&](const auto& words) { return has_words(text, words); });
   }
 };
 

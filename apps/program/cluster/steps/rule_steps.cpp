@@ -338,6 +338,19 @@ expected<unit> perform_fault(const std::vector<sim::action>& actions, const std:
   return partition_for(length, paths, w, first.what == kind::clog ? "clog" : "partition");
 }
 
+void link_peers(object_reader& in, scenario_file& f, scenario_names& names) {
+  const auto has_peers = [](const scenario_node& n) {
+    return std::ranges::any_of(n.config.value("engines", json::array()), [](const json& engine) {
+      return engine.contains("peers") || engine.contains("maelstrom");
+    });
+  };
+  const auto* steps = in.find("steps");
+  if (!steps || has_step(*steps, "add") || std::ranges::count_if(f.nodes, has_peers) < 2) return;
+  const json step{{"do", "add"}, {"name", "exchange tickets"}};
+  object_reader reader{in.problems(), step, "workload"};
+  f.steps.insert(f.steps.begin(), read_step(reader, names));
+}
+
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
                     const std::function<std::vector<scenario_step>()>& read_own_steps) {
   rule_reader{in, f, names}.run(read_own_steps);

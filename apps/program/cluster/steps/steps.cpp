@@ -1,6 +1,8 @@
 #include "hanse/program/cluster/steps/steps.hpp"
 
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/cluster/programs/maelstrom.hpp"
+#include "hanse/program/control/body_text.hpp"
 
 #include <algorithm>
 
@@ -106,6 +108,7 @@ step_result perform(const scenario_step& step, step_work& work) {
                                                          {"content_get", "files"},
                                                          {"inject", "forgeries"},
                                                          {"assert", "assertions"},
+                                                         {"check_progress", "assertions"},
                                                          {"wait_until", "assertions"},
                                                          {"domain_check", "assertions"}};
   auto outcome = without_exceptions([&] { return step.run(work); });
@@ -251,15 +254,17 @@ std::string compact(const json& value) {
 
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
                     const json& body, bool reliable) {
-  json request{{"command", "send"},
-               {"destination", to},
-               {"protocol", protocol},
-               {"body", body},
-               {"reliable", reliable},
-               {"expect_reply", true},
-               {"timeout_ms", w.scope.left().count()}};
+  json request{{"command", "send"},    {"destination", to},    {"protocol", protocol},
+               {"reliable", reliable}, {"expect_reply", true}, {"timeout_ms", w.scope.left().count()}};
   if (!from.engine.empty()) request["from"] = from.engine;
-  HANSE_TRY(const auto answer, w.nodes.ask(from.node, request, w.scope));
+  if (protocol == maelstrom_protocol) { // any JSON value has to arrive unchanged
+    HANSE_TRY(const auto exact, body_from_text(to_line(body)));
+    request["msgpack"] = to_hex(exact);
+  } else {
+    request["body"] = body;
+  }
+  HANSE_TRY(auto answer, w.nodes.ask(from.node, request, w.scope));
+  spell_out_body(answer, "reply");
   return answer.at("reply");
 }
 

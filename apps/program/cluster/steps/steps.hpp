@@ -99,6 +99,9 @@ scenario_step read_step(object_reader& in, scenario_names& names);
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
                     const std::function<std::vector<scenario_step>()>& read_own_steps);
 
+/// Puts a step that links all nodes before the others, if engines have peers and no step links their nodes.
+void link_peers(object_reader& in, scenario_file& f, scenario_names& names);
+
 /// Returns what performs a fault rule that follows the events of engines, until the scenario's `duration_ms` is over.
 step_action faults_after_events(const sim::scenario& s, const sim::fault_rule& rule, std::uint64_t seed);
 

@@ -58,8 +58,7 @@ trial trial_of(const run_report& report, const sim::scenario& s) {
   if (step == report.steps.end()) return t;
   t.kind = step->name + ' ' + std::to_string(step->line) + ' ' + std::string{to_string(step->code)};
   t.problem = step->name + ": " + step->problem;
-  const bool is_check = step->kind == "check_history" || step->kind == "check_events";
-  t.is_inconclusive = (is_check && step->code != errc::bad_value) || (step->line == 0 && step->code == errc::not_found);
+  t.is_inconclusive = report.inconclusive || (step->line == 0 && step->code == errc::not_found);
   return t;
 }
 
@@ -87,7 +86,7 @@ public:
     }
     runs_.kill_all();
     found_after_ = seconds();
-    if (failure_) {
+    if (failure_ && !failure_->is_calm) {
       c_.err << "Seed " << failure_->seed
              << " fails. Leaving out the faults that it does not need; Ctrl-C stops that.\n"
              << std::flush;
@@ -101,6 +100,7 @@ private:
     std::uint64_t seed = 0;
     sim::fault_plan faults;
     trial outcome;
+    bool is_calm = false; ///< it is that of the run without faults
   };
 
   double seconds() const { return std::chrono::duration<double>(steady_now() - began_).count(); }
@@ -114,19 +114,25 @@ private:
       c_.err << seeds_done_ << " seeds in " << static_cast<int>(seconds()) << " s\n" << std::flush;
   }
 
-  /// Learns which events the engines report, and how long the steps take. Returns false after it has reported an error.
-  bool run_without_faults() {
+  json calm_document() const {
     auto calm = document_;
     if (calm.erase("faults") + calm.erase("schedule") > 0) calm["schedule"] = json::array(); // which links the nodes
-    const auto t = run_alone(0, calm);
+    return calm;
+  }
+
+  /// Learns which events the engines report, and how long the steps take. Returns false after it has reported an error.
+  bool run_without_faults() {
+    const auto t = run_alone(1, calm_document());
     if (!t || t->is_broken) c_.exit_code = exit_failed;
     if (!t || t->is_broken) return false;
-    if (!t->kind.empty()) {
-      c_.fail("search for faults", {errc::bad_config, "the scenario fails without any: " + t->problem});
+    if (t->is_inconclusive) {
+      c_.fail("search for faults", {errc::bad_config, "the scenario checks nothing without any: " + t->problem});
       return false;
     }
-    events_ = t->events;
-    if (!document_.contains("duration_ms") && t->work_ms > 0) plan_.scenario.duration_ms = t->work_ms;
+    if (!t->kind.empty()) failure_ = {plan_.seed.value_or(1), {}, *t, true};
+    events_ = seen_events_ = t->events;
+    if (!document_.contains("duration_ms") && !document_.contains("duration_s") && t->work_ms > 0)
+      plan_.scenario.duration_ms = t->work_ms;
     runs_.patience = std::chrono::seconds{60 + static_cast<int>(100 * seconds())};
     return true;
   }
@@ -200,6 +206,7 @@ private:
     inconclusive_ += t.is_inconclusive ? 1 : 0;
     for (const auto& [kind, n] : t.faults) faults_[kind] += n;
     for (const auto& [kind, n] : t.checked) checked_[kind] += n;
+    for (const auto& [name, n] : t.events) seen_events_[name] += n;
   }
 
   /// Takes these faults if the same failure happens with them.
@@ -223,16 +230,20 @@ private:
   }
 
   void report() {
+    auto never = failure_ ? std::vector<std::string>{} : plan_.sometimes;
+    std::erase_if(never, [this](const std::string& event) { return seen_events_.contains(event); });
     json summary{{"scenario", plan_.scenario.name},
                  {"from_seed", a_.from_seed},
                  {"seeds", seeds_done_},
                  {"inconclusive", inconclusive_},
                  {"faults", faults_},
                  {"checked", checked_},
+                 {"events", seen_events_},
+                 {"never", never},
                  {"seconds", found_after_},
                  {"interrupted", interrupts_.abort.is_set()}};
     if (failure_) summary["failure"] = write_failure();
-    if (failure_ || inconclusive_ == seeds_done_) c_.exit_code = exit_failed;
+    if (failure_ || inconclusive_ == seeds_done_ || !never.empty()) c_.exit_code = exit_failed;
     c_.print(summary, [&] {
       c_.out << printable(plan_.scenario.name) << ": " << seeds_done_ << " seeds in " << static_cast<int>(found_after_)
              << " s, " << (failure_ ? "then a failure" : "no failure");
@@ -240,29 +251,35 @@ private:
         c_.out << "; in " << inconclusive_ << ", the faults left nothing to check, as with "
                << printable(inconclusive_example_);
       c_.out << "\nFaults: " << sim::counts_text(faults_) << ". Checked: " << sim::counts_text(checked_) << ".\n";
+      if (!seen_events_.empty()) c_.out << "Events: " << printable(sim::counts_text(seen_events_)) << ".\n";
+      if (!plan_.nodes.empty() && faults_["duplicate"] + faults_["replay"] > 0)
+        c_.out << "Note: no engine sees a duplicate or a replay, because its node drops them.\n";
+      if (!never.empty()) c_.out << "FAILED: no seed has reached " << printable(joined(never)) << '\n';
       if (failure_) print_failure(summary["failure"]);
     });
   }
 
   json write_failure() {
-    const auto document = document_for(failure_->seed, failure_->faults);
+    const auto document = failure_->is_calm ? calm_document() : document_for(failure_->seed, failure_->faults);
     const auto stem = (std::filesystem::path{a_.failures} / ("sim-failure-" + std::to_string(failure_->seed))).string();
-    json written{{"seed", failure_->seed}, {"problem", failure_->outcome.problem}, {"schedule", document["schedule"]}};
+    json written{{"seed", failure_->seed},
+                 {"problem", failure_->outcome.problem},
+                 {"schedule", document.value("schedule", json::array())}};
     if (const auto done = replace_file(stem + ".json", to_line(document, 1) + '\n'); !done) {
       c_.fail("write the failing scenario", done.error());
       return written;
     }
     written["file"] = stem + ".json";
     const auto drawn = plan_.nodes.empty() ? std::nullopt : run_alone(failure_->seed, document, stem + ".html");
-    if (drawn && !drawn->is_broken && !drawn->checked.empty()) written["picture"] = stem + ".html";
+    if (drawn && !drawn->is_broken && std::filesystem::exists(stem + ".html")) written["picture"] = stem + ".html";
     return written;
   }
 
   void print_failure(const json& written) const {
     const auto& [schedule, rules] = failure_->faults;
     c_.out << "FAILED: seed " << failure_->seed << ": " << printable(failure_->outcome.problem)
-           << "\nIt needs these actions, with their times in ms"
-           << (rules.empty() ? "" : ", and faults that follow events") << ":\n";
+           << (schedule.empty() ? "\nIt needs no planned fault" : "\nIt needs these actions, with their times in ms")
+           << (rules.empty() ? "" : ", and faults that follow events") << (schedule.empty() ? ".\n" : ":\n");
     for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i)
       c_.out << "  " << sim::describe(schedule[i], plan_.scenario) << '\n';
     if (schedule.size() > faults_shown_max) c_.out << "  … and " << schedule.size() - faults_shown_max << " more\n";
@@ -280,7 +297,8 @@ private:
   const steady_time began_ = steady_now();
   steady_time shown_ = began_;
   double found_after_ = 0;
-  sim::counts events_, faults_, checked_;
+  sim::counts events_; ///< of the run without faults
+  sim::counts seen_events_, faults_, checked_;
   std::uint64_t seeds_done_ = 0, inconclusive_ = 0;
   std::string inconclusive_example_;
   std::optional<failure> failure_;
