@@ -154,6 +154,7 @@ void node_services::log(log_level level, std::string_view event, const log_field
 
 void node_services::refuse(std::string_view event, const identity& who, const error& why) {
   counters.drop(why.code);
+  if (!logs(log_level::debug)) return;
   log(log_level::debug, event, {{"who", who ? to_short_string(who) : ""}, {"reason", to_string(why)}});
 }
 

@@ -158,7 +158,9 @@ void block_shell::perform(const identity& domain, entry& e, block_effects effect
       for (auto& [token, s] : spreads_)
         if (s.domain == domain && s.machine->on(*p)) break;
     } else if (auto* liar = std::get_if<block_misbehaviour>(&effect)) {
-      refuse("blocks_peer_faulted", liar->node, liar->why);
+      core_->services->counters.drop(liar->why.code);
+      core_->services->log(log_level::info, "blocks_peer_faulted",
+                           {{"who", to_short_string(liar->node)}, {"reason", to_string(liar->why)}});
       compat::send(self_, core_->router, misbehaved_atom_v, liar->node);
     } else {
       fail(std::get<block_store_failed>(effect).why);

@@ -87,9 +87,12 @@ void relay_shell::give_back(std::vector<outbound> messages, const error& why) {
 
 void relay_shell::receive(inbound& in) {
   const auto& m = in.message;
-  if (!in.peer || m.source != in.peer) return core_->services->counters.drop(errc::wrong_signer);
-  if (m.protocol.major != relay_protocol().major)
-    return reply(m, {errc::unsupported_version, "this node speaks " + to_string(relay_protocol())});
+  if (!in.peer || m.source != in.peer) return core_->services->refuse("relay_refused", in.peer, errc::wrong_signer);
+  if (m.protocol.major != relay_protocol().major) {
+    const error why{errc::unsupported_version, "this node speaks " + to_string(relay_protocol())};
+    core_->services->refuse("relay_refused", in.peer, why);
+    return reply(m, why);
+  }
   std::vector<relay_effect> effects;
   machine_.receive(in.peer, m.body.view(), now(), effects);
   for (auto& effect : effects) {
@@ -109,7 +112,7 @@ void relay_shell::receive(inbound& in) {
 
 void relay_shell::forward(const envelope& request, peer_message m) {
   if (open_.size() >= relay_open_max) {
-    core_->services->counters.drop(errc::queue_full);
+    core_->services->refuse("relay_refused", request.source, errc::queue_full);
     return reply(request, {errc::queue_full, "relayed messages under way"});
   }
   auto without_body = request;

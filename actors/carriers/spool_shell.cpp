@@ -136,7 +136,7 @@ bool spool_shell::scan() {
 void spool_shell::clear_away(const std::vector<std::string>& names) {
   const auto [expired, carried] = outbox_.scanned(names, now());
   for (const auto& file : expired) {
-    core_->services->counters.drop(errc::expired);
+    core_->services->refuse("bundle_refused", {}, errc::expired);
     if (auto done = directory_.remove(file); !done) failed("bundle_not_removed", file, done.error());
   }
   std::vector<record> gone;

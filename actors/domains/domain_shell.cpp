@@ -131,9 +131,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
 
 void domain_shell::receive(const inbound& in, domain_effects& out) {
   const auto which = channel_of(in.message.protocol);
-  if (!which || !in.peer || in.message.source != in.peer) return core_->services->counters.drop(errc::bad_type);
+  if (!which || !in.peer || in.message.source != in.peer)
+    return core_->services->refuse("domain_body_refused", in.peer, errc::bad_type);
   if (*which != domain_channel::join) return handle(in, *which, out);
-  if (!in.channel) return core_->services->counters.drop(errc::link_closed);
+  if (!in.channel) return core_->services->refuse("domain_body_refused", in.peer, errc::link_closed);
   look_up_advert(in.peer, [this, in] { // a newcomer's advert goes into the map, and may have come after its link
     domain_effects later;
     handle(in, domain_channel::join, later);

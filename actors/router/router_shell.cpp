@@ -351,6 +351,8 @@ void router_shell::dropped(const envelope* message, const error& why) {
   if (message) {
     fields.emplace_back("source", to_short_string(message->source));
     fields.emplace_back("destination", to_short_string(message->destination));
+    fields.emplace_back("protocol", to_string(message->protocol));
+    fields.emplace_back("id", std::to_string(message->id));
   }
   services_->log(log_level::debug, "refused", fields);
 }

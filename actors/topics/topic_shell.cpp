@@ -165,7 +165,9 @@ void topic_shell::perform(topics_effects effects) {
                            {{"topic", to_short_string(f->topic)}, {"publisher", to_short_string(f->publisher)}});
     } else {
       const auto& fault = std::get<peer_faulted>(effect);
-      refuse("topic_peer_faulted", fault.peer, fault.why);
+      core_->services->counters.drop(fault.why.code);
+      core_->services->log(log_level::info, "topic_peer_faulted",
+                           {{"who", to_short_string(fault.peer)}, {"reason", to_string(fault.why)}});
     }
   }
   for (const auto& topic : joined) topic_is_joined(topic);

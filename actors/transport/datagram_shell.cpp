@@ -153,7 +153,8 @@ void datagram_shell::accept(const bytes& from, const bytes& datagram, const byte
   for (const auto& d : fx.datagrams) sockets_->send(from, d, local);
   if (!session) return;
   if (links_.contains(from)) ended(from, {errc::link_closed, "the peer has restarted"});
-  if (links_.size() >= datagram_links_max) return core_->services->counters.drop(errc::table_full);
+  if (links_.size() >= datagram_links_max)
+    return core_->services->refuse("link_refused", {}, {errc::table_full, "datagram links"});
   auto& e = links_[from];
   e.local = local;
   e.machine = std::make_unique<datagram_link>(std::move(session), config(), core_->services->random());
@@ -179,7 +180,7 @@ void datagram_shell::perform(const bytes& address, datagram_link_effects& fx) {
     if (wires)
       internal::tell_adverts(self_, core_->router, e.peer, *std::move(wires), credit_);
     else
-      core_->services->counters.drop(wires.code());
+      core_->services->refuse("adverts_refused", e.peer, wires.error());
   }
   for (auto& payload : fx.data) open_payload(e, std::move(payload));
   if (fx.closed) return ended(address, *fx.closed);
@@ -231,7 +232,7 @@ void datagram_shell::flush(const identity& peer) {
 
 void datagram_shell::open_payload(entry& e, shared_bytes payload) {
   auto opened = open(payload);
-  if (!opened) return core_->services->counters.drop(opened.code());
+  if (!opened) return core_->services->refuse("payload_refused", e.peer, opened.error());
   e.active = now();
   core_->services->counters.batches_received.inc();
   core_->services->counters.received.inc(opened->messages.size());
@@ -242,7 +243,7 @@ void datagram_shell::open_payload(entry& e, shared_bytes payload) {
       [this, messages, peer = e.peer] {
         compat::send(self_, core_->router, received_atom_v, peer, std::move(*messages));
       },
-      [this](const error& why) { core_->services->counters.drop(why.code); });
+      [this, peer = e.peer](const error& why) { core_->services->refuse("payload_refused", peer, why); });
 }
 
 void datagram_shell::ended(const bytes& address, const error& why) {

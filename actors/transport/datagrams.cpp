@@ -18,7 +18,7 @@ expected<std::unique_ptr<node_datagrams>> node_datagrams::start(node& n, std::un
     services->counters.bytes_received.inc(datagram.size());
     if (backlog->fetch_add(1, std::memory_order_relaxed) >= datagram_backlog_max) {
       backlog->fetch_sub(1, std::memory_order_relaxed);
-      return services->counters.drop(errc::queue_full);
+      return services->refuse("datagram_refused", {}, errc::queue_full);
     }
     std::vector<bytes> what;
     what.push_back(std::move(from));

@@ -72,7 +72,8 @@ link_actor::behavior_type link_shell::make_behavior() {
         run([&](auto& fx) {
           for (std::size_t i = 0; i < wires.size(); i += adverts_in_frame_max) {
             auto part = std::span{wires}.subspan(i, std::min(adverts_in_frame_max, wires.size() - i));
-            if (auto sent = link_.send_adverts(encode_adverts(part), fx); !sent) services_->counters.drop(sent.code());
+            if (auto sent = link_.send_adverts(encode_adverts(part), fx); !sent)
+              services_->refuse("adverts_not_sent", peer_, sent.error());
           }
         });
       },
@@ -143,7 +144,7 @@ void link_shell::send_waiting(bool at_any_rate) {
   };
   while (!outbox_.empty() && (at_any_rate || !socket_ || socket_->pending() == 0)) {
     auto sent = outbox_.send_next(link_.writable_budget(), services_->now_us(), send);
-    if (!sent) services_->counters.drop(sent.code());
+    if (!sent) services_->refuse("payload_not_sent", peer_, sent.error());
     if (!sent || *sent == 0) break;
     services_->counters.batches_sent.inc();
     messages_out_ += *sent;
@@ -196,6 +197,8 @@ void link_shell::learn(const shared_bytes& payload) {
   auto wires = decode_adverts(payload.view());
   if (!wires) {
     spend(refusal_cost_ms);
+    services_->log(log_level::warning, "adverts_refused",
+                   {{"peer", to_short_string(peer_)}, {"reason", to_string(wires.error())}});
     return services_->counters.drop(wires.code());
   }
   spend(static_cast<std::uint32_t>(wires->size()) * advert_cost_ms);
@@ -218,6 +221,8 @@ std::vector<opened_burst> link_shell::open_with_signature(const shared_bytes& pa
   const auto read = read_payload(payload);
   if (!read || recent_.contains(read->root)) {
     services_->counters.drop(read ? errc::replayed : read.code(), read ? count_messages(read->bursts) : 1);
+    services_->log(read ? log_level::debug : log_level::warning, "payload_refused",
+                   {{"peer", to_short_string(peer_)}, {"reason", to_string(read ? errc::replayed : read.error())}});
     return {};
   }
   const auto count = count_messages(read->bursts);
@@ -278,6 +283,11 @@ void link_shell::pause_if_due() {
   debt_.add(under_way_->cost_ms.exchange(0), now);
   const bool is_due = under_way_->bytes > link_under_way_max || debt_.pause_ms(now) > 0;
   if (!is_due || !socket_ || ended_ || under_way_->paused) return;
+  if (const auto pause_ms = debt_.pause_ms(now))
+    services_->log(log_level::info, "link_throttled",
+                   {{"peer", to_short_string(peer_)},
+                    {"pause_ms", std::to_string(pause_ms)},
+                    {"reason", "it has sent many refused payloads, stray messages or adverts"}});
   link_.set_reading(false, now); // the peer must not time out meanwhile
   resume_if_due();
 }
@@ -405,7 +415,8 @@ void link_shell::end(const error& why) {
   const bool is_grave = why == errc::wrong_peer || why == errc::already_exists; // two nodes run with the same key
   services_->log(is_grave ? log_level::error : log_level::info, "link_closed",
                  {{"peer", to_short_string(peer_)}, {"reason", to_string(why)}});
-  if (!peer_) services_->counters.drop(why.code); // a handshake that failed
+  const bool is_malformed = why.code <= errc::bad_version;        // a frame that cannot be decoded
+  if (!peer_ || is_malformed) services_->counters.drop(why.code); // without a peer, the handshake has failed
   compat::send(self_, peers_.transport, link_ended_atom_v, id_);
   // The router must know before this actor ends. Otherwise, messages in its mailbox would be lost.
   auto last = [this] { compat::send(self_, self_, drained_atom_v); }; // after everything that was sent here

@@ -133,6 +133,8 @@ void block_exchange::misbehaved(const identity& node, error why, time_ms now, bl
   forget_queue(node, m);
   give_up_flights(m, node);
   ++stats_.liars;
+  why.detail +=
+      (why.detail.empty() ? "" : "; ") + ("it is banned for " + std::to_string(config_.penalty_ms / 1000) + " s");
   out.push_back(block_misbehaviour{node, std::move(why)});
 }
 

@@ -353,7 +353,7 @@ void plumtree::broke_promise(const identity& id, time_ms now, dissemination_effe
 
 void plumtree::score_out(const identity& id, const error& why, time_ms now, dissemination_effects& out) {
   ++stats_.scored_out;
-  out.emplace_back(peer_faulted{id, why});
+  out.emplace_back(peer_faulted{id, {why.code, why.detail + "; it is banned from this topic for a while"}});
   overlay_.ban(id, now, out);
   view_changed(now, out);
 }

@@ -222,12 +222,12 @@ void router::to_node(inbound in) {
     return reject(in, {errc::unsupported_protocol, "no service of this node speaks " + m.protocol.name});
   if (m.protocol.major != node_protocol().major)
     return reject(in, {errc::unsupported_version, "this node speaks " + to_string(node_protocol())});
-  if (m.kind != message_kind::ask) return;
+  if (m.kind == message_kind::tell && m.body.empty()) return; // see start_notices.hpp
   msgpack_reader request{split_call(m.body.view()).arguments};
   request.array_exactly(1);
   const bool is_ping = request.text(8) == "ping";
   if (!request.finish() || !is_ping) return reject(in, {errc::schema_mismatch, "a node answers [\"ping\"]"});
-  accept(reply_to(scope_.self, m, shared_bytes{internal::encode_array("pong")}));
+  if (m.kind == message_kind::ask) accept(reply_to(scope_.self, m, shared_bytes{internal::encode_array("pong")}));
 }
 
 /// Handles a watch, an unwatch or the end of an engine. It must come from the node that it speaks for.
