@@ -8,6 +8,7 @@
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
+#include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
@@ -151,7 +152,9 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto core = std::make_shared<node_core>(system);
   auto tuning = options.tuning ? *options.tuning : node_tuning{};
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
+  HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
+  HANSE_TRY(const auto transports, internal::node_transports::make(options, tuning.schemes));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
   HANSE_TRY(auto parts, internal::part_owner::make(core, options, tuning));
   core->key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
@@ -193,16 +196,19 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   pool.self = self;
   if (options.memory) tuning.schemes.insert("mem");
   pool.addresses.schemes.clear();
-  for (const auto* link : {"tls", "unix", "mem"})
-    if (tuning.schemes.contains(link)) pool.addresses.schemes.insert(link);
+  pool.addresses.transports = transports.traits;
+  for (const auto& traits : transports.traits) // the schemes of carriers are added when these start
+    if (traits.is_stream && tuning.schemes.contains(traits.scheme)) pool.addresses.schemes.emplace(traits.scheme);
   auto reached_at = options.advertise.empty() ? options.listen : options.advertise;
   reached_at.insert(reached_at.end(), options.advertise_too.begin(), options.advertise_too.end());
-  core->allow_private = options.allow_private.value_or(are_private(reached_at));
+  core->allow_private = options.allow_private.value_or(are_private(reached_at, transports.traits));
   pool.addresses.private_ranges = core->allow_private;
   t.link = std::move(tuning.link);
   t.link.self = self;
   HANSE_TRY(t.link.ours.id_floor, internal::floor_since_start(*core));
   t.memory = options.memory;
+  t.transports = transports;
+  const auto carriers = t.carriers = internal::spawn_sealed_carriers(core, transports);
 
   auto router = std::make_shared<router_actor>();
   directory_options directory;
@@ -211,6 +217,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.share_adverts = tuning.share_adverts;
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
+  directory.policies = std::move(options.routing);
   if (tuning.adjust_directory) tuning.adjust_directory(directory);
   core->posts = std::make_shared<post_queue>(router);
   core->transport = system.spawn<transport_actor::stateful_impl<transport_shell>>(core->services, std::move(t), router);
@@ -220,6 +227,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
   result->parts_ = std::move(parts);
+  for (const auto& [scheme, carrier] : carriers) HANSE_CHECK(result->register_carrier(scheme, carrier));
   HANSE_CHECK(internal::start_handles(*core));
 
   node_advert advert{
@@ -227,7 +235,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   for (auto& address : options.listen) {
     if (options.advertise.empty()) {
-      auto parsed = parse_transport_address(address);
+      auto parsed = parse_transport_address(address, transports.traits);
       if (parsed && parsed->form == address_form::host_port && classify(*parsed) == address_range::unusable)
         return error{errc::bad_config, address +
                                            " listens on all addresses, which nobody can dial; say in \"advertise\" "

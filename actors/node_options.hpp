@@ -5,6 +5,7 @@
 #include "hanse/actors/base/log.hpp"
 #include "hanse/crypto/keys.hpp"
 #include "hanse/crypto/signatures/composite.hpp"
+#include "hanse/protocols/routing/routing_policy.hpp"
 #include "hanse/protocols/wire/protocol_id.hpp"
 
 #include <map>
@@ -12,6 +13,7 @@
 
 namespace hanse {
 
+class basic_transport;
 class mem_network;
 class node;
 struct node_tuning;
@@ -80,6 +82,9 @@ struct node_options {
   /// Called as soon as the node listens, before it reads its spool or continues in its domains. Spawn the engines here
   /// that others call at once. Its error is that of node::start.
   std::function<expected<unit>(node&)> on_start = {};
+  /// Transports of your own (transport/transport.hpp). If you set `schemes`, add their schemes there.
+  std::vector<std::shared_ptr<basic_transport>> transports = {};
+  routing_policies routing = {}; ///< a policy that has only a name comes from a plug-in
 
   /// Returns the addresses in `listen` that have this scheme, such as "spool".
   std::vector<std::string> listen_at(std::string_view scheme) const {

@@ -1,5 +1,5 @@
-// Include this in one file of a plug-in (a shared object with engines), and write HANSE_PLUGIN there. plugin_loader.hpp
-// loads plug-ins. docs/guide/plugins.md explains both.
+// Include this in one file of a plug-in (a shared object with engines, transports, policies or protocols), and
+// write HANSE_PLUGIN there. plugin_loader.hpp loads plug-ins. docs/guide/plugins.md explains both.
 #pragma once
 
 #include "hanse/actors/engine/engine_registry.hpp"
@@ -10,12 +10,23 @@
 
 namespace hanse {
 
+class dissemination_registry;
+class storage_registry;
+
+/// What a plug-in can add: engine types, as to any engine_registry, and parts of a node.
+struct plugin_registry : engine_registry {
+  std::vector<std::shared_ptr<basic_transport>>& transports; ///< transport/transport.hpp
+  std::vector<routing_policy>& policies;                     ///< a node's configuration chooses among them by name
+  dissemination_registry& dissemination;                     ///< protocols/dissemination/dissemination.hpp
+  storage_registry& storage;                                 ///< domains/storage/storage_protocol.hpp
+};
+
 /// The entry point of a plug-in, under the symbol `hanse_plugin`. Its layout is part of the stamp.
 struct plugin_entry {
-  caf::type_id_t first_type_id;                         ///< of the plug-in's own block
-  caf::type_id_t end_type_id;                           ///< one past its last; equal to the first: it has none
-  void (*register_types)();                             ///< called once, before the first actor_system
-  expected<unit> (*register_engines)(engine_registry&); ///< called for each registry
+  caf::type_id_t first_type_id;                       ///< of the plug-in's own block
+  caf::type_id_t end_type_id;                         ///< one past its last; equal to the first: it has none
+  void (*register_types)();                           ///< called once, before the first actor_system
+  expected<unit> (*register_parts)(plugin_registry&); ///< called for each node, and for each engine_registry
 };
 
 /// For a plug-in without own message types: HANSE_PLUGIN(hanse::no_type_ids, …).
@@ -65,13 +76,16 @@ void register_plugin_types() {
   HANSE_STAMP_LINE("checks", HANSE_STAMP_CHECKS)
 
 /// Makes a shared object a plug-in. Use it once, in the global namespace. `block` is the CAF type-id block of its
-/// message types. The other argument is a callable without captures that takes an `engine_registry&`, adds the engine
-/// types and returns `expected<unit>`.
+/// message types. The other argument is a callable without captures that takes a `plugin_registry&` (or only an
+/// `engine_registry&`), adds to it and returns `expected<unit>`.
 #define HANSE_PLUGIN(block, ...)                                                                                       \
   extern "C" {                                                                                                         \
   extern const char hanse_plugin_stamp[];                                                                              \
   [[gnu::used]] const char hanse_plugin_stamp[] = HANSE_STAMP_MARK HANSE_STAMP_LINES;                                  \
   extern const hanse::plugin_entry hanse_plugin;                                                                       \
-  [[gnu::used]] const hanse::plugin_entry hanse_plugin{block::begin, block::end, &hanse::register_plugin_types<block>, \
-                                                       __VA_ARGS__};                                                   \
+  [[gnu::used]] const hanse::plugin_entry hanse_plugin{                                                                \
+      block::begin, block::end, &hanse::register_plugin_types<block>,                                                  \
+      [](hanse::plugin_registry& hanse_registry) -> hanse::expected<hanse::unit> {                                     \
+        return (__VA_ARGS__)(hanse_registry);                                                                          \
+      }};                                                                                                              \
   }

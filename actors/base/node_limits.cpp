@@ -2,8 +2,6 @@
 
 #include "hanse/actors/base/node_core.hpp"
 
-#include <algorithm>
-
 namespace hanse {
 
 pool_config default_node_limits() {
@@ -18,10 +16,6 @@ pool_config default_node_limits() {
 }
 
 expected<unit> internal::apply_limits(const node_options& options, node_tuning& tuning) {
-  for (const auto& scheme : options.schemes)
-    if (std::ranges::find(known_schemes, scheme) == known_schemes.end())
-      return error{errc::bad_config,
-                   "schemes: expected tls, unix, relay, spool, dtls or mem, found \"" + scheme + "\""};
   for (const auto& range : limit_ranges)
     if (const auto value = options.limits.*range.member; value < range.min || value > range.max)
       return error{errc::bad_config, std::string{"limits."} + range.key + ": expected " + std::to_string(range.min) +

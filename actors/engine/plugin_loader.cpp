@@ -1,10 +1,12 @@
 // The stamp is read from the file itself, because dlopen would run the plug-in's static constructors.
 #include "hanse/actors/engine/plugin_loader.hpp"
 
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/plugin.hpp"
 
 #include <dlfcn.h>
 
+#include <algorithm>
 #include <fstream>
 #include <sstream>
 
@@ -88,6 +90,35 @@ error naming(const fs::path& file, const error& why) {
   return {why.code, "plug-in " + file.string() + ": " + why.detail};
 }
 
+/// Everything besides engines that plug-ins add to.
+struct plugin_parts {
+  std::vector<std::shared_ptr<basic_transport>> transports = {};
+  std::vector<routing_policy> policies = {};
+  part_options options = {};
+};
+
+expected<unit> register_all(engine_registry& engines, plugin_parts& parts) {
+  plugin_registry registry{engines, parts.transports, parts.policies, parts.options.topics.dissemination,
+                           parts.options.blocks.storage};
+  std::lock_guard guard{plugins.mutex};
+  for (const auto& p : plugins.all)
+    if (auto added = p.entry->register_parts(registry); !added) return naming(p.file, added.error());
+  engines = registry;
+  return ok();
+}
+
+expected<unit> find_policy(const std::string& kind, routing_policy& wanted, const std::vector<routing_policy>& known) {
+  if (wanted.order || wanted.name.empty() || wanted.name == "default") return ok();
+  if (const auto found = std::ranges::find(known, wanted.name, &routing_policy::name); found != known.end()) {
+    wanted = *found;
+    return ok();
+  }
+  std::string names;
+  for (const auto& policy : known) names += " " + policy.name;
+  return error{errc::bad_config, "routing." + kind + ": no plug-in has the routing policy \"" + wanted.name +
+                                     "\" (known here:" + (names.empty() ? " none" : names) + "); add its plug-in"};
+}
+
 } // namespace
 
 std::string_view program_stamp() noexcept {
@@ -131,10 +162,23 @@ expected<unit> load_plugin(const fs::path& file) {
 }
 
 expected<unit> add_plugin_engines(engine_registry& registry) {
-  std::lock_guard guard{plugins.mutex};
-  for (auto& p : plugins.all)
-    if (auto added = p.entry->register_engines(registry); !added) return naming(p.file, added.error());
-  return ok();
+  plugin_parts unused;
+  return register_all(registry, unused);
+}
+
+expected<unit> internal::add_plugin_parts(node_options& options) {
+  plugin_parts parts{options.transports, {}, options.parts ? *options.parts : part_options{}};
+  const auto count_protocols = [&o = parts.options] {
+    return o.topics.dissemination.known().size() + o.blocks.storage.known().size();
+  };
+  const auto protocols_before = count_protocols();
+  engine_registry unused;
+  HANSE_CHECK(register_all(unused, parts));
+  options.transports = std::move(parts.transports);
+  if (count_protocols() > protocols_before) options.parts = std::make_shared<part_options>(std::move(parts.options));
+  HANSE_CHECK(find_policy("engine", options.routing.engine, parts.policies));
+  HANSE_CHECK(find_policy("group", options.routing.group, parts.policies));
+  return find_policy("domain", options.routing.domain, parts.policies);
 }
 
 } // namespace hanse

@@ -37,11 +37,10 @@ constexpr std::size_t refused_max = 128; ///< further ones are closed at once, b
 
 /// Connects in a thread of its own, because name lookup and connect block. Gives up when the transport ends, so that a
 /// stopping node need not wait for unreachable peers.
-void dial_in_background(caf::blocking_actor* self, transport_actor transport, link_id id, transport_address address,
-                        int timeout_ms, bool private_allowed) {
-  const auto cancelled = watch_owner(self, transport);
-  auto fd = address.scheme == "unix" ? connect_unix(address.host)
-                                     : connect_tcp(address.host, address.port, timeout_ms, cancelled, private_allowed);
+void dial_in_background(caf::blocking_actor* self, transport_actor transport, link_id id,
+                        const std::shared_ptr<stream_transport>& by, const transport_address& address, int timeout_ms,
+                        bool private_allowed) {
+  auto fd = by->dial(address, {timeout_ms, watch_owner(self, transport), private_allowed});
   self->demonitor(transport);
   if (fd)
     compat::anon_send(transport, dialled_atom_v, id, fd->release(), error{});
@@ -76,7 +75,7 @@ transport_actor::behavior_type transport_shell::make_behavior() {
                   promise.deliver(caf::actor_cast<caf::strong_actor_ptr>(link));
                 },
                 [this, promise](const caf::error& why) mutable {
-                  services_->counters.drop(to_hanse(why).code);
+                  services_->refuse("link_refused", {}, to_hanse(why));
                   promise.deliver(why);
                 });
         return promise;
@@ -89,7 +88,6 @@ transport_actor::behavior_type transport_shell::make_behavior() {
       [this](stop_atom) {
         stopping_ = true;
         for (auto& n : mem_names_) options_.memory->forget(n);
-        for (auto& p : unix_paths_) ::unlink(p.c_str());
         close_listeners();
         if (links_.empty()) self_->quit();
       },
@@ -97,31 +95,25 @@ transport_actor::behavior_type transport_shell::make_behavior() {
 }
 
 expected<std::string> transport_shell::listen(const std::string& text) {
-  HANSE_TRY(auto address, parse_transport_address(text));
+  HANSE_TRY(auto address, parse_transport_address(text, options_.transports.traits));
   if (address.scheme == "mem") {
     if (!options_.memory) return error{errc::bad_config, "mem:// needs nodes in one process"};
     HANSE_CHECK(options_.memory->listen(address.host, transport_actor{self_}));
     mem_names_.push_back(address.host);
     return to_string(address);
   }
-  if (address.scheme == "unix") {
-    HANSE_TRY(auto fd, listen_unix(address.host));
-    unix_paths_.push_back(address.host);
-    listen_on(std::move(fd));
-    return to_string(address);
+  auto transport = options_.transports.find(address.scheme);
+  if (!transport)
+    return error{errc::bad_config, "cannot listen on " + text + ": no transport of this node listens there"};
+  HANSE_TRY(auto opened, transport->listen(address));
+  if (const auto fd = opened.ready.get(); fd >= 0) {
+    const auto id = poller()->add(fd, [me = transport_actor{self_}](std::uint64_t listener) {
+      compat::anon_send(me, accept_ready_atom_v, listener);
+    });
+    poller_->wait(id, fd, true, false);
+    listeners_.emplace(id, open_listener{std::move(opened.ready), std::move(transport)});
   }
-  if (address.scheme != "tls")
-    return error{errc::bad_config, "cannot listen on " + text + ": tls://, unix:// and mem:// can be listened on"};
-  bool has_ipv4 = false;
-  for (const auto& [id, listener] : listeners_) { // "::" takes IPv4, too, so the two wildcards would collide
-    if (!takes_ipv4(listener, address.port)) continue;
-    if (address.host == "0.0.0.0" && local_host(listener) == "::") return to_string(address);
-    has_ipv4 = true;
-  }
-  HANSE_TRY(auto fd, listen_tcp(address.host, address.port, has_ipv4));
-  address.port = local_port(fd);
-  listen_on(std::move(fd));
-  return to_string(address);
+  return to_string(opened.address);
 }
 
 const std::shared_ptr<socket_poller>& transport_shell::poller() {
@@ -129,33 +121,45 @@ const std::shared_ptr<socket_poller>& transport_shell::poller() {
   return poller_;
 }
 
-void transport_shell::listen_on(socket_fd fd) {
-  const auto id = poller()->add(fd.get(), [me = transport_actor{self_}](std::uint64_t listener) {
-    compat::anon_send(me, accept_ready_atom_v, listener);
-  });
-  poller_->wait(id, fd.get(), true, false);
-  listeners_.emplace(id, std::move(fd));
-}
-
 void transport_shell::close_listeners() {
-  for (auto& [id, fd] : listeners_) poller_->remove(id, fd.get());
+  for (const auto& [id, listener] : listeners_) poller_->remove(id, listener.ready.get());
+  for (const auto& transport : options_.transports.all) transport->stop_listening();
   listeners_.clear();
 }
 
-/// Accepts the connections that wait at a listening socket, one after the other, so that few more are open than the
-/// router has admitted. If accepting fails, tries again a little later.
+/// Takes the streams or messages that wait at a listener, one after the other, so that few more are open than the
+/// router has admitted. If that fails, tries again a little later.
 void transport_shell::accept_next(std::uint64_t listener) {
   const auto i = listeners_.find(listener);
   if (i == listeners_.end()) return;
-  auto fd = accept_from(i->second);
-  if (!fd) {
-    services_->log(log_level::error, "accept_failed", {{"reason", to_string(fd.error())}});
-    return compat::delayed_send_to_self(self_, accept_again, accept_ready_atom_v, listener);
+  const auto& ready = i->second.ready;
+  auto& transport = *i->second.transport;
+  const auto has_arrived = [&](const auto& next) {
+    if (!next) {
+      services_->log(log_level::error, "accept_failed", {{"reason", to_string(next.error())}});
+      compat::delayed_send_to_self(self_, accept_again, accept_ready_atom_v, listener);
+    } else if (!*next) {
+      poller_->wait(listener, ready.get(), true, false);
+    }
+    return next && *next;
+  };
+  if (auto* streams = dynamic_cast<stream_transport*>(&transport)) {
+    if (auto next = streams->accept(ready); has_arrived(next)) admit(listener, std::move(**next));
+  } else if (auto next = dynamic_cast<message_transport&>(transport).receive(ready); has_arrived(next)) {
+    pass_on(listener, std::string{transport.traits().scheme}, std::move(**next));
   }
-  if (!*fd) return poller_->wait(listener, i->second.get(), true, false);
-  const auto source = source_network(**fd);
-  const auto socket = std::make_shared<socket_fd>(std::move(**fd));
-  compat::request(self_, *router_, caf::infinite, accept_link_atom_v, source)
+}
+
+void transport_shell::pass_on(std::uint64_t listener, const std::string& scheme, bytes sealed) {
+  std::vector<bytes> received;
+  received.push_back(std::move(sealed));
+  compat::request(self_, options_.carriers.at(scheme), caf::infinite, datagrams_atom_v, std::move(received))
+      .then([this, listener] { accept_next(listener); }, [](const caf::error&) { /* the node stops */ });
+}
+
+void transport_shell::admit(std::uint64_t listener, incoming_stream incoming) {
+  const auto socket = std::make_shared<socket_fd>(std::move(incoming.stream));
+  compat::request(self_, *router_, caf::infinite, accept_link_atom_v, incoming.source)
       .then(
           [this, listener, socket](link_id id) {
             compat::send(self_, spawn_link(id, link_role::acceptor, std::nullopt, std::move(*socket)),
@@ -163,7 +167,7 @@ void transport_shell::accept_next(std::uint64_t listener) {
             accept_next(listener);
           },
           [this, listener, socket](const caf::error& why) {
-            services_->counters.drop(to_hanse(why).code);
+            services_->refuse("link_refused", {}, to_hanse(why));
             if (refused_ < refused_max) {
               ++refused_;
               self_->run_delayed(close_refused, [this, socket] { --refused_; });
@@ -176,8 +180,8 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   dialling_[request.link] = request.peer;
   services_->log(log_level::debug, "dial",
                  {{"peer", to_short_string(request.peer)}, {"address", to_string(request.address)}});
-  if (request.address.scheme != "mem") {
-    self_->home_system().spawn(dial_in_background, transport_actor{self_}, request.link, request.address,
+  if (auto by = options_.transports.find<stream_transport>(request.address.scheme)) {
+    self_->home_system().spawn(dial_in_background, transport_actor{self_}, request.link, std::move(by), request.address,
                                options_.dial_timeout_ms, request.private_allowed);
     return;
   }

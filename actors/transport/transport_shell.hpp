@@ -1,7 +1,9 @@
 // Listens, dials, and starts links. The router decides which ones (transport/router/router_links.cpp), and sends to a
-// link directly once it is up. Handles tls://, unix:// and mem://.
+// link directly once it is up. Transports (transport.hpp) open the streams; mem:// links need none.
 #pragma once
 
+#include "hanse/actors/transport/internal/node_transports.hpp"
+#include "hanse/actors/transport/internal/sealed_carrier.hpp"
 #include "hanse/actors/transport/link_shell.hpp"
 #include "hanse/actors/transport/mem_network.hpp"
 
@@ -14,6 +16,8 @@ struct transport_options {
   session_maker sessions;
   std::shared_ptr<mem_network> memory; ///< null: no mem://
   int dial_timeout_ms = 10'000;
+  internal::node_transports transports;
+  internal::sealed_carriers carriers;
 };
 
 class transport_shell {
@@ -28,13 +32,19 @@ public:
   transport_actor::behavior_type make_behavior();
 
 private:
+  struct open_listener {
+    socket_fd ready;
+    std::shared_ptr<basic_transport> transport;
+  };
+
   expected<std::string> listen(const std::string& text);
   void dial(const pool_effects::dial_request& request);
   void dialled(link_id id, int fd, const error& why);
   const std::shared_ptr<socket_poller>& poller();
-  void listen_on(socket_fd fd);
   void close_listeners();
   void accept_next(std::uint64_t listener);
+  void admit(std::uint64_t listener, incoming_stream incoming);
+  void pass_on(std::uint64_t listener, const std::string& scheme, bytes sealed);
   link_actor spawn_link(link_id id, link_role role, const std::optional<identity>& peer, socket_fd fd = {});
   void close(link_id id, const error& why, bool graceful);
 
@@ -45,10 +55,9 @@ private:
   std::uint64_t life_ = 0;
   std::map<link_id, link_actor> links_;
   std::map<link_id, identity> dialling_;
-  std::shared_ptr<socket_poller> poller_;        ///< made with the first socket
-  std::map<std::uint64_t, socket_fd> listeners_; ///< by their ids in the poller
+  std::shared_ptr<socket_poller> poller_;            ///< made with the first socket
+  std::map<std::uint64_t, open_listener> listeners_; ///< by their ids in the poller
   std::vector<std::string> mem_names_;
-  std::vector<std::string> unix_paths_;
   std::size_t refused_ = 0; ///< connections that were refused and are not closed yet
   bool stopping_ = false;
 };

@@ -1,5 +1,5 @@
 // The routing decision. `decider` walks the tree of groups. At each level it asks the protocol of that kind for
-// candidates, drops those that trust or preferences exclude, and ranks the rest.
+// candidates, drops those that trust or preferences exclude, ranks the rest, and lets the policy reorder them.
 
 #include "hanse/protocols/routing/routing.hpp"
 
@@ -62,7 +62,7 @@ std::uint64_t mix(std::uint64_t tie, const identity& id) noexcept {
 struct usable {
   route r;
   rank_key rank;
-  std::size_t report = 0; ///< its index in the explanation
+  std::size_t report = 0; ///< its index in the decider's reports
 };
 
 error excluded(errc code, const char* text) {
@@ -93,7 +93,7 @@ public:
     const auto kind = table_.kind_of(to, view_);
     if (why_) why_->kind = kind;
     // The two common cases need no candidate list: the hot path allocates nothing.
-    if (!why_ && table_.direct_[static_cast<std::size_t>(kind)]) {
+    if (!why_ && table_.direct_[static_cast<std::size_t>(kind)] && !table_.policy_of(kind)) {
       route_candidate only{to, internal::host_of(to, kind, view_), 1};
       rank_key unused;
       return judge(only, unused, nullptr);
@@ -106,13 +106,16 @@ private:
   expected<route> judge(const route_candidate& c, rank_key& rank, candidate_report* report);
   expected<way> check(const route_candidate& c, bool local, candidate_report* report);
   expected<unit> check_group(const identity& to);
-  expected<std::vector<usable>> usable_candidates(const candidate_set& set, std::size_t depth);
+  expected<std::vector<usable>> usable_candidates(const candidate_set& set, std::size_t depth, bool reports);
+  expected<unit> apply(const routing_policy& policy, std::vector<usable>& list);
   expected<route> choose(const identity& to, const candidate_set& set, std::vector<usable> list);
 
   const routing& table_;
   const route_request& request_;
   const routing_view& view_;
   route_explanation* why_;
+  std::vector<candidate_report> unexplained_; ///< the reports for policies if there is no explanation
+  std::vector<candidate_report>& reports_ = why_ ? why_->candidates : unexplained_;
 };
 
 /// Returns the way to a candidate if trust and preferences allow it. Fills in `report`, which may be null.
@@ -196,27 +199,56 @@ expected<route> routing::decider::expand(const identity& to, destination_kind ki
     why_->pattern = set.pattern;
     why_->threshold = set.threshold;
   }
-  HANSE_TRY(auto list, usable_candidates(set, depth));
+  const auto* policy = table_.policy_of(kind);
+  HANSE_TRY(auto list, usable_candidates(set, depth, why_ || policy));
+  std::sort(list.begin(), list.end(), [](const usable& a, const usable& b) {
+    return std::tie(a.rank, a.r.destination) < std::tie(b.rank, b.r.destination);
+  });
+  if (policy) HANSE_CHECK(apply(*policy, list));
   return choose(to, set, std::move(list));
 }
 
-expected<std::vector<usable>> routing::decider::usable_candidates(const candidate_set& set, std::size_t depth) {
+/// Lets a policy reorder and shorten the list. Engines without an advert stay at its end: the policy has nothing to
+/// judge them by.
+expected<unit> routing::decider::apply(const routing_policy& policy, std::vector<usable>& list) {
+  const auto unadvertised = std::ranges::find_if(list, [](const usable& u) { return u.rank.unadvertised; });
+  std::vector<candidate_report> wanted;
+  for (auto u = list.begin(); u != unadvertised; ++u) wanted.push_back(reports_[u->report]);
+  policy.order(wanted, request_, view_);
+  auto rest = list.begin(); // the candidates that the policy has not named yet
+  for (const auto& c : wanted) {
+    const auto named =
+        std::find_if(rest, unadvertised, [&c](const usable& u) { return u.r.destination == c.destination; });
+    if (named != unadvertised) std::iter_swap(rest++, named);
+  }
+  const error why{errc::constraint, "excluded by the routing policy " + policy.name};
+  for (auto u = rest; u != unadvertised; ++u) {
+    reports_[u->report].verdict = why.code;
+    reports_[u->report].reason = why.detail;
+  }
+  if (rest == list.begin()) return why;
+  list.erase(rest, unadvertised);
+  return ok();
+}
+
+expected<std::vector<usable>> routing::decider::usable_candidates(const candidate_set& set, std::size_t depth,
+                                                                  bool reports) {
   std::vector<usable> list;
   std::size_t known = 0;
   error first;
   for (const auto& c : set.candidates) {
-    const auto index = why_ ? why_->candidates.size() : 0;
+    const auto index = reports_.size();
     candidate_report report;
     report.destination = c.destination;
     report.node = c.node;
     report.depth = depth;
     report.weight = c.weight;
-    if (why_) why_->candidates.push_back(report);
+    if (reports) reports_.push_back(report);
     usable u;
     u.report = index;
     const bool nested = c.node.is_none() && table_.kind_of(c.destination, view_) == destination_kind::group;
-    auto r =
-        nested ? expand(c.destination, destination_kind::group, depth + 1) : judge(c, u.rank, why_ ? &report : nullptr);
+    auto r = nested ? expand(c.destination, destination_kind::group, depth + 1)
+                    : judge(c, u.rank, reports ? &report : nullptr);
     if (nested) {
       report.trust = view_.adverts().trust(c.destination);
       if (r && report.trust == trust_banned) r = excluded(errc::untrusted, "banned");
@@ -244,16 +276,13 @@ expected<std::vector<usable>> routing::decider::usable_candidates(const candidat
       report.reason = r.error().detail;
       if (first.code == errc::none) first = r.error();
     }
-    if (why_) why_->candidates[index] = std::move(report);
+    if (reports) reports_[index] = std::move(report);
   }
   if (known == 0) return first.code == errc::none ? error{errc::no_route, "no candidate"} : first;
   return list;
 }
 
 expected<route> routing::decider::choose(const identity& to, const candidate_set& set, std::vector<usable> list) {
-  std::sort(list.begin(), list.end(), [](const usable& a, const usable& b) {
-    return std::tie(a.rank, a.r.destination) < std::tie(b.rank, b.r.destination);
-  });
   const bool alone = set.candidates.size() == 1 && set.candidates[0].destination == to;
   std::uint64_t weight = 0;
   std::size_t initial = 0;
@@ -287,6 +316,18 @@ routing::routing() {
 void routing::set_protocol(destination_kind kind, routing_protocol protocol) {
   protocols_[static_cast<std::size_t>(kind)] = std::move(protocol);
   direct_[static_cast<std::size_t>(kind)] = false;
+}
+
+void routing::set_policies(routing_policies policies) {
+  policies_ = std::move(policies);
+}
+
+const routing_policy* routing::policy_of(destination_kind kind) const noexcept {
+  const auto* policy = kind == destination_kind::engine   ? &policies_.engine
+                       : kind == destination_kind::group  ? &policies_.group
+                       : kind == destination_kind::domain ? &policies_.domain
+                                                          : nullptr;
+  return policy && policy->order ? policy : nullptr;
 }
 
 expected<unit> routing::set_kind(const identity& destination, destination_kind kind) {

@@ -1,9 +1,11 @@
 // The routing decision: finds the next hops for a destination identity and preferences, and explains the choice. Pure
-// functions over what the node knows. Each kind of destination has a routing protocol, which can be replaced.
+// functions over what the node knows. For each kind of destination, a routing protocol finds the candidates and a
+// policy orders them. Both can be replaced.
 #pragma once
 
 #include "hanse/crypto/signatures/composite.hpp"
 #include "hanse/protocols/routing/advert_store.hpp"
+#include "hanse/protocols/routing/routing_policy.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -73,6 +75,7 @@ struct route_request {
   std::uint64_t tie = 0;                 ///< spreads requests over equal candidates; the message id, for example
   time_ms now = 0;                       ///< for reputation
   std::uint32_t ttl_ms = ttl_default_ms; ///< of the message; slow carriers need a long one
+  std::size_t size_bytes = 0;            ///< of its body
 };
 
 /// Where one message, or a copy of it, goes.
@@ -97,7 +100,7 @@ struct route {
                                ///< advert: remote without `next_hop`, routed again when their turn comes
 };
 
-/// A candidate as `hanse why` prints it.
+/// A candidate as a routing policy gets it and `hanse why` prints it.
 struct candidate_report {
   identity destination;  ///< engine, node or group
   identity node;         ///< where it is; none if unknown or a group
@@ -150,8 +153,8 @@ inline constexpr std::size_t destination_types_max = 65'536; ///< registered des
 /// Chooses routes. Protocols for engines, nodes, groups, domains (anycast to a member or, from outside, to an
 /// introducer) and topics (claimed by a service of this node) are built in. Not thread-safe while it is being changed.
 ///
-/// Candidates are ranked by: local, connected, higher trust, higher reputation (in steps of 100), lower RTT, lower
-/// loss, then `tie`. These are excluded:
+/// Without a policy, candidates are ranked by: local, connected, higher trust, higher reputation (in steps of 100),
+/// lower RTT, lower loss, then `tie`. These are excluded before any policy sees them:
 ///   - banned ones and those below trust_min (`untrusted`)
 ///   - remote ones under scope_kind::local (`constraint`)
 ///   - non-members under scope_kind::domain (`constraint`; `permission_denied` for all if this node is not a member)
@@ -161,6 +164,12 @@ inline constexpr std::size_t destination_types_max = 65'536; ///< registered des
 class routing {
 public:
   routing();
+
+  /// Replaces the policies.
+  void set_policies(routing_policies policies);
+
+  /// Returns the policy for a kind, or null if the default order applies.
+  const routing_policy* policy_of(destination_kind kind) const noexcept;
 
   /// Registers the protocol for a kind, and replaces the previous one.
   void set_protocol(destination_kind kind, routing_protocol protocol);
@@ -185,6 +194,7 @@ private:
 
   std::array<routing_protocol, destination_kinds> protocols_;
   std::array<bool, destination_kinds> direct_{}; ///< whether the built-in protocol with one candidate is registered
+  routing_policies policies_;
   std::unordered_map<identity, destination_kind> kinds_;
 };
 

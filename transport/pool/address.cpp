@@ -14,12 +14,6 @@ constexpr std::size_t dns_name_max = 253; // RFC 1035 section 2.3.4, as text
 constexpr std::size_t dns_label_max = 63;
 constexpr std::size_t name_max = 64;
 
-// Relays and couriers carry bundles, which have no forward secrecy.
-constexpr transport_traits transports[]{
-    {"tls", address_form::host_port, true, true}, {"unix", address_form::path, true, true},
-    {"mem", address_form::name, true, true},      {"dtls", address_form::host_port, false, true},
-    {"relay", address_form::name, false, false},  {"spool", address_form::path, false, false}};
-
 using ipv4 = std::array<std::uint8_t, 4>;
 using ipv6 = std::array<std::uint8_t, 16>;
 
@@ -182,12 +176,7 @@ address_range range_of_name(std::string_view name) noexcept {
 
 } // namespace
 
-const transport_traits* find_transport(std::string_view scheme) noexcept {
-  const auto* found = std::ranges::find(transports, scheme, &transport_traits::scheme);
-  return found == std::end(transports) ? nullptr : found;
-}
-
-expected<transport_address> parse_transport_address(std::string_view text) {
+expected<transport_address> parse_transport_address(std::string_view text, std::span<const transport_traits> known) {
   if (text.size() > transport_address_size_max) return errc::too_long;
   if (!is_printable(text)) return error{errc::bad_value, "unprintable character"};
   const auto colon = text.find("://");
@@ -196,7 +185,7 @@ expected<transport_address> parse_transport_address(std::string_view text) {
   out.scheme = lowered(text.substr(0, colon));
   if (!is_scheme(out.scheme)) return error{errc::bad_value, "scheme"};
   const auto rest = text.substr(colon + 3);
-  const auto* traits = find_transport(out.scheme);
+  const auto* traits = find_transport(out.scheme, known);
   out.form = traits ? traits->form : address_form::opaque;
   switch (out.form) {
   case address_form::host_port:
@@ -255,10 +244,10 @@ bool is_private(address_range range) noexcept {
          range == address_range::link_local || range == address_range::local_machine;
 }
 
-bool are_private(std::span<const std::string> addresses) {
+bool are_private(std::span<const std::string> addresses, std::span<const transport_traits> known) {
   bool found = false;
   for (const auto& text : addresses) {
-    const auto address = parse_transport_address(text);
+    const auto address = parse_transport_address(text, known);
     const auto range = address ? classify(*address) : address_range::unusable;
     if (range == address_range::simulated) continue;
     if (!is_private(range)) return false;

@@ -1,31 +1,12 @@
-// Transport addresses ("scheme://…"), what each transport guarantees, and in which range of the network a host is.
+// Transport addresses ("scheme://…"), and in which range of the network a host is.
 #pragma once
 
 #include "hanse/protocols/routing/advert.hpp"
-#include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/transport/pool/transport_traits.hpp"
 
 #include <map>
 
 namespace hanse {
-
-/// The form of the part after "scheme://".
-enum class address_form : std::uint8_t {
-  host_port, ///< `host:port`; host is IPv4, [IPv6] or a DNS name
-  path,      ///< an absolute path
-  name,      ///< [a-z0-9._-]{1,64}
-  opaque,    ///< an unknown scheme: the text is kept as it is
-};
-
-/// What a transport guarantees, and the form of its addresses.
-struct transport_traits {
-  std::string_view scheme;
-  address_form form = address_form::opaque;
-  bool is_stream = false;    ///< ordered and reliable
-  bool is_encrypted = false; ///< authenticated and encrypted, with forward secrecy
-};
-
-/// The traits of tls, dtls, unix, mem, relay and spool; null for any other scheme.
-const transport_traits* find_transport(std::string_view scheme) noexcept;
 
 /// An address in canonical form, so that equal addresses compare equal.
 struct transport_address {
@@ -38,10 +19,11 @@ struct transport_address {
 };
 
 /// Parses an address into its canonical form: scheme and DNS name in lower case, IP addresses in their shortest form.
-/// Accepts port 0, with which a listener asks for any port, and unknown schemes (as `opaque`). Refuses zone ids, and
-/// numbers that only some resolvers read as IPv4 ("127.1", "0x7f000001"). Errors: `too_long`
+/// Accepts port 0, with which a listener asks for any port, and schemes that are not `known` (as `opaque`). Refuses
+/// zone ids, and numbers that only some resolvers read as IPv4 ("127.1", "0x7f000001"). Errors: `too_long`
 /// (transport_address_size_max), `bad_value`.
-expected<transport_address> parse_transport_address(std::string_view text);
+expected<transport_address> parse_transport_address(std::string_view text,
+                                                    std::span<const transport_traits> known = builtin_transports());
 
 /// The canonical text.
 std::string to_string(const transport_address& address);
@@ -70,6 +52,7 @@ expected<address_range> classify_ip(std::string_view ip);
 bool is_private(address_range range) noexcept;
 
 /// Whether all addresses of a node are private, so that its peers must have private addresses, too.
-bool are_private(std::span<const std::string> addresses);
+bool are_private(std::span<const std::string> addresses,
+                 std::span<const transport_traits> known = builtin_transports());
 
 } // namespace hanse

@@ -12,14 +12,6 @@ std::uint32_t decayed(std::uint32_t penalty, time_ms since, time_ms now) noexcep
   return halvings >= 32 ? 0 : penalty >> halvings;
 }
 
-expected<unit> check_preferences(const transport_traits& traits, const transport_preferences& wanted) {
-  if (wanted.ordered && !traits.is_stream) return error{errc::constraint, "not ordered"};
-  if (wanted.reliable && !traits.is_stream) return error{errc::constraint, "not reliable"};
-  if (wanted.security == security_kind::encrypted && !traits.is_encrypted)
-    return error{errc::constraint, "no encrypted channel with forward secrecy"};
-  return ok();
-}
-
 expected<unit> check_policy(const transport_address& address, address_origin origin, const address_policy& policy) {
   if (!policy.schemes.contains(address.scheme))
     return error{errc::permission_denied, "transport " + address.scheme + " is not configured"};
@@ -33,11 +25,11 @@ expected<unit> check_policy(const transport_address& address, address_origin ori
 
 expected<transport_address> judge(const std::string& text, address_origin origin, const transport_preferences& wanted,
                                   const address_policy& policy) {
-  HANSE_TRY(auto address, parse_transport_address(text));
-  const auto* traits = find_transport(address.scheme);
+  HANSE_TRY(auto address, parse_transport_address(text, policy.transports));
+  const auto* traits = find_transport(address.scheme, policy.transports);
   if (!traits) return error{errc::permission_denied, "unknown transport " + address.scheme};
   HANSE_CHECK(check_policy(address, origin, policy));
-  HANSE_CHECK(check_preferences(*traits, wanted));
+  HANSE_CHECK(check_demands(*traits, wanted));
   return address;
 }
 

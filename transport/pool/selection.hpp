@@ -19,6 +19,7 @@ struct address_policy {
   std::set<std::string, std::less<>> schemes{"tls"}; ///< supported by this program and configured
   /// Whether to dial private, loopback, link-local and local-machine addresses that a remote node advertised.
   bool private_ranges = false;
+  std::vector<transport_traits> transports = builtin_transports(); ///< all that this node has, also outside `schemes`
 };
 
 inline constexpr std::uint32_t failure_penalty = 1;         ///< a dial that failed

@@ -16,25 +16,65 @@ address_selection addresses(const identity& node, const transport_preferences& w
   return select_addresses(node, view.addresses_of(node), view.origin_of(node), wanted, policy, failure_book{}, 0);
 }
 
-/// Precondition: `found` comes from `addresses`, which only returns known schemes.
-bool has_link_address(const address_selection& found) {
-  return std::ranges::any_of(found.candidates,
-                             [](const auto& c) { return find_transport(c.address.scheme)->is_stream; });
+/// Precondition: `candidate` comes from `addresses`, which only returns known schemes.
+const transport_traits& traits_of(const address_candidate& candidate, const address_policy& policy) {
+  return *find_transport(candidate.address.scheme, policy.transports);
 }
 
-bool offers(const address_selection& found, std::string_view scheme) {
-  return std::ranges::any_of(found.candidates, [&](const auto& c) { return c.address.scheme == scheme; });
-}
-
-/// Whether datagrams can reach the node. If it has dialled us, we need no address to answer it.
-bool has_datagrams(const identity& node, const address_selection& found, const transport_preferences& wanted,
-                   const way_view& view, const address_policy& policy) {
-  if (wanted.ordered || wanted.reliable || !policy.schemes.contains("dtls")) return false;
-  return offers(found, "dtls") || view.has_datagram_link(node);
+bool has_link_address(const address_selection& found, const address_policy& policy) {
+  return std::ranges::any_of(found.candidates, [&](const auto& c) { return traits_of(c, policy).is_stream; });
 }
 
 bool can_dial(const identity& node, const way_view& view, const address_policy& policy) {
-  return !view.undialable(node) && has_link_address(addresses(node, by_link, view, policy));
+  return !view.undialable(node) && has_link_address(addresses(node, by_link, view, policy), policy);
+}
+
+/// The carriers that reach a node.
+struct carrier_selection {
+  std::vector<const transport_traits*> usable; ///< by delay; with the same delay, direct ones come first
+  std::vector<excluded_address> excluded;      ///< by scheme
+};
+
+carrier_selection select_carriers(const identity& node, const address_selection& found,
+                                  const transport_preferences& wanted, std::uint32_t ttl_ms, std::size_t size_bytes,
+                                  const way_view& view, const address_policy& policy) {
+  const auto reaches = [&](const transport_traits& t) {
+    if (t.reach == transport_reach::courier) return view.takes_bundles(node);
+    if (t.reach == transport_reach::session && view.has_datagram_link(node) && check_demands(t, wanted)) return true;
+    return std::ranges::any_of(found.candidates, [&t](const auto& c) { return c.address.scheme == t.scheme; });
+  };
+  const auto check = [&](const transport_traits& t) -> expected<unit> {
+    HANSE_CHECK(check_demands(t, wanted));
+    if (ttl_ms < t.delay_ms)
+      return error{errc::constraint, "the message lives less than the " + std::to_string((t.delay_ms + 999) / 1000) +
+                                         " s that this way may take"};
+    if (size_bytes > t.payload_max)
+      return error{errc::too_long, "at most " + std::to_string(t.payload_max / 1024) + " KiB go this way"};
+    return ok();
+  };
+  carrier_selection result;
+  for (const auto& t : policy.transports) {
+    if (t.is_stream || !policy.schemes.contains(t.scheme) || !reaches(t)) continue;
+    if (const auto fits = check(t))
+      result.usable.push_back(&t);
+    else
+      result.excluded.push_back({std::string{t.scheme}, fits.error()});
+  }
+  std::ranges::stable_sort(result.usable, {}, [](const transport_traits* t) {
+    return std::pair{t->delay_ms, t->reach == transport_reach::relay};
+  });
+  return result;
+}
+
+/// Prefers a reason that the message's sender can change.
+error why_no_way(const address_selection& found, const carrier_selection& carriers) {
+  if (!carriers.excluded.empty()) {
+    const auto& [scheme, why] = carriers.excluded.front();
+    return {why.code, scheme + ": " + why.detail};
+  }
+  if (found.excluded.empty()) return {errc::no_address, "no address of it is known"};
+  const auto demand = std::ranges::find_if(found.excluded, [](const auto& e) { return e.reason == errc::constraint; });
+  return demand != found.excluded.end() ? demand->reason : found.excluded.front().reason;
 }
 
 /// A node on the path back from the recipient, and the index of the step whose advert names it as a relay.
@@ -61,7 +101,7 @@ expected<std::vector<identity>> find_relays(const identity& node, const way_view
     const auto last = steps.size();
     for (auto i = first; i < last; ++i)
       for (const auto& c : addresses(steps[i].node, by_relay, view, policy).candidates) {
-        if (c.address.scheme != "relay" || seen.size() >= relay_search_max) continue;
+        if (traits_of(c, policy).reach != transport_reach::relay || seen.size() >= relay_search_max) continue;
         const auto relay = parse_relay_address(c.text);
         if (!relay || !seen.insert(*relay).second) continue;
         if (may_relay(*relay))
@@ -87,38 +127,40 @@ expected<std::vector<identity>> find_relays(const identity& node, const way_view
 }
 
 expected<way> choose_way(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
-                         const way_view& view, const address_policy& policy, const relay_predicate& may_relay) {
+                         const way_view& view, const address_policy& policy, const relay_predicate& may_relay,
+                         std::size_t size_bytes) {
   const bool connected = view.connected(node);
   if (connected && !wanted.datagrams) return way{};
   const auto found = addresses(node, wanted, view, policy);
-  const bool by_datagrams = has_datagrams(node, found, wanted, view, policy);
-  if (by_datagrams && wanted.datagrams && !view.datagrams_failed(node)) return way{"dtls", {}};
-  const bool dialable = has_link_address(found);
+  const auto carriers = select_carriers(node, found, wanted, ttl_ms, size_bytes, view, policy);
+  for (const auto* t : carriers.usable) {
+    const bool has_failed = t->reach == transport_reach::session && view.datagrams_failed(node);
+    if (wanted.datagrams && t->delay_ms == 0 && t->reach != transport_reach::relay && !has_failed)
+      return way{std::string{t->scheme}, {}};
+  }
+  const bool dialable = has_link_address(found, policy);
   if (connected || (dialable && !view.undialable(node))) return way{};
-  if (by_datagrams) return way{"dtls", {}};
-  error why;
-  if (offers(found, "relay")) {
+  std::optional<error> no_relays;
+  for (const auto* t : carriers.usable) {
+    if (dialable && t->delay_ms > 0) break;
+    if (t->reach != transport_reach::relay) return way{std::string{t->scheme}, {}};
     auto relays = find_relays(node, view, policy, may_relay);
-    if (relays) return way{"relay", std::move(*relays)};
-    why = relays.error();
+    if (relays) return way{std::string{t->scheme}, std::move(*relays)};
+    no_relays = relays.error();
   }
   if (dialable) return way{};
-  if (policy.schemes.contains("spool") && view.takes_bundles(node)) {
-    const bool wants_channel = wanted.ordered || wanted.reliable || wanted.security != security_kind::any;
-    if (!wants_channel && ttl_ms >= delay_tolerant_ttl_ms) return way{"spool", {}};
-    if (why.code == errc::none)
-      why = {errc::constraint, wants_channel
-                                   ? "only a bundle reaches it: unordered, unreliable, without forward secrecy"
-                                   : "only a bundle reaches it, and the message lives less than " +
-                                         std::to_string(delay_tolerant_ttl_ms / 60'000) + " minutes"};
-  }
-  if (why.code == errc::none && !found.excluded.empty()) { // prefer a reason that the message's sender can change
-    const auto demand =
-        std::ranges::find_if(found.excluded, [](const auto& e) { return e.reason == errc::constraint; });
-    why = demand != found.excluded.end() ? demand->reason : found.excluded.front().reason;
-  }
-  if (why.code == errc::none) why = {errc::no_address, "no address of it is known"};
-  return why;
+  return no_relays ? *no_relays : why_no_way(found, carriers);
+}
+
+std::string excluded_ways(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
+                          const way_view& view, const address_policy& policy) {
+  const auto found = addresses(node, wanted, view, policy);
+  const auto carriers = select_carriers(node, found, wanted, ttl_ms, 0, view, policy);
+  std::string text;
+  for (const auto* excluded : {&found.excluded, &carriers.excluded})
+    for (const auto& [what, why] : *excluded)
+      text += (text.empty() ? "not by " : "; not by ") + what.substr(0, what.find(':')) + ": " + why.detail;
+  return text;
 }
 
 } // namespace hanse

@@ -1,6 +1,6 @@
-// Chooses how a message travels to a node: over a link, in datagrams, through relays, or in a bundle. This depends on
-// what the node advertises, what this node supports, what the message demands, and whether dials have failed.
-// protocols/routing/routing.hpp chooses the node, and selection.hpp the address of a link.
+// Chooses how a message travels to a node: over a link, or with a carrier. This depends on what the transports of this
+// node declare (transport_traits.hpp), what the other node advertises, what the message demands, and whether dials have
+// failed. protocols/routing/routing.hpp chooses the node, and selection.hpp the address of a link.
 #pragma once
 
 #include "hanse/protocols/routing/routing.hpp"
@@ -11,8 +11,6 @@
 namespace hanse {
 
 inline constexpr std::size_t relay_search_max = 256; ///< nodes considered when looking for a path
-/// Messages with a shorter life are not put into bundles, because a courier takes longer.
-inline constexpr std::uint32_t delay_tolerant_ttl_ms = 600'000;
 
 /// What choose_way reads from the node. The answers must not change during one call.
 class way_view {
@@ -33,13 +31,22 @@ public:
 /// Whether a node may relay a message, by its trust and its domains.
 using relay_predicate = std::function<bool(const identity& relay)>;
 
-/// Returns the first of these ways that is possible: datagrams, if the message prefers them and they did not just fail;
-/// the link that is up; a link that can be dialled, unless the last dials failed; datagrams; the fewest relays; a link
-/// although the last dials failed; a bundle, if the message lives for delay_tolerant_ttl_ms. `policy.schemes` are the
-/// configured transports that have a carrier. Errors: `no_address` (none known, or no way to its relays), `constraint`
-/// (the message's demands exclude all ways), those of select_addresses.
+/// Returns the first of these ways that is possible:
+///   1. a direct carrier without delay, if the message prefers datagrams and that carrier did not just fail
+///   2. the link that is up, or a link that can be dialled, unless the last dials failed
+///   3. a direct carrier without delay, then the fewest relays
+///   4. a link although the last dials failed
+///   5. the carrier with the shortest delay that the message outlives
+/// A carrier must be in `policy.schemes`, offer what the message demands, and take a body of `size_bytes`. Errors:
+/// `no_address` (none known, or no way to its relays), `constraint` (the message's demands exclude all ways),
+/// `too_long`, those of select_addresses.
 expected<way> choose_way(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
-                         const way_view& view, const address_policy& policy, const relay_predicate& may_relay);
+                         const way_view& view, const address_policy& policy, const relay_predicate& may_relay,
+                         std::size_t size_bytes = 0);
+
+/// Says why a message cannot take the other ways that `node` offers, for `hanse why`. Empty if it can take all.
+std::string excluded_ways(const identity& node, const transport_preferences& wanted, std::uint32_t ttl_ms,
+                          const way_view& view, const address_policy& policy);
 
 /// Returns the relays to `node`, nearest first, at most relay_hops_max. Each relay is named in the advert of the next
 /// node, and the first one has a link or can be dialled. If none can be dialled, the first relay may be a neighbour

@@ -37,7 +37,9 @@ const bytes& wire_of(const any_signed_advert& advert) {
   return std::visit([](const auto& a) -> const bytes& { return a.wire; }, advert);
 }
 
-directory::directory(router_scope& scope, directory_options options) : scope_(scope), options_(std::move(options)) {}
+directory::directory(router_scope& scope, directory_options options) : scope_(scope), options_(std::move(options)) {
+  routing_.set_policies(std::move(options_.policies));
+}
 
 expected<unit> directory::restore(const record& r) {
   return store_.restore(r.key, r.value);
@@ -76,18 +78,20 @@ expected<route> directory::route_of(const envelope& message) {
   const auto& to = message.destination;
   const auto& wanted = message.routing;
   const bool usual = wanted.scope != scope_kind::local && wanted.trust_min == 0 && wanted.rtt_max_ms == 0 &&
-                     message.transport == transport_preferences{};
+                     message.transport == transport_preferences{} && !routing_.policy_of(destination_kind::engine);
+  const auto fits = [&](const route& r) {
+    return r.by.carrier.empty() || message.body.size() <= traits_of(r.by.carrier)->payload_max;
+  };
   const route_key key{to, wanted.domain};
-  if (const auto i = usual ? routes_.find(key) : routes_.end(); i != routes_.end()) return i->second;
+  if (const auto i = usual ? routes_.find(key) : routes_.end(); i != routes_.end() && fits(i->second)) return i->second;
   // An engine that has ended may still get answers.
   if (!is_answer(message) && has_ended(store_, to)) return error{errc::engine_down, "the engine is not running"};
-  if (!usual) return decide({to, wanted, message.transport, message.id, 0, message.ttl_ms});
-  route_request request;
-  request.destination = to;
-  request.routing = wanted;
-  auto decided = decide(std::move(request));
-  if (decided && routes_.size() < cached_routes_max && !has_ended(store_, to)) routes_.emplace(key, *decided);
-  return decided;
+  if (usual) {
+    auto decided = decide({to, wanted, {}});
+    if (decided && routes_.size() < cached_routes_max && !has_ended(store_, to)) routes_.emplace(key, *decided);
+    if (!decided || fits(*decided)) return decided;
+  }
+  return decide({to, wanted, message.transport, message.id, 0, message.ttl_ms, message.body.size()});
 }
 
 route_explanation directory::explain(route_request request) const {
@@ -95,6 +99,8 @@ route_explanation directory::explain(route_request request) const {
   route_explanation why;
   if (auto decided = routing_.decide(request, *this, &why); !decided) why.outcome = decided.error();
   for (auto& c : why.candidates) {
+    if (c.verdict == errc::none && !c.by.empty())
+      c.reason = excluded_ways(c.node, request.transport, request.ttl_ms, *this, options_.addresses);
     const auto* failed = !c.local && !c.connected ? failed_lately(undialable_, c.node) : nullptr;
     const bool ended = has_ended(store_, c.destination);
     if (!c.chosen || (!failed && !ended)) continue;
@@ -117,7 +123,8 @@ expected<way> directory::way_to(const identity& node, const route_request& reque
     if (trust == trust_banned || trust < wants.trust_min) return false;
     return wants.scope != scope_kind::domain || in_domain(relay, wants.domain);
   };
-  auto chosen = choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, may_relay);
+  auto chosen =
+      choose_way(node, request.transport, request.ttl_ms, *this, options_.addresses, may_relay, request.size_bytes);
   if (!chosen && is_distant(node) && has_only_private_addresses(node)) return way{}; // it is asked to dial this node
   return chosen;
 }
@@ -154,10 +161,10 @@ bool directory::datagrams_failed(const identity& node) const {
 }
 
 std::vector<identity> directory::neighbours_through(const identity& relay) const {
-  const auto wanted = "relay://" + to_string(relay);
+  const auto wanted = "://" + to_string(relay);
   std::vector<identity> found;
   for (const auto& [node, load] : connected_)
-    if (std::ranges::any_of(store_.addresses_of(node), [&](auto& a) { return a.address == wanted; }))
+    if (std::ranges::any_of(store_.addresses_of(node), [&](auto& a) { return a.address.ends_with(wanted); }))
       found.push_back(node);
   return found;
 }
@@ -447,8 +454,8 @@ expected<unit> directory::set_trust(const identity& id, std::uint8_t trust) {
 
 void directory::set_carrier(const std::string& scheme, bool there) {
   change();
-  if (constexpr std::string_view session = "dtls://"; scheme.starts_with(session)) {
-    const auto node = identity::parse(scheme.substr(session.size()));
+  if (const auto at = scheme.find("://"); at != std::string::npos) {
+    const auto node = identity::parse(scheme.substr(at + 3));
     if (node && there) {
       datagram_links_.insert(*node);
       without_datagrams_.erase(*node);

@@ -28,6 +28,7 @@ struct directory_options {
   std::uint8_t established_trust = trust_default + 1; ///< nodes with at least this trust count as established
   /// Reads and verifies adverts. The simulator does it once for all nodes.
   std::function<expected<any_signed_advert>(const bytes&)> read_advert = decode_any_advert;
+  routing_policies policies = {};
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -152,9 +153,13 @@ public:
   void not_dialled(const identity& node, const error& why); ///< no address answered, or the node has banned us
   expected<unit> set_trust(const identity& id, std::uint8_t trust);
 
-  /// Whether there is a carrier for the ways of `scheme`. "dtls://" with a node's identity reports a datagram session:
-  /// it is up, it has ended, or, if none was up, it could not be made.
+  /// Whether there is a carrier for the ways of `scheme`. The scheme with "://" and a node's identity reports a
+  /// session: it is up, it has ended, or, if none was up, it could not be made.
   void set_carrier(const std::string& scheme, bool there);
+  /// What the transport of `scheme` declares; null if this node has none.
+  const transport_traits* traits_of(std::string_view scheme) const {
+    return find_transport(scheme, options_.addresses.transports);
+  }
 
   /// Whether a service has claimed `destination`. Explanations call it a topic then, unless it is a domain.
   void set_claimed(const identity& destination, bool claimed);

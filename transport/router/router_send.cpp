@@ -231,7 +231,7 @@ void router::forward(envelope&& e, const route& r) {
 void router::send_to_node(const identity& node, envelope e, bool dials) {
   if (!e.transport.datagrams && (e.transport.security == security_kind::encrypted || links_.contains(node)))
     return hand_to_link(node, std::move(e), dials);
-  const auto decided = directory_.decide({node, e.routing, e.transport, e.id, 0, e.ttl_ms});
+  const auto decided = directory_.decide({node, e.routing, e.transport, e.id, 0, e.ttl_ms, e.body.size()});
   if (!decided) return refuse(e, decided.error());
   if (decided->by.carrier.empty()) return hand_to_link(node, std::move(e), dials);
   hand_over(std::move(e), *decided);
@@ -242,7 +242,7 @@ void router::hand_over(envelope&& e, const route& r) {
   if (scheme.empty()) return hand_to_link(r.next_hop, std::move(e));
   const auto* carrier = services_.carrier(scheme);
   if (!carrier) return refuse(e, {errc::no_address, "nothing carries " + scheme});
-  if (e.stream && scheme == "spool") // each retransmission would be another bundle
+  if (e.stream && directory_.traits_of(scheme)->delay_ms > 0) // retransmissions would pile up on a slow way
     return refuse(e, {errc::constraint, "reliable delivery does not wait for a courier"});
   scope_.trace(e, "send", [&] { return to_short_string(r.next_hop) + " by " + to_string(r.by); });
   auto out = make_outbound(r.next_hop, std::move(e), true);

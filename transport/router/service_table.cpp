@@ -43,7 +43,7 @@ expected<unit> service_table::claim(const identity& destination, const std::stri
 }
 
 expected<unit> service_table::carry(const std::string& scheme, const receiver& carrier) {
-  const auto* traits = find_transport(scheme);
+  const auto* traits = directory_.traits_of(scheme);
   if (!traits || traits->is_stream) return error{errc::bad_value, "no scheme of ways beside links: " + scheme};
   if (by_scheme_.size() >= carriers_max && !by_scheme_.contains(scheme)) return errc::table_full;
   if (carrier)

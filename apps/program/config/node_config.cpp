@@ -35,8 +35,13 @@ fs::path resolve(const std::string& text, const fs::path& base) {
   return path.is_absolute() ? path : (base / path).lexically_normal();
 }
 
+/// Whether a plug-in may bring the transport of this scheme. The node checks that when it has loaded them.
+bool may_come_from_plugin(const node_config& config, const std::string& scheme) {
+  return !config.plugins.empty() && std::ranges::find(known_schemes, scheme) == known_schemes.end();
+}
+
 void check_addresses(object_reader& in, const std::string& key, const std::vector<std::string>& addresses,
-                     const std::vector<std::string>& schemes) {
+                     const node_config& config) {
   if (addresses.size() > advert_addresses_max)
     in.problem(key, "expected at most " + std::to_string(advert_addresses_max) + " addresses, found " +
                         std::to_string(addresses.size()));
@@ -44,7 +49,8 @@ void check_addresses(object_reader& in, const std::string& key, const std::vecto
     auto address = parse_transport_address(addresses[i]);
     if (!address)
       in.problem(bracket(key, i), "expected an address like \"tls://0.0.0.0:7480\": " + to_string(address.error()));
-    else if (std::find(schemes.begin(), schemes.end(), address->scheme) == schemes.end())
+    else if (std::ranges::find(config.schemes, address->scheme) == config.schemes.end() &&
+             (in.find("schemes") || !may_come_from_plugin(config, address->scheme)))
       in.problem(bracket(key, i), "the transport \"" + address->scheme + "\" is not among the allowed schemes");
     else if (key == "listen" && address->scheme == "relay")
       in.problem(bracket(key, i), "nothing listens on a relay; name it in \"relay\": {\"through\": […]}");
@@ -58,10 +64,12 @@ void check_addresses(object_reader& in, const std::string& key, const std::vecto
   }
 }
 
-void read_schemes(object_reader& in, std::vector<std::string>& schemes) {
+void read_schemes(object_reader& in, node_config& config) {
+  auto& schemes = config.schemes;
   if (in.find("schemes")) schemes = in.texts("schemes");
   for (std::size_t i = 0; i < schemes.size(); ++i) {
-    if (std::find(known_schemes.begin(), known_schemes.end(), schemes[i]) == known_schemes.end())
+    if (std::find(known_schemes.begin(), known_schemes.end(), schemes[i]) == known_schemes.end() &&
+        !may_come_from_plugin(config, schemes[i]))
       in.problem(bracket("schemes", i), "expected tls, unix, relay, spool, dtls or mem, found \"" + schemes[i] + "\"");
   }
 }
@@ -155,6 +163,12 @@ void read_relay(object_reader& in, relay_settings& relay) {
   });
 }
 
+void read_routing(object_reader& in, routing_policies& policies) {
+  in.object("routing", [&](object_reader& r) {
+    policies = {{r.text("engine")}, {r.text("group")}, {r.text("domain")}};
+  });
+}
+
 void read_spool(object_reader& in, node_config& config) {
   const auto directories = config.listen_at("spool");
   if (directories.size() > 1) in.problem("listen", "a node has one spool:// directory, found another one");
@@ -219,22 +233,23 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   config.name = in.required_text("name");
   if (config.name.size() > name_size_max) in.problem("name", "expected at most 64 bytes");
   read_paths(in, config, base);
-  read_schemes(in, config.schemes);
+  config.plugins = read_plugins(in, base);
+  read_schemes(in, config);
   config.listen = in.texts("listen");
   config.advertise = in.texts("advertise");
-  check_addresses(in, "listen", config.listen, config.schemes);
-  check_addresses(in, "advertise", config.advertise, config.schemes);
+  check_addresses(in, "listen", config.listen, config);
+  check_addresses(in, "advertise", config.advertise, config);
   read_peers(in, config);
   config.lan = in.text("lan");
   config.control.testing = in.flag("testing");
   config.control.clock_ahead_s = in.number("clock_ahead_s", 0, 86'400, 0);
   read_by_identity(in, "trust", 255, config.trust);
-  config.plugins = read_plugins(in, base);
   config.engines = read_engines(in, base);
   config.domains = read_domains(in, base);
   read_log_and_metrics(in, config, base);
   config.control.operators = read_identities(in, "operators", "node (hk1…)", true);
   read_relay(in, config.relay);
+  read_routing(in, config.routing);
   read_spool(in, config);
   read_limits(in, config.limits);
   read_blocks(in, config.blocks);

@@ -32,8 +32,8 @@ meets a b
 any='--any-security --timeout 3600000'
 
 # Bundles are chosen for what can wait and needs no forward secrecy, and `why` says so.
-refused 'only a bundle reaches it' on a send b --protocol hanse.node/1.0 --body '["ping"]' --any-security --timeout 5000
-refused 'without forward secrecy' on a send b --protocol hanse.node/1.0 --body '["ping"]' --timeout 3600000
+refused 'spool: the message lives less than the 600 s' on a send b --protocol hanse.node/1.0 --body '["ping"]' --any-security --timeout 5000
+refused 'spool: no encrypted channel with forward secrecy' on a send b --protocol hanse.node/1.0 --body '["ping"]' --timeout 3600000
 says 'spool' on a why b $any
 carrying & nodes+=($!)
 

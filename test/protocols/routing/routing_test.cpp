@@ -381,6 +381,35 @@ TEST_CASE("routing: a kind of destination can have its own routing protocol") {
   CHECK(table.decide(to(numbered(5)), v).code() == errc::no_route);
 }
 
+TEST_CASE("routing: a policy reorders and excludes candidates, but cannot add one that the message excludes") {
+  sample_view v;
+  const auto g = v.add_group(1, {{engine(1), 1}, {engine(2), 1}, {engine(3), 1}, {engine(4), 1}});
+  for (std::uint32_t n = 1; n <= 4; ++n) v.rtt(node(n), 1000 * n);
+  auto request = to(g);
+  request.routing.rtt_max_ms = 3;
+  const auto slowest_first = [](std::vector<candidate_report>& all, const route_request&, const routing_view&) {
+    REQUIRE(all.size() == 3);
+    CHECK(all.front().measured.rtt_us == 1000);
+    auto excluded = all.front();
+    excluded.destination = engine(4);
+    all = {excluded, all[2], all[2], all[1]};
+  };
+  routing table;
+  table.set_policies({.group = {"slowest-first", slowest_first}});
+  route_explanation why;
+  for (const auto& r : {table.decide(request, v), table.decide(request, v, &why)}) {
+    REQUIRE(r);
+    REQUIRE(r->members.size() == 2);
+    CHECK(r->members[0].destination == engine(3));
+    CHECK(r->members[1].destination == engine(2));
+  }
+  const auto fastest = std::ranges::find(why.candidates, engine(1), &candidate_report::destination);
+  CHECK(fastest->reason == "excluded by the routing policy slowest-first");
+  CHECK(table.decide(to(engine(1)), v));
+  table.set_policies({.engine = {"nobody", [](auto& all, auto&, auto&) { all.clear(); }}});
+  CHECK(table.decide(to(engine(1)), v).code() == errc::constraint);
+}
+
 TEST_CASE("routing: deciding on a unicast route allocates nothing") {
   sample_view v;
   routing table;

@@ -251,4 +251,25 @@ TEST_CASE("a message that can wait travels in a bundle if the node accepts them 
   CHECK(v.to(1, any_security, hour).code() == errc::no_address);
 }
 
+TEST_CASE("carriers of any name are chosen by their delay, their size and what they offer") {
+  sample_view v;
+  v.policy.transports.push_back({.scheme = "mail", .form = address_form::name, .delay_ms = 60'000});
+  v.policy.transports.push_back({.scheme = "radio", .form = address_form::name, .payload_max = 1024});
+  v.policy.schemes.insert({"mail", "radio"});
+  v.addresses[node(1)] = {{"mail://bob", 9}, {"radio://bob", 1}, {"pigeon://bob", 1}};
+  const auto large = [&v](std::uint32_t ttl) { return choose_way(node(1), any_security, ttl, v, v.policy, {}, 1025); };
+  CHECK(v.by(1, any_security, hour) == "radio");
+  CHECK(large(hour).value().carrier == "mail");
+  CHECK(large(59'999).code() == errc::constraint);
+  CHECK(v.to(1, {}, hour).code() == errc::constraint);
+  CHECK(excluded_ways(node(1), any_security, 1000, v, v.policy) ==
+        "not by pigeon: unknown transport pigeon; not by mail: the message lives less than the 60 s that this way may "
+        "take");
+  v.policy.transports.push_back({"ws", address_form::host_port, true, true});
+  v.policy.schemes.insert("ws");
+  v.addresses[node(1)].push_back({"ws://192.0.43.7:80", 1});
+  CHECK(v.by(1, any_security, hour) == "link");
+  CHECK(v.by(1, {false, false, security_kind::any, true}) == "radio");
+}
+
 } // namespace ways_test
