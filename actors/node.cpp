@@ -366,7 +366,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
                  *options.key,
                  std::move(options.protocols),
                  make_gateway(core, engine, interface.handlers, id,
-                              {std::move(options.supervisors), how == hosting::leased, durable}),
+                              {std::move(options.supervisors), how == hosting::leased, durable, options.key}),
                  engine,
                  options.advert_version,
                  std::move(options.serves)};

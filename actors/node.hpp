@@ -45,6 +45,17 @@ struct peer_info;
 struct post;
 struct route_explanation;
 
+// These are defined in actors/signed.hpp, with the functions that return them.
+template <class T>
+class signed_value;
+template <class T>
+class certificate;
+template <class T>
+class sealed;
+template <class Result>
+struct answer_to;
+class signer_group;
+
 /// Registers the type ids of CAF's core module and of Hanse. Call it once, before the first actor_system. Programs
 /// register their own blocks of type ids themselves.
 void init_global_meta_objects();
@@ -64,10 +75,10 @@ struct engine_options {
   std::uint64_t store_quota_bytes = 1ULL << 30; ///< of a durable engine's keys, values and timers
 };
 
-/// The answer of one member of a group.
+/// The answer of one member of a group. It has no signature to show to others; `certify` returns one.
 template <class Result>
 struct signed_answer {
-  identity from; ///< the member that signed it
+  identity from; ///< the member that sent it, as this node has verified
   Result value;
 };
 
@@ -201,6 +212,19 @@ public:
   /// member, or is not known (see caller_info).
   std::uint8_t level_of(const caller_info& who, const identity& domain) const;
 
+  /// The next four need <hanse/actors/signed.hpp>. They use the engine's key, like the free functions of that header.
+  template <class T>
+  signed_value<T> sign(const T& value, std::string_view context) const;
+  template <class T>
+  expected<sealed<T>> seal(const T& value, const identity& recipient, std::string_view context) const;
+  template <class T>
+  expected<T> open(const sealed<T>& box, std::string_view context) const;
+
+  /// Like node::certify, but returns at once. The result continues in the actor `self`.
+  template <class Result, class Interface, class... Ts>
+  pending<certificate<answer_to<Result>>> certify(caf::local_actor* self, const signer_group& group,
+                                                  const Ts&... xs) const;
+
   template <class Interface>
   Interface remote(const identity& destination, const remote_options& options = {}) const {
     return caf::actor_cast<Interface>(
@@ -233,9 +257,11 @@ public:
 private:
   struct profile;
 
+  expected<key_pair> key() const;
+
   std::shared_ptr<node_core> core_;
   identity self_;
-  std::shared_ptr<const profile> profile_; ///< null if the engine has no name and no peers
+  std::shared_ptr<const profile> profile_; ///< null if the context was made without options
 };
 
 namespace internal {
@@ -364,8 +390,13 @@ public:
     return remote<Interface>(*engine, options);
   }
 
-  /// Asks a group, and waits for the answers of as many members as its threshold needs. Each answer names its signer,
-  /// as evidence. A handle from `remote` only gives the first answer. Errors: those of the request.
+  /// Asks each member of a group, and waits until enough of them have signed the same answer to this question. Needs
+  /// <hanse/actors/signed.hpp>. Errors: `threshold_not_met`, which says what the members did instead.
+  template <class Result, class Interface, class... Ts>
+  expected<certificate<answer_to<Result>>> certify(const signer_group& group, const Ts&... xs);
+
+  /// Asks a group, and waits for the answers of as many members as its threshold needs, whether they agree or not. A
+  /// handle from `remote` only gives the first answer. Errors: those of the request.
   template <class Result, class Interface, class... Ts>
   expected<std::vector<signed_answer<Result>>> ask_members(const identity& group, const Ts&... xs) {
     auto answers =

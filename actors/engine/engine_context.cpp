@@ -37,12 +37,17 @@ void report_event(const node_core& core, const identity& engine, const std::stri
 struct engine_context::profile {
   std::string name;
   std::map<std::string, identity> peers;
+  key_pair key;
 };
 
 engine_context::engine_context(std::shared_ptr<node_core> core, const engine_options& options)
     : engine_context(std::move(core), options.key->identity()) {
-  if (!options.name.empty() || !options.peers.empty())
-    profile_ = std::make_shared<profile>(profile{options.name, options.peers});
+  profile_ = std::make_shared<profile>(profile{options.name, options.peers, *options.key});
+}
+
+expected<key_pair> engine_context::key() const {
+  if (profile_) return profile_->key;
+  return error{errc::permission_denied, "this context was made without the engine's key; make it from engine_options"};
 }
 
 const identity& engine_context::node() const noexcept {

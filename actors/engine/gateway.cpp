@@ -9,6 +9,7 @@
 #include "hanse/actors/engine/internal/request_book.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/engine/signed_bodies.hpp"
 
 #include <caf/system_messages.hpp>
 
@@ -184,7 +185,7 @@ private:
     };
     const bool is_awaited = in.message.kind == message_kind::ask || in.delivery;
     const auto refuse = [&](const error& why) {
-      if (why.code != errc::engine_down) table_->services().counters.drop(why.code);
+      table_->services().refuse("call_refused", to.who.id, why);
       if (is_awaited)
         requests.fail(as_request(), why, host);
       else if (why.code != errc::engine_down)
@@ -203,7 +204,10 @@ private:
       if (is_awaited) requests.finish(as_request(), {}, host);
       return;
     }
-    auto call = decode(to, payload);
+    // A header could make the engine handle something else than the question that it signs.
+    const bool may_sign = options_.key && in.message.kind == message_kind::ask && to.encoded.empty();
+    const auto question = may_sign ? internal::question_in(payload) : std::nullopt;
+    auto call = decode(to, question.value_or(payload));
     if (!call) return refuse(call.error());
     // A one-way message is delivered as a request if the gateway needs its result, or must keep it from a caller that
     // takes no messages. A blocking actor would not run the action of `mark`.
@@ -215,6 +219,10 @@ private:
       auto r = as_request();
       if (in.message.kind != message_kind::ask && takes_results) r.result_to = to.sender;
       r.may_stay_unread = is_blocking && !is_awaited;
+      if (question)
+        r.sign = [key = *options_.key, protocol = in.message.protocol, asked = to_bytes(*question)](byte_view results) {
+          return internal::sign_answer(key, protocol, asked, results);
+        };
       if (call->content.match_elements<caf::error>() && !is_blocking) // CAF handles it without an answer
         requests.finish(r, {}, host);
       else

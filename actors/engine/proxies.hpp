@@ -14,6 +14,7 @@ struct gateway_options {
   std::vector<identity> supervisors = {};       ///< as in engine_options
   bool is_leased = false;                       ///< as in engine_entry
   std::shared_ptr<durable_engine> durable = {}; ///< if set, it queues the messages, and passes each back in its turn
+  std::optional<key_pair> key = {};             ///< of the engine, for callers that ask for a signed answer
 };
 
 /// Makes a gateway_actor, which takes messages from other nodes for a local engine, and returns its answers. The

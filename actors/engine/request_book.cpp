@@ -98,6 +98,7 @@ void request_book::reply(const open_request& r, const caf::message& content, com
     return send(answer_post(self_, r.message, message_kind::reply, std::move(body)));
   }
   auto results = hanse::encode_message(content);
+  if (results && r.sign) results = r.sign(*results);
   if (!results) return send(answer_lost_post(self_, r.message, results.error()));
   call_header header;
   if (r.wants_types) header.types = names_of(content.types(), ";");

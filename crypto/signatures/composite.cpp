@@ -18,14 +18,14 @@ std::uint32_t weight_sum(const composite_descriptor& group) noexcept {
   return sum;
 }
 
-error too_many_members() {
-  return {errc::too_long, "a group has at most " + std::to_string(composite_leaves_max) + " members over all levels"};
+error too_many_members(std::size_t leaves_max) {
+  return {errc::too_long, "a group has at most " + std::to_string(leaves_max) + " members over all levels"};
 }
 
 /// Checks everything except the order of members. Errors: `bad_value`, `too_long`.
-expected<unit> check_values(const composite_descriptor& group) {
+expected<unit> check_values(const composite_descriptor& group, std::size_t leaves_max) {
   if (group.members.empty()) return error{errc::bad_value, "a group without members"};
-  if (group.members.size() > composite_leaves_max) return too_many_members();
+  if (group.members.size() > leaves_max) return too_many_members(leaves_max);
   for (const auto& m : group.members) {
     if (m.member.is_none()) return error{errc::bad_value, "no identity as a member"};
     if (m.weight < 1 || m.weight > composite_weight_max) return error{errc::bad_value, "weight out of range"};
@@ -38,7 +38,8 @@ expected<unit> check_values(const composite_descriptor& group) {
 /// The state of one walk; see internal/nesting.hpp.
 class nesting_walk {
 public:
-  nesting_walk(const composite_table& table, std::span<const identity> signers) : table_(table), signers_(signers) {}
+  nesting_walk(const composite_table& table, std::span<const identity> signers, std::size_t leaves_max)
+      : table_(table), signers_(signers), leaves_max_(leaves_max) {}
 
   /// Whether the signers reach `id`, which has `depth` groups above it.
   expected<bool> visit(const identity& id, std::size_t depth) {
@@ -75,12 +76,13 @@ private:
   }
 
   expected<unit> count_leaf() {
-    if (++leaves_ > composite_leaves_max) return too_many_members();
+    if (++leaves_ > leaves_max_) return too_many_members(leaves_max_);
     return ok();
   }
 
   const composite_table& table_;
   std::span<const identity> signers_;
+  std::size_t leaves_max_;
   std::size_t leaves_ = 0;
   std::size_t signers_met_ = 0;
 };
@@ -88,18 +90,23 @@ private:
 } // namespace
 
 expected<internal::nesting_result> internal::walk_nesting(const identity& root, const composite_table& table,
-                                                          std::span<const identity> signers) {
-  nesting_walk walk{table, signers};
+                                                          std::span<const identity> signers, std::size_t leaves_max) {
+  nesting_walk walk{table, signers, leaves_max};
   HANSE_TRY(walk.result.reached, walk.visit(root, 0));
   return std::move(walk.result);
 }
 
 expected<composite_descriptor> make_composite(std::uint32_t threshold, std::vector<composite_member> members) {
+  return internal::make_descriptor(threshold, std::move(members), composite_leaves_max);
+}
+
+expected<composite_descriptor> internal::make_descriptor(std::uint32_t threshold, std::vector<composite_member> members,
+                                                         std::size_t leaves_max) {
   std::ranges::sort(members);
   const auto same = [](const auto& a, const auto& b) { return a.member == b.member; };
   if (std::ranges::adjacent_find(members, same) != members.end()) return error{errc::bad_value, "a member twice"};
   composite_descriptor group{threshold, std::move(members)};
-  HANSE_CHECK(check_values(group));
+  HANSE_CHECK(check_values(group, leaves_max));
   return group;
 }
 
@@ -116,13 +123,17 @@ bytes encode(const composite_descriptor& group) {
 }
 
 expected<composite_descriptor> decode_composite(byte_view wire) {
+  return internal::decode_descriptor(wire, composite_leaves_max);
+}
+
+expected<composite_descriptor> internal::decode_descriptor(byte_view wire, std::size_t leaves_max) {
   internal::reader in{wire};
   HANSE_TRY(const auto start, in.take(magic.size()));
   if (as_text(start) != magic) return errc::bad_version;
   composite_descriptor group;
   HANSE_TRY(group.threshold, in.take_number<4>());
   HANSE_TRY(const auto count, in.take_number<2>());
-  if (count > composite_leaves_max) return errc::too_long;
+  if (count > leaves_max) return errc::too_long;
   group.members.reserve(count);
   for (std::uint32_t i = 0; i < count; ++i) {
     HANSE_TRY(const auto id_wire, in.take(identity::size_bytes));
@@ -132,7 +143,7 @@ expected<composite_descriptor> decode_composite(byte_view wire) {
     group.members.push_back({id, weight});
   }
   HANSE_CHECK(in.finish());
-  HANSE_CHECK(check_values(group));
+  HANSE_CHECK(check_values(group, leaves_max));
   return group;
 }
 

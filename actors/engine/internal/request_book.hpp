@@ -15,6 +15,7 @@ struct open_request {
   bool may_stay_unread = false;         ///< a one-way message to a blocking actor: it gives up its credit early
   caf::strong_actor_ptr result_to = {}; ///< the sender of a one-way message that is delivered as a request
   time_ms expires_ms = 0;
+  std::function<expected<bytes>(byte_view)> sign = {}; ///< if set, makes the body of the answer from the results
 };
 
 /// Thread-safe.

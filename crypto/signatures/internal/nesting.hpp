@@ -19,6 +19,12 @@ struct nesting_result {
 /// reached. The work is bounded by depth x leaves, whatever the table holds.
 /// Errors: `too_deep`, `too_long` (leaves).
 expected<nesting_result> walk_nesting(const identity& root, const composite_table& table,
-                                      std::span<const identity> signers);
+                                      std::span<const identity> signers, std::size_t leaves_max = composite_leaves_max);
+
+/// These are make_composite and decode_composite with another limit. A group that only certifies values may be larger
+/// than one that takes messages.
+expected<composite_descriptor> make_descriptor(std::uint32_t threshold, std::vector<composite_member> members,
+                                               std::size_t leaves_max);
+expected<composite_descriptor> decode_descriptor(byte_view wire, std::size_t leaves_max);
 
 } // namespace hanse::internal

@@ -1,0 +1,106 @@
+// How signed and sealed values are written into bodies, and how engines sign their answers. Programs include
+// actors/signed.hpp.
+#pragma once
+
+#include "hanse/actors/engine/interface.hpp"
+#include "hanse/protocols/signed/sealed_record.hpp"
+
+namespace hanse {
+
+struct node_core;
+
+namespace internal {
+
+class handle_scope;
+
+/// While it exists, this thread neither writes nor reads handles of actors. They mean nothing to a later reader.
+class without_handles {
+public:
+  without_handles() noexcept;
+  ~without_handles();
+  without_handles(const without_handles&) = delete;
+  without_handles& operator=(const without_handles&) = delete;
+
+private:
+  handle_scope* before_;
+};
+
+/// A body with one argument is that value in an array.
+bytes body_of_value(byte_view value);
+expected<bytes> value_of_body(expected<bytes> body);
+
+template <class T>
+expected<unit> assign(T& x, expected<T> read) {
+  HANSE_TRY(x, std::move(read));
+  return ok();
+}
+
+/// Writes `wire`, or passes the bytes that it reads to `take`. They are binary in a body, and hexadecimal text in other
+/// formats.
+template <class Inspector, class Take>
+bool inspect_record(Inspector& f, const bytes& wire, Take take) {
+  if constexpr (std::is_same_v<Inspector, caf::serializer>) {
+    if (auto* out = writer_of(f)) {
+      if (wire.empty())
+        f.emplace_error(caf::sec::invalid_argument,
+                        "a signed value, certificate or sealed value is empty; use std::optional if it may be absent");
+      else
+        out->blob(wire);
+      return !wire.empty();
+    }
+  } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
+    if (auto* in = reader_of(f)) {
+      bytes buffer;
+      const auto read = read_bytes(*in, buffer);
+      if (const auto taken = take(read); !taken) in->fail(taken.error()); // an earlier error of the reader stays
+      return in->good();
+    }
+  }
+  auto get = [&wire] { return to_hex(wire); };
+  auto set = [&take](const std::string& text) {
+    const auto read = from_hex(text);
+    return read.has_value() && take(*read).has_value();
+  };
+  return f.apply(get, set);
+}
+
+bytes encode_group(const signer_group& group);
+expected<signer_group> decode_group(byte_view wire);
+
+// --- signed answers ---
+
+inline constexpr std::string_view answer_type = "hanse.answer";
+
+/// A message for each member of a group.
+struct group_question {
+  identity source;
+  signer_group group;
+  engine_interface interface;
+  caf::message content;
+};
+
+/// Encodes a message as the members get it.
+expected<bytes> question_of(const caf::message& content, std::span<const handler_types> handlers);
+
+/// Returns the question in the body of a request that asks for a signed answer.
+std::optional<byte_view> question_in(byte_view body);
+
+/// Returns the body of the answer to such a request. Errors: those of evidence::sign.
+expected<bytes> sign_answer(const key_pair& key, const protocol_id& protocol, byte_view question, byte_view results);
+
+/// Asks the members, and waits for the certificate of their answer. Errors: `threshold_not_met`, `cancelled`.
+expected<evidence> certify(const node_core& core, const group_question& question);
+
+/// Does the same without waiting, and runs `then` in the actor `self`. The node logs an error that `then` returns.
+void certify_in(const std::shared_ptr<node_core>& core, group_question question, caf::strong_actor_ptr self,
+                std::function<expected<unit>(const expected<evidence>&)> then);
+
+} // namespace internal
+
+template <class Inspector>
+bool inspect(Inspector& f, signer_group& x) {
+  return internal::inspect_record(f, x.members().empty() ? bytes{} : internal::encode_group(x),
+                                  [&x](byte_view wire) { return internal::assign(x, internal::decode_group(wire)); });
+}
+
+} // namespace hanse

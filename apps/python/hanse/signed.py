@@ -1,0 +1,254 @@
+"""Signed values and certificates, with the same bytes as in C++. They need PyNaCl, and no node.
+
+    vote = key.sign([7, "yes"], type="vote", context="chain 1")
+    certificate = collector.add(vote)
+
+docs/guide/signed.md explains them, and docs/reference/signed.md has the format.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import hashlib
+import secrets
+import struct
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any
+
+from .errors import BadValue, Error
+from .values import Identity, msgpack, pack_results, unpack
+
+SIGNERS_MAX = 1024  # individuals over all levels of a group
+GROUP_DEPTH_MAX = 16
+WEIGHT_MAX = 65536
+LABEL_BYTES_MAX = 256
+VALUE_BYTES_MAX = 64 << 20
+
+_FORMAT = "hanse-signed-v1"
+_SIGNATURE_PREFIX = b"hanse-value-v1\0\0"
+_DESCRIPTOR_HEAD = struct.Struct(">14sIH")  # _GROUP_FORMAT, threshold, number of members
+_DESCRIPTOR_MEMBER = struct.Struct(">33sI")  # identity, weight
+_GROUP_FORMAT = b"hanse-group-v1"
+_INDIVIDUAL, _GROUP = b"\x01", b"\x02"  # the first byte of an identity
+
+
+def _sodium() -> Any:
+    try:
+        import nacl.bindings
+    except ImportError:
+        raise ImportError("signatures need PyNaCl: `apt install python3-nacl` or `pip install pynacl`") from None
+    return nacl.bindings
+
+
+def _hash(data: bytes) -> bytes:
+    return hashlib.blake2b(data, digest_size=32).digest()
+
+
+def _identity(who: str | bytes) -> Identity:
+    """Reads the 33 bytes or the text of an identity."""
+    data = who
+    if isinstance(who, str):
+        number = 0
+        for character in who[3:-6]:
+            number = number << 5 | max(0, "qpzry9x8gf2tvdw0s3jn54khce6mua7l".find(character))
+        data = (_GROUP if who.startswith("hg") else _INDIVIDUAL) + (number >> 4 & (1 << 256) - 1).to_bytes(32)
+    if not isinstance(data, bytes) or len(data) != 33 or data[:1] not in (_INDIVIDUAL, _GROUP) or Identity(data) != who:
+        raise BadValue("bad_value", f"{who!r} is no identity")
+    return Identity(data)
+
+
+class Group:
+    """Who can sign for a group: members whose weights add up to `threshold`. A member is an identity or another `Group`.
+    Give a dict for weights other than 1."""
+
+    def __init__(self, threshold: int, members: Iterable[Member] | Mapping[Member, int]):
+        given = list(members.items()) if isinstance(members, Mapping) else [(member, 1) for member in members]
+        self.threshold = threshold
+        self._weights = {m.identity if isinstance(m, Group) else _identity(m): weight for m, weight in given}
+        self._nested = {m.identity: m for m, _ in given if isinstance(m, Group)}
+        individuals = self._weights.keys() - self._nested.keys()
+        self._leaves: int = len(individuals) + sum(group._leaves for group in self._nested.values())
+        self._depth: int = 1 + max((group._depth for group in self._nested.values()), default=0)
+        if any(member[:1] == _GROUP for member in individuals):
+            raise BadValue("not_found", "a member is the identity of a group; give its Group")
+        if len(self._weights) != len(given) or not all(1 <= weight <= WEIGHT_MAX for _, weight in given):
+            raise BadValue("bad_value", f"each member occurs once, with a weight from 1 to {WEIGHT_MAX}")
+        if not 1 <= threshold <= sum(self._weights.values()):
+            raise BadValue("bad_value", "the threshold is at least 1, and at most the sum of the weights")
+        if self._leaves > SIGNERS_MAX or self._depth > GROUP_DEPTH_MAX:
+            raise BadValue("too_long", f"a group has at most {SIGNERS_MAX} members on {GROUP_DEPTH_MAX} levels")
+        descriptor = _DESCRIPTOR_HEAD.pack(_GROUP_FORMAT, threshold, len(given)) + b"".join(
+            _DESCRIPTOR_MEMBER.pack(*member) for member in sorted(self._weights.items()))
+        self.identity = Identity(_GROUP + _hash(descriptor))
+        self._descriptors: dict[bytes, bytes] = {self.identity: descriptor}
+        for group in self._nested.values():
+            individuals.update(group.members)
+            self._descriptors.update(group._descriptors)
+        self.members: list[Identity] = sorted(individuals)  # at any depth
+
+    @staticmethod
+    def quorum_of(members: Collection[Member]) -> Group:
+        """Makes the quorum of a Byzantine fault-tolerant protocol: all but f members, where f is less than a third."""
+        return Group(len(members) - (len(members) - 1) // 3, members)
+
+    def _is_reached_by(self, signers: Collection[Identity]) -> bool:
+        return self.threshold <= sum(
+            weight for member, weight in self._weights.items()
+            if (self._nested[member]._is_reached_by(signers) if member in self._nested else member in signers))
+
+
+Member = str | bytes | Group
+
+
+def _read_group(identity: bytes, descriptors: list[bytes]) -> Group:
+    table = {_GROUP + _hash(descriptor): descriptor for descriptor in descriptors}
+
+    @functools.cache  # a group that occurs many times is read once
+    def read(group: bytes, depth: int) -> Group:
+        if depth == GROUP_DEPTH_MAX:
+            raise ValueError("too many levels of groups")
+        _, threshold, _ = _DESCRIPTOR_HEAD.unpack_from(table[group])
+        members = _DESCRIPTOR_MEMBER.iter_unpack(table[group][_DESCRIPTOR_HEAD.size:])
+        return Group(threshold, {read(m, depth + 1) if m[:1] == _GROUP else m: weight for m, weight in members})
+
+    return read(identity, 0)
+
+
+def _record(statement: list[Any], signer: Identity | Group, signatures: Mapping[Identity, bytes]) -> bytes:
+    if isinstance(signer, Group):
+        descriptors = [descriptor for _, descriptor in sorted(signer._descriptors.items())]
+        rest = [[signer.identity, descriptors], [signatures.get(member) for member in signer.members]]
+    else:
+        rest = [[signer, []], [signatures.get(signer)]]
+    return pack_results([_FORMAT, *statement, *rest], 2 * VALUE_BYTES_MAX)
+
+
+@functools.lru_cache(maxsize=16384)
+def _is_signature(signer: bytes, statement_hash: bytes, signature: bytes) -> bool:
+    sodium = _sodium()
+    from nacl.exceptions import BadSignatureError
+    try:
+        sodium.crypto_sign_open(signature + _SIGNATURE_PREFIX + signer + statement_hash, signer[1:])
+    except BadSignatureError:
+        return False
+    return len(signature) == 64
+
+
+def _encode_value(value: Any) -> bytes:
+    return pack_results([value], VALUE_BYTES_MAX)[1:]
+
+
+class Signed(bytes):
+    """A value that one identity has signed, or the certificate of a group. Making one verifies the bytes, or raises `Error`.
+    It is these bytes, so send it, store it and write it to files like any others."""
+
+    type: str
+    context: str
+    value: Any
+    signer: Identity  # an individual or a group
+    signers: list[Identity]  # the individuals that have signed
+    hash: bytes  # of type, context and value
+
+    def __init__(self, wire: bytes):
+        try:
+            signer = self._read()
+        except (Error, KeyError, TypeError, ValueError, struct.error, msgpack.UnpackException) as e:
+            raise BadValue("bad_value", f"this is no signed value or certificate: {e!r}") from None
+        if not (signer._is_reached_by(self._signatures) if isinstance(signer, Group) else self._signatures):
+            raise BadValue("threshold_not_met", "too few members have signed")
+        if not isinstance(signer, Group) and not _sodium().crypto_core_ed25519_is_valid_point(signer[1:]):
+            raise BadValue("weak_key", f"{signer} is no valid key")
+        for member, signature in self._signatures.items():
+            if not _is_signature(bytes(member), self.hash, signature):
+                raise BadValue("bad_signature", f"{member} has not signed this")
+
+    def _read(self) -> Identity | Group:
+        _, self.type, self.context, value, (identity, descriptors), signatures = msgpack.unpackb(self)
+        if any(not isinstance(label, str) or len(label.encode()) > LABEL_BYTES_MAX for label in (self.type, self.context)):
+            raise ValueError(f"a type and a context are texts of at most {LABEL_BYTES_MAX} bytes")
+        self.signer = _identity(identity)
+        signer = _read_group(identity, descriptors) if self.signer[:1] == _GROUP else self.signer
+        members = signer.members if isinstance(signer, Group) else [signer]
+        self._statement = [self.type, self.context, value]
+        self._signatures = {m: s for m, s in zip(members, signatures) if isinstance(s, bytes)}
+        self.signers = list(self._signatures)
+        self.hash = _hash(pack_results(self._statement, 2 * VALUE_BYTES_MAX))
+        self.value = unpack(value)
+        if _record(self._statement, signer, self._signatures) != self or _encode_value(self.value) != value:
+            raise ValueError("another format, or not the one encoding of this one")
+        return signer
+
+    def is_by(self, signer: Member, *, type: str, context: str) -> bool:
+        """Whether this identity or group has signed the value, as this type and in this context."""
+        identity = signer.identity if isinstance(signer, Group) else _identity(signer)
+        return (self.signer, self.type, self.context) == (identity, type, context)
+
+    def votes(self) -> list[Signed]:
+        """Returns what each of the `signers` has signed."""
+        return [Signed(_record(self._statement, member, self._signatures)) for member in self.signers]
+
+    def __repr__(self) -> str:
+        return f"<{self.type} {self.value!r} in {self.context!r}, signed by {self.signer}>"
+
+    __str__ = __repr__
+
+
+def _as_in_cpp(value: Any) -> Any:
+    """Returns an equal value with the bytes that C++ gives it: a struct is a list, and zero has no sign."""
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        value = [getattr(value, field.name) for field in dataclasses.fields(value)]
+    if isinstance(value, (list, tuple)):
+        return tuple(map(_as_in_cpp, value))
+    if isinstance(value, Mapping):
+        return {_as_in_cpp(key): _as_in_cpp(item) for key, item in value.items()}
+    return value + 0.0 if isinstance(value, float) else value
+
+
+class Key:
+    """An Ed25519 key. The same `seed` of 32 bytes gives the same key; without one, the key is new. Keep the seed secret."""
+
+    def __init__(self, seed: bytes | None = None):
+        self.seed = secrets.token_bytes(32) if seed is None else seed
+        if len(self.seed) != 32:
+            raise BadValue("bad_value", f"a seed has 32 bytes, not {len(self.seed)}")
+        public, self._secret = _sodium().crypto_sign_seed_keypair(self.seed)
+        self.identity = Identity(_INDIVIDUAL + public)
+
+    def sign(self, value: Any, *, type: str, context: str) -> Signed:
+        """Signs a value. `type` is the name of its type, as C++ has it. `context` says what the signature is for."""
+        statement = [type, context, _encode_value(_as_in_cpp(value))]
+        message = _SIGNATURE_PREFIX + self.identity + _hash(pack_results(statement, 2 * VALUE_BYTES_MAX))
+        signature = _sodium().crypto_sign(message, self._secret)[:64]
+        return Signed(_record(statement, self.identity, {self.identity: signature}))
+
+
+class Collector:
+    """Collects the votes of a group for one decision, such as one round. It keeps at most two votes of each member."""
+
+    def __init__(self, group: Group, *, type: str, context: str):
+        self._group, self._labels = group, (type, context)
+        self._votes: dict[Identity, list[Signed]] = {member: [] for member in group.members}
+        self.certificate: Signed | None = None  # the first that was complete
+
+    def add(self, vote: bytes) -> Signed | None:
+        """Returns the certificate if this vote completes it. Ignores a repeated vote, and one of another signer, type or
+        context. Raises `Error` for bytes that do not verify."""
+        vote = vote if isinstance(vote, Signed) else Signed(vote)
+        earlier = self._votes.get(vote.signer)
+        if earlier is None or (vote.type, vote.context) != self._labels:
+            return None
+        signatures = {v.signer: v._signatures[v.signer] for votes in self._votes.values() for v in votes if v.hash == vote.hash}
+        if vote.signer in signatures or len(earlier) == 2:
+            return None
+        earlier.append(vote)
+        if self._group._is_reached_by(signatures) or not self._group._is_reached_by({*signatures, vote.signer}):
+            return None
+        made = Signed(_record(vote._statement, self._group, signatures | vote._signatures))
+        self.certificate = self.certificate or made
+        return made
+
+    @property
+    def conflicts(self) -> list[tuple[Signed, Signed]]:
+        """Both votes of each member that has voted for two values."""
+        return [(votes[0], votes[1]) for votes in self._votes.values() if len(votes) == 2]

@@ -1,0 +1,232 @@
+// Signed values, certificates and sealed values, alone and between engines.
+#include "actors/ballots.hpp"
+#include "actors/two_nodes.hpp"
+
+#include "hanse/test/world.hpp"
+
+#include <caf/init_global_meta_objects.hpp>
+#include <unordered_map>
+#include <unordered_set>
+
+namespace signed_test {
+
+using namespace hanse;
+using ballots::vote;
+using hanse::test::world;
+
+namespace {
+
+template <class T>
+struct holder {
+  static constexpr auto signed_as = "holder";
+  T content;
+
+  template <class Inspector>
+  friend bool inspect(Inspector& f, holder& x) {
+    return f.object(x).fields(f.field("content", x.content));
+  }
+};
+
+template <class T>
+errc refusal_of_signing(T content) {
+  try {
+    sign(key_of(1), holder<T>{std::move(content)}, "");
+  } catch (const signing_error& e) {
+    return e.why.code;
+  }
+  return errc::none;
+}
+
+/// The next version of a vote.
+struct grown_vote {
+  static constexpr auto signed_as = "vote";
+  std::uint64_t round = 0;
+  std::string block;
+  std::optional<std::string> reason;
+
+  template <class Inspector>
+  friend bool inspect(Inspector& f, grown_vote& x) {
+    return f.object(x).fields(f.field("round", x.round), f.field("block", x.block), f.field("reason", x.reason));
+  }
+};
+
+/// A block that contains the certificate of its parent.
+struct chained {
+  static constexpr auto signed_as = "chained";
+  std::optional<certificate<chained>> parent;
+
+  template <class Inspector>
+  friend bool inspect(Inspector& f, chained& x) {
+    return f.object(x).fields(f.field("parent", x.parent));
+  }
+};
+
+signed_value<vote> vote_of(std::uint64_t n, const std::string& block, std::string_view context = "chain 1") {
+  return sign(key_of(n), vote{1, block}, context);
+}
+
+signer_group first_four() {
+  return *signer_group::quorum_of(
+      {key_of(1).identity(), key_of(2).identity(), key_of(3).identity(), key_of(4).identity()});
+}
+
+struct ballot_types {
+  ballot_types() { caf::init_global_meta_objects<caf::id_block::ballots>(); }
+};
+
+/// Four durable voters on nodes of their own, and a client. Each voter has an opinion.
+struct voters : ballot_types {
+  explicit voters(const std::array<std::string, 4>& opinions = {"good", "good", "good", "good"}) {
+    for (std::size_t i = 1; i <= 4; ++i)
+      w.start(std::to_string(i), [i, opinion = opinions.at(i - 1)](member_node& m) {
+        REQUIRE(m.node->spawn_engine<voter_actor, ballots::voter>({.key = key_of(i)}, first_four(), opinion));
+      });
+    w.start("client");
+  }
+
+  voter_actor at(std::uint64_t n) { return w["client"].remote<voter_actor>(key_of(n).identity()); }
+
+  test::engine_report poll() {
+    const auto before = w.events().size();
+    REQUIRE(w.ask<void>(at(1), ballots::poll_atom_v, std::string{"tea"}));
+    REQUIRE(w.run_until([&] { return w.events().size() > before; }, 120'000));
+    return w.events().back();
+  }
+
+  world w{1};
+};
+
+} // namespace
+
+TEST_CASE("signed: a value says who signed it, in which context") {
+  const auto v = vote_of(1, "a");
+  CHECK(v->block == "a");
+  CHECK(v.is_by(key_of(1).identity(), "chain 1"));
+  CHECK_FALSE(v.is_by(key_of(1).identity(), "chain 2"));
+  CHECK_FALSE(v.is_by(key_of(2).identity(), "chain 1"));
+  CHECK(std::get<0>(*decode_body<signed_value<vote>>(*encode_body(v))) == v);
+  CHECK(signed_value<holder<int>>::decode(v.wire()).code() == errc::bad_type);
+}
+
+TEST_CASE("signed: an empty value is by nobody, and cannot be written or read") {
+  const signed_value<vote> none;
+  CHECK_FALSE(none);
+  CHECK_FALSE(none.is_by(identity{}, ""));
+  CHECK_FALSE(encode_body(none));
+  CHECK_FALSE(decode_body<signed_value<vote>>(*encode_body(caf::byte_buffer{})));
+}
+
+TEST_CASE("signed: equal values have equal bytes, or signing is refused") {
+  const auto hash_of = [](auto x) { return sign(key_of(1), holder<decltype(x)>{x}, "").hash(); };
+  CHECK(hash_of(std::vector{1.5, -0.0}) == hash_of(std::vector{1.5, 0.0}));
+  CHECK(hash_of(-0.0F) == hash_of(0.0F));
+  CHECK(hash_of(std::nan("1")) == hash_of(-std::nan("2")));
+  CHECK(hash_of(-1.0) != hash_of(1.0));
+  CHECK(hash_of(std::map<int, int>{{1, 2}, {3, 4}}) == hash_of(std::map<int, int>{{3, 4}, {1, 2}}));
+  CHECK(hash_of(std::set{2, 1}) == hash_of(std::set{1, 2}));
+  std::unordered_set<int> set{0};
+  std::unordered_map<int, int> map{{0, 0}};
+  for (int n = 1; n < 40; ++n) {
+    set.insert(13 * n);
+    map.emplace(n * n, n);
+    CHECK(refusal_of_signing(set) == errc::not_canonical);
+    CHECK(refusal_of_signing(map) == errc::not_canonical);
+  }
+}
+
+TEST_CASE("signed: a value keeps its bytes at a node with another version of its type") {
+  const auto newer = sign(key_of(1), grown_vote{1, "a", "because"}, "chain 1");
+  const auto at_older = decode_body<signed_value<vote>>(*encode_body(newer));
+  REQUIRE_MESSAGE(at_older, to_string(at_older.error()));
+  CHECK(std::get<0>(*at_older)->block == "a");
+  CHECK(*encode_body(std::get<0>(*at_older)) == *encode_body(newer));
+  const auto at_newer = signed_value<grown_vote>::decode(vote_of(1, "a").wire());
+  REQUIRE(at_newer);
+  CHECK_FALSE(at_newer->value().reason);
+  CHECK(at_newer->wire() == vote_of(1, "a").wire());
+}
+
+TEST_CASE("signed: a collector makes one certificate in any order, and ignores repetitions and outsiders") {
+  std::vector arrivals{vote_of(1, "a"), vote_of(1, "a"), vote_of(2, "a"),           vote_of(3, "a"),
+                       vote_of(3, "b"), vote_of(9, "a"), vote_of(4, "a", "chain 2")};
+  seeded_random random{1};
+  for (int run = 0; run < 50; ++run) {
+    std::swap(arrivals[random.below(arrivals.size())], arrivals[random.below(arrivals.size())]);
+    collector<vote> votes{first_four(), "chain 1"};
+    int completed = 0;
+    for (const auto& v : arrivals) completed += votes.add(v).has_value();
+    CHECK(completed == 1);
+    CHECK_FALSE(votes.add(vote_of(4, "a")));
+    const auto quorum = votes.certificate();
+    REQUIRE(quorum);
+    CHECK(quorum->is_by(first_four(), "chain 1"));
+    CHECK(quorum->value().block == "a");
+    CHECK(quorum->votes().size() == 4);
+    CHECK(signed_value<vote>::decode(quorum->wire()).code() == errc::bad_type);
+    REQUIRE(votes.conflicts().size() == 1);
+    CHECK(votes.conflicts().front().signer() == key_of(3).identity());
+  }
+}
+
+TEST_CASE("signed: a collector keeps two values of a member, and knows a quorum that disagrees") {
+  collector<vote> votes{first_four(), "chain 1"};
+  for (const auto* block : {"a", "b", "c", "d"}) votes.add(vote_of(1, block));
+  votes.add(vote_of(2, "e"));
+  CHECK(votes.votes().size() == 3);
+  CHECK_FALSE(votes.has_quorum());
+  votes.add(vote_of(3, "f"));
+  CHECK(votes.has_quorum());
+  CHECK_FALSE(votes.certificate());
+}
+
+TEST_CASE("signed: only two values of one signer and context are read as a conflict") {
+  const auto is_conflict = [](const signed_value<vote>& a, const signed_value<vote>& b) {
+    return decode_body<conflict<vote>>(*encode_body(std::pair{a, b})).has_value();
+  };
+  CHECK(is_conflict(vote_of(1, "a"), vote_of(1, "b")));
+  CHECK_FALSE(is_conflict(vote_of(1, "a"), vote_of(1, "a")));
+  CHECK_FALSE(is_conflict(vote_of(1, "a"), vote_of(2, "b")));
+  CHECK_FALSE(is_conflict(vote_of(1, "a"), vote_of(1, "b", "chain 2")));
+}
+
+TEST_CASE("signed: a value may contain a certificate of its own type, which is verified with it") {
+  collector<chained> votes{key_of(1).identity(), ""};
+  const auto parent = votes.add(sign(key_of(1), chained{}, ""));
+  REQUIRE(parent);
+  const auto child = sign(key_of(2), chained{parent}, "");
+  CHECK(signed_value<chained>::decode(child.wire())->value().parent == parent);
+  auto said = child.untyped().said();
+  said.value.back() ^= std::byte{1};
+  CHECK(signed_value<chained>::from(*evidence::sign(key_of(2), said)).code() == errc::bad_signature);
+}
+
+TEST_CASE("signed: a durable engine collects votes across crashes, and passes the certificate on") {
+  voters v;
+  for (const std::uint64_t n : {2, 3, 4}) {
+    CHECK_FALSE(v.w.ask<certificate<vote>>(v.at(1), ballots::decided_atom_v));
+    const auto cast = v.w.ask<signed_value<vote>>(v.at(n), ballots::cast_atom_v, std::string{"a"});
+    REQUIRE(cast);
+    CHECK(cast->is_by(key_of(n).identity(), "chain 1"));
+    REQUIRE(v.w.ask<void>(v.at(1), *cast));
+    v.w.crash("1");
+    v.w.restart("1");
+    v.w.run_for(30'000);
+  }
+  const auto decided = v.w.ask<certificate<vote>>(v.at(1), ballots::decided_atom_v);
+  REQUIRE_MESSAGE(decided, to_string(decided.error()));
+  CHECK(decided->is_by(first_four(), "chain 1"));
+  REQUIRE(v.w.ask<void>(v.at(1), vote_of(2, "b")));
+  REQUIRE(v.w.events().size() == 1);
+  CHECK(v.w.events().front().fields.at("by") == to_string(key_of(2).identity()));
+}
+
+TEST_CASE("signed: an engine seals a value that only its recipient opens") {
+  voters v;
+  const auto box = v.w.ask<sealed<vote>>(v.at(1), ballots::hide_atom_v, std::string{"my bid"}, key_of(2).identity());
+  REQUIRE(box);
+  CHECK(as_text(*encode_body(*box)).find("my bid") == std::string_view::npos);
+  CHECK(*v.w.ask<std::string>(v.at(2), *box) == "my bid");
+  CHECK(*v.w.ask<std::string>(v.at(3), *box) == "wrong_recipient");
+}
+
+} // namespace signed_test

@@ -1,0 +1,129 @@
+"""Signed values and certificates in Python and in `hanse verify`. C++ checks the same vectors in evidence_test.cpp."""
+
+import dataclasses
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from hanse import Error
+from hanse.signed import Collector, Group, Key, Signed
+
+try:
+    KEYS = [Key(bytes([n]) * 32) for n in range(1, 6)]
+except ImportError as missing:
+    print("SKIPPED:", missing)
+    sys.exit(77)
+
+REFERENCE = (pathlib.Path(__file__).parents[3] / "docs/reference/signed.md").read_text()
+LABELS = {"type": "vote", "context": "chain 1"}
+
+
+def vector(name):
+    return bytes.fromhex(re.search(f"<!-- vector: {name} -->\n```\n(.*?)```", REFERENCE, re.S)[1])
+
+
+def certified(group, keys, value=(7, "yes")):
+    votes = Collector(group, **LABELS)
+    for key in keys:
+        votes.add(key.sign(value, **LABELS))
+    return votes.certificate
+
+
+def nested_group():
+    inner = Group(2, [key.identity for key in KEYS[1:4]])
+    return Group(3, {KEYS[0].identity: 2, inner: 1, str(KEYS[4].identity): 1})
+
+
+def verify(wire, *options):
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(wire)
+        file.flush()
+        return subprocess.run([os.environ["HANSE_PROGRAM"], "verify", file.name, *options], capture_output=True, text=True)
+
+
+# [guide]
+def countersign(deed):
+    notaries = [Key() for _ in range(4)]
+    chamber = Group(3, [key.identity for key in notaries])
+    signatures = Collector(chamber, type="std::string", context="land registry")
+    for key in notaries[:3]:
+        signatures.add(key.sign(deed, type="std::string", context="land registry"))
+    later = Signed(bytes(signatures.certificate))  # raises hanse.Error unless the bytes verify
+    assert later.is_by(chamber, type="std::string", context="land registry")
+    return later
+# [guide]
+
+
+# [plain]
+import hashlib, msgpack, nacl.signing
+
+
+def check_signed_value(wire):
+    tag, kind, context, value, (signer, descriptors), (signature,) = msgpack.unpackb(wire)
+    assert tag == "hanse-signed-v1" and signer[0] == 1 and descriptors == []
+    digest = hashlib.blake2b(msgpack.packb([kind, context, value]), digest_size=32).digest()
+    nacl.signing.VerifyKey(signer[1:]).verify(b"hanse-value-v1\0\0" + signer + digest, signature)
+    return signer, kind, context, msgpack.unpackb(value)
+# [plain]
+
+
+class SignedTest(unittest.TestCase):
+    def test_python_writes_the_vectors_of_the_reference(self):
+        vote = KEYS[0].sign([7, "yes"], **LABELS)
+        self.assertEqual((vote, vote.hash), (vector("value"), vector("hash")))
+        self.assertEqual(certified(Group(2, [key.identity for key in KEYS[:3]]), [KEYS[2], KEYS[0]]), vector("certificate"))
+
+    def test_the_reference_is_enough_to_verify_without_the_package(self):
+        self.assertEqual(check_signed_value(vector("value")), (KEYS[0].identity, "vote", "chain 1", [7, "yes"]))
+
+    def test_equal_values_have_equal_bytes(self):
+        Vote = dataclasses.make_dataclass("Vote", ["round", "block"])
+        for one, other in [(Vote(7, "yes"), [7, "yes"]), ([-0.0], (0.0,)), ({"a": 1, "b": 2}, {"b": 2, "a": 1})]:
+            self.assertEqual(KEYS[0].sign(one, **LABELS), KEYS[0].sign(other, **LABELS))
+        self.assertRaises(Error, KEYS[0].sign, {1, 2}, **LABELS)
+        self.assertRaises(Error, KEYS[0].sign, 1, type="vote", context="c" * 257)
+
+    def test_every_changed_byte_is_refused(self):
+        for wire in (vector("value"), certified(nested_group(), [KEYS[0], KEYS[1], KEYS[3]])):
+            for at in range(len(wire)):
+                self.assertRaises(Error, Signed, wire[:at])
+                for mask in (0x01, 0x80):
+                    self.assertRaises(Error, Signed, wire[:at] + bytes([wire[at] ^ mask]) + wire[at + 1:])
+
+    def test_a_collector_ignores_repetitions_and_outsiders_and_keeps_conflicts(self):
+        votes = Collector(Group.quorum_of([key.identity for key in KEYS[:4]]), **LABELS)
+        arrivals = [KEYS[n].sign(value, **LABELS) for n, value in [(0, "a"), (0, "a"), (4, "a"), (1, "b"), (1, "a")]]
+        arrivals += [KEYS[2].sign("a", type="vote", context="chain 2"), *(key.sign("a", **LABELS) for key in KEYS[2:4])]
+        self.assertEqual([votes.add(vote) is not None for vote in arrivals], [False] * 6 + [True, False])
+        self.assertEqual(votes.conflicts, [(arrivals[3], arrivals[4])])
+        self.assertEqual(set(votes.certificate.votes()), {arrivals[0], arrivals[4], arrivals[6]})
+        self.assertIsNone(certified(nested_group(), KEYS[1:]))
+
+    def test_a_mistyped_identity_is_no_member(self):
+        text = str(KEYS[0].identity)
+        self.assertRaises(Error, Group, 1, [text[:10] + ("q" if text[10] != "q" else "p") + text[11:]])
+
+    def test_the_command_prints_who_signed_what(self):
+        certificate = certified(nested_group(), [KEYS[0], KEYS[4]], {"price": 1.5, "note": "a\nb"})
+        for wire in (certificate, b"\xef\xbb\xbf0x" + certificate.hex("\n", 40).encode() + b"\r\n"):
+            done = verify(wire, "--json", "--signer", str(nested_group().identity), "--context", "chain 1", "--type", "vote")
+            self.assertEqual(done.returncode, 0, done.stderr)
+            printed = json.loads(done.stdout)
+            self.assertEqual((printed["value"], printed["signers"]), (certificate.value, certificate.signers))
+        self.assertIn("signed by 3 of the group's 4 members", verify(countersign("Plot 7 belongs to Ada")).stdout)
+
+    def test_the_command_fails_for_a_forgery_and_for_other_expectations(self):
+        wire = vector("value")
+        for given, *options in [[wire[:-1] + b"\0"], [b""], [b"text"], [wire, "--signer", str(KEYS[1].identity)],
+                                [wire, "--signer", ""], [wire, "--context", ""], [wire, "--type", "block"]]:
+            done = verify(given, *options)
+            self.assertEqual((done.returncode, done.stdout), (1, ""), options)
+            self.assertIn("cannot verify", done.stderr)
+
+
+unittest.main()
