@@ -23,7 +23,7 @@ list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/program/)
 hanse_layer(app
   FOLDERS ${folders}
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
-  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto PkgConfig::httplib Threads::Threads)
+  USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads)
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 
 # hanse_embed(FUNCTION ROOT FILES…) makes a function that returns these files, which are built into the program.
@@ -50,7 +50,7 @@ hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard
 # them (start_node), and archives that need each other depend on the linker's order.
 hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
-target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json PkgConfig::httplib
+target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)
 hanse_compile_quickly(hanse_app hanse_runtime)
 # The command line waits for people and for the network; more optimisation would only take a minute more to build.

@@ -1,27 +1,61 @@
-# Finds the dependencies of Hanse. scripts/bootstrap installs all of them.
+# Finds the dependencies of Hanse, and names all that are missing. scripts/bootstrap reads the lines "Missing" and "Unfit".
 set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON) # so that projects that include this one can link to them
+set(hanse_missing "")
+
+# hanse_find(PACKAGE ARGUMENTS…) is find_package, but goes on if the package is missing.
+macro(hanse_find package)
+  find_package(${package} ${ARGN} QUIET)
+  if(NOT ${package}_FOUND)
+    list(APPEND hanse_missing ${package})
+  endif()
+endmacro()
+
 find_package(Threads REQUIRED)
-find_package(OpenSSL 3.0 REQUIRED)
-if(NOT TARGET CAF::core) # a project that includes this one may bundle CAF
-  find_package(CAF COMPONENTS core REQUIRED)
+include(${CMAKE_CURRENT_LIST_DIR}/caf.cmake)
+hanse_find(OpenSSL 3.0)
+hanse_find(SQLite3)
+if(TARGET SQLite::SQLite3) # CMake 4 deprecates this name, but it is the only one in CMake 3
+  set_property(TARGET SQLite::SQLite3 PROPERTY DEPRECATION)
 endif()
-find_package(SQLite3 REQUIRED)
+hanse_find(nlohmann_json 3.11)
 # Debian 12 installs msgpack-cxx 4 as folder msgpackc-cxx with msgpack-config.cmake; upstream calls it msgpack-cxx.
-find_package(msgpack NAMES msgpack-cxx msgpackc-cxx msgpack REQUIRED)
-if(NOT TARGET msgpackc-cxx)
+hanse_find(msgpack NAMES msgpack-cxx msgpackc-cxx msgpack)
+if(TARGET msgpack-cxx AND NOT TARGET msgpackc-cxx)
   add_library(msgpackc-cxx ALIAS msgpack-cxx)
 endif()
-find_package(PkgConfig REQUIRED)
-pkg_check_modules(sodium REQUIRED IMPORTED_TARGET GLOBAL libsodium)
-find_package(nlohmann_json 3.11 REQUIRED)
+hanse_find(PkgConfig)
+if(PkgConfig_FOUND)
+  pkg_check_modules(sodium QUIET IMPORTED_TARGET GLOBAL libsodium)
+endif()
+if(NOT sodium_FOUND)
+  list(APPEND hanse_missing libsodium)
+endif()
 
 if(HANSE_BUILD_PROGRAM)
-  find_package(CLI11 REQUIRED)
-  pkg_check_modules(httplib REQUIRED IMPORTED_TARGET GLOBAL cpp-httplib>=0.11)
+  hanse_find(CLI11)
+  # Debian describes cpp-httplib to pkg-config only, and conda-forge to CMake only.
+  if(PkgConfig_FOUND)
+    pkg_check_modules(cpp_httplib QUIET IMPORTED_TARGET GLOBAL cpp-httplib>=0.11)
+  endif()
+  if(cpp_httplib_FOUND)
+    add_library(httplib::httplib ALIAS PkgConfig::cpp_httplib)
+  else()
+    hanse_find(httplib) # with a version, it would accept that minor version only
+    if(httplib_FOUND AND httplib_VERSION VERSION_LESS 0.11)
+      list(APPEND hanse_missing httplib)
+    endif()
+  endif()
 endif()
 if(HANSE_BUILD_TESTS)
-  find_package(doctest REQUIRED)
+  hanse_find(doctest)
 endif()
 if(HANSE_BUILD_BENCH)
-  find_package(benchmark REQUIRED)
+  hanse_find(benchmark)
+endif()
+
+if(hanse_missing)
+  list(JOIN hanse_missing " " hanse_missing)
+  message(STATUS "Missing: ${hanse_missing}")
+  message(FATAL_ERROR "Hanse needs these, and CMake finds them nowhere or in an unfit version: ${hanse_missing}\n"
+                      "scripts/bootstrap installs them, or says how to.")
 endif()

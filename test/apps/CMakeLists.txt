@@ -20,7 +20,7 @@ hanse_test(apps_test LABEL unit USES fake_node nlohmann_json::nlohmann_json
     sim_scenario_test.cpp
     watch_test.cpp)
 
-hanse_test(apps_cluster_test LABEL cluster USES fake_node PkgConfig::httplib nlohmann_json::nlohmann_json
+hanse_test(apps_cluster_test LABEL cluster USES fake_node httplib::httplib nlohmann_json::nlohmann_json
   SOURCES
     child_process_test.cpp
     cluster_run_test.cpp

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # scripts/bootstrap takes CAF from Debian's own site, refuses any other source than the pinned one, and accepts a source folder or
-# an installed CAF instead. The sites are local folders, and a tiny project stands in for CAF. Usage: bootstrap.sh SOURCE_DIR
+# an installed CAF instead. It names what a CAF lacks, and how to get missing libraries with and without root.
+# The sites are local folders, and a tiny project stands in for CAF. Usage: bootstrap.sh SOURCE_DIR
 set -euo pipefail
 real_apt=$(command -v apt-get) || { echo "skipped: there is no apt"; exit 77; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work"/{hanse/scripts,apt/bin,apt/lists/partial,apt/cache,apt/none}
 cp "$1/scripts/bootstrap" "$work/hanse/scripts"
+cp -r "$1/cmake" "$work/hanse"
 cd "$work"
 unset CMAKE_PREFIX_PATH HANSE_CAF_SOURCE CAF_ROOT CAF_DIR
 
@@ -20,9 +22,12 @@ refuses_with() {
 }
 
 make_caf() { # make_caf FOLDER VERSION
-  mkdir -p "$1"/libcaf_{core,io}
-  printf '%s\n' 'add_library(CAF::core INTERFACE IMPORTED)' "set(CAF_VERSION $2)" >"$1/CAFConfig.cmake"
-  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(CAF NONE)' \
+  mkdir -p "$1"/libcaf_{core,io} "$1/caf/detail"
+  touch "$1"/caf/{action,disposable,default_attachable,detail/actor_system_access}.hpp
+  echo 'namespace caf { using type_id_t = unsigned short; }' >"$1/caf/fwd.hpp"
+  printf '%s\n' 'if(NOT TARGET CAF::core)' 'add_library(CAF::core INTERFACE IMPORTED)' 'endif()' "set(CAF_VERSION $2)" \
+    'target_include_directories(CAF::core INTERFACE ${CMAKE_CURRENT_LIST_DIR})' >"$1/CAFConfig.cmake"
+  printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(CAF NONE)' 'install(DIRECTORY caf DESTINATION lib/cmake/CAF)' \
     'install(FILES CAFConfig.cmake DESTINATION lib/cmake/CAF)' >"$1/CMakeLists.txt"
 }
 make_site() { # make_site FOLDER ORIGIN LABEL
@@ -75,10 +80,23 @@ make_caf newer 1.1.0
 mv hanse/.deps/caf installed
 { CMAKE_PREFIX_PATH=$work/installed bootstrap && [ ! -e hanse/.deps ]; } || fail "it does not use an installed CAF"
 
-make_caf older 0.17.6
-HANSE_CAF_SOURCE=older refuses_with "older than 0.18.7"
+make_caf unreleased 1.1.0
+rm unreleased/caf/default_attachable.hpp
+echo 'namespace caf { enum class type_id_t {}; }' >unreleased/caf/fwd.hpp
+HANSE_CAF_SOURCE=unreleased refuses_with "lacks caf::default_attachable, type ids that are integers"
 HANSE_CAF_SOURCE=apt refuses_with "has no folder libcaf_core"
 
+export CMAKE_PREFIX_PATH=$work/installed
 if bootstrap absent; then fail "it went on without a package"; fi
 grep -q "could not install: absent" said || fail "it does not name the package"
+
+# A user without root, on a machine without two libraries.
+printf '#!/bin/sh\necho 1000\n' >apt/bin/id
+printf '#!/bin/sh\nexit 1\n' >apt/bin/sudo
+chmod +x apt/bin/id
+bootstrap || fail "it needs root although nothing is missing"
+printf 'set(CMAKE_DISABLE_FIND_PACKAGE_%s ON)\n' CLI11 doctest >hidden.cmake
+if CMAKE_TOOLCHAIN_FILE=$work/hidden.cmake bootstrap; then fail "it went on without two libraries"; fi
+grep -q "sudo apt-get install libcli11-dev doctest-dev$" said || fail "it does not name just their packages"
+grep -q "conda env create -f environment.yml" said || fail "it does not name the way without root"
 echo "bootstrap: Debian's site, the pinned source, a source folder and an installed CAF"

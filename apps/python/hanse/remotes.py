@@ -7,7 +7,7 @@ import dataclasses
 import functools
 import weakref
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from .connection import Line, Link
 from .errors import BadValue, Error
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from .engines import Engine
     from .session import Session
 
-    Receiver = str | Identity | Engine | Domain
+    Receiver: TypeAlias = str | Identity | Engine | Domain
 
 EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine

@@ -1,0 +1,46 @@
+# Refuses a CAF that Hanse cannot be compiled with. Its version says too little: CAF's main branch calls itself 1.1.0.
+
+# hanse_caf_lacks(VARIABLE) lists what Hanse needs of CAF::core and does not find there.
+function(hanse_caf_lacks variable)
+  set(source [[
+    #include <caf/fwd.hpp>
+    #include <type_traits>
+    #if !__has_include(<caf/action.hpp>) || !__has_include(<caf/disposable.hpp>)
+    #error lacks caf::action and caf::disposable;
+    #endif
+    #if !__has_include(<caf/default_attachable.hpp>)
+    #error lacks caf::default_attachable;
+    #endif
+    #if !__has_include(<caf/scheduler/test_coordinator.hpp>) && !__has_include(<caf/detail/actor_system_access.hpp>)
+    #error lacks a scheduler that the simulator can replace;
+    #endif
+    static_assert(std::is_integral_v<caf::type_id_t>, "lacks type ids that are integers;");
+  ]])
+  set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+  try_compile(compiles SOURCE_FROM_VAR caf.cpp source NO_CACHE LINK_LIBRARIES CAF::core CXX_STANDARD 20 OUTPUT_VARIABLE said)
+  string(REGEX MATCHALL "lacks [^;\n]+" lacks "${said}")
+  list(TRANSFORM lacks REPLACE "^lacks " "")
+  list(REMOVE_DUPLICATES lacks)
+  if(NOT compiles AND NOT lacks)
+    set(lacks "headers that ${CMAKE_CXX_COMPILER} can compile")
+  endif()
+  set(${variable} "${lacks}" PARENT_SCOPE)
+endfunction()
+
+if(SKBUILD AND NOT CAF_DIR) # pip runs nothing before CMake
+  execute_process(COMMAND ${CMAKE_CURRENT_LIST_DIR}/../scripts/bootstrap --caf-only COMMAND_ERROR_IS_FATAL ANY)
+endif()
+if(NOT TARGET CAF::core) # a project that includes this one may bundle CAF
+  find_package(CAF QUIET COMPONENTS core)
+  if(NOT TARGET CAF::core)
+    list(APPEND hanse_missing CAF)
+  else()
+    hanse_caf_lacks(hanse_lacks)
+    if(hanse_lacks)
+      list(JOIN hanse_lacks ", " hanse_lacks)
+      message(STATUS "Unfit: the CAF in ${CAF_DIR} lacks ${hanse_lacks}")
+      list(APPEND hanse_missing CAF)
+      unset(CAF_DIR CACHE) # so that the next run looks again
+    endif()
+  endif()
+endif()

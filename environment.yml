@@ -1,0 +1,29 @@
+# All that Hanse needs but CAF, for any Linux and without root: conda env create -f environment.yml && conda activate hanse
+name: hanse
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  - cxx-compiler
+  - cmake >=3.25
+  - ninja
+  - pkg-config
+  - openssl >=3
+  - libsodium
+  - libsqlite
+  - msgpack-cxx
+  - libboost-headers # for msgpack-cxx
+  - nlohmann_json >=3.11
+  - cli11
+  - cpp-httplib
+  - zstd # for cpp-httplib
+  # the tests and benchmarks
+  - doctest
+  - benchmark
+  - python >=3.11
+  - msgpack-python
+  # scripts/wheel
+  - pip
+  - scikit-build-core
+  - auditwheel
+  - patchelf
