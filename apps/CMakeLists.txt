@@ -1,11 +1,15 @@
+foreach(part CORE NODES PROGRAM)
+  list(TRANSFORM HANSE_LAB_${part} PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/lab/ OUTPUT_VARIABLE lab_${part})
+endforeach()
+
 # The parts of the simulator that need neither nodes nor CAF: the network, scenarios, judges, and trials of protocols.
 hanse_layer(sim_core
-  FOLDERS ${CMAKE_CURRENT_SOURCE_DIR}/sim
+  FOLDERS ${lab_CORE}
   USES hanse::crypto hanse::protocols hanse::transport hanse::domains)
 
 # The simulator: whole nodes under a seed, for scenarios and for tests of engines. hanse::test is another name for it.
 hanse_layer(sim
-  FOLDERS ${CMAKE_CURRENT_SOURCE_DIR}/test_kit
+  FOLDERS ${lab_NODES}
   USES hanse::actors hanse::sim_core)
 hanse_compile_quickly(hanse_sim)
 add_library(hanse_test INTERFACE)
@@ -18,10 +22,10 @@ if(NOT HANSE_BUILD_PROGRAM)
 endif()
 
 # Everything of the program but the node behind it. It does not use CAF.
-set(folders base control config cluster watch commands)
+set(folders base control config watch commands)
 list(TRANSFORM folders PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/program/)
 hanse_layer(app
-  FOLDERS ${folders}
+  FOLDERS ${folders} ${lab_PROGRAM}
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
   USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads)
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
@@ -42,7 +46,7 @@ hanse_embed(engine_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/engine
 hanse_embed(python_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/python NAME.py.in README.md.in test_NAME.py.in)
 hanse_embed(durable_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/durable NAME_engine.hpp.in test.cpp.in NAME.py.in test_NAME.py.in)
 hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/program/commands/completion bash zsh fish)
-hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/program/cluster/records trace_page.html)
+hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/lab/record trace_page.html)
 hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard
   elements.js page.html page.js sections.js style.css topology.js)
 

@@ -56,6 +56,12 @@ endif()
 install(TARGETS hanse_sim_core EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 foreach(layer IN LISTS HANSE_INSTALLED_LAYERS)
   install(TARGETS hanse_${layer} EXPORT hanse_targets ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
+endforeach()
+set(hanse_lab_folders ${HANSE_LAB_CORE} ${HANSE_LAB_NODES})
+list(TRANSFORM hanse_lab_folders PREPEND lab/)
+install(FILES ${PROJECT_SOURCE_DIR}/apps/lab/simulation.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/lab
+  COMPONENT development)
+foreach(layer IN ITEMS crypto protocols transport domains actors ${hanse_lab_folders})
   file(REAL_PATH ${HANSE_INCLUDE_DIR}/hanse/${layer} folder) # CMake would install the link itself
   install(DIRECTORY ${folder}/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/${layer}
     COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN internal EXCLUDE

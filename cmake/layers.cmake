@@ -9,8 +9,24 @@ foreach(layer crypto protocols transport domains actors)
 endforeach()
 file(CONFIGURE OUTPUT ${HANSE_INCLUDE_DIR}/hanse/hanse.hpp CONTENT "#include \"hanse/actors/hanse.hpp\"\n")
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/program ${HANSE_INCLUDE_DIR}/hanse/program SYMBOLIC)
-file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/sim ${HANSE_INCLUDE_DIR}/hanse/sim SYMBOLIC)
-file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/test_kit ${HANSE_INCLUDE_DIR}/hanse/test SYMBOLIC)
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/apps/lab ${HANSE_INCLUDE_DIR}/hanse/lab SYMBOLIC)
+
+# Users include the laboratory as hanse/sim/… and hanse/test/…, and so do examples and tests.
+foreach(folder sim test)
+  if(IS_SYMLINK ${HANSE_INCLUDE_DIR}/hanse/${folder}) # in a build directory of an earlier release
+    file(REMOVE ${HANSE_INCLUDE_DIR}/hanse/${folder})
+  endif()
+endforeach()
+file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/released/moved_headers.txt hanse_lab_headers REGEX "^(sim|test)/")
+foreach(row IN LISTS hanse_lab_headers)
+  string(REGEX MATCH "^([^ ]+) +([^ ]+)$" row "${row}")
+  file(CONFIGURE OUTPUT ${HANSE_INCLUDE_DIR}/hanse/${CMAKE_MATCH_1} CONTENT "#include \"hanse/${CMAKE_MATCH_2}\"\n")
+endforeach()
+
+# The folders of apps/lab, by the library that they belong to.
+set(HANSE_LAB_CORE scenario plan network checks trials)
+set(HANSE_LAB_NODES world workload)
+set(HANSE_LAB_PROGRAM files runner steps platforms record figures)
 
 # A unity build compiles several files of a target as one, in a quarter of the time. If you often edit the same few
 # files, -DCMAKE_UNITY_BUILD=OFF is faster.

@@ -1,6 +1,6 @@
 // Processes: output, endings, signals, and that none outlives its parent.
 #include "apps/captured_run.hpp"
-#include "hanse/program/cluster/child_process.hpp"
+#include "hanse/lab/platforms/child_process.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <csignal>

@@ -1,6 +1,6 @@
 // JUnit reports of runs: counts, escaping, what becomes a failure, skipped or an error.
 #include "apps/captured_run.hpp"
-#include "hanse/program/cluster/cluster_run.hpp"
+#include "hanse/lab/runner/cluster_run.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // Scenario files: variables, what is refused and how it is told.
 #include "apps/captured_run.hpp"
-#include "hanse/program/cluster/steps/steps.hpp"
+#include "hanse/lab/steps/steps.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include <doctest/doctest.h>

@@ -3,7 +3,7 @@
 #include "kit/rounds.hpp"
 #include "kit/temporary_directory.hpp"
 
-#include "hanse/program/cluster/scenario_file.hpp"
+#include "hanse/lab/files/scenario_file.hpp"
 
 #include <doctest/doctest.h>
 

@@ -6,7 +6,7 @@
 #include "hanse/actors/blocks/block_database.hpp"
 #include "hanse/actors/store/database.hpp"
 #include "hanse/crypto/signatures/batch_0_1.hpp"
-#include "hanse/program/cluster/scenario_file.hpp"
+#include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/program/config/domain_file.hpp"
 #include "hanse/program/config/node_config.hpp"
 #include "hanse/program/control/old_keys.hpp"

@@ -1,7 +1,7 @@
 // What `hanse cluster run` shares with `hanse sim run` and `hanse sim compare`.
 #pragma once
 
-#include "hanse/program/cluster/cluster_run.hpp"
+#include "hanse/lab/runner/cluster_run.hpp"
 #include "hanse/program/commands/command.hpp"
 
 namespace hanse::app {

@@ -1,15 +1,15 @@
 // Runs the program's nodes in the world of the test kit, for `hanse sim run` of a scenario with steps.
 #include "hanse/program/runtime/runtime_backend.hpp"
 
+#include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/lab/world/fault_driver.hpp"
+#include "hanse/lab/world/wiring.hpp"
+#include "hanse/lab/world/world.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
-#include "hanse/program/cluster/simulated_nodes.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/control/body_text.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
-#include "hanse/test/fault_driver.hpp"
-#include "hanse/test/wiring.hpp"
-#include "hanse/test/world.hpp"
 
 namespace hanse::app {
 namespace {

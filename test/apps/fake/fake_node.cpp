@@ -1,6 +1,6 @@
 // A node without a network for tests of the program: engines are functions, nodes talk over their control sockets, and
 // forwarding asks every peer in turn. Linked under the program's own main, it makes `hanse_fake`.
-#include "hanse/program/cluster/simulated_nodes.hpp"
+#include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/program/commands/node_runtime.hpp"
 
 #include "hanse/program/base/text_file.hpp"

@@ -1,8 +1,8 @@
 #include "hanse/program/commands/sim/check_command.hpp"
 
+#include "hanse/lab/record/history_check.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
-#include "hanse/program/cluster/records/history_check.hpp"
 #include "hanse/program/control/json_document.hpp"
 
 #include <CLI/CLI.hpp>

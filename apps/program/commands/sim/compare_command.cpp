@@ -1,10 +1,10 @@
 // hanse sim compare: runs variants of a scenario under the same seeds, and shows which figures differ significantly.
+#include "hanse/lab/figures/comparison.hpp"
+#include "hanse/lab/simulation.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
-#include "hanse/program/commands/sim/comparison.hpp"
 #include "hanse/program/control/json_field.hpp"
 #include "hanse/program/control/stop_signals.hpp"
-#include "hanse/sim/simulation.hpp"
 
 #include <CLI/CLI.hpp>
 #include <sstream>

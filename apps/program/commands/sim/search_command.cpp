@@ -1,13 +1,13 @@
 // hanse sim search: runs a scenario under one seed after the other, with faults of the seed's choice. It reduces the
 // first failure to the faults that it needs. Then it writes a scenario that repeats the failure, and a picture.
+#include "hanse/lab/plan/random_faults.hpp"
+#include "hanse/lab/plan/shrink.hpp"
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/forked_runs.hpp"
 #include "hanse/program/control/stop_signals.hpp"
-#include "hanse/sim/scenarios/random_faults.hpp"
-#include "hanse/sim/scenarios/shrink.hpp"
 
 #include <CLI/CLI.hpp>
 

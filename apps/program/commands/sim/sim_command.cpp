@@ -1,14 +1,14 @@
 // hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is hanse/sim.
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/lab/files/scenario_file.hpp"
+#include "hanse/lab/plan/shrink.hpp"
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
-#include "hanse/program/cluster/scenario_file.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/check_command.hpp"
 #include "hanse/program/commands/sim/forked_runs.hpp"
 #include "hanse/program/control/stop_signals.hpp"
-#include "hanse/sim/scenarios/shrink.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fstream>

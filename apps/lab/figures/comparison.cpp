@@ -1,0 +1,224 @@
+#include "hanse/lab/figures/comparison.hpp"
+
+#include "hanse/lab/figures/plots.hpp"
+#include "hanse/program/base/quoting.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <nlohmann/json.hpp>
+#include <set>
+
+namespace hanse::app {
+namespace {
+
+/// The figures in the table, which also has those of events and faults. The CSV files have all figures.
+constexpr std::array main_figures{
+    "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms", "delivered",
+    "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",   "event_p50_ms",
+    "event_p99_ms", "payloads",       "payloads_lost",    "messages",         "bytes",  "dials",
+    "settled_ms"};
+constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50_ms",
+                                 "p99_ms",           "messages_per_second", "bytes_per_second"};
+
+/// A mean, and half the width of its 95 % confidence interval (Student's t).
+struct mean_estimate {
+  double mean = 0, half = 0;
+  bool is_significant = false; ///< the interval excludes 0
+};
+
+/// Leaves out the values that are not numbers.
+mean_estimate estimate_mean(std::vector<double> values) {
+  static constexpr std::array quantiles{12.71, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228,
+                                        2.201, 2.179, 2.160, 2.145, 2.131, 2.120, 2.110, 2.101, 2.093, 2.086};
+  std::erase_if(values, [](double v) { return std::isnan(v); });
+  if (values.empty()) return {NAN};
+  mean_estimate e;
+  const auto count = static_cast<double>(values.size());
+  for (const auto v : values) e.mean += v / count;
+  if (values.size() < 2) return e;
+  double squares = 0;
+  for (const auto v : values) squares += (v - e.mean) * (v - e.mean);
+  const auto freedom = values.size() - 1;
+  const auto t = freedom <= quantiles.size() ? quantiles[freedom - 1] : 1.96 + 2.5 / static_cast<double>(freedom);
+  e.half = t * std::sqrt(squares / static_cast<double>(freedom) / count);
+  e.is_significant = std::abs(e.mean) > e.half;
+  return e;
+}
+
+std::string figure_text(double value) {
+  return std::isnan(value) ? "" : decimal_text(value, std::abs(value) >= 1000 ? 0 : 1);
+}
+
+std::string estimate_text(const mean_estimate& e) {
+  return std::isnan(e.mean) ? "-" : figure_text(e.mean) + " ± " + figure_text(e.half);
+}
+
+std::string csv_number(double value) {
+  return std::isnan(value) ? "" : decimal_text(value, value == std::floor(value) ? 0 : 3);
+}
+
+double figure_of(const measured_run& run, const std::string& name) {
+  const auto found = run.figures.find(name);
+  return found == run.figures.end() ? 0 : found->second;
+}
+
+std::size_t intervals_of(const measured_run& run) {
+  return run.series.empty() ? 0 : run.series.begin()->second.size();
+}
+
+/// Returns a value that is not a number for a time after the end of the run.
+double series_value(const measured_run& run, const std::string& name, std::size_t interval) {
+  if (interval >= intervals_of(run)) return NAN;
+  const auto found = run.series.find(name);
+  return found == run.series.end() ? 0 : found->second[interval];
+}
+
+std::vector<double> figures_of(const compared_variant& variant, const std::string& name) {
+  std::vector<double> values;
+  for (const auto& run : variant.runs) values.push_back(figure_of(run, name));
+  return values;
+}
+
+/// Returns the keys that the map `member` has in any run.
+std::set<std::string> names_in_runs(const comparison& c, auto member) {
+  std::set<std::string> names;
+  for (const auto& variant : c.variants)
+    for (const auto& run : variant.runs)
+      for (const auto& entry : run.*member) names.insert(entry.first);
+  return names;
+}
+
+/// Returns those of `main` that are among `all`, and then the names of events and faults.
+std::vector<std::string> names_to_show(const auto& main, const std::set<std::string>& all) {
+  std::vector<std::string> names;
+  std::ranges::copy_if(main, std::back_inserter(names), [&](const char* name) { return all.contains(name); });
+  std::ranges::copy_if(all, std::back_inserter(names),
+                       [](const auto& name) { return name.starts_with("events:") || name.starts_with("faults:"); });
+  return names;
+}
+
+/// Leaves out the figures that are 0 in all runs.
+std::vector<std::string> figures_to_show(const comparison& c) {
+  auto names = names_to_show(main_figures, names_in_runs(c, &measured_run::figures));
+  std::erase_if(names, [&](const std::string& name) {
+    return std::ranges::all_of(c.variants, [&](const compared_variant& variant) {
+      return std::ranges::all_of(figures_of(variant, name), [](double value) { return value == 0; });
+    });
+  });
+  return names;
+}
+
+std::string caption_of(const comparison& c) {
+  const auto& runs = c.variants.front().runs;
+  return "Means of " + std::to_string(runs.size()) + " runs with 95 % confidence intervals; seeds " +
+         std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + "; " + c.origin;
+}
+
+std::string plot_of_figures(const comparison& c) {
+  plot p{.title = c.title, .x_name = "", .panels = {}, .caption = caption_of(c)};
+  for (const auto& variant : c.variants) p.categories.push_back(variant.name);
+  for (const auto& name : figures_to_show(c)) {
+    auto& lines = p.panels.emplace_back(plot_panel{name, {}}).lines;
+    for (const auto& variant : c.variants) {
+      const auto e = estimate_mean(figures_of(variant, name));
+      lines.push_back({variant.name, {{static_cast<double>(lines.size()) + 1, e.mean}}, {e.half}});
+    }
+  }
+  return to_svg(p);
+}
+
+std::string plot_of_series(const comparison& c) {
+  plot p{.title = c.title, .x_name = "seconds since the work began", .panels = {}, .caption = caption_of(c)};
+  for (const auto& name : names_to_show(main_series, names_in_runs(c, &measured_run::series))) {
+    auto& lines = p.panels.emplace_back(plot_panel{name, {}}).lines;
+    for (const auto& variant : c.variants) {
+      auto& line = lines.emplace_back(plot_line{variant.name, {}});
+      const auto common = intervals_of(*std::ranges::min_element(variant.runs, {}, intervals_of));
+      for (std::size_t i = 0; i < common; ++i) {
+        std::vector<double> values;
+        for (const auto& run : variant.runs) values.push_back(series_value(run, name, i));
+        const auto e = estimate_mean(values);
+        line.points.emplace_back((static_cast<double>(i) + 0.5) * c.interval_ms / 1000, e.mean);
+        line.margins.push_back(e.half);
+      }
+    }
+  }
+  for (const auto& variant : c.variants)
+    for (const auto& run : variant.runs)
+      for (const auto& f : run.faults)
+        p.spans.push_back({f.kind, static_cast<double>(f.from_us) / 1e6, static_cast<double>(*f.to_us) / 1e6});
+  const auto runs = static_cast<double>(c.variants.size() * c.variants.front().runs.size());
+  p.span_opacity = std::max(0.02, p.span_opacity / runs);
+  if (!p.spans.empty()) p.caption += "\nFaults are shaded: the darker, the more runs had one at that time.";
+  return to_svg(p);
+}
+
+} // namespace
+
+text_table comparison::table() const {
+  std::vector<std::string> headings{"mean of " + std::to_string(variants.front().runs.size()) + " seeds"};
+  for (const auto& v : variants) headings.push_back(">" + v.name);
+  for (std::size_t i = 1; i < variants.size(); ++i) headings.push_back(">difference of " + variants[i].name);
+  text_table all{headings};
+  for (const auto& name : figures_to_show(*this)) {
+    std::vector<std::string> row{name};
+    for (const auto& v : variants) row.push_back(estimate_text(estimate_mean(figures_of(v, name))));
+    for (std::size_t i = 1; i < variants.size(); ++i) { // seed by seed, as both had the same network and faults
+      auto differences = figures_of(variants[i], name);
+      for (std::size_t j = 0; j < differences.size(); ++j) differences[j] -= figure_of(variants[0].runs[j], name);
+      const auto e = estimate_mean(differences);
+      row.push_back(estimate_text(e) + (e.is_significant ? " *" : "  "));
+    }
+    all.add(std::move(row));
+  }
+  return all;
+}
+
+nlohmann::json comparison::means() const {
+  auto rows = nlohmann::json::array();
+  for (const auto& name : figures_to_show(*this)) {
+    rows.push_back({{"figure", name}});
+    for (const auto& v : variants) {
+      const auto e = estimate_mean(figures_of(v, name));
+      rows.back()["variants"].push_back({{"variant", v.name}, {"mean", e.mean}, {"half_width", e.half}});
+    }
+  }
+  return rows;
+}
+
+std::map<std::string, std::string> comparison::files() const {
+  const auto figures = names_in_runs(*this, &measured_run::figures);
+  const auto series = names_in_runs(*this, &measured_run::series);
+  std::string values = "variant,seed,figure,value\n", runs = "variant,seed,ok", over_time = "variant,seed,time_s";
+  std::string faults = "variant,seed,fault,place,from_s,to_s";
+  for (const auto& name : figures) runs += ',' + csv_field(name);
+  for (const auto& name : series) over_time += ',' + csv_field(name);
+  const auto seconds = [](std::int64_t us) { return ',' + csv_number(static_cast<double>(us) / 1e6); };
+  for (const auto& variant : variants)
+    for (const auto& run : variant.runs) {
+      const auto key = csv_field(variant.name) + ',' + std::to_string(run.seed);
+      runs += '\n' + key + (run.problem.empty() ? ",1" : ",0");
+      for (const auto& name : figures) {
+        const auto is_plain = name.find_first_of(",\"\r\n") == name.npos;
+        values += key + ',' + (is_plain ? name : csv_field(name)) + ',' + figure_text(figure_of(run, name)) + '\n';
+        runs += ',' + csv_number(figure_of(run, name));
+      }
+      for (std::size_t i = 0; i < intervals_of(run); ++i) {
+        over_time += '\n' + key + seconds(static_cast<std::int64_t>(i) * interval_ms * 1000);
+        for (const auto& name : series) over_time += ',' + csv_number(series_value(run, name, i));
+      }
+      for (const auto& f : run.faults)
+        faults += '\n' + key + ',' + f.kind + ',' + csv_field(f.detail.empty() ? f.place : f.detail) +
+                  seconds(f.from_us) + seconds(*f.to_us);
+    }
+  std::map<std::string, std::string> all{
+      {"compare.csv", values}, {"compare-runs.csv", runs + '\n'}, {"compare.svg", plot_of_figures(*this)}};
+  if (series.empty()) return all;
+  all["compare-series.csv"] = over_time + '\n';
+  all["compare-faults.csv"] = faults + '\n';
+  all["compare-series.svg"] = plot_of_series(*this);
+  return all;
+}
+
+} // namespace hanse::app

@@ -1,0 +1,42 @@
+// The results of `hanse sim compare`: the figures of each run, and the tables and plots that are made from them.
+#pragma once
+
+#include "hanse/lab/record/run_journal.hpp"
+#include "hanse/program/base/text_table.hpp"
+
+#include <nlohmann/json_fwd.hpp>
+
+namespace hanse::app {
+
+/// A latency is not a number if no call was answered. A figure that a run does not list is 0.
+struct measured_run {
+  std::uint64_t seed = 0;
+  std::string problem = {}; ///< empty if the run passed
+  std::map<std::string, double> figures = {};
+  std::map<std::string, std::vector<double>> series = {}; ///< with a value for each interval since the work began
+  std::vector<fault_span> faults = {};                    ///< in times since the work began
+};
+
+/// Computes the figures of a run with steps, from the beginning of its work to its end.
+measured_run measure_run(const run_history& history, std::uint32_t interval_ms);
+
+struct compared_variant {
+  std::string name;
+  std::vector<measured_run> runs = {}; ///< all variants have the same seeds
+};
+
+struct comparison {
+  std::string title;
+  std::string origin; ///< says what ran where, for the plots
+  std::uint32_t interval_ms = 0;
+  std::vector<compared_variant> variants = {};
+
+  /// Returns the means of the main figures, and their differences from the first variant.
+  text_table table() const;
+  nlohmann::json means() const;
+
+  /// Returns the content of the CSV and SVG files, by their names.
+  std::map<std::string, std::string> files() const;
+};
+
+} // namespace hanse::app

@@ -1,0 +1,52 @@
+#include "hanse/lab/files/engine_program.hpp"
+
+#include "hanse/lab/platforms/maelstrom.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+namespace {
+
+bool is_engine_program(const nlohmann::json& engine) {
+  return engine.is_object() && engine.contains("command");
+}
+
+engine_program read_engine_program(object_reader& in) {
+  engine_program program{in.name("name"), {}, in.has("maelstrom") ? in.choice("maelstrom", maelstrom_workloads()) : ""};
+  for (const auto& word : in.required_list("command"))
+    program.command.push_back(word.is_string() ? word.get<std::string>() : word.dump());
+  if (program.command.empty()) in.problem("command", "expected a list of a program and its arguments");
+  in.finish();
+  return program;
+}
+
+} // namespace
+
+void check_programs(object_reader& in, bool is_simulated) {
+  const auto* engines = in.find("engines");
+  for (std::size_t i = 0; engines && engines->is_array() && i < engines->size(); ++i) {
+    if (!is_engine_program((*engines)[i])) continue;
+    object_reader engine{in.problems(), (*engines)[i], in.path_of("engines") + "[" + std::to_string(i) + "]"};
+    read_engine_program(engine);
+    if (is_simulated) engine.problem("command", "the simulator cannot run programs; `hanse cluster run` can");
+  }
+}
+
+std::vector<engine_program> take_programs(nlohmann::json& config) {
+  std::vector<engine_program> programs;
+  if (!config.contains("engines") || !config["engines"].is_array()) return programs;
+  const auto nowhere = json_document::parse("{}", "");
+  problem_list reported_before{*nowhere};
+  auto others = nlohmann::json::array();
+  for (const auto& engine : config["engines"]) {
+    object_reader in{reported_before, engine, ""};
+    if (is_engine_program(engine))
+      programs.push_back(read_engine_program(in));
+    else
+      others.push_back(engine);
+  }
+  config["engines"] = std::move(others);
+  return programs;
+}
+
+} // namespace hanse::app

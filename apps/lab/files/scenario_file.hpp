@@ -1,0 +1,117 @@
+// Scenario files: nodes, a domain, topics, work, faults and steps, for the simulator and for real processes alike.
+// docs/reference/scenarios.md describes them.
+#pragma once
+
+#include "hanse/lab/plan/plan.hpp"
+#include "hanse/program/control/object_reader.hpp"
+
+#include <chrono>
+#include <nlohmann/json.hpp>
+#include <set>
+
+namespace hanse::app {
+
+using std::chrono::milliseconds;
+
+inline constexpr std::size_t scenario_size_max = 64 << 20; ///< bytes; a file may contain a whole schedule
+inline constexpr std::uint32_t processes_max = 256;        ///< nodes on one machine
+
+/// Where a node listens unless the scenario says otherwise.
+inline constexpr const char* loopback_listen = "tls://127.0.0.1:0";
+
+struct scenario_node {
+  std::string name;
+  nlohmann::json config; ///< complete, relative to the node's own directory
+};
+
+/// What a step did.
+struct step_outcome {
+  std::uint64_t count = 1;          ///< calls, files, drops, …
+  std::string detail;               ///< a short description
+  bool skipped = false;             ///< nothing was done; `detail` says why
+  nlohmann::json figures = nullptr; ///< for programs
+};
+
+struct step_work;
+using step_result = expected<step_outcome>;
+using step_action = std::function<step_result(step_work&)>;
+
+struct scenario_step {
+  std::string name; ///< for people and for `join`
+  std::string kind; ///< as in the file
+  std::size_t line = 0;
+  milliseconds timeout{30'000};
+  step_action run = {};                  ///< empty for `background` and `join`, which cluster_run performs
+  std::vector<scenario_step> steps = {}; ///< of `background`
+  bool repeat = false;                   ///< of `background`: repeats its steps until joined
+  std::vector<std::string> names = {};   ///< of `join`: background steps; empty: all
+};
+
+/// The network of the nodes: loopback, network namespaces, or namespaces only if they can be created.
+enum class network_kind { loopback, namespaces, automatic };
+
+struct scenario_file {
+  sim::scenario scenario;
+  std::optional<std::uint64_t> seed = {};                ///< of the schedule and of all random choices
+  std::optional<std::vector<sim::action>> schedule = {}; ///< replaces the one that follows from the seed
+
+  std::vector<std::string> notes = {}; ///< what has no effect in this runner
+
+  std::vector<std::string> sometimes = {}; ///< events that a search has to see in at least one seed
+
+  // For processes, and for the simulator if the file has steps or engines.
+  network_kind network = network_kind::loopback;
+  bool steps_begin_with_faults = false;
+  bool shapes_links = false;          ///< a step or the start shapes them
+  milliseconds timeout{300'000};      ///< for the whole run
+  milliseconds ready_timeout{30'000}; ///< for a node to be ready
+  std::vector<scenario_node> nodes = {};
+  std::set<std::string> named_at_start = {}; ///< NODE or NODE/ENGINE, whose identity a configuration needs
+  std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
+};
+
+/// Who will run the scenario. Keys that this runner does not support are errors.
+enum class scenario_runner { simulator, processes };
+
+/// Values of the scenario's variables from the command line. They replace those in "set".
+using scenario_variables = std::map<std::string, std::string>;
+
+/// Gives a variable in the object "set" a value from the command line. A text stays a text, even if it looks like a
+/// number.
+void set_variable(nlohmann::json& variables, const std::string& name, const std::string& text);
+
+/// `seed` replaces that of the file. Errors: `bad_config` with everything that is wrong, one a line with file, line and
+/// key path; `not_found`, `too_long`, `io_error`.
+expected<scenario_file> load_scenario(const std::filesystem::path& file, scenario_runner runner,
+                                      const scenario_variables& variables = {}, std::optional<std::uint64_t> seed = {});
+expected<scenario_file> parse_scenario(std::string_view text, const std::filesystem::path& file, scenario_runner runner,
+                                       const scenario_variables& variables = {},
+                                       std::optional<std::uint64_t> seed = {});
+
+/// Looks for every key of a scenario, so that object_reader::schema_of learns them.
+void read_every_key(object_reader& in);
+
+/// Returns a document that the simulator reads as an equal run.
+nlohmann::ordered_json to_json(const scenario_file& file);
+
+/// Returns the scenario with `nodes` nodes. Groups keep their proportions, with at least one node each.
+/// Precondition: nodes >= s.groups.size().
+sim::scenario with_nodes(sim::scenario s, std::uint32_t nodes);
+
+/// Returns a node's configuration as text that can be parsed before the identities in it are known. `directory` is the
+/// cluster's.
+std::string provisional_config(nlohmann::json config, const std::filesystem::path& directory);
+
+/// Reads an object with any keys, which is empty if `key` is missing.
+nlohmann::json read_object(object_reader& in, const std::string& key);
+
+/// Reads the latency, loss and rate of a link.
+sim_path read_path(object_reader& in);
+
+/// Returns the value of variable `name` in the text at `path`, or nothing to leave it as it is.
+using variable_lookup = std::function<std::optional<nlohmann::json>(const std::string& name, const std::string& path)>;
+
+/// Replaces the variables in all texts of `value`. A text that is only "${name}" becomes the variable's value itself.
+void fill_variables(nlohmann::json& value, const variable_lookup& look_up, const std::string& path = "");
+
+} // namespace hanse::app

@@ -1,0 +1,256 @@
+#include "hanse/lab/network/sim_network.hpp"
+
+namespace hanse {
+
+namespace {
+
+constexpr time_ms first_repeat_ms = 200; // TCP's shortest retransmission timeout on Linux; it doubles with each loss
+
+std::size_t side_of(endpoint_id endpoint) noexcept {
+  return endpoint & 1;
+}
+endpoint_id other(endpoint_id endpoint) noexcept {
+  return endpoint ^ 1;
+}
+
+} // namespace
+
+sim_network::sim_network(std::uint64_t seed, sim_path everywhere, time_ms reset_after_ms)
+    : random_(seed), everywhere_(everywhere), reset_after_ms_(reset_after_ms), streams_(1) {}
+
+void sim_network::set_path(const std::string& from, const std::string& to, const sim_path& path) {
+  paths_[{from, to}] = path;
+}
+
+const sim_path& sim_network::path_of(const path_key& path) const {
+  const auto it = paths_.find(path);
+  return it == paths_.end() ? everywhere_ : it->second;
+}
+
+time_ms sim_network::latency(const sim_path& path) {
+  const auto spread = path.latency_max > path.latency_min ? path.latency_max - path.latency_min : 0;
+  time_ms out = path.latency_min + random_.below(spread + 1);
+  if (path.spike_permille > 0 && random_.below(1000) < path.spike_permille) out += path.spike_ms;
+  return out;
+}
+
+void sim_network::listen(const std::string& host) {
+  listeners_.insert(host);
+}
+
+sim_network::stream* sim_network::find(endpoint_id endpoint) {
+  return endpoint / 2 < streams_.size() ? streams_[endpoint / 2].get() : nullptr;
+}
+
+std::size_t sim_network::open_streams() const noexcept {
+  return static_cast<std::size_t>(std::ranges::count_if(streams_, [](const auto& s) { return s != nullptr; }));
+}
+
+endpoint_id sim_network::connect(const std::string& from, const std::string& to, time_ms now) {
+  const endpoint_id end = 2 * streams_.size();
+  auto& s = *streams_.emplace_back(std::make_unique<stream>());
+  s.ways[0].path = {from, to};
+  s.ways[1].path = {to, from};
+  ends_of_[from].push_back(end);
+  ends_of_[to].push_back(other(end));
+  put(end, item_kind::syn, {}, now);
+  return end;
+}
+
+/// Returns when data has left its sender and entered its receiver. All streams of a host share its bandwidth.
+time_ms sim_network::transmit(const path_key& path, std::size_t size, time_ms now) {
+  const auto rate = path_of(path).bytes_per_second;
+  if (rate == 0) return now;
+  const auto duration = 1'000'000 * size / rate;
+  auto &sent = sent_until_us_[path.first], &received = received_until_us_[path.second];
+  sent = std::max(sent, now * 1000) + duration;
+  received = std::max(received, now * 1000) + duration;
+  return std::max(sent, received) / 1000;
+}
+
+// Sends an item after all earlier ones in this direction.
+void sim_network::put(endpoint_id sender, item_kind what, bytes data, time_ms now) {
+  auto& way = find(sender)->ways[side_of(sender)];
+  const auto& path = path_of(way.path);
+  time_ms repeating_ms = 0;
+  while (repeating_ms <= reset_after_ms_ && path.loss_permille > 0 && random_.below(1000) < path.loss_permille)
+    repeating_ms = 2 * repeating_ms + first_repeat_ms;
+  if (repeating_ms > reset_after_ms_) agenda_.at(now + reset_after_ms_, [this, sender] { reset(sender, now_); });
+  const auto at = std::max(transmit(way.path, data.size(), now) + repeating_ms + latency(path), way.last_at);
+  way.last_at = at;
+  way.under_way.push_back({what, at, std::move(data)});
+  if (!way.blocked_since) agenda_.at(at, [this, sender] { run_way(sender); });
+}
+
+expected<unit> sim_network::send(endpoint_id endpoint, byte_view data, time_ms now) {
+  stream* s = find(endpoint);
+  if (!s || !s->open[side_of(endpoint)]) return errc::link_closed;
+  if (data.empty()) return ok();
+  const auto& path = path_of(s->ways[side_of(endpoint)].path);
+  if (data.size() > 1 && path.split_permille > 0 && random_.below(1000) < path.split_permille) {
+    const auto cut = 1 + random_.below(data.size() - 1);
+    put(endpoint, item_kind::data, to_bytes(data.first(cut)), now);
+    data = data.subspan(cut);
+  }
+  put(endpoint, item_kind::data, to_bytes(data), now);
+  return ok();
+}
+
+void sim_network::close(endpoint_id endpoint, time_ms now) {
+  stream* s = find(endpoint);
+  if (!s || !s->open[side_of(endpoint)]) return;
+  s->open[side_of(endpoint)] = false;
+  put(endpoint, item_kind::fin, {}, now);
+}
+
+void sim_network::reset(endpoint_id endpoint, time_ms now) {
+  const error why{errc::link_closed, "reset"};
+  end_at(endpoint, why, now);
+  end_at(other(endpoint), why, now);
+  if (find(endpoint)) streams_[endpoint / 2].reset();
+}
+
+std::vector<endpoint_id> sim_network::crash(const std::string& host, time_ms now) {
+  listeners_.erase(host);
+  auto ends = ends_of_[host];
+  std::erase_if(ends_of_[host], [this](endpoint_id end) { return !find(end); });
+  for (const auto end : ends)
+    if (auto* s = find(end); s && std::exchange(s->open[side_of(end)], false)) put(end, item_kind::rst, {}, now);
+  return ends;
+}
+
+void sim_network::send_datagram(const std::string& from, const std::string& to, byte_view data, time_ms now) {
+  const path_key path{from, to};
+  const auto& conditions = path_of(path);
+  const auto happens = [&](std::uint32_t permille) { return permille > 0 && random_.below(1000) < permille; };
+  const int copies = happens(conditions.duplicate_permille) ? 2 : 1;
+  const auto sent = transmit(path, data.size(), now);
+  for (int i = 0; i < copies; ++i) {
+    if (happens(conditions.loss_permille)) continue;
+    agenda_.at(sent + latency(conditions), [this, path, copy = to_bytes(data)]() mutable {
+      if (blocked(path, now_)) return; // lost
+      pending_.push_back({sim_event::kind::datagram, now_, 0, path.second, path.first, std::move(copy), {}});
+    });
+  }
+}
+
+bool sim_network::blocked(const path_key& path, time_ms now) const {
+  const auto it = blocks_.find(path);
+  return it != blocks_.end() && it->second > now;
+}
+
+void sim_network::partition(const std::set<std::string>& a, const std::set<std::string>& b, bool one_way, time_ms) {
+  for (const auto& from : a) {
+    for (const auto& to : b) {
+      blocks_[{from, to}] = UINT64_MAX;
+      if (!one_way) blocks_[{to, from}] = UINT64_MAX;
+    }
+  }
+}
+
+void sim_network::clog(const std::string& from, const std::string& to, time_ms until, time_ms now) {
+  auto& end = blocks_[{from, to}];
+  end = std::max(end, until);
+  agenda_.at(std::max(until, now), [this] { release(now_); });
+}
+
+void sim_network::heal(time_ms now) {
+  blocks_.clear();
+  release(now);
+}
+
+// Resumes delivery on paths that are not blocked any more.
+void sim_network::release(time_ms now) {
+  std::erase_if(blocks_, [&](const auto& block) { return block.second <= now; });
+  for (endpoint_id end = 0; end < 2 * streams_.size(); ++end) {
+    if (!find(end)) continue;
+    auto& way = find(end)->ways[side_of(end)];
+    if (!way.blocked_since || blocked(way.path, now)) continue;
+    way.blocked_since.reset();
+    time_ms at = now + latency(path_of(way.path));
+    for (auto& i : way.under_way) {
+      at = i.at = std::max(i.at, at);
+      agenda_.at(at, [this, end] { run_way(end); });
+    }
+    way.last_at = std::max(way.last_at, at);
+  }
+}
+
+time_ms sim_network::next_event_time() const noexcept {
+  return pending_.empty() ? agenda_.next() : std::min(agenda_.next(), pending_.front().at);
+}
+
+std::vector<sim_event> sim_network::advance(time_ms now) {
+  while (agenda_.next() <= now) {
+    now_ = agenda_.next();
+    agenda_.take()();
+  }
+  return std::exchange(pending_, {});
+}
+
+void sim_network::run_way(endpoint_id sender) {
+  for (;;) {
+    stream* s = find(sender);
+    if (!s) return;
+    auto& way = s->ways[side_of(sender)];
+    if (way.under_way.empty() || way.under_way.front().at > now_) return;
+    if (blocked(way.path, now_)) {
+      if (way.blocked_since) return;
+      way.blocked_since = now_;
+      return agenda_.at(now_ + reset_after_ms_, [this, sender] { check_reset(sender); });
+    }
+    item next = std::move(way.under_way.front());
+    way.under_way.pop_front();
+    deliver(sender, std::move(next));
+  }
+}
+
+void sim_network::deliver(endpoint_id sender, item what) {
+  stream& s = *find(sender);
+  const endpoint_id receiver = other(sender);
+  const auto& from = s.ways[side_of(sender)].path.first;
+  const auto& to = s.ways[side_of(sender)].path.second;
+  const auto tell = [&](sim_event::kind kind) {
+    pending_.push_back({kind, now_, receiver, to, from, std::move(what.bytes), {}});
+  };
+  switch (what.what) {
+  case item_kind::syn:
+    if (!listeners_.contains(to)) return put(receiver, item_kind::refused, {}, now_);
+    s.open[side_of(receiver)] = true;
+    tell(sim_event::kind::accepted);
+    return put(receiver, item_kind::accepted, {}, now_);
+  case item_kind::accepted:
+    if (s.open[side_of(receiver)]) tell(sim_event::kind::connected);
+    return;
+  case item_kind::data:
+    if (s.open[side_of(receiver)]) tell(sim_event::kind::data);
+    return;
+  case item_kind::refused:
+    end_at(receiver, {errc::unreachable, "nobody listens there"}, now_);
+    break;
+  case item_kind::fin:
+    end_at(receiver, {errc::link_closed, "closed by the far end"}, now_);
+    break;
+  case item_kind::rst:
+    end_at(receiver, {errc::link_closed, "reset"}, now_);
+    break;
+  }
+  if (!s.open[0] && !s.open[1]) streams_[sender / 2].reset();
+}
+
+void sim_network::end_at(endpoint_id endpoint, const error& why, time_ms now) {
+  stream* s = find(endpoint);
+  if (!s || !std::exchange(s->open[side_of(endpoint)], false)) return;
+  const auto& [host, far] = s->ways[side_of(endpoint)].path;
+  pending_.push_back({sim_event::kind::closed, now, endpoint, host, far, {}, why});
+}
+
+// Resets a stream whose data has been held back for too long.
+void sim_network::check_reset(endpoint_id sender) {
+  stream* s = find(sender);
+  if (!s) return;
+  const auto& since = s->ways[side_of(sender)].blocked_since;
+  if (since && *since + reset_after_ms_ <= now_) reset(sender, now_);
+}
+
+} // namespace hanse

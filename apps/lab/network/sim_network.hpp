@@ -1,0 +1,144 @@
+// A simulated network: byte streams and datagrams between named hosts in virtual time.
+// The same seed and calls give the same run.
+#pragma once
+
+#include "hanse/crypto/random.hpp"
+#include "hanse/lab/network/agenda.hpp"
+
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+
+namespace hanse {
+
+/// One end of a stream. Never reused. 0 means none.
+using endpoint_id = std::uint64_t;
+
+/// Returns the host name of node `index`.
+inline std::string network_host(std::uint32_t index) {
+  std::string out{"n"};
+  return out += std::to_string(index);
+}
+
+/// How a path between two hosts behaves. Probabilities are in permille.
+struct sim_path {
+  time_ms latency_min = 1;
+  time_ms latency_max = 10;         ///< each delivery takes a random time between the two
+  std::uint32_t spike_permille = 0; ///< share of deliveries that take `spike_ms` longer
+  time_ms spike_ms = 0;
+  std::uint32_t loss_permille = 0;      ///< a stream repeats what is lost, as TCP does, until it is reset
+  std::uint32_t duplicate_permille = 0; ///< datagrams only
+  std::uint32_t split_permille = 0;     ///< share of stream chunks that arrive in two pieces
+  std::uint64_t bytes_per_second = 0;   ///< of all that a host sends, and of all that it receives; 0: unlimited
+};
+
+/// What happened at one end of a stream, or a datagram that arrived.
+struct sim_event {
+  enum class kind : std::uint8_t {
+    connected, ///< the stream that `endpoint` dialled is open
+    accepted,  ///< a stream to `host`; `endpoint` is the accepting end, `from` the dialling host
+    data,      ///< `bytes` arrived at `endpoint`
+    closed,    ///< the other end closed, or the stream was reset (`why`); the last event of `endpoint`
+    datagram,  ///< `bytes` arrived at `host` from `from`
+  };
+  kind what{};
+  time_ms at = 0;
+  endpoint_id endpoint = 0;
+  std::string host; ///< where it happened
+  std::string from;
+  hanse::bytes bytes;
+  error why;
+};
+
+/// Streams are reliable and ordered, but one may overtake another. A blocked path (partition, clog) holds data back. If
+/// it is blocked for `reset_after_ms`, its streams are reset at both ends.
+class sim_network {
+public:
+  explicit sim_network(std::uint64_t seed, sim_path everywhere = {}, time_ms reset_after_ms = 20'000);
+
+  /// Changes the path from one host to another, in this direction only, for data sent from now on.
+  void set_path(const std::string& from, const std::string& to, const sim_path& path);
+
+  void listen(const std::string& host);
+
+  /// Opens a stream. The dialling end gets `connected`, or `closed` (`unreachable`) if nobody listens there.
+  endpoint_id connect(const std::string& from, const std::string& to, time_ms now);
+
+  /// Errors: `link_closed` when this end is closed.
+  expected<unit> send(endpoint_id endpoint, byte_view data, time_ms now);
+
+  /// Closes this end, which gets no event. The other end gets `closed` after all data.
+  void close(endpoint_id endpoint, time_ms now);
+
+  /// Breaks the stream. Both ends get `closed` (`link_closed`), and data on its way is lost.
+  void reset(endpoint_id endpoint, time_ms now);
+
+  /// Stops listening and breaks all streams of `host`. The host itself gets no event, because it has crashed.
+  /// Returns the ends that it has had since its last crash.
+  std::vector<endpoint_id> crash(const std::string& host, time_ms now);
+
+  void send_datagram(const std::string& from, const std::string& to, byte_view data, time_ms now);
+
+  /// Blocks the paths from every host of `a` to every host of `b`, and back unless `one_way`.
+  void partition(const std::set<std::string>& a, const std::set<std::string>& b, bool one_way, time_ms now);
+  /// Blocks one direction of one path until `until`.
+  void clog(const std::string& from, const std::string& to, time_ms until, time_ms now);
+  /// Lifts all partitions and clogs.
+  void heal(time_ms now);
+
+  /// Returns the time of the next event, or UINT64_MAX if there is none.
+  time_ms next_event_time() const noexcept;
+
+  /// Returns everything that happened up to `now`, in order. Precondition: `now` never decreases.
+  std::vector<sim_event> advance(time_ms now);
+
+  std::size_t open_streams() const noexcept;
+
+private:
+  enum class item_kind : std::uint8_t { syn, accepted, refused, data, fin, rst };
+  struct item {
+    item_kind what{};
+    time_ms at = 0;
+    hanse::bytes bytes;
+  };
+  using path_key = std::pair<std::string, std::string>; // from, to
+  struct direction {                                    // from one end to the other
+    path_key path;
+    std::list<item> under_way;
+    time_ms last_at = 0;                  // of the latest item: a stream keeps its order
+    std::optional<time_ms> blocked_since; // when the first item was held up
+  };
+  struct stream {
+    std::array<direction, 2> ways; // [0] from the dialling end, [1] from the accepting one
+    std::array<bool, 2> open{true, false};
+  };
+
+  const sim_path& path_of(const path_key& path) const;
+  time_ms latency(const sim_path& path);
+  time_ms transmit(const path_key& path, std::size_t size, time_ms now);
+  bool blocked(const path_key& path, time_ms now) const;
+  stream* find(endpoint_id endpoint);
+  void put(endpoint_id sender, item_kind what, bytes data, time_ms now);
+  void run_way(endpoint_id sender);
+  void deliver(endpoint_id sender, item what);
+  void end_at(endpoint_id endpoint, const error& why, time_ms now);
+  void check_reset(endpoint_id sender);
+  void release(time_ms now);
+
+  seeded_random random_;
+  sim_path everywhere_;
+  time_ms reset_after_ms_;
+  std::map<path_key, sim_path> paths_;
+  std::map<std::string, std::uint64_t> sent_until_us_, received_until_us_; // by host, if the bandwidth is limited
+  std::map<path_key, time_ms> blocks_; // time at which each block ends; UINT64_MAX: with heal()
+  std::set<std::string> listeners_;
+  std::vector<std::unique_ptr<stream>> streams_; // stream i has the ends 2i (dialling) and 2i + 1; null if it is over
+  std::map<std::string, std::vector<endpoint_id>> ends_of_; // by host; a crash removes those that are over
+  sim::agenda agenda_;
+  time_ms now_ = 0;                // time of the agenda entry that is running
+  std::vector<sim_event> pending_; // returned by the next `advance`
+};
+
+} // namespace hanse

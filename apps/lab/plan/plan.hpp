@@ -1,0 +1,104 @@
+// The schedule of a run: every message and every fault with its time, chosen by a scenario and a seed before the run
+// starts. Because it is plain data, it can be shortened (shrink.hpp), saved and replayed.
+#pragma once
+
+#include "hanse/lab/scenario/scenario.hpp"
+
+namespace hanse::sim {
+
+/// What happens to node a, or between a and b. `action_forms` says what the numbers x, y and z mean.
+enum class action_kind : std::uint8_t {
+  send,       ///< the engine of a sends a message to that of b
+  loss,       ///< messages from a to b are lost; any_node stands for all nodes
+  duplicate,  ///< messages from a to b arrive twice
+  replay,     ///< messages from a to b arrive again up to z ms later
+  reorder,    ///< messages from a to b are delayed by up to z ms
+  clog,       ///< the path from a to b is blocked
+  block,      ///< the path from a to b is blocked, and also back unless `flag`
+  pause,      ///< a does nothing
+  clock_jump, ///< a restarts with a wrong clock
+  crash,      ///< a crashes after x more commits, or after 5 s, and restarts
+  disk_error, ///< the next commit of a fails, and a restarts
+  byzantine,  ///< a misbehaves
+  enter,      ///< a joins the domain
+  leave,      ///< a leaves the domain, and joins again y ms later unless y is 0
+  put,        ///< a writes a register
+  promote,    ///< a changes the level of b
+  expel,      ///< a expels b
+  publish,    ///< a publishes in a topic
+};
+template <>
+inline constexpr std::array<std::string_view, 18> words<action_kind>{
+    "send",  "loss",       "duplicate", "replay", "reorder", "clog", "block",   "pause", "clock_jump",
+    "crash", "disk_error", "byzantine", "enter",  "leave",   "put",  "promote", "expel", "publish"};
+
+/// The names of an action's values in schedules. An empty name means that the action has no such value.
+struct action_form {
+  bool has_target = false; ///< whether `b` names a node
+  std::string_view x = {}, y = {}, z = {}, flag = {};
+};
+inline constexpr std::array<action_form, 18> action_forms{{
+    {true, "bytes", "ttl_ms", "reply_permille", "reliable"}, // send
+    {true, "permille", "until_ms"},                          // loss
+    {true, "permille", "until_ms"},                          // duplicate
+    {true, "permille", "until_ms", "late_ms"},               // replay
+    {true, "permille", "until_ms", "late_ms"},               // reorder
+    {true, "", "until_ms"},                                  // clog
+    {true, "", "until_ms", "", "one_way"},                   // block
+    {false, "", "until_ms"},                                 // pause
+    {false, "by_ms", "", "", "behind"},                      // clock_jump
+    {false, "commits", "down_ms", "", "last_one_done"},      // crash
+    {false, "", "down_ms"},                                  // disk_error
+    {false, "behaviour"},                                    // byzantine
+    {},                                                      // enter
+    {false, "", "away_ms"},                                  // leave
+    {false, "register"},                                     // put
+    {true, "level"},                                         // promote
+    {true},                                                  // expel
+    {false, "topic", "bytes", "", "ordered"},                // publish
+}};
+constexpr const action_form& form_of(action_kind k) noexcept {
+  return action_forms[static_cast<std::size_t>(k)];
+}
+
+inline constexpr std::uint32_t any_node = UINT32_MAX;
+inline constexpr time_ms clock_jump_max_ms = 3600 * 1000;
+
+struct action {
+  time_ms at = 0; ///< virtual, since the start
+  action_kind what = action_kind::send;
+  std::uint32_t a = 0, b = 0; ///< nodes, by index
+  std::uint64_t x = 0, y = 0, z = 0;
+  bool flag = false;
+  std::string protocol = {}, handler = {}; ///< a fault of messages hits only these; empty: any
+  friend bool operator==(const action&, const action&) = default;
+};
+
+/// Returns the names that `x` is an index of: behaviours or topics. Empty if `x` is a number.
+std::vector<std::string> names_of_x(action_kind k, const scenario& s);
+
+/// Describes an action in one line: "1234 crash core3, commits 2, down_ms 800".
+std::string describe(const action& a, const scenario& s);
+
+/// Returns the name of node `index`, or of all nodes.
+std::string node_name(const scenario& s, std::uint32_t index);
+std::vector<std::string> node_names(const scenario& s);
+
+/// Returns whether node `index` is in `group`. Every node is in "*".
+bool in_group(const scenario& s, std::uint32_t index, std::string_view group);
+
+/// Returns the nodes of `group`, ascending.
+std::vector<std::uint32_t> nodes_of(const scenario& s, std::string_view group);
+
+/// Returns the nodes that join the scenario's domain, ascending. The first `introducers` of them let others in.
+std::vector<std::uint32_t> domain_nodes(const scenario& s);
+
+/// Returns the nodes that node `index` knows at the start, ascending: all others, or `s.contacts` of them. One of these
+/// is the next node, which connects all nodes in a ring; the rest are random.
+std::vector<std::uint32_t> contacts_of(const scenario& s, std::uint64_t seed, std::uint32_t index);
+
+/// Returns everything that happens, ascending by time. A scenario and a seed give the same schedule on every platform.
+/// Precondition: problems_of(s).empty().
+std::vector<action> plan(const scenario& s, std::uint64_t seed);
+
+} // namespace hanse::sim

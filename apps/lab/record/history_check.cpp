@@ -1,0 +1,126 @@
+#include "hanse/lab/record/history_check.hpp"
+
+#include "hanse/crypto/bytes.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/json_document.hpp"
+#include "hanse/program/control/json_field.hpp"
+
+#include <algorithm>
+#include <limits>
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+namespace {
+
+/// Returns a value as it comes back from an engine. In the plain JSON of steps, an object travels as a list of pairs,
+/// and "0x…" as bytes (runtime/json_body.hpp).
+nlohmann::json as_returned(nlohmann::json value) {
+  if (value.is_object()) {
+    auto pairs = nlohmann::json::array();
+    for (const auto& [key, item] : value.items()) pairs.push_back(nlohmann::json::array({key, item}));
+    value = std::move(pairs);
+  }
+  if (value.is_array())
+    for (auto& item : value) item = as_returned(std::move(item));
+  if (const auto* text = value.get_ptr<const std::string*>(); text && text->starts_with("0x"))
+    if (const auto data = from_hex(std::string_view{*text}.substr(2))) return "0x" + to_hex(*data);
+  return value;
+}
+
+error inconclusive(const std::string& why) {
+  return {errc::not_found, "inconclusive: " + why + ", so there is nothing to check"};
+}
+
+} // namespace
+
+std::string comparable(const std::string& value) {
+  if (value.find('{') == value.npos && value.find("0x") == value.npos) return value;
+  const auto parsed = parse_json(value);
+  return parsed ? to_line(as_returned(*parsed)) : value;
+}
+
+expected<sim::recorded_call> call_of_line(const nlohmann::json& line) {
+  const auto member = [&](const char* key) {
+    return line.is_object() && line.contains(key) ? line[key] : nlohmann::json{};
+  };
+  const auto is_time = [](const nlohmann::json& value) {
+    return value.is_number_integer() && value.get<std::uint64_t>() <= std::numeric_limits<std::int64_t>::max() / 2;
+  };
+  const auto body = member("body"), reply = member("reply"), problem = member("error"), outcome = member("outcome");
+  if (!is_time(member("at_us")) || !is_time(member("took_us")))
+    return error{errc::bad_value, "a call needs at_us and took_us, in whole microseconds"};
+  if (!body.is_array() || body.empty() || !body[0].is_string())
+    return error{errc::bad_value, "the body of a call is a list that begins with the name of an operation"};
+  if (!outcome.is_null() && outcome != "ok" && outcome != "failed" && outcome != "unknown")
+    return error{errc::bad_value, "the outcome of a call is ok, failed or unknown"};
+  sim::recorded_call call{.client = field(line, "from"), .operation = body[0].get<std::string>()};
+  for (std::size_t i = 1; i < body.size(); ++i) call.arguments.push_back(to_line(body[i]));
+  call.result = to_line(reply.is_array() && reply.size() == 1 ? reply[0] : reply);
+  if (outcome == "failed")
+    call.outcome = sim::call_outcome::failed;
+  else if (outcome == "unknown" || !(problem.is_null() || problem == ""))
+    call.outcome = sim::call_outcome::unknown;
+  call.sent_us = member("at_us").get<std::int64_t>();
+  call.answered_us = call.sent_us + member("took_us").get<std::int64_t>();
+  call.due_us = is_time(member("due_us")) ? member("due_us").get<std::int64_t>() : call.sent_us;
+  return call;
+}
+
+std::string call_in_words(const sim::recorded_call& call) {
+  auto text = call.client + ": " + call.operation;
+  for (const auto& argument : call.arguments) text += ' ' + argument;
+  return text + " returned " + call.result + " (sent at " + std::to_string(call.sent_us) + ", answered at " +
+         std::to_string(call.answered_us) + ")";
+}
+
+std::size_t count_calls(const sim::call_history& history, sim::call_outcome outcome) {
+  return static_cast<std::size_t>(std::ranges::count(history, outcome, &sim::recorded_call::outcome));
+}
+
+std::string outcomes_in_words(const sim::call_history& history) {
+  const auto count = [&](sim::call_outcome outcome) { return std::to_string(count_calls(history, outcome)); };
+  return std::to_string(history.size()) + " calls (" + count(sim::call_outcome::ok) + " answered, " +
+         count(sim::call_outcome::failed) + " failed, " + count(sim::call_outcome::unknown) + " of unknown outcome)";
+}
+
+std::optional<sim::object_model> history_check::chosen_model() const {
+  const auto first = json_document::parse(!initial.empty() ? initial : model == "counter" ? "0" : "null", {});
+  if (!first) return {};
+  const auto& value = first->root();
+  if (model == "register") return sim::register_model(comparable(to_line(value)));
+  if (model == "map") return sim::map_model(comparable(to_line(value)));
+  if (!value.is_number_integer() || std::to_string(value.get<std::int64_t>()) != to_line(value)) return {};
+  return sim::counter_model(value.get<std::int64_t>());
+}
+
+expected<unit> history_check::prepare(sim::call_history& history) const {
+  if (count_calls(history, sim::call_outcome::ok) == 0)
+    return inconclusive("none of its " + std::to_string(history.size()) + " calls was answered");
+  for (auto& call : history)
+    if (const auto name = renamed.find(call.operation); name != renamed.end()) call.operation = name->second;
+  return jepsen.empty() ? ok() : replace_file(jepsen, sim::write_jepsen(history, keys()));
+}
+
+expected<sim::linearizability_report> history_check::judge(sim::call_history history,
+                                                           const std::function<bool()>& is_cancelled) const {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{seconds};
+  const auto stop = [&] { return std::chrono::steady_clock::now() >= deadline || (is_cancelled && is_cancelled()); };
+  for (auto& call : history) {
+    for (auto& argument : call.arguments) argument = comparable(argument);
+    call.result = comparable(call.result);
+  }
+  const auto object = *chosen_model();
+  HANSE_TRY(const auto report, sim::check_linearizable(history, object, {.stop = stop}));
+  const auto is_read = [](const sim::recorded_call& call) { return call.operation == "read"; };
+  const auto shows_change = [&](const sim::recorded_call& call) {
+    if (call.outcome != sim::call_outcome::ok) return false;
+    const auto after = object.step(object.initial, call);
+    return !after || (*after != object.initial && !object.step(*after, call)); // its answer depends on the state
+  };
+  if (report.verdict == sim::linearizable::yes && !std::ranges::all_of(history, is_read) &&
+      std::ranges::none_of(history, shows_change))
+    return inconclusive("no answer shows the effect of a write in " + outcomes_in_words(history));
+  return report;
+}
+
+} // namespace hanse::app

@@ -1,0 +1,51 @@
+// Reads the lines of a history and judges it, for `hanse sim check` and for the step `check_history`.
+#pragma once
+
+#include "hanse/lab/checks/jepsen.hpp"
+#include "hanse/lab/checks/linearizability.hpp"
+
+#include <map>
+#include <nlohmann/json_fwd.hpp>
+
+namespace hanse::app {
+
+/// Reads one line that the step `load` wrote. A call that ended with an error may still have taken effect, unless the
+/// line says that it failed. Error: `bad_value`.
+expected<sim::recorded_call> call_of_line(const nlohmann::json& line);
+
+/// Returns "node2: read "k" returned 1 (sent at 2000, answered at 2400)".
+std::string call_in_words(const sim::recorded_call& call);
+
+/// Returns "4 calls (3 answered, 0 failed, 1 of unknown outcome)".
+std::string outcomes_in_words(const sim::call_history& history);
+
+std::size_t count_calls(const sim::call_history& history, sim::call_outcome outcome);
+
+/// Returns the same JSON text for a value that a step sends and for what an engine makes of it.
+std::string comparable(const std::string& value);
+
+/// How to judge a history.
+struct history_check {
+  std::string model;                          ///< "register", "map" or "counter"
+  std::string initial;                        ///< the first value as JSON; empty: that of the model
+  std::map<std::string, std::string> renamed; ///< the model's names of operations, by their names in the history
+  std::string jepsen;                         ///< a file that gets the history in Jepsen's form; empty: none
+  std::uint32_t seconds = 60;                 ///< of real time for the search
+
+  sim::history_keys keys() const {
+    return model == "map" ? sim::history_keys::first_argument : sim::history_keys::none;
+  }
+
+  /// Returns nothing if `initial` does not fit the model.
+  std::optional<sim::object_model> chosen_model() const;
+
+  /// Renames the operations and writes the file `jepsen`. Errors: `not_found` if no call was answered, `io_error`.
+  expected<unit> prepare(sim::call_history& history) const;
+
+  /// Searches until the time is up or `is_cancelled` returns true. Precondition: `chosen_model` returns a model.
+  /// Errors: `not_found` if an object that ignores all writes would pass, too; those of check_linearizable.
+  expected<sim::linearizability_report> judge(sim::call_history history,
+                                              const std::function<bool()>& is_cancelled = {}) const;
+};
+
+} // namespace hanse::app

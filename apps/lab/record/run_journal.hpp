@@ -1,0 +1,100 @@
+// What happens during a run, and when: faults, calls, traffic and the events of engines. Reports, plots and the checks
+// of histories are made from it. All times are microseconds since the run began.
+#pragma once
+
+#include "hanse/lab/checks/counts.hpp"
+#include "hanse/lab/checks/history.hpp"
+#include "hanse/lab/plan/plan.hpp"
+#include "hanse/program/control/tasks.hpp"
+
+#include <deque>
+#include <mutex>
+#include <optional>
+
+namespace hanse::app {
+
+/// A call of a load, with all its attempts.
+struct call_sample {
+  std::int64_t due_us = 0, ended_us = 0;
+  bool is_answered = false;
+};
+
+struct fault_span {
+  std::string kind;
+  std::string place; ///< a node, or the name of a partition
+  std::int64_t from_us = 0;
+  std::optional<std::int64_t> to_us = {}; ///< empty while the fault lasts
+  std::string detail = {};                ///< the paths of a partition
+};
+
+/// What one node has sent between two looks at its counters.
+struct traffic_sample {
+  std::int64_t from_us = 0, to_us = 0;
+  std::uint64_t messages = 0, bytes = 0;
+};
+
+struct reported_event {
+  std::int64_t at_us = 0;
+  std::string node, name;
+  std::map<std::string, std::string> fields = {}; ///< the engine's own, and "engine"
+};
+
+/// One row of the picture of a run.
+struct trace_moment {
+  std::int64_t at_us = 0;
+  std::string what; ///< sent, received, lost, refused, commit, event, call, answer, fault, recovery or violation
+  std::string node;
+  std::string text = {};
+  std::string peer = {}; ///< the other end of a message
+  std::string key = {};  ///< is the same for a message and its arrival, and for a fault and its end
+  bool is_own = false;   ///< a message of Hanse's own protocols
+};
+
+struct run_history {
+  std::optional<std::int64_t> work_began_us; ///< when the first load or schedule began
+  std::int64_t ended_us = 0;
+  std::vector<fault_span> faults;
+  std::vector<sim::action> event_faults; ///< those that events have set off, as a schedule that repeats them
+  std::vector<call_sample> calls;        ///< only in a measured run
+  std::vector<traffic_sample> traffic;   ///< the same
+  std::vector<reported_event> events;    ///< the same, and in a simulation
+  std::deque<trace_moment> moments;      ///< only in a traced run
+  std::size_t moments_dropped = 0;       ///< from the front, to bound the memory
+};
+
+/// Thread-safe.
+class run_journal {
+public:
+  /// Without `is_measured`, no samples of calls are kept, so that a run of days does not fill the memory.
+  run_journal(bool is_measured, bool is_traced) : is_traced(is_traced), is_measured_(is_measured) {}
+
+  const bool is_traced;
+  const steady_time started = steady_now();
+  std::int64_t micros_at(steady_time time) const;
+  std::int64_t now_us() const { return micros_at(steady_now()); }
+
+  void work_begins();
+  void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
+  void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
+  void add(const sim::action& event_fault);
+  void add(const call_sample& call);
+  void add(const traffic_sample& traffic);
+  void add(trace_moment moment); ///< does nothing unless the run is traced
+  run_history so_far() const;
+
+  /// Adds a call to the history of a protocol before it is sent, and returns its number for `call_ends`. So a check
+  /// also knows the calls that are under way.
+  std::size_t call_begins(const std::string& protocol, sim::recorded_call call);
+  void call_ends(const std::string& protocol, std::size_t number, sim::recorded_call call);
+  sim::call_history calls_of(const std::string& protocol) const;
+
+private:
+  void add_locked(trace_moment moment);
+
+  const bool is_measured_;
+  mutable std::mutex mutex_; ///< guards the members below
+  run_history history_;
+  std::map<std::string, sim::call_history> calls_; ///< by protocol
+};
+
+} // namespace hanse::app

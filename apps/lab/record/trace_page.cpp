@@ -1,0 +1,45 @@
+#include "hanse/lab/record/trace_page.hpp"
+
+#include "hanse/program/base/templates.hpp"
+#include "hanse/program/control/json_document.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+namespace {
+
+constexpr std::ptrdiff_t page_moments_max = 100'000; // about 15 MB; with more, a browser takes longer to open it
+
+} // namespace
+
+std::string trace_page(const std::string& title, const std::vector<std::string>& nodes, const run_history& history) {
+  std::vector<const trace_moment*> moments;
+  for (const auto& moment : history.moments) moments.push_back(&moment);
+  std::ranges::stable_sort(moments, {}, &trace_moment::at_us);
+  const auto violation = std::ranges::find(moments, "violation", &trace_moment::what);
+  const auto end = violation == moments.end() ? violation : violation + 1;
+  const auto left_out = std::max<std::ptrdiff_t>(0, end - moments.begin() - page_moments_max);
+  nlohmann::json data{{"title", title},
+                      {"nodes", nodes},
+                      {"problem", violation == moments.end() ? "" : (*violation)->text},
+                      {"dropped", history.moments_dropped + static_cast<std::size_t>(left_out)},
+                      {"moments", nlohmann::json::array()}};
+  for (auto i = moments.begin() + left_out; i != end; ++i) {
+    const auto& m = **i;
+    data["moments"].push_back({{"at_us", m.at_us},
+                               {"what", m.what},
+                               {"node", m.node},
+                               {"text", m.text},
+                               {"peer", m.peer},
+                               {"key", m.key},
+                               {"own", m.is_own}});
+  }
+  std::string escaped; // so that no text of a message can end the script element
+  for (const auto c : to_line(data)) c == '<' ? escaped += "\\u003c" : escaped += c;
+  constexpr std::string_view placeholder = "@TRACE@";
+  std::string page{trace_page_files().front().text};
+  return page.replace(page.find(placeholder), placeholder.size(), escaped);
+}
+
+} // namespace hanse::app

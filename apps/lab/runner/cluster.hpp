@@ -1,0 +1,276 @@
+// Starts, stops, kills and queries the node processes of a scenario, and creates their directories.
+#pragma once
+
+#include "hanse/crypto/hash.hpp"
+#include "hanse/crypto/keys.hpp"
+#include "hanse/lab/checks/counts.hpp"
+#include "hanse/lab/files/engine_program.hpp"
+#include "hanse/lab/platforms/child_process.hpp"
+#include "hanse/lab/platforms/remote_hosts.hpp"
+#include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/lab/record/engine_events.hpp"
+#include "hanse/lab/runner/overlapping_faults.hpp"
+
+#include <csignal>
+#include <mutex>
+#include <set>
+
+namespace hanse::app {
+
+struct cluster_options {
+  std::filesystem::path program;         ///< runs a node as PROGRAM node run --json CONFIG
+  std::filesystem::path directory;       ///< contains a directory for each node
+  bool keep = false;                     ///< nodes may outlive this process
+  std::vector<remote_host> hosts = {};   ///< the machines that run the nodes; none: this one
+  simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
+  milliseconds measure_every{0};         ///< the interval of series over time; 0: the run is not measured
+  bool is_traced = false;                ///< keeps all that happens, for a picture
+};
+
+/// The deadline of a step, and the nodes that it used. Their logs are shown if the step fails. Thread-safe.
+class step_scope {
+public:
+  step_scope(steady_time deadline, const stop_event& abort) : deadline(deadline), abort(abort) {}
+
+  const steady_time deadline;
+  const stop_event& abort;
+
+  void involve(const std::string& node);
+  std::set<std::string> involved() const;
+
+  /// Returns the milliseconds that are left, at least 1.
+  milliseconds left() const;
+
+  wait_limit limit() const { return {deadline, &abort}; }
+
+  /// Waits briefly before the next attempt. Errors: `cancelled`, `timed_out`.
+  expected<unit> pause() const;
+
+private:
+  mutable std::mutex mutex_;
+  std::set<std::string> involved_; ///< guarded by mutex_
+};
+
+/// Returns what `work` returns, or an error if it throws, as it does when a node's answer has an unexpected form.
+template <class F>
+auto without_exceptions(const F& work) -> decltype(work()) {
+  try {
+    return work();
+  } catch (const std::exception& e) {
+    return error{errc::bad_value, std::string{"a node answered in an unexpected form: "} + e.what()};
+  }
+}
+
+/// Calls `work` with 0 to `count` - 1, in up to `at_once` tasks. Begins no more after an error, and returns the first.
+expected<unit> run_in_parallel(std::size_t count, std::size_t at_once,
+                               const std::function<expected<unit>(std::size_t)>& work);
+
+/// How often things happened, by kind. Thread-safe.
+class count_table {
+public:
+  void add(const std::string& kind, std::uint64_t count = 1) {
+    std::lock_guard lock{mutex_};
+    counts_[kind] += count;
+  }
+  sim::counts all() const {
+    std::lock_guard lock{mutex_};
+    return counts_;
+  }
+
+private:
+  mutable std::mutex mutex_;
+  sim::counts counts_;
+};
+
+/// "node2/calculator" (an engine, by the node that has it) or "node2" (the node itself).
+struct endpoint {
+  std::string node;
+  std::string engine = {};
+
+  static endpoint parse(const std::string& text);
+  std::string text() const { return engine.empty() ? node : node + "/" + engine; }
+};
+
+/// A node in the summary and in the output of `--keep`.
+struct node_summary {
+  std::string name;
+  std::string identity;
+  std::filesystem::path directory;
+  std::filesystem::path socket;
+  pid_t pid = 0;
+  std::uint32_t starts = 0;
+  bool running = false;
+  bool paused = false; ///< by a step, so that it does not answer
+};
+
+/// Things that steps have created, by name. Thread-safe.
+template <class T>
+class named_table {
+public:
+  explicit named_table(const char* what) : what_(what) {}
+
+  void put(const std::string& name, T thing) {
+    std::lock_guard lock{mutex_};
+    things_.insert_or_assign(name, std::move(thing));
+  }
+  /// Errors: `not_found`.
+  expected<T> get(const std::string& name) const {
+    std::lock_guard lock{mutex_};
+    if (const auto i = things_.find(name); i != things_.end()) return i->second;
+    return error{errc::not_found, std::string{"no "} + what_ + " \"" + name + "\" has been made yet"};
+  }
+
+private:
+  const char* what_;
+  mutable std::mutex mutex_;
+  std::map<std::string, T> things_;
+};
+
+struct cluster_domain {
+  std::shared_ptr<const key_pair> owner;
+  std::uint64_t version = 0;
+  std::string identity;
+  std::string ticket;
+  std::string key_file, wrong_key_file; ///< only with a pre-shared key
+  std::set<std::string> introducers;
+};
+
+struct checked_topic; ///< steps/topic_steps.cpp
+
+struct kept_content {
+  std::string capability, domain, node;
+  digest hash;
+  std::uint64_t size = 0;
+  std::vector<std::string> keepers; ///< other nodes with a replica
+};
+
+/// The network of the nodes, for the output and the report.
+struct network_summary {
+  std::string kind = "loopback"; ///< or "namespaces", "hosts", "simulated"
+  std::string links;             ///< of namespaces: "veth" (plain or with netem), "emulated"
+  std::string note;              ///< where the network differs from the scenario, and why
+  std::string removal;           ///< how to remove it, if it is kept
+};
+
+/// Returns the names of the nodes of a group, or of all for "*". The name of a node stands for this node.
+std::vector<std::string> nodes_called(const sim::scenario& s, const std::string& name);
+
+/// Thread-safe, because steps may run at the same time.
+class cluster {
+public:
+  cluster(const scenario_file& plan, cluster_options options);
+
+  /// Stops all running nodes (SIGTERM, after 5 s SIGKILL) and waits for them.
+  ~cluster();
+
+  /// Creates the network and the directory, key and configuration of each node. Errors: `io_error`, …
+  expected<unit> prepare(step_scope& scope);
+
+  /// Starts the nodes, many at once, and waits until they are ready. Errors: those of the first that is not ready in
+  /// time.
+  expected<unit> start_all(step_scope& scope);
+  expected<unit> start(const std::string& node, step_scope& scope);
+
+  /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit with status 0. With 0, waits for a node that ends
+  /// by itself. Errors: `not_found` (not running).
+  expected<unit> end(const std::string& node, int signal, step_scope& scope);
+
+  /// Pauses a node's process with SIGSTOP, or resumes it with SIGCONT.
+  expected<unit> pause(const std::string& node, bool paused, step_scope& scope);
+
+  /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
+  control_result ask(const std::string& node, const nlohmann::json& request, step_scope& scope, int file = -1);
+
+  /// Loses the unreliable messages of engines on these paths, and on no others. For overlapping_faults.
+  expected<unit> lose_messages(const node_paths& paths);
+
+  /// Returns the source of keys, which follows from the seed in a simulation.
+  random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
+
+  /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
+  expected<std::string> identity_of(const endpoint& e, step_scope& scope);
+
+  /// Narrows a place to one node. "last:EVENT" means the node that reported the event most recently; this waits if
+  /// none has yet. For a group, the seed chooses one of its nodes.
+  expected<endpoint> choose(endpoint place, step_scope& scope);
+
+  /// Returns a number below `bound` that follows from the scenario's seed, also with processes.
+  std::uint64_t random_below(std::uint64_t bound);
+
+  /// Returns the paths of a partition of this shape, in which the other nodes have seeded places.
+  node_paths partition_around(const std::string& node, sim::partition_mode mode);
+
+  /// Records that an engine has moved to another node.
+  void moved(const std::string& engine, const std::string& from, const std::string& to);
+
+  /// Replaces the variables that have a value only when the nodes run, such as ${identity:NODE/ENGINE}, in the texts of
+  /// `value`.
+  expected<nlohmann::json> fill(nlohmann::json value, step_scope& scope);
+  expected<std::string> fill_text(const std::string& text, step_scope& scope);
+
+  /// Returns the ticket that a node printed when it was ready.
+  expected<std::string> ticket_of(const std::string& node);
+
+  /// Fails if a node or a program has ended by itself. After a failure, `grace` is how long to wait for that.
+  expected<unit> check_alive(milliseconds grace, step_scope& scope);
+
+  /// Returns the end of a node's log.
+  std::string log_tail(const std::string& node, std::size_t lines) const;
+
+  /// Copies a file to the machine of a node and returns its path there, or the other way round.
+  expected<std::string> send_file(const std::filesystem::path& file, const std::string& node, step_scope& scope) const;
+  expected<std::filesystem::path> fetch_file(const std::filesystem::path& file, const std::string& node,
+                                             step_scope& scope) const;
+
+  std::vector<node_summary> nodes() const;
+  node_summary summary_of(const std::string& node) const;
+  const std::filesystem::path& directory() const noexcept { return options_.directory; }
+
+  /// The network, between `prepare` and `stop_all`. Null if steps cannot change it; the summary's note says why.
+  network_control* network() const noexcept {
+    return network_ ? static_cast<network_control*>(network_.get()) : options_.simulation;
+  }
+  simulated_nodes* simulation() const noexcept { return options_.simulation; } ///< null with processes
+  const network_summary& network_facts() const noexcept { return network_facts_; }
+
+  void stop_all();
+  void keep_running();
+
+  run_journal journal;
+  engine_events events{journal};
+  overlapping_faults faults;
+
+  named_table<cluster_domain> domains{"domain"};
+  named_table<std::shared_ptr<checked_topic>> topics{"topic"};
+  named_table<kept_content> contents{"content"};
+  count_table checked; ///< operations whose results were checked
+
+private:
+  struct node;
+
+  node& find(const std::string& name) const;
+  expected<unit> make_network(step_scope& scope);
+  expected<unit> make_keys(node& n);
+  expected<unit> write_config(node& n, step_scope& scope);
+  expected<unit> launch(node& n);
+  control_result read_ready_line(node& n, step_scope& scope);
+  expected<unit> await_ready(node& n, step_scope& scope);
+  expected<unit> start_program(node& n, const engine_program& program, step_scope& scope);
+  expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
+
+  const scenario_file& plan_;
+  cluster_options options_;
+  system_random random_;
+  std::mutex choices_mutex_;
+  seeded_random choices_;                    ///< guarded by choices_mutex_
+  process_starter starter_;                  ///< must outlive the nodes, so it is declared before them
+  std::unique_ptr<cluster_network> network_; ///< fixed after `prepare`
+  std::unique_ptr<remote_hosts> hosts_;      ///< fixed after `prepare`
+  network_summary network_facts_;            ///< fixed after `prepare`
+  std::vector<std::unique_ptr<node>> nodes_;
+  node_paths losing_;
+  std::atomic<std::uint64_t> next_number_ = 0;            ///< that ${number} gives
+  named_table<std::string> identities_{"engine or node"}; ///< by endpoint text
+};
+
+} // namespace hanse::app

@@ -1,0 +1,109 @@
+// Writes the report of a run as text and as JSON. Printed paths can be pasted into a shell.
+#include "hanse/lab/runner/cluster_run.hpp"
+
+#include "hanse/program/base/quoting.hpp"
+#include "hanse/program/base/text_table.hpp"
+
+#include <algorithm>
+#include <ostream>
+
+namespace hanse::app {
+namespace {
+
+using nlohmann::json;
+
+json json_of_step(const step_record& r) {
+  using state = step_record::state;
+  json step{{"name", r.name},
+            {"do", r.kind},
+            {"result", r.status == state::done     ? "ok"
+                       : r.status == state::failed ? "failed"
+                                                   : "skipped"},
+            {"count", r.outcome.count},
+            {"started_us", r.started_us},
+            {"elapsed_us", r.elapsed_us}};
+  if (r.line > 0) step["line"] = r.line;
+  if (!r.outcome.detail.empty()) step["detail"] = r.outcome.detail;
+  if (!r.problem.empty()) step["problem"] = r.problem;
+  if (!r.outcome.figures.is_null()) step["figures"] = r.outcome.figures;
+  return step;
+}
+
+void print_logs(std::ostream& out, const run_report& report) {
+  for (const auto& log : report.logs) {
+    out << "\nThe end of " << log.file.string() << ":\n";
+    out << (log.text.empty() ? "(empty)\n" : log.text);
+    if (!log.text.empty() && log.text.back() != '\n') out << '\n';
+  }
+}
+
+void print_kept(std::ostream& out, const run_report& report) {
+  out << "\nThe nodes go on running. To talk to them:\n";
+  for (const auto& n : report.nodes)
+    if (n.running)
+      out << "  hanse --socket " << shell_word(n.socket.string()) << " node status    # " << n.name << '\n';
+  out << "To stop them: hanse --socket SOCKET node stop, each, or: kill";
+  for (const auto& n : report.nodes)
+    if (n.running) out << ' ' << n.pid;
+  const auto directory = shell_word(report.directory.string());
+  out << "\nTo watch them: hanse top --cluster " << directory << ", or hanse dashboard --cluster " << directory;
+  if (!report.network.removal.empty())
+    out << "\nTheir network is removed by the next run when they have ended, or by: " << report.network.removal;
+  out << "\nTheir files are in " << report.directory.string() << '\n';
+}
+
+} // namespace
+
+json to_json(const run_report& report) {
+  json document{{"scenario", report.scenario},
+                {"ok", report.ok},
+                {"interrupted", report.interrupted},
+                {"inconclusive", report.inconclusive},
+                {"kept", report.kept},
+                {"elapsed_us", report.elapsed_us},
+                {"directory", report.directory.string()},
+                {"faults", report.faults},
+                {"checked", report.checked},
+                {"notes", report.notes},
+                {"steps", json::array()},
+                {"nodes", json::array()}};
+  if (!report.problem.empty()) document["problem"] = report.problem;
+  document["network"] = {{"kind", report.network.kind}};
+  if (!report.network.links.empty()) document["network"]["links"] = report.network.links;
+  if (!report.network.note.empty()) document["network"]["note"] = report.network.note;
+  if (!report.network.removal.empty()) document["network"]["removal"] = report.network.removal;
+  for (const auto& r : report.steps) document["steps"].push_back(json_of_step(r));
+  for (const auto& n : report.nodes)
+    document["nodes"].push_back({{"name", n.name},
+                                 {"identity", n.identity},
+                                 {"socket", n.socket.string()},
+                                 {"pid", n.pid},
+                                 {"starts", n.starts},
+                                 {"running", report.kept && n.running}});
+  return document;
+}
+
+void print_summary(std::ostream& out, const run_report& report) {
+  if (!report.ok && !report.interrupted) print_logs(out, report);
+  out << '\n';
+  auto done = std::count_if(report.steps.begin(), report.steps.end(),
+                            [](const auto& r) { return r.status == step_record::state::done; });
+  auto all = static_cast<std::size_t>(done) == report.steps.size();
+  out << printable(report.scenario) << ": " << (all ? "all " : "") << done
+      << (all ? "" : " of " + std::to_string(report.steps.size())) << " steps done in "
+      << duration_text(report.elapsed_us)
+      << (report.ok             ? ""
+          : report.interrupted  ? "; INTERRUPTED"
+          : report.inconclusive ? "; INCONCLUSIVE"
+                                : "; FAILED")
+      << '\n';
+  out << "Faults: " << sim::counts_text(report.faults) << ". Checked: " << sim::counts_text(report.checked) << ".\n";
+  for (const auto& note : report.notes) out << "Note: " << note << '\n';
+  if (!report.problem.empty()) out << report.problem << '\n';
+  if (!report.network.note.empty()) out << "Network: " << report.network.note << '\n';
+  if (report.kept) print_kept(out, report);
+  if (!report.kept && !report.ok && !report.interrupted)
+    out << "The nodes' files are left in " << report.directory.string() << '\n';
+}
+
+} // namespace hanse::app

@@ -1,0 +1,262 @@
+// Each background step has a thread. Everything else happens in the thread that called run().
+#include "hanse/lab/runner/cluster_run.hpp"
+
+#include <algorithm>
+
+namespace hanse::app {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t log_lines = 15;
+constexpr auto round_pause = 1ms;   // between repetitions, so that virtual time passes even if no step waits
+constexpr auto death_grace = 200ms; // a node that dies during a step closes its socket before it has ended
+
+std::uint64_t micros(std::chrono::steady_clock::duration d) {
+  return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(d).count());
+}
+
+} // namespace
+
+struct cluster_run::background {
+  const scenario_step* step = nullptr;
+  step_record* record = nullptr;
+  std::atomic<bool> join_wanted = false;
+  bool joined = false;
+  std::unique_ptr<step_scope> scope;
+  step_result outcome = errc::internal; ///< valid when the worker has ended
+  std::optional<task> worker;
+};
+
+cluster_run::cluster_run(const scenario_file& plan, cluster_options options, timeline& shown, stop_event& abort)
+    : plan_(plan), keep_(options.keep), measure_every_(options.measure_every), shown_(shown), abort_(abort),
+      cluster_(plan, std::move(options)) {}
+
+cluster_run::~cluster_run() {
+  abort_.set();
+}
+
+std::uint64_t cluster_run::since_start() const {
+  return micros(steady_now() - cluster_.journal.started);
+}
+
+run_report cluster_run::run() {
+  deadline_ = cluster_.journal.started + plan_.timeout;
+  records_.push_back({"start " + std::to_string(plan_.nodes.size()) + " nodes", "start"});
+  for (const auto& step : plan_.steps) records_.push_back({step.name, step.kind, step.line});
+
+  run_report report;
+  report.scenario = plan_.scenario.name;
+  report.notes = plan_.notes;
+  auto end = bring_up();
+  if (end) {
+    stop_event ended;
+    std::optional<task> sampler;
+    if (measure_every_ > 0ms) sampler.emplace([&] { sample_traffic(ended); });
+    end = run_steps();
+    ended.set();
+  }
+  report.interrupted = abort_.is_set();
+  if (!end) {
+    abort_.set();
+    auto told = std::any_of(records_.begin(), records_.end(), [](auto& r) { return !r.problem.empty(); });
+    if (!told) report.problem = to_string(end.error());
+  }
+  for (auto& b : backgrounds_) b.worker.reset();
+  report.ok = end.has_value();
+  conclude(report);
+  return report;
+}
+
+void cluster_run::conclude(run_report& report) {
+  for (auto& r : records_) {
+    if (r.status == step_record::state::waiting || r.status == step_record::state::running)
+      r.status = step_record::state::skipped;
+    if (r.status != step_record::state::failed) continue;
+    report.inconclusive = r.kind.starts_with("check_") && (r.code == errc::not_found || r.code == errc::timed_out);
+    for (const auto& node : r.involved)
+      report.logs.push_back({node, cluster_.directory() / node / "node.log", cluster_.log_tail(node, log_lines)});
+  }
+  report.kept = keep_ && !report.interrupted;
+  report.nodes = cluster_.nodes();
+  report.history = cluster_.journal.so_far();
+  if (measure_every_ > 0ms || cluster_.simulation()) report.history.events = cluster_.events.after(0);
+  for (const auto& f : plan_.scenario.faults) report.faults[std::string{to_string(f.what)}] = 0;
+  for (const auto& f : report.history.faults) ++report.faults[f.kind];
+  if (const auto* simulation = cluster_.simulation()) {
+    for (const auto* kind : {"loss", "duplicate", "replay", "reorder"}) // these count messages
+      if (report.faults.contains(kind)) report.faults[kind] = 0;
+    for (const auto& [kind, count] : simulation->injected()) report.faults[kind] = count;
+  }
+  report.checked = cluster_.checked.all();
+  if (!report.kept) {
+    shown_.note("stopping the nodes");
+    cluster_.stop_all();
+  }
+  report.directory = cluster_.directory();
+  report.steps = records_;
+  report.elapsed_us = since_start();
+  if (report.kept) cluster_.keep_running();
+  report.network = cluster_.network_facts();
+}
+
+expected<unit> cluster_run::bring_up() {
+  auto& record = records_.front();
+  record.status = step_record::state::running;
+  shown_.step_started(record.name);
+  step_scope scope{deadline_, abort_}; // each node has a limit of its own to be ready
+  auto up = cluster_.prepare(scope);
+  const auto& network = cluster_.network_facts();
+  if (up && (network.kind != "loopback" || !network.note.empty()))
+    shown_.note("network: " + network.kind + (network.links.empty() ? "" : ", " + network.links + " links") +
+                (network.note.empty() ? "" : "; " + network.note));
+  if (up) up = cluster_.start_all(scope);
+  const auto outcome = up ? step_result{step_outcome{plan_.nodes.size(), "all ready"}} : up.error();
+  finish(record, outcome, scope);
+  return up;
+}
+
+void cluster_run::finish(step_record& record, const step_result& outcome, const step_scope& scope) {
+  record.elapsed_us = since_start() - record.started_us;
+  auto involved = scope.involved();
+  record.involved.assign(involved.begin(), involved.end());
+  if (outcome) {
+    record.status = outcome->skipped ? step_record::state::skipped : step_record::state::done;
+    record.outcome = *outcome;
+  } else if (outcome.error() == errc::cancelled) {
+    record.status = step_record::state::skipped; // the run ended before the step
+    return;
+  } else {
+    record.status = step_record::state::failed;
+    record.problem = to_string(outcome.error());
+    record.code = outcome.code();
+    cluster_.journal.add(trace_moment{cluster_.journal.now_us(), "violation", "", record.name + ": " + record.problem});
+  }
+  shown_.step_ended(record);
+}
+
+expected<unit> cluster_run::run_steps() {
+  for (std::size_t i = 0; i < plan_.steps.size(); ++i) {
+    HANSE_CHECK(check_backgrounds());
+    HANSE_CHECK(run_step(plan_.steps[i], records_[i + 1]));
+  }
+  step_scope rest{deadline_, abort_};
+  HANSE_CHECK(join({}, rest));
+  return ok();
+}
+
+/// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last
+/// counts with it.
+void cluster_run::sample_traffic(const stop_event& ended) {
+  std::map<std::pair<std::string, std::uint32_t>, traffic_sample> totals; // by node and life
+  const auto begin = steady_now();
+  auto round_us = cluster_.journal.now_us();
+  for (auto [round, is_last] = std::pair{0, false}; !is_last; ++round) {
+    is_last = ended.wait_until(begin + round * measure_every_ / 2);
+    const auto round_before_us = std::exchange(round_us, cluster_.journal.now_us());
+    for (const auto& n : cluster_.nodes()) {
+      if (!n.running || n.paused) continue;
+      step_scope scope{steady_now() + measure_every_, abort_};
+      const auto answer = cluster_.ask(n.name, {{"command", "counters"}}, scope);
+      if (!answer || cluster_.summary_of(n.name).starts != n.starts) continue;
+      const auto sent = [&](const char* what) {
+        return answer->value(what, nlohmann::json::object()).value("sent", std::uint64_t{0});
+      };
+      const traffic_sample now{0, cluster_.journal.now_us(), sent("messages"), sent("bytes")};
+      auto& before = totals.try_emplace({n.name, n.starts}, traffic_sample{0, round_before_us}).first->second;
+      if (now.bytes < before.bytes || now.messages < before.messages) before = {0, round_before_us};
+      if (round > 0)
+        cluster_.journal.add(
+            traffic_sample{before.to_us, now.to_us, now.messages - before.messages, now.bytes - before.bytes});
+      before = now;
+    }
+  }
+}
+
+expected<unit> cluster_run::run_step(const scenario_step& step, step_record& record) {
+  if (abort_.is_set()) return errc::cancelled;
+  if (steady_now() >= deadline_) return error{errc::timed_out, "the time for the whole scenario is up"};
+  record.status = step_record::state::running;
+  record.started_us = since_start();
+  shown_.step_started(step.name);
+  if (step.kind == "background") {
+    start_background(step, record);
+    return ok();
+  }
+  step_scope scope{std::min(deadline_, steady_now() + step.timeout), abort_};
+  step_work work{cluster_, scope};
+  auto outcome = step.kind == "join" ? join(step.names, scope) : perform(step, work);
+  auto cancelled = !outcome && outcome.error() == errc::cancelled;
+  auto alive = cancelled ? ok() : cluster_.check_alive(outcome ? 0ms : death_grace, scope);
+  if (!alive)
+    outcome =
+        outcome ? alive.error() : error{outcome.error().code, outcome.error().detail + "; " + alive.error().detail};
+  finish(record, outcome, scope);
+  if (!outcome) return outcome.error();
+  return ok();
+}
+
+void cluster_run::start_background(const scenario_step& step, step_record& record) {
+  auto& b = backgrounds_.emplace_back();
+  b.step = &step;
+  b.record = &record;
+  b.scope = std::make_unique<step_scope>(std::min(deadline_, steady_now() + step.timeout), abort_);
+  shown_.note("in the background: " + step.name);
+  b.worker.emplace([this, &b] { b.outcome = work(b); });
+}
+
+step_result cluster_run::work(background& b) {
+  step_work work{cluster_, *b.scope};
+  step_outcome all{0, ""};
+  step_result outcome{all};
+  std::uint64_t rounds = 0;
+  do {
+    std::string detail;
+    for (const auto& step : b.step->steps) {
+      outcome = perform(step, work);
+      if (!outcome) break;
+      all.count += outcome->count;
+      if (!outcome->figures.is_null()) all.figures[step.name] = outcome->figures;
+      detail += (detail.empty() ? "" : "; ") + outcome->detail;
+    }
+    all.detail = std::move(detail);
+    ++rounds;
+  } while (outcome && b.step->repeat && !b.join_wanted && !abort_.wait_until(steady_now() + round_pause));
+  if (rounds > 1) all.detail = std::to_string(rounds) + " rounds, each: " + all.detail;
+  return outcome ? step_result{all} : outcome;
+}
+
+expected<unit> cluster_run::join_one(background& b, step_scope& scope) {
+  if (b.joined) return ok();
+  b.join_wanted = true;
+  while (!b.worker->has_ended()) {
+    if (auto waited = scope.pause(); !waited && !b.worker->has_ended())
+      return error{waited.error().code, "\"" + b.step->name + "\" goes on"};
+  }
+  b.joined = true;
+  finish(*b.record, b.outcome, *b.scope);
+  if (!b.outcome) return b.outcome.error();
+  return ok();
+}
+
+step_result cluster_run::join(const std::vector<std::string>& names, step_scope& scope) {
+  step_outcome joined{0, ""};
+  for (auto& b : backgrounds_) {
+    if (b.joined || (!names.empty() && std::find(names.begin(), names.end(), b.step->name) == names.end())) continue;
+    HANSE_CHECK(join_one(b, scope));
+    ++joined.count;
+    joined.detail += (joined.detail.empty() ? "" : ", ") + b.step->name;
+  }
+  return joined;
+}
+
+expected<unit> cluster_run::check_backgrounds() {
+  for (auto& b : backgrounds_) {
+    if (b.joined || !b.worker->has_ended() || b.outcome) continue;
+    step_scope scope{deadline_, abort_};
+    return join_one(b, scope);
+  }
+  return ok();
+}
+
+} // namespace hanse::app

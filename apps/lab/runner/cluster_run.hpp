@@ -1,0 +1,83 @@
+// Runs a scenario from start to end: starts the nodes, performs the steps, and stops the nodes.
+#pragma once
+
+#include "hanse/lab/runner/timeline.hpp"
+
+#include <list>
+
+namespace hanse::app {
+
+/// The last lines of a node's log, which are shown after a failure.
+struct log_excerpt {
+  std::string node;
+  std::filesystem::path file;
+  std::string text;
+};
+
+/// The result of a run.
+struct run_report {
+  std::string scenario;
+  bool ok = false;
+  bool interrupted = false;
+  bool inconclusive = false; ///< it is not ok, because a check had no evidence either way
+  bool kept = false;         ///< the nodes keep running
+  std::string problem;       ///< a problem that no step caused
+  std::uint64_t elapsed_us = 0;
+  std::filesystem::path directory;
+  network_summary network;
+  sim::counts faults, checked;    ///< faults that happened, and operations whose results were checked
+  std::vector<std::string> notes; ///< what the scenario says without effect
+  run_history history;
+  std::vector<step_record> steps;
+  std::vector<node_summary> nodes;
+  std::vector<log_excerpt> logs; ///< of the nodes that the failed step used
+};
+
+/// Returns the document for `--report` and `--json`, which docs/guide/cluster.md describes.
+nlohmann::json to_json(const run_report& report);
+
+/// Prints the result after the lines of the steps: logs after a failure, and how to reach nodes that keep running.
+void print_summary(std::ostream& out, const run_report& report);
+
+/// Returns JUnit XML for test servers. The scenario is a suite, each step a case. `now_ms` is the end of the run. A
+/// failed step is a `failure` with the end of its nodes' logs, a step that was not reached is `skipped`, and a problem
+/// that no step caused is an `error`.
+std::string to_junit(const run_report& report, std::uint64_t now_ms);
+
+/// One run. `abort` ends it early, after Ctrl-C or a failure.
+class cluster_run {
+public:
+  cluster_run(const scenario_file& plan, cluster_options options, timeline& shown, stop_event& abort);
+  ~cluster_run();
+
+  /// Blocks until the run and all its processes have ended, unless the nodes are kept.
+  run_report run();
+
+private:
+  struct background;
+
+  expected<unit> bring_up();
+  expected<unit> run_steps();
+  void sample_traffic(const stop_event& ended);
+  expected<unit> run_step(const scenario_step& step, step_record& record);
+  void start_background(const scenario_step& step, step_record& record);
+  step_result work(background& b);
+  step_result join(const std::vector<std::string>& names, step_scope& scope);
+  expected<unit> join_one(background& b, step_scope& scope);
+  expected<unit> check_backgrounds();
+  void finish(step_record& record, const step_result& outcome, const step_scope& scope);
+  std::uint64_t since_start() const;
+  void conclude(run_report& report);
+
+  const scenario_file& plan_;
+  const bool keep_;
+  const milliseconds measure_every_;
+  timeline& shown_;
+  stop_event& abort_;
+  cluster cluster_;
+  steady_time deadline_;
+  std::vector<step_record> records_;  ///< one for starting the nodes, one for each step; not resized during the run
+  std::list<background> backgrounds_; ///< used only by the thread in run(), except for what their members say
+};
+
+} // namespace hanse::app

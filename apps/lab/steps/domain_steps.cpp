@@ -1,0 +1,210 @@
+// The steps that create, join and change domains, and wait until nodes agree on them. This process owns the domains.
+#include "hanse/lab/steps/steps.hpp"
+
+#include "hanse/crypto/keys/private_file.hpp"
+#include "hanse/domains/config/domain_advert.hpp"
+#include "hanse/domains/config/psk.hpp"
+#include "hanse/program/base/quoting.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/config/domain_file.hpp"
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+expected<std::string> write_key(const std::filesystem::path& file, random_source& random) {
+  psk_list keys;
+  keys.push_back(make_psk(random));
+  HANSE_CHECK(write_private_file(file, to_psk_text(keys), random));
+  return file.string();
+}
+
+/// Creates a domain with these nodes as introducers, and writes its ticket and keys to files in the cluster's
+/// directory. Or publishes its next configuration at a node.
+step_action domain_create(step_reader& r) {
+  const auto publisher = r.step.kind == "domain_publish" ? r.node() : "";
+  const auto name = publisher.empty() ? r.in.required_text("domain") : r.domain();
+  const auto psk = r.in.flag("psk");
+  std::map<std::string, std::vector<std::string>> instances; // introducers by instance; "" is the domain as a whole
+  if (r.in.has("introducers")) instances[""] = r.in.texts("introducers");
+  r.in.object("instances", [&](object_reader& i) {
+    for (const auto& instance : i.keys()) instances[instance] = i.texts(instance);
+  });
+  for (const auto& [instance, nodes] : instances)
+    for (const auto& n : nodes) r.check("introducers", "node", r.names.nodes, n);
+  protocol_stack stack;
+  for (const auto& p : r.in.texts("protocols"))
+    if (auto done = set_protocol(stack, p); !done) r.in.problem("protocols", to_string(done.error()));
+  for (const auto& p : r.in.texts("parameters"))
+    if (auto done = set_parameter(stack, p); !done) r.in.problem("parameters", to_string(done.error()));
+  if (instances.empty()) r.in.problem("", "one of the keys \"introducers\" and \"instances\" is missing");
+  r.names.domains.push_back(name);
+  return [=](step_work& w) -> step_result {
+    auto& random = w.nodes.random();
+    cluster_domain d;
+    if (publisher.empty()) {
+      d.owner = std::make_shared<const key_pair>(key_pair::generate(random));
+    } else {
+      HANSE_TRY(d, w.nodes.domains.get(name));
+    }
+    domain_config config;
+    config.domain = d.owner->identity();
+    config.version = ++d.version;
+    config.name = name;
+    config.stack = stack;
+    config.auth = psk ? auth_mechanism::psk : auth_mechanism::none;
+    std::size_t count = 0;
+    for (const auto& [instance, nodes] : instances) {
+      std::vector<introducer> list;
+      for (const auto& node : nodes) {
+        HANSE_TRY(const auto ticket, w.nodes.ticket_of(node));
+        HANSE_TRY(const auto advert, parse_ticket(ticket));
+        list.push_back(make_introducer(advert));
+        d.introducers.insert(node);
+      }
+      count += list.size();
+      if (instance.empty())
+        config.introducers = std::move(list);
+      else
+        config.instances.push_back({instance, {}, std::move(list)}); // sorted, because the map is
+    }
+    HANSE_CHECK(check(config));
+    d.identity = to_string(config.domain);
+    d.ticket = to_ticket(sign(config, *d.owner));
+    const auto base = (w.nodes.directory() / file_name_part(name)).string();
+    if (psk && d.key_file.empty()) {
+      HANSE_TRY(d.key_file, write_key(base + ".psk", random));
+      HANSE_TRY(d.wrong_key_file, write_key(base + ".wrong.psk", random));
+    }
+    HANSE_CHECK(replace_file(base + ".ticket", d.ticket + "\n"));
+    w.nodes.domains.put(name, d);
+    if (!publisher.empty())
+      HANSE_CHECK(w.nodes.ask(publisher, {{"command", "domain_publish"}, {"advert", d.ticket}}, w.scope));
+    return step_outcome{1, name + ": " + std::to_string(count) + " introducers" + (psk ? ", pre-shared key" : "")};
+  };
+}
+
+expected<json> status_of(step_work& w, const std::string& node, const cluster_domain& domain) {
+  HANSE_TRY(const auto answer, w.nodes.ask(node, {{"command", "domain_status"}, {"domain", domain.identity}}, w.scope));
+  return answer.at("domains").at(0);
+}
+
+/// Makes nodes join, and waits until they are members, or refused as expected.
+step_action domain_join(step_reader& r) {
+  const auto name = r.domain();
+  const auto nodes = r.required_nodes();
+  const auto instance = r.in.text("instance"), expect_error = r.in.text("expect_error");
+  const auto wrong_key = r.in.flag("wrong_key");
+  const auto join = [=](step_work& w, const std::string& node, const cluster_domain& domain) -> expected<unit> {
+    json request{{"command", "domain_enter"}, {"advert", domain.ticket}};
+    if (!instance.empty()) request["instance"] = instance;
+    if (!domain.key_file.empty()) {
+      HANSE_TRY(request["key_file"],
+                w.nodes.send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
+    }
+    HANSE_CHECK(w.nodes.ask(node, request, w.scope));
+    return wait_until(w, [&]() -> expected<std::string> {
+      HANSE_TRY(const auto status, status_of(w, node, domain));
+      const auto role = status.at("role").get<std::string>();
+      if (role == "member" && status.value("members", 0) > 0) return std::string{};
+      const auto& why = status.at("why");
+      if (role == "outside" && why.is_object())
+        return error{errc_of(why.at("code").get<std::string>()), why.at("detail").get<std::string>()};
+      // After a refusal, the node tries again if another introducer did not answer.
+      if (status.at("join").is_object() && !expect_error.empty())
+        for (const auto& t : status.at("join").at("tries"))
+          if (const auto text = t.at("why").get<std::string>(); text.starts_with(expect_error))
+            return error{errc_of(expect_error), text};
+      if (role == "member") return node + " was admitted to " + name + ", but has not got the list of members";
+      return node + " is " + role + " of " + name;
+    });
+  };
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto domain, w.nodes.domains.get(name));
+    const auto join_as_expected = [&](const std::string& node) -> expected<unit> {
+      const auto joined = join(w, node, domain);
+      if (!joined && (expect_error.empty() || to_string(joined.code()) != expect_error)) return joined.error();
+      if (expect_error.empty()) return ok();
+      if (joined) return error{errc::bad_value, node + " joined; expected the error " + expect_error};
+      // The node may still be asking other introducers.
+      (void)w.nodes.ask(node, {{"command", "domain_leave"}, {"domain", domain.identity}}, w.scope);
+      return ok();
+    };
+    std::vector<std::string> others;
+    for (const auto& node : nodes) { // introducers that join at the same time would each found an instance
+      if (domain.introducers.contains(node))
+        HANSE_CHECK(join_as_expected(node));
+      else
+        others.push_back(node);
+    }
+    HANSE_CHECK(
+        run_in_parallel(others.size(), nodes_at_once, [&](std::size_t i) { return join_as_expected(others[i]); }));
+    return step_outcome{nodes.size(), joined(nodes) + (expect_error.empty() ? "" : " refused: " + expect_error)};
+  };
+}
+
+/// Makes a node do one thing in a domain: put a value, promote or expel a member, or leave.
+step_action domain_do(step_reader& r) {
+  const auto name = r.domain(), node = r.node();
+  const auto action = r.in.required_choice("action", {"put", "expel", "leave", "promote"});
+  json request{{"command", "domain_" + action}};
+  const auto member = action == "promote" || action == "expel" ? r.node("member") : "";
+  if (action == "promote") request["level"] = r.in.number("level", 1, 254, 10);
+  if (action == "put") request.update({{"key", r.in.required_text("key")}, {"value", r.in.required_text("value")}});
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto domain, w.nodes.domains.get(name));
+    HANSE_TRY(auto filled, w.nodes.fill(request, w.scope));
+    if (filled.value("value", json{}).is_number()) filled["value"] = filled["value"].dump(); // ${number}
+    filled["domain"] = domain.identity;
+    if (!member.empty()) {
+      HANSE_TRY(filled["member"], w.nodes.identity_of({member, ""}, w.scope));
+    }
+    // A node that has just started writes once others have confirmed its newest block.
+    HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
+      const auto done = w.nodes.ask(node, filled, w.scope);
+      if (!done && done.code() != errc::in_doubt) return done.error();
+      return done ? "" : to_string(done.error());
+    }));
+    return step_outcome{1, node + ": " + action + " " + request.value("key", "") + member};
+  };
+}
+
+/// Waits until each of these nodes lists the expected number of members, and all agree on the domain's state.
+step_action domain_check(step_reader& r) {
+  const auto name = r.domain();
+  const auto nodes = r.required_nodes();
+  const auto members = r.in.count("members", 1, processes_max, 1);
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto domain, w.nodes.domains.get(name));
+    std::set<std::string> states;
+    HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
+      std::string seen;
+      bool all = true;
+      states.clear();
+      for (const auto& node : nodes) {
+        HANSE_TRY(const auto d, status_of(w, node, domain));
+        all = all && d.at("members") == members && d.at("role") == "member";
+        states.insert(d.at("state").is_string() ? d.at("state").get<std::string>() : "none");
+        seen += (seen.empty() ? "" : ", ") + node + " " + d.at("members").dump();
+      }
+      if (all && states.size() == 1) return std::string{};
+      return "members: " + seen + "; " + std::to_string(states.size()) + " states";
+    }));
+    return step_outcome{nodes.size(), std::to_string(members) + " members, one state " + states.begin()->substr(0, 12)};
+  };
+}
+
+} // namespace
+
+step_kinds domain_steps() {
+  return {{"domain_create", domain_create},
+          {"domain_publish", domain_create},
+          {"domain_join", domain_join},
+          {"domain_do", domain_do},
+          {"domain_check", domain_check}};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,142 @@
+// The steps check_history and check_progress, which judge the calls that earlier steps have made.
+#include "hanse/lab/steps/steps.hpp"
+
+#include "hanse/lab/record/history_check.hpp"
+#include "hanse/program/base/text_table.hpp"
+
+#include <algorithm>
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+expected<std::string> judge_order(const history_check& check, const sim::call_history& history, step_work& w) {
+  HANSE_TRY(const auto report, check.judge(history, [&] { return w.scope.abort.is_set(); }));
+  if (w.scope.abort.is_set()) return errc::cancelled;
+  if (report.verdict == sim::linearizable::no) {
+    const auto& culprit = history[report.culprit];
+    const auto text = "not linearizable: no order explains the call by " + call_in_words(culprit);
+    w.nodes.journal.add(trace_moment{culprit.answered_us, "violation", "", text});
+    return error{errc::bad_value, text};
+  }
+  if (report.verdict == sim::linearizable::unknown)
+    return error{errc::timed_out, "inconclusive: it is unknown whether " + outcomes_in_words(history) +
+                                      " are linearizable; raise \"timeout_s\", use more keys, or name the errors that "
+                                      "have \"no_effect\""};
+  return std::string{"linearizable"};
+}
+
+expected<std::string> judge_echoes(const sim::call_history& history) {
+  for (const auto& call : history)
+    if (call.outcome == sim::call_outcome::ok &&
+        (call.arguments.size() != 1 || comparable(call.arguments[0]) != comparable(call.result)))
+      return error{errc::bad_value, "this is no echo: " + call_in_words(call)};
+  return std::string{"all echoed"};
+}
+
+/// Waits until each of `engines` has every value whose broadcast was answered. None may have a value that no call sent.
+expected<std::string> judge_broadcasts(const sim::call_history& history, const std::vector<endpoint>& engines,
+                                       const std::string& protocol, step_work& w) {
+  std::set<std::string> sent, answered;
+  for (const auto& call : history) {
+    if (call.operation != "broadcast" || call.arguments.size() != 1) continue;
+    if (call.outcome != sim::call_outcome::failed) sent.insert(comparable(call.arguments[0]));
+    if (call.outcome == sim::call_outcome::ok) answered.insert(comparable(call.arguments[0]));
+  }
+  if (answered.empty())
+    return error{errc::not_found, "inconclusive: no broadcast was answered, so there is nothing to check"};
+  for (const auto& place : engines) {
+    HANSE_TRY(const auto engine, w.nodes.choose(place, w.scope));
+    HANSE_TRY(const auto identity, w.nodes.identity_of(engine, w.scope));
+    std::string lack;
+    const auto complete = wait_until(w, [&]() -> expected<std::string> {
+      const auto reply = call(w, {engine.node}, identity, protocol, json::array({"read"}));
+      if (!reply) return lack.empty() ? engine.text() + " does not answer: " + to_string(reply.error()) : lack;
+      auto missing = answered;
+      for (const auto& value : reply->at(0)) {
+        if (!sent.contains(comparable(to_line(value))))
+          return error{errc::bad_value, engine.text() + " has " + compact(value) + ", which no call has broadcast"};
+        missing.erase(comparable(to_line(value)));
+      }
+      if (missing.empty()) return std::string{};
+      lack = engine.text() + " lacks " + std::to_string(missing.size()) + " values, such as " + *missing.begin();
+      return lack;
+    });
+    if (!complete && complete.code() == errc::timed_out && !lack.empty()) return error{errc::bad_value, lack};
+    HANSE_CHECK(complete);
+  }
+  return std::to_string(engines.size()) + " engines have all " + std::to_string(answered.size()) + " values";
+}
+
+/// Reads the protocol whose calls a step judges.
+std::string read_checked_protocol(step_reader& r) {
+  auto protocol = r.in.protocol("protocol");
+  if (!protocol.empty() && std::ranges::count(r.names.called_protocols, protocol) == 0)
+    r.in.problem("protocol",
+                 "no earlier step calls with this protocol" + suggestion(protocol, r.names.called_protocols));
+  r.names.checked_protocols->insert(protocol);
+  return protocol;
+}
+
+step_action check_history(step_reader& r) {
+  const auto protocol = read_checked_protocol(r);
+  history_check check;
+  check.model = r.in.required_choice("model", {"register", "map", "counter", "echo", "broadcast"});
+  const auto has_order = check.model != "echo" && check.model != "broadcast";
+  if (const auto* initial = has_order ? r.in.find("initial") : nullptr) check.initial = to_line(*initial);
+  if (has_order && !check.chosen_model()) r.in.problem("initial", "a counter begins with an integer");
+  r.in.texts_by_key("rename", check.renamed);
+  const auto ignored = r.in.texts("ignore");
+  check.jepsen = r.in.text("jepsen");
+  check.seconds = static_cast<std::uint32_t>(r.step.timeout.count() / 1000);
+  const auto engines = check.model == "broadcast" ? r.places("at") : std::vector<endpoint>{};
+  return [=](step_work& w) -> step_result {
+    auto history = w.nodes.journal.calls_of(protocol);
+    std::erase_if(history, [&](const auto& call) { return std::ranges::count(ignored, call.operation) > 0; });
+    auto filled = check;
+    HANSE_TRY(filled.jepsen, w.nodes.fill_text(check.jepsen, w.scope));
+    HANSE_CHECK(filled.prepare(history));
+    HANSE_TRY(const auto verdict, has_order               ? judge_order(check, history, w)
+                                  : check.model == "echo" ? judge_echoes(history)
+                                                          : judge_broadcasts(history, engines, protocol, w));
+    return step_outcome{count_calls(history, sim::call_outcome::ok), verdict + ": " + outcomes_in_words(history)};
+  };
+}
+
+/// Demands that a call which was sent after the last fault is answered soon after that fault's end.
+step_action check_progress(step_reader& r) {
+  const auto protocol = read_checked_protocol(r);
+  r.in.require("within_ms", "the time from the end of the last fault to an answer");
+  const auto within_ms = r.in.number("within_ms", 1, sim::duration_max_ms, 1);
+  return [=](step_work& w) -> step_result {
+    const auto record = w.nodes.journal.so_far();
+    auto calm_us = record.work_began_us.value_or(0);
+    for (const auto& fault : record.faults) calm_us = std::max(calm_us, fault.to_us.value_or(record.ended_us));
+    const auto limit_us = calm_us + 1000 * static_cast<std::int64_t>(within_ms);
+    auto answered_us = INT64_MAX;
+    bool calls_went_on = false;
+    for (const auto& call : w.nodes.journal.calls_of(protocol)) {
+      if (call.sent_us < calm_us) continue;
+      if (call.outcome == sim::call_outcome::ok) answered_us = std::min(answered_us, call.answered_us);
+      calls_went_on = calls_went_on || call.answered_us > limit_us;
+    }
+    if (answered_us <= limit_us)
+      return step_outcome{1, "an answer came " + duration_text(static_cast<std::uint64_t>(answered_us - calm_us)) +
+                                 " after the last fault"};
+    const auto period = std::to_string(within_ms) + " ms after the last fault";
+    if (!calls_went_on) return error{errc::not_found, "inconclusive: the calls did not go on for " + period};
+    const auto text = "no call was answered within " + period;
+    w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
+    return error{errc::bad_value, text};
+  };
+}
+
+} // namespace
+
+step_kinds history_steps() {
+  return {{"check_history", check_history}, {"check_progress", check_progress}};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,292 @@
+// The steps that call engines and keep a history of the calls: call and load.
+#include "hanse/lab/steps/steps.hpp"
+
+#include "hanse/lab/platforms/maelstrom.hpp"
+#include "hanse/lab/record/history_check.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <cmath>
+#include <cstring>
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+/// Returns whether `text` contains `words`, other than as a part of longer words.
+bool has_words(const std::string& text, const std::string& words) {
+  const auto is_within_word = [&](std::size_t at) {
+    const auto is_letter = [&](std::size_t i) { return std::isalnum(static_cast<unsigned char>(text[i])) != 0; };
+    return at > 0 && at < text.size() && is_letter(at - 1) && is_letter(at);
+  };
+  for (auto at = text.find(words); at != text.npos; at = text.find(words, at + 1))
+    if (!is_within_word(at) && !is_within_word(at + words.size())) return true;
+  return false;
+}
+
+/// What `call` and `load` have in common.
+struct call_plan {
+  step_receiver to;
+  std::string protocol;
+  bool reliable = false;
+  std::vector<std::string> no_effect; ///< an error that contains one of these texts says that the call had no effect
+  std::shared_ptr<const std::set<std::string>> checked_protocols;
+
+  explicit call_plan(step_reader& r)
+      : to(r.receiver()), protocol(r.in.protocol("protocol")), reliable(r.in.flag("reliable")),
+        no_effect(r.in.texts("no_effect")), checked_protocols(r.names.checked_protocols) {
+    if (std::ranges::count(no_effect, "") > 0) r.in.problem("no_effect", "an empty text is part of every error");
+    r.names.called_protocols.push_back(protocol);
+  }
+
+  bool had_no_effect(const error& why) const {
+    if (const auto code = protocol == maelstrom_protocol ? maelstrom_code_of(why) : std::nullopt)
+      return is_definite_in_maelstrom(*code);
+    const auto text = to_string(why);
+    return std::ranges::any_of(no_effect, [&](const auto& words) { return has_words(text, words); });
+  }
+};
+
+/// One attempt of a call.
+struct call_attempt {
+  control_result reply;
+  json line; ///< for the file of a history
+};
+
+/// Makes one attempt, and keeps it in the journal if a step will check it. The caller and the receiver are chosen now.
+call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const json& body, steady_time due,
+                          step_work& w) {
+  auto& journal = w.nodes.journal;
+  json line{{"due_us", journal.micros_at(due)},
+            {"at_us", journal.now_us()},
+            {"took_us", 0},
+            {"from", caller.text()},
+            {"to", plan.to.text()},
+            {"body", body},
+            {"reply", nullptr},
+            {"error", ""},
+            {"outcome", "unknown"}};
+  bool is_sent = false;
+  std::optional<std::size_t> number; // in the journal
+  const auto send = [&]() -> control_result {
+    HANSE_TRY(const auto from, w.nodes.choose(caller, w.scope));
+    HANSE_TRY(const auto to, plan.to.choose(from, w));
+    HANSE_TRY(const auto identity, to.identity(w));
+    line.update({{"from", from.text()}, {"to", to.text()}, {"at_us", journal.now_us()}});
+    w.scope.involve(from.node);
+    if (!w.nodes.summary_of(from.node).running) return error{errc::unreachable, from.node + " is not running"};
+    if (plan.checked_protocols->contains(plan.protocol)) {
+      HANSE_TRY(auto begun, call_of_line(line));
+      number = journal.call_begins(plan.protocol, std::move(begun));
+    }
+    is_sent = true;
+    if (journal.is_traced) journal.add(trace_moment{journal.now_us(), "call", from.node, "call " + to_line(body)});
+    return call(w, from, identity, plan.protocol, body, plan.reliable);
+  };
+  auto reply = send();
+  line["took_us"] = journal.now_us() - line["at_us"].get<std::int64_t>();
+  if (reply)
+    line.update({{"reply", *reply}, {"outcome", "ok"}});
+  else
+    line.update({{"error", to_string(reply.error())},
+                 {"outcome", !is_sent || plan.had_no_effect(reply.error()) ? "failed" : "unknown"}});
+  if (journal.is_traced && is_sent)
+    journal.add(trace_moment{journal.now_us(), "answer", endpoint::parse(line["from"]).node,
+                             to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error()))});
+  if (number) journal.call_ends(plan.protocol, *number, *call_of_line(line));
+  return {std::move(reply), std::move(line)};
+}
+
+/// Calls an engine one or more times and compares each reply with the expected one.
+step_action call_step(step_reader& r) {
+  const auto from = r.place_to_choose("from");
+  const call_plan plan{r};
+  const auto body = r.in.required_list("body");
+  const auto* expected_reply = r.in.find("expect");
+  const auto expect = expected_reply ? *expected_reply : json{};
+  const auto expect_error = r.in.text("expect_error");
+  r.check_code("expect_error", expect_error);
+  if (expected_reply && !expect_error.empty()) r.in.problem("expect_error", "this and \"expect\" exclude each other");
+  const auto count = r.count();
+  return [=](step_work& w) -> step_result {
+    if (plan.to.is_fixed) HANSE_CHECK(plan.to.identity(w)); // a missing engine is not the error that is expected
+    HANSE_TRY(const auto filled_body, w.nodes.fill(body, w.scope));
+    HANSE_TRY(const auto filled_expect, w.nodes.fill(expect, w.scope));
+    std::string what;
+    for (std::uint32_t i = 0; i < count; ++i) {
+      const auto [reply, line] = attempt_call(plan, from, filled_body, steady_now(), w);
+      what = line["from"].get<std::string>() + " -> " + line["to"].get<std::string>() + ": ";
+      if (!expect_error.empty()) {
+        if (reply) return error{errc::bad_value, "expected the error " + expect_error + ", got an answer"};
+        if (to_string(reply.code()) != expect_error) return reply.error();
+        what += "refused: " + expect_error;
+      } else {
+        if (!reply) return reply.error();
+        if (!expect.is_null() && *reply != filled_expect)
+          return error{errc::bad_value, "expected " + compact(filled_expect) + ", got " + compact(*reply)};
+        what += compact(*reply);
+      }
+    }
+    return step_outcome{count, what};
+  };
+}
+
+/// The results of all calls of a load.
+struct load_tally {
+  std::mutex mutex; ///< guards everything below
+  std::vector<std::uint64_t> latencies_us;
+  std::uint64_t failed = 0, repeated = 0;
+  std::string problem; ///< of the first failure
+};
+
+constexpr std::pair<const char*, double> load_percentiles[] = {
+    {"p50_us", .5}, {"p90_us", .9}, {"p99_us", .99}, {"max_us", 1}};
+
+struct load_plan : call_plan {
+  using call_plan::call_plan;
+
+  std::vector<endpoint> from;
+  json bodies;               ///< each call has one of them
+  json expect;               ///< null: any reply is right
+  double per_second = 0;     ///< calls of each caller
+  std::uint64_t seconds = 5; ///< duration
+  std::uint32_t at_once = 8; ///< concurrent calls of each caller
+  std::uint64_t failed_max = 0;
+  std::map<std::string, std::uint64_t> at_most; ///< limits of figures such as p99_us
+  std::uint32_t retries = 0;
+  milliseconds call_timeout{30'000};
+  std::string history; ///< gets a line for each attempt; empty: none
+
+  /// Returns the number of calls of each caller.
+  std::uint64_t calls() const {
+    return static_cast<std::uint64_t>(std::max(1.0, per_second * static_cast<double>(seconds)));
+  }
+};
+
+/// Makes one attempt of a load's call, which is written to the open file `history` unless that is none.
+control_result attempt_in_load(const load_plan& plan, const endpoint& from, const json& body, steady_time due,
+                               const unique_fd& history, step_work& w) {
+  HANSE_TRY(const auto filled, w.nodes.fill(body, w.scope));
+  step_scope scope{std::min(w.scope.deadline, steady_now() + plan.call_timeout), w.scope.abort};
+  step_work alone{w.nodes, scope};
+  auto made = attempt_call(plan, from, filled, due, alone);
+  for (const auto& node : scope.involved()) w.scope.involve(node);
+  if (history) HANSE_CHECK(write_all(history.get(), as_byte_view(to_line(made.line) + "\n"), plan.history));
+  return std::move(made.reply);
+}
+
+step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
+  const auto answered = t.latencies_us.size(), made = answered + t.failed, all = plan.calls() * plan.from.size();
+  if (t.failed > plan.failed_max)
+    return error{errc::bad_value,
+                 std::to_string(t.failed) + " of " + std::to_string(made) + " calls failed; " + t.problem};
+  if (made < all) return error{errc::timed_out, std::to_string(made) + " of " + std::to_string(all) + " calls made"};
+  json figures{{"calls", answered},
+               {"failed", t.failed},
+               {"repeated", t.repeated},
+               {"per_second", std::round(static_cast<double>(answered) / seconds * 10) / 10}};
+  auto text = std::to_string(answered) + " calls, " + figures["per_second"].dump() + "/s";
+  std::ranges::sort(t.latencies_us);
+  for (const auto& [name, part] : load_percentiles) { // by nearest rank
+    const auto rank = static_cast<std::size_t>(std::ceil(part * static_cast<double>(answered)));
+    const auto us = answered == 0 ? 0 : t.latencies_us[rank - 1];
+    figures[name] = us;
+    text += ", " + std::string{name, std::strlen(name) - 3} + " " + duration_text(us);
+    if (const auto limit = plan.at_most.find(name); limit != plan.at_most.end() && us > limit->second)
+      return error{errc::bad_value, text + "; expected at most " + duration_text(limit->second)};
+  }
+  if (plan.retries > 0) text += "; " + std::to_string(t.repeated) + " were repeated";
+  if (t.failed > 0) text += "; " + std::to_string(t.failed) + " failed: " + t.problem;
+  return step_outcome{answered, std::move(text), false, std::move(figures)};
+}
+
+/// A call's latency counts from when it was due, not from when it was sent. Otherwise, a stall would hide the calls
+/// that it delays (coordinated omission; G. Tene, "How NOT to Measure Latency", 2013).
+step_result run_load(const load_plan& plan, step_work& w) {
+  if (plan.to.is_fixed) HANSE_CHECK(plan.to.identity(w));
+  HANSE_TRY(const auto expect, w.nodes.fill(plan.expect, w.scope));
+  unique_fd history;
+  if (!plan.history.empty()) {
+    HANSE_TRY(const auto file, w.nodes.fill_text(plan.history, w.scope));
+    HANSE_TRY(history, open_file(file, O_WRONLY | O_CREAT | O_APPEND));
+  }
+  auto& journal = w.nodes.journal;
+  journal.work_begins();
+  const auto begin = steady_now();
+  load_tally t;
+  const auto call_on = [&](const endpoint& from, std::atomic<std::uint64_t>& next) {
+    for (auto number = next++; number < plan.calls(); number = next++) {
+      const std::chrono::duration<double> after{static_cast<double>(number) / plan.per_second};
+      const auto due = begin + std::chrono::duration_cast<steady_time::duration>(after);
+      if (w.scope.abort.wait_until(std::min(due, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
+      const auto& body = plan.bodies[w.nodes.random_below(plan.bodies.size())];
+      auto reply = attempt_in_load(plan, from, body, due, history, w);
+      std::uint32_t repeated = 0;
+      for (; !reply && repeated < plan.retries && !w.scope.abort.is_set(); ++repeated)
+        reply = attempt_in_load(plan, from, body, due, history, w);
+      const call_sample sample{journal.micros_at(due), journal.now_us(),
+                               reply && (expect.is_null() || *reply == expect)};
+      journal.add(sample);
+      std::lock_guard lock{t.mutex};
+      t.repeated += repeated > 0;
+      if (sample.is_answered)
+        t.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
+      else if (++t.failed == 1)
+        t.problem = from.text() + ": " +
+                    (reply ? "another answer than expected: " + compact(*reply) : to_string(reply.error()));
+    }
+  };
+  std::vector<std::atomic<std::uint64_t>> next(plan.from.size()); // the number of each caller's next call
+  run_tasks(next.size() * std::min<std::uint64_t>(plan.at_once, plan.calls()),
+            [&](std::size_t i) { call_on(plan.from[i % next.size()], next[i % next.size()]); });
+  if (w.scope.abort.is_set()) return errc::cancelled;
+  return judge_load(plan, t, std::max(1e-6, std::chrono::duration<double>(steady_now() - begin).count()));
+}
+
+json read_bodies(object_reader& in) {
+  if (!in.has("bodies")) return json::array({in.required_list("body")});
+  auto bodies = in.required_list("bodies");
+  if (in.find("body")) in.problem("body", "this and \"bodies\" exclude each other");
+  if (bodies.empty() || !std::ranges::all_of(bodies, &json::is_array))
+    in.problem("bodies", "expected a list of bodies, such as [[\"read\", \"k\"], [\"write\", \"k\", 1]]");
+  return bodies;
+}
+
+step_action load_step(step_reader& r) {
+  constexpr std::size_t threads_max = 1024;      // each concurrent call has a thread
+  constexpr std::uint64_t calls_max = 1'000'000; // 8 MB of latencies
+  load_plan plan{r};
+  plan.from = r.places("from");
+  plan.bodies = read_bodies(r.in);
+  if (const auto* expect = r.in.find("expect")) plan.expect = *expect;
+  plan.per_second = r.in.decimal("per_second", 100'000);
+  if (plan.per_second <= 0) r.in.problem("per_second", "expected calls per second of each of \"from\", more than 0");
+  plan.seconds = r.in.number("seconds", 1, 86'400, 5);
+  plan.at_once = r.in.count("at_once", 1, 64, 8);
+  if (plan.from.size() * plan.at_once > threads_max)
+    r.in.problem("at_once", "more than " + std::to_string(threads_max) + " calls at once in all");
+  plan.failed_max = r.in.number("failed_max", 0, 1'000'000, 0);
+  r.in.object("at_most", [&](object_reader& limits) {
+    for (const auto& [name, part] : load_percentiles)
+      if (limits.has(name)) plan.at_most[name] = limits.number(name, 1, wire_number_max, 1);
+  });
+  if (plan.calls() * plan.from.size() > calls_max)
+    r.in.problem("per_second", "more than 1000000 calls in all: fewer, or not so long");
+  plan.retries = r.in.count("retries", 0, 100, 0);
+  plan.call_timeout = milliseconds{r.in.number("call_timeout_ms", 1, 86'400'000, 30'000)};
+  plan.history = r.in.text("history");
+  if (!r.in.has("timeout_s")) r.step.timeout += std::chrono::seconds{plan.seconds};
+  return [plan](step_work& w) { return run_load(plan, w); };
+}
+
+} // namespace
+
+step_kinds load_steps() {
+  return {{"call", call_step}, {"load", load_step}};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,237 @@
+// The steps that link, stop and start nodes, and move their engines: add, kill, stop, restart, pause, resume,
+// move_engine, spawn_engine and stop_engine; and run, for anything else.
+#include "hanse/lab/steps/steps.hpp"
+
+#include "hanse/program/base/quoting.hpp"
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/control/engine_move.hpp"
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+/// Returns the links to create. The first node of each pair gets the ticket of the second.
+std::vector<std::pair<std::string, std::string>> pairs_of(const std::string& shape, const std::vector<std::string>& n) {
+  std::vector<std::pair<std::string, std::string>> pairs;
+  for (std::size_t i = 0; i < n.size(); ++i) {
+    if (shape == "mesh")
+      for (std::size_t j = i + 1; j < n.size(); ++j) pairs.emplace_back(n[i], n[j]);
+    else if (shape == "star" && i > 0)
+      pairs.emplace_back(n[0], n[i]);
+    else if ((shape == "line" || shape == "ring") && i + 1 < n.size())
+      pairs.emplace_back(n[i], n[i + 1]);
+  }
+  if (shape == "ring" && n.size() > 2) pairs.emplace_back(n.back(), n.front());
+  return pairs;
+}
+
+/// Waits until `node` has a link to each of `peers`.
+expected<unit> await_links(step_work& w, const std::string& node, const std::vector<std::string>& peers) {
+  return wait_until(w, [&]() -> expected<std::string> {
+    HANSE_TRY(const auto answer, w.nodes.ask(node, {{"command", "peers"}}, w.scope));
+    std::set<std::string> linked;
+    for (const auto& p : answer.at("peers"))
+      if (p.value("connected", false)) linked.insert(p.value("identity", ""));
+    for (const auto& peer : peers) {
+      HANSE_TRY(const auto identity, w.nodes.identity_of({peer, ""}, w.scope));
+      if (!linked.contains(identity)) return node + " has no link to " + peer;
+    }
+    return std::string{};
+  });
+}
+
+step_action add(step_reader& r) {
+  const auto shape = r.in.choice("shape", {"mesh", "line", "star", "ring"});
+  auto nodes = r.nodes();
+  if (nodes.empty()) nodes = r.names.nodes;
+  return [=](step_work& w) -> step_result {
+    const auto pairs = pairs_of(shape, nodes);
+    HANSE_CHECK(run_in_parallel(pairs.size(), nodes_at_once, [&](std::size_t i) -> expected<unit> {
+      HANSE_TRY(const auto ticket, w.nodes.ticket_of(pairs[i].second));
+      HANSE_CHECK(w.nodes.ask(pairs[i].first, {{"command", "add"}, {"ticket", ticket}}, w.scope));
+      return ok();
+    }));
+    std::map<std::string, std::vector<std::string>> peers;
+    for (const auto& [one, other] : pairs) {
+      peers[one].push_back(other);
+      peers[other].push_back(one);
+    }
+    for (const auto& [node, its_peers] : peers) HANSE_CHECK(await_links(w, node, its_peers));
+    return step_outcome{pairs.size(), shape + " of " + std::to_string(nodes.size()) + " nodes, all links up"};
+  };
+}
+
+step_action process(step_reader& r) {
+  const auto action = r.step.kind;
+  const auto names = r.required_nodes(true);
+  const auto length = action == "restart" || action == "resume" ? milliseconds{0} : r.length();
+  const auto kind = action == "kill" ? outage_kind::crash : action == "stop" ? outage_kind::stop : outage_kind::pause;
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    if (length.count() > 0) {
+      HANSE_CHECK(outage_for(length, kind, nodes, w));
+      return step_outcome{nodes.size(), joined(nodes)};
+    }
+    for (const auto& node : nodes) {
+      const auto done = action == "kill"     ? w.nodes.end(node, SIGKILL, w.scope)
+                        : action == "pause"  ? w.nodes.pause(node, true, w.scope)
+                        : action == "resume" ? w.nodes.pause(node, false, w.scope)
+                                             : w.nodes.end(node, SIGTERM, w.scope);
+      // A node that was killed or stopped before is simply started.
+      const auto restarts = action == "restart" && (done || done.error() == errc::not_found);
+      if (!done && !restarts) return done.error();
+      if (restarts) HANSE_CHECK(w.nodes.start(node, w.scope));
+    }
+    return step_outcome{nodes.size(), joined(nodes)};
+  };
+}
+
+step_action shape_disk(step_reader& r) {
+  if (!r.names.is_simulated) r.in.problem("do", "processes cannot do the step \"shape_disk\"; `hanse sim run` can");
+  const auto names = r.required_nodes(true);
+  r.in.require("commit_ms", "how long a commit takes");
+  const auto commit_ms = r.in.number("commit_ms", 0, 60'000, 0);
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    for (const auto& node : nodes) w.nodes.simulation()->set_commit_time(node, {commit_ms, commit_ms});
+    return step_outcome{nodes.size(), joined(nodes)};
+  };
+}
+
+step_action move_engine(step_reader& r) {
+  const auto engine = r.named("engine", "engine", r.names.engines);
+  const auto from = r.node("from"), to = r.node("to");
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto identity, w.nodes.identity_of({from, engine}, w.scope));
+    const auto asker = [&w](const std::string& node) {
+      return [&w, node](const json& request) { return w.nodes.ask(node, request, w.scope); };
+    };
+    HANSE_TRY(const auto answer, move_engine_between(asker(from), asker(to), engine));
+    if (answer.at("identity") != identity)
+      return error{errc::wrong_signer, "the engine came up with another identity: " + compact(answer.at("identity"))};
+    w.nodes.moved(engine, from, to);
+    return step_outcome{1, engine + ": " + from + " -> " + to};
+  };
+}
+
+step_action spawn_engine(step_reader& r) {
+  const auto nodes = r.required_nodes();
+  const auto name = r.in.required_text("name"), type = r.in.required_text("type");
+  const auto parameters = read_object(r.in, "parameters");
+  const auto serves = r.in.texts("serves");
+  r.names.engines.push_back(name);
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto filled, w.nodes.fill(parameters, w.scope));
+    json request{{"command", "spawn_engine"}, {"name", name}, {"type", type}, {"parameters", filled}};
+    if (!serves.empty()) request["serves"] = serves;
+    for (const auto& node : nodes) HANSE_CHECK(w.nodes.ask(node, request, w.scope));
+    return step_outcome{nodes.size(), name + " at " + joined(nodes)};
+  };
+}
+
+step_action stop_engine(step_reader& r) {
+  const auto node = r.node(), name = r.named("name", "engine", r.names.engines);
+  return [=](step_work& w) -> step_result {
+    HANSE_CHECK(w.nodes.ask(node, {{"command", "stop_engine"}, {"engine", name}}, w.scope));
+    return step_outcome{1, node + "/" + name};
+  };
+}
+
+/// Returns a shell command in which `mark` stands for `value`, whatever characters that has. The shell finds the value
+/// in its `variable`, so it never reads the value as code.
+std::string refer_to(const std::string& command, const std::string& mark, const std::string& value,
+                     const std::string& variable) {
+  std::string out;
+  char quote = 0; // that is open
+  for (std::size_t i = 0; i < command.size(); ++i) {
+    if (command.compare(i, mark.size(), mark) == 0) {
+      const auto reference = "\"$" + variable + "\"";
+      out += shell_word(value) == value ? value : quote != 0 ? quote + reference + quote : reference;
+      i += mark.size() - 1;
+      continue;
+    }
+    out += command[i];
+    if (command[i] == '\\' && quote != '\'' && i + 1 < command.size())
+      out += command[++i];
+    else if (quote == 0 ? command[i] == '\'' || command[i] == '"' : command[i] == quote)
+      quote = quote == 0 ? command[i] : '\0';
+  }
+  return out;
+}
+
+/// Returns the program and arguments of a step's command: a list of words, or a text for the shell.
+expected<std::vector<std::string>> arguments_of(const json& command, const std::string& file, step_work& w) {
+  std::vector<std::string> words;
+  if (command.is_array()) {
+    for (const auto& word : command) {
+      HANSE_TRY(words.emplace_back(),
+                w.nodes.fill_text(word.is_string() ? word.get<std::string>() : word.dump(), w.scope));
+    }
+    return words;
+  }
+  const auto directory = w.nodes.directory().string();
+  const auto text = refer_to(command.get<std::string>(), "${dir}", directory, "hanse_dir");
+  HANSE_TRY(const auto script, w.nodes.fill_text(refer_to(text, "${file}", file, "hanse_file"), w.scope));
+  const std::string preamble = "export PATH=\"$1\"; hanse_dir=$2 hanse_file=$3; set --; exec 2>&1; ";
+  words = {"/bin/sh", "-c", preamble + script, "sh", tool_path(), directory, file};
+  return words;
+}
+
+/// Runs a command on this machine. `may_end` names a node that may end by itself because of that.
+step_action run_command(step_reader& r) {
+  if (r.names.is_simulated) r.in.problem("do", "the simulator cannot do the step \"run\"; `hanse cluster run` can");
+  constexpr const char* form = "a text for the shell, or a list of a program and its arguments";
+  const auto* found = r.in.require("command", form);
+  r.in.note_schema("command", {{"type", json::array({"string", "array"})}});
+  const auto command = found ? *found : json{};
+  if (found && (command.is_string() ? command == "" : !command.is_array() || command.empty()))
+    r.in.problem("command", std::string{"expected "} + form + ", found " + describe(command));
+  const auto may_end = r.in.has("may_end") ? r.node("may_end") : "";
+  const auto patience = r.step.timeout; // for the node to end
+  if (!r.in.has("timeout_s") || !may_end.empty()) r.step.timeout = milliseconds{sim::duration_max_ms};
+  return [=, file = r.names.given_file.value_or("")](step_work& w) -> step_result {
+    step_scope ending{std::min(w.scope.deadline, steady_now() + patience), w.scope.abort};
+    HANSE_TRY(const auto arguments, arguments_of(command, file, w));
+    const auto said = run_tool(arguments, {.limit = w.scope.limit()});
+    if (!said && command.is_array()) return said.error();
+    if (!said) return error{said.code(), printable(command.get<std::string>(), 120) + ": " + said.error().detail};
+    if (!may_end.empty()) {
+      w.scope.involve(may_end);
+      if (const auto ended = w.nodes.end(may_end, 0, ending); !ended && ended.code() != errc::timed_out)
+        return ended.error();
+    }
+    return step_outcome{1, printable(said->out + said->errors, 120)};
+  };
+}
+
+} // namespace
+
+expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w) {
+  auto done = ok();
+  const auto keep_first_error = [&](expected<unit> result) {
+    if (done) done = std::move(result);
+  };
+  for (const auto& node : nodes) keep_first_error(w.nodes.faults.begin_outage(kind, node, w.scope));
+  if (done) done = wait_for(length, w);
+  if (w.scope.abort.is_set()) return errc::cancelled;
+  for (const auto& node : nodes) keep_first_error(w.nodes.faults.end_outage(kind, node, w.scope));
+  return done;
+}
+
+step_kinds node_steps() {
+  return {{"add", add},
+          {"run", run_command},
+          {"kill", process},
+          {"stop", process},
+          {"restart", process},
+          {"pause", process},
+          {"resume", process},
+          {"shape_disk", shape_disk},
+          {"move_engine", move_engine},
+          {"spawn_engine", spawn_engine},
+          {"stop_engine", stop_engine}};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,144 @@
+// How steps of a scenario are read and performed. Each kind of step is one function. It reads and checks the step's
+// keys, and returns what to do when it is the step's turn. To add a kind, add it to the table at the end of its file.
+#pragma once
+
+#include "hanse/lab/runner/cluster.hpp"
+
+namespace hanse::app {
+
+/// What a step works with.
+struct step_work {
+  cluster& nodes;
+  step_scope& scope;
+};
+
+/// Performs a step that has a `run`, and counts what it checked. Throws nothing. If a node's answer has an unexpected
+/// form, the step fails.
+step_result perform(const scenario_step& step, step_work& work);
+
+/// Returns an action that performs these steps in parallel, and ends with the last.
+step_action at_the_same_time(std::vector<scenario_step> all_steps);
+
+/// The names that steps may use, to check them while they are read.
+struct scenario_names {
+  const sim::scenario* scenario = nullptr; ///< has the groups of nodes
+  std::vector<std::string> nodes;
+  std::vector<std::string> engines;                                ///< on any node
+  std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
+  network_kind network = network_kind::loopback;
+  bool shapes_links = false;
+  bool is_simulated = false;
+  std::optional<std::string> given_file;     ///< the variable "file", if the command line sets it
+  std::vector<std::string> called_protocols; ///< by an earlier step
+  /// The calls of these protocols are kept for a check. Earlier steps share the set, to see what later ones add.
+  std::shared_ptr<std::set<std::string>> checked_protocols = std::make_shared<std::set<std::string>>();
+};
+
+/// Returns the factor by which default time limits grow in a cluster of this size.
+constexpr std::uint64_t patience_for(std::size_t nodes) {
+  return 1 + nodes / 25;
+}
+
+/// Steps work with this many nodes at once. More: an introducer has more handshakes under way, of which it allows 64.
+inline constexpr std::size_t nodes_at_once = 16;
+
+/// An engine or node of the cluster or, where a step names a domain, any member of the domain.
+struct step_receiver {
+  endpoint to;
+  std::string domain;
+  bool is_fixed = true; ///< false: `choose` finds the node for each call
+
+  std::string text() const { return domain.empty() ? to.text() : "domain " + domain; }
+  expected<step_receiver> choose(const endpoint& caller, step_work& w) const;
+  expected<std::string> identity(step_work& w) const;
+};
+
+/// Reads the keys of one step. Names of nodes, engines and so on must be known.
+struct step_reader {
+  object_reader& in;
+  scenario_names& names;
+  scenario_step& step;
+
+  /// Returns the name at `key`, which must be one of `known`.
+  std::string named(const std::string& key, const char* what, const std::vector<std::string>& known);
+  std::string node(const std::string& key = "node") { return named(key, "node", names.nodes); }
+  std::string domain() { return named("domain", "domain", names.domains); }
+  std::string topic() { return named("topic", "topic", names.topics); }
+
+  /// Reads "nodes", and "node" for a single one. A group stands for its nodes. With `may_follow_events`, a name may be
+  /// "last:EVENT", for cluster::choose.
+  std::vector<std::string> nodes(bool may_follow_events = false);
+  std::vector<std::string> required_nodes(bool may_follow_events = false);
+
+  endpoint place(const std::string& key);               ///< NODE or NODE/ENGINE
+  endpoint place_to_choose(const std::string& key);     ///< the same; NODE may be a group or "last:EVENT"
+  endpoint engine(const std::string& key);              ///< NODE/ENGINE
+  std::vector<endpoint> places(const std::string& key); ///< a group stands for its nodes; allows "last:EVENT"
+  step_receiver receiver();                             ///< "to" or "domain"
+
+  /// Reads "length_ms" of a fault that ends by itself, and gives the step this time. 0: the key is missing.
+  milliseconds length();
+
+  std::uint32_t count() { return in.count("count", 1, 10'000'000, 1); }
+
+  /// Adds a problem at `key` unless `name` is empty or one of `known`. `what` is the kind of name, such as "node".
+  void check(const std::string& key, const char* what, const std::vector<std::string>& known, const std::string& name);
+
+  /// Adds a problem at `key` unless `code` is empty or the name of an error.
+  void check_code(const std::string& key, const std::string& code);
+
+private:
+  /// Returns the nodes that a name stands for, after it has checked the name.
+  std::vector<std::string> expand(const std::string& key, const std::string& name, bool may_follow_events);
+};
+
+scenario_step read_step(object_reader& in, scenario_names& names);
+
+/// Adds the steps that follow from the domain, the work, the faults and the schedule of a scenario, and among them
+/// those that `read_own_steps` returns.
+void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
+                    const std::function<std::vector<scenario_step>()>& read_own_steps);
+
+/// Puts a step that links all nodes before the others, if engines have peers and no step links their nodes.
+void link_peers(object_reader& in, scenario_file& f, scenario_names& names);
+
+/// Returns what performs a fault rule that follows the events of engines, until the scenario's `duration_ms` is over.
+step_action faults_after_events(const sim::scenario& s, const sim::fault_rule& rule, std::uint64_t seed);
+
+/// These begin a fault, wait, and end it.
+expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w);
+expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w,
+                             const std::string& kind = "partition");
+
+/// The same for one fault of a schedule: a crash, a pause, or blocked paths with one end. `names` has the nodes.
+expected<unit> perform_fault(const std::vector<sim::action>& actions, const std::vector<std::string>& names,
+                             step_work& w);
+
+/// Waits for a fixed time. Errors: `cancelled`, `timed_out`.
+expected<unit> wait_for(milliseconds duration, step_work& w);
+
+/// Applies cluster::choose to each name.
+expected<std::vector<std::string>> choose_nodes(std::vector<std::string> names, step_work& w);
+
+using step_kinds = std::map<std::string, step_action (*)(step_reader&)>;
+step_kinds call_steps();
+step_kinds load_steps();
+step_kinds history_steps();
+step_kinds event_steps();
+step_kinds node_steps();
+step_kinds domain_steps();
+step_kinds topic_steps();
+step_kinds content_steps();
+step_kinds network_steps();
+
+/// Returns `value` on one line, short enough for a message.
+std::string compact(const nlohmann::json& value);
+
+/// Sends a message from a node or one of its engines, waits for the reply, and returns it.
+control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
+                    const nlohmann::json& body, bool reliable = false);
+
+/// Calls `look` until it returns an empty text. Other texts say what is missing. The last one becomes the error.
+expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look);
+
+} // namespace hanse::app

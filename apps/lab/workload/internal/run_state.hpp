@@ -1,0 +1,85 @@
+// What all nodes of a run share: the world, its faults, the judges and the trace.
+#pragma once
+
+#include "hanse/crypto/keys/internal/signature_scheme.hpp"
+#include "hanse/lab/simulation.hpp"
+#include "hanse/lab/workload/internal/domain_setup.hpp"
+#include "hanse/lab/world/fault_driver.hpp"
+#include "hanse/lab/world/world.hpp"
+
+#include <unordered_map>
+
+namespace hanse::sim {
+
+class workload_node;
+
+/// A message of the workload.
+struct message_info {
+  std::uint32_t from = 0, to = 0;
+  std::uint32_t reply_permille = 0;
+  std::uint32_t ttl_ms = 0;
+  bool reliable = false;
+  bool probe = false; ///< sent after the faults have ended, so it has to arrive
+  time_ms sent_ms = 0;
+};
+
+/// The path between nodes for which no other rule holds.
+sim_path path_for_all(const scenario& s);
+
+/// Returns the seed of one of the random streams of a run.
+inline std::uint64_t run_stream(std::uint64_t seed, std::uint64_t purpose) {
+  return (seed << 20) ^ (purpose + 0x5349'4d00'0000'0000); // "SIM" keeps them apart from those of plan.cpp
+}
+
+/// While it exists, this thread's signatures are hashes of the signer and the message. Liars do not make use of that.
+class stand_in_signatures {
+public:
+  stand_in_signatures();
+  ~stand_in_signatures() { hanse::internal::exchange_signature_scheme(before_); }
+  stand_in_signatures(const stand_in_signatures&) = delete;
+  stand_in_signatures& operator=(const stand_in_signatures&) = delete;
+
+private:
+  const hanse::internal::signature_scheme* before_;
+};
+
+struct run_state {
+  run_state(const scenario& s, std::uint64_t seed, trace_log* log);
+  ~run_state();
+
+  time_ms now() const noexcept { return world.now_ms(); }
+  void count(std::string_view counter) { ++counters.at(counter); }
+  void record(trace_kind kind, std::uint32_t node, std::uint64_t x = 0, std::uint64_t y = 0, std::string text = {});
+
+  /// Adds a message and returns its number.
+  std::uint64_t number(const message_info& m);
+
+  /// Returns the node with this node or engine identity, or any_node if there is none.
+  std::uint32_t owner(const identity& id) const;
+
+  /// Verifies and decodes each advert once for all nodes.
+  expected<any_signed_advert> read_advert(const bytes& wire);
+
+  const scenario& what;
+  const std::uint64_t seed;
+  const std::unique_ptr<stand_in_signatures> stand_ins; ///< null if signatures are real
+  bool healed = false;
+  checker judge;
+  std::unique_ptr<domain_setup> domain; ///< null if the scenario has no domain
+  trace_hash hash;
+  trace_log* log;
+  std::unordered_map<std::string_view, std::uint64_t> counters; ///< all counters of a run, including those that are 0
+  counts dropped;                                               ///< by reason, in lives that have ended
+  std::unordered_map<identity, std::uint32_t> owners;
+  std::unordered_map<std::string_view, any_signed_advert> adverts; ///< by their encoded bytes
+  std::vector<identity> strangers;                                 ///< nodes of another operator
+  std::vector<message_info> messages{1};                           ///< by number; the first is 1
+  std::uint64_t probes_open = 0;
+  std::vector<time_ms> published_ms;                 ///< by event number
+  std::vector<time_ms> message_delays, event_delays; ///< one for each delivery
+  test::world world;
+  test::fault_driver faults;
+  std::vector<std::unique_ptr<workload_node>> nodes;
+};
+
+} // namespace hanse::sim

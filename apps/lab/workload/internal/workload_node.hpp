@@ -1,0 +1,106 @@
+// A hanse::node in a run of a scenario, over all its lives. This class is the node's program and its operator: it makes
+// no decision of the node, but gives it work and tells the judges what it does.
+#pragma once
+
+#include "hanse/actors/base/node_observer.hpp"
+#include "hanse/lab/workload/internal/run_state.hpp"
+
+namespace hanse::sim {
+
+class liar;
+
+class workload_node final : private node_observer {
+public:
+  workload_node(run_state& run, std::uint32_t index);
+  ~workload_node() override;
+
+  const identity& node_id() const { return key_.identity(); }
+  const identity& engine_id() const { return engine_key_.identity(); }
+  std::uint32_t index() const { return index_; }
+  const std::string& host() const { return host_; } ///< its name in the world
+  bool alive() const { return router_ != nullptr; }
+  bool honest() const { return !liar_; }
+
+  // --- life ---
+  void start();
+  void meet();                                     ///< gives it the tickets of its contacts
+  void suffers(trace_kind fault, std::uint64_t x); ///< see fault_driver::report
+  void power_off();
+  void destroy();
+  void turn(byzantine_behaviour b);
+  liar* lies() const { return liar_.get(); }
+
+  // --- work ---
+  /// Lets the engine send message `number` with a body of this size. Precondition: alive().
+  void post(std::uint64_t number, std::uint64_t size);
+  void act(const action& a); ///< precondition: `a` belongs to the domain
+  void probe_domain();
+
+  // --- for the judges; the strings say what has not settled yet, or are empty ---
+  std::string unsettled() const;
+  std::string domain_unsettled() const;
+  void check_bounds() const;
+  std::vector<std::uint32_t> neighbours() const;                             ///< the honest nodes that it has a link to
+  const advert_store& adverts() const { return router_->known().adverts(); } ///< precondition: alive()
+  domain_view_at sight() const;                                              ///< precondition: alive()
+  std::size_t events_held() const; ///< the number of received events that wait for others
+  void add_drops(counts& all) const;
+
+private:
+  friend class liar;
+  friend class workload_engine;
+
+  /// Runs `action` after `delay`, when no actor has work left. Calls of the node then return before time passes. A
+  /// paused node does so when it resumes, and a node that has stopped in the meantime does not.
+  void later(time_ms delay, std::function<void()> action);
+  node_options options();
+  expected<unit> start_engine(node& n);
+  void expect_to_last(const caf::strong_actor_ptr& actor, std::string_view what);
+  void drop(std::uint64_t message, errc why);
+  void accuse(const identity& who);
+
+  void performs(const router& machine, const router_effects& out) override;
+  void received(const identity& peer, const std::vector<inbound>& messages) override;
+  void dropped(const envelope* message, const error& why) override;
+  void learned(const identity& subject, std::uint64_t version) override;
+
+  // workload_domain.cpp
+  void performs(const domain_node& machine, const domain_effects& out) override;
+  void performs(const topics& machine, const topics_effects& out) override;
+  void topics_follow(const identity& domain, bool is_member) override;
+  void start_domain();
+  void operate();
+  void operate_again();
+  void want_membership();
+  void leave_domain(time_ms away_ms);
+  void rule(const action& a);
+  void put(std::uint64_t key);
+  void count_operation(const expected<unit>& done, std::string_view counter, action_kind what, std::uint64_t number);
+  void publish(std::size_t topic, std::size_t size, bool ordered);
+  void event_delivered(const topic_delivery& event);
+
+  run_state& run_;
+  const std::uint32_t index_;
+  const std::string host_;
+  seeded_random random_;
+  const key_pair key_, engine_key_;
+  const std::int64_t skew_us_;
+  const std::shared_ptr<block_table> content_ = std::make_shared<memory_block_table>();
+  std::unique_ptr<liar> liar_;
+  std::uint64_t lives_ = 0;
+  time_ms paused_until_ = 0;
+  bool enters_ = false; ///< the operator wants the node to be a member
+
+  // These belong to one life.
+  std::unique_ptr<node> node_;
+  node_parts parts_;
+  caf::strong_actor_ptr engine_;
+  std::shared_ptr<bool> lasts_;    ///< expires when the power goes off
+  const router* router_ = nullptr; ///< null while the power is off
+  const domain_node* domains_ = nullptr;
+  const topics* topics_ = nullptr;
+  bool takes_part_ = false; ///< the topics know that this node is a member
+  std::string link_end_;    ///< why its last link has closed, if the run has a log
+};
+
+} // namespace hanse::sim

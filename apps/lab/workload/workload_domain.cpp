@@ -1,0 +1,280 @@
+// See internal/workload_node.hpp. This file is the node's operator in the domain, who repeats what has failed, and its
+// subscriber in topics.
+#include "hanse/lab/workload/internal/bodies.hpp"
+#include "hanse/lab/workload/internal/liar.hpp"
+#include "hanse/lab/workload/internal/workload_node.hpp"
+
+namespace hanse::sim {
+
+namespace {
+
+constexpr time_ms operate_every_ms = 2000; ///< between the operator's checks
+
+std::string register_name(std::uint64_t key) {
+  std::string out{"k"};
+  return out += std::to_string(key);
+}
+
+/// Returns the number of the write that a register shows, if any.
+std::optional<std::uint64_t> write_shown(const membership_protocol& membership, std::uint64_t key) {
+  const auto value = membership.value_of(register_name(key));
+  return value ? std::optional{number_in(*value)} : std::nullopt;
+}
+
+std::string role_text(domain_role role, const error& why) {
+  return std::string{to_string(role)} + (why.code == errc::none ? "" : ", " + hanse::to_string(why));
+}
+
+} // namespace
+
+void workload_node::start_domain() {
+  parts_ = *node_->parts(); // they have started with the node
+  expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(parts_.domains->handle()), "actor for domains");
+  expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(parts_.topics->handle()), "actor for topics");
+  expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(parts_.blocks->handle()), "actor for blocks");
+  const auto& d = *run_.domain;
+  const topic_listener_actor listener = run_.world.actors().spawn([this]() -> topic_listener_actor::behavior_type {
+    return {[this](const std::vector<topic_delivery>& events) {
+      for (const auto& event : events) event_delivered(event);
+    }};
+  });
+  for (std::size_t t = 0; t < d.topics.size(); ++t) {
+    if (d.introduces(index_)) (void)parts_.topics->add(d.topics[t]);
+    if (d.subscribes[t][index_])
+      (void)parts_.topics->listen(d.topics[t].value.topic, listener, run_.what.topics[t].history);
+  }
+  operate_again();
+}
+
+// --- the operator ---
+
+void workload_node::operate_again() {
+  later(operate_every_ms, [this] {
+    operate();
+    operate_again();
+  });
+}
+
+void workload_node::operate() {
+  const auto& d = *run_.domain;
+  if (d.members.is_expelled(index_)) return;
+  const auto report = domains_->report(d.domain());
+  const auto role = report ? report->role : domain_role::outside;
+  if (enters_ && (role == domain_role::outside || role == domain_role::expelled)) {
+    const bool knows_key = !liar_ || liar_->behaviour != byzantine_behaviour::forge;
+    if (const auto done = parts_.domains->enter({d.advert, knows_key ? d.keys : d.wrong_keys}); !done)
+      drop(0, done.code());
+  } else if (!enters_ && (role == domain_role::member || role == domain_role::joining)) {
+    (void)parts_.domains->leave(d.domain());
+  }
+}
+
+void workload_node::want_membership() {
+  enters_ = true;
+  run_.domain->members.entering(index_);
+  later(0, [this] { operate(); });
+}
+
+void workload_node::leave_domain(time_ms away_ms) {
+  if (!std::exchange(enters_, false)) return;
+  run_.count("removals");
+  run_.domain->members.leaving(index_);
+  run_.domain->events.removed(index_);
+  later(0, [this] { operate(); });
+  if (away_ms == 0) return;
+  ++run_.domain->returning;
+  run_.world.after(away_ms, [this] {
+    --run_.domain->returning;
+    want_membership();
+  });
+}
+
+void workload_node::act(const action& a) {
+  if (a.what == action_kind::enter) {
+    want_membership();
+  } else if (a.what == action_kind::leave) {
+    leave_domain(a.y);
+  } else if (a.what == action_kind::put) {
+    later(0, [this, key = a.x] { put(key); });
+  } else if (a.what == action_kind::publish) {
+    if (a.x < run_.domain->topics.size()) later(0, [this, a] { publish(a.x, a.y, a.flag); });
+  } else if (a.b < run_.nodes.size()) {
+    later(0, [this, a] { rule(a); });
+  }
+}
+
+/// Promotes or expels a member.
+void workload_node::rule(const action& a) {
+  auto& d = *run_.domain;
+  const auto& target = run_.nodes[a.b]->node_id();
+  // Promoting a node also admits it. The judge expects a node that has left, or never joined, to stay outside.
+  if (a.what == action_kind::promote && !d.members.wants_in(a.b)) return run_.count("operations_refused");
+  if (a.what == action_kind::promote)
+    return count_operation(parts_.domains->promote(d.domain(), target, static_cast<member_level>(a.x)), "promotions",
+                           a.what, 0);
+  const auto done = parts_.domains->expel(d.domain(), target);
+  if (done) {
+    d.members.expelling(a.b);
+    d.events.removed(a.b);
+  }
+  count_operation(done, "removals", a.what, 0);
+}
+
+void workload_node::count_operation(const expected<unit>& done, std::string_view counter, action_kind what,
+                                    std::uint64_t number) {
+  run_.count(done ? counter : "operations_refused");
+  run_.record(trace_kind::written, index_, done ? number : 0, static_cast<std::uint64_t>(what),
+              std::string{to_string(what)} + (done ? "" : ", refused: " + hanse::to_string(done.error())));
+}
+
+/// Writes the number of the next write into a register. The node's answer says that it is durable.
+void workload_node::put(std::uint64_t key) {
+  auto& judge = run_.domain->members;
+  const auto& id = run_.domain->domain();
+  const auto* membership = domains_->membership(id);
+  if (!membership || !membership->may_write()) // the write would wait, and the judge could not tell what it replaces
+    return count_operation(membership ? errc::in_doubt : errc::not_found, "writes", action_kind::put, 0);
+  const auto before = write_shown(*membership, key).value_or(0), number = judge.next();
+  const auto refusal = std::make_shared<error>(errc::internal, "the register does not show the write");
+  const value_change change{register_name(key), std::string{as_text(body_of(number, 8))}};
+  run_.world.actors().spawn(
+      [&judge, id, change, number, refusal, domains = parts_.domains->handle()](caf::event_based_actor* self) {
+        compat::request(self, domains, caf::infinite, write_value_atom_v, id, change, std::uint32_t{0})
+            .then(
+                [&judge, number] {
+                  if (number < judge.next()) judge.durable(number);
+                },
+                [refusal](const caf::error& why) { *refusal = to_hanse(why); });
+      });
+  run_.world.run_for(0);
+  membership = alive() ? domains_->membership(id) : nullptr;
+  if (!membership || write_shown(*membership, key) != number)
+    return count_operation(*refusal, "writes", action_kind::put, 0);
+  count_operation(ok(), "writes", action_kind::put, judge.put(index_, key, before));
+}
+
+void workload_node::publish(std::size_t topic, std::size_t size, bool ordered) {
+  auto& d = *run_.domain;
+  const auto number = d.events.next();
+  const shared_bytes body{body_of(number, size)};
+  const auto done = parts_.topics->publish(d.topics[topic].value.topic, body, {},
+                                           ordered ? event_mode::causal : event_mode::unreliable);
+  if (!done) {
+    run_.count("events_refused");
+    return drop(0, done.code());
+  }
+  if (!enters_ || d.members.is_expelled(index_)) d.events.removed(index_); // also after a restart
+  d.events.published(index_, topic, ordered, fingerprint(body.view()));
+  run_.published_ms.resize(number + 1, run_.now());
+  run_.count("events");
+  run_.record(trace_kind::published, index_, number, topic);
+}
+
+/// Writes and publishes once after everything has settled. This must reach all members.
+void workload_node::probe_domain() {
+  if (!enters_ || run_.domain->members.is_expelled(index_)) return;
+  later(0, [this] { put(index_ % registers_max); });
+  for (std::size_t t = 0; t < run_.domain->topics.size(); ++t)
+    if (run_.domain->subscribes[t][index_]) later(0, [this, t] { publish(t, 8, true); });
+}
+
+// --- what the node reports ---
+
+void workload_node::accuse(const identity& who) {
+  run_.count("proofs");
+  run_.record(trace_kind::proof, index_, run_.owner(who));
+  run_.judge.accused(index_, run_.owner(who));
+}
+
+void workload_node::performs(const domain_node& machine, const domain_effects& out) {
+  domains_ = &machine;
+  for (const auto& effect : out) {
+    if (const auto* role = std::get_if<domain_role_changed>(&effect)) {
+      run_.count("role_changes");
+      run_.record(trace_kind::role, index_, static_cast<std::uint64_t>(role->role), 0,
+                  role_text(role->role, role->why));
+    } else if (const auto* event = std::get_if<domain_event>(&effect); event && event->name == "forked") {
+      accuse(event->node);
+    }
+  }
+}
+
+void workload_node::performs(const topics& machine, const topics_effects& out) {
+  topics_ = &machine;
+  auto& d = *run_.domain;
+  for (const auto& effect : out) {
+    if (const auto* joined = std::get_if<topic_joined>(&effect)) {
+      const auto topic = d.topic_of(joined->topic);
+      if (!topic) continue;
+      run_.count("topic_joins");
+      run_.record(trace_kind::joined, index_, 0, *topic, run_.what.topics[*topic].name);
+      d.events.joined(index_, *topic);
+    } else if (const auto* gap = std::get_if<topic_gap>(&effect)) {
+      const auto from = run_.owner(gap->lost.chain.publisher);
+      const auto count = gap->lost.last - gap->lost.first + 1;
+      run_.count("gaps");
+      run_.record(trace_kind::gap, index_, count, from);
+      if (const auto topic = d.topic_of(gap->topic)) d.events.gap(index_, *topic, from, count);
+    } else if (const auto* fork = std::get_if<topic_forked>(&effect)) {
+      accuse(fork->publisher);
+    }
+  }
+}
+
+void workload_node::topics_follow(const identity&, bool is_member) {
+  auto& d = *run_.domain;
+  if (std::exchange(takes_part_, is_member) == is_member) return;
+  if (!is_member) return d.events.ended(index_);
+  for (std::size_t t = 0; t < d.topics.size(); ++t)
+    if (d.subscribes[t][index_]) d.events.subscribed(index_, t);
+}
+
+void workload_node::event_delivered(const topic_delivery& event) {
+  const auto from = run_.owner(event.publisher);
+  const auto number = number_in(event.body.view());
+  run_.record(trace_kind::event, index_, number, from);
+  if (number > 0 && number < run_.published_ms.size())
+    run_.event_delays.push_back(run_.now() - run_.published_ms[number]);
+  if (const auto topic = run_.domain->topic_of(event.topic))
+    run_.domain->events.delivered(index_, *topic, number, from, fingerprint(event.body.view()));
+}
+
+// --- for the judges ---
+
+std::string workload_node::domain_unsettled() const {
+  if (!alive()) return "it is down";
+  const auto report = domains_->report(run_.domain->domain());
+  if (run_.domain->members.is_expelled(index_)) return {};
+  if (!report) return "does not know the domain";
+  if (report->role != domain_role::member) return "is " + role_text(report->role, report->why);
+  if (!report->may_write) return "may not write in the domain";
+  // A block waits for ever if only a silent member has its predecessors.
+  if (report->pending > 0 && !has_silent_member(run_, {sight()}))
+    return std::to_string(report->pending) + " blocks wait for others";
+  if (!takes_part_) return "its topics do not know that it is a member";
+  return {};
+}
+
+domain_view_at workload_node::sight() const {
+  const auto& id = run_.domain->domain();
+  domain_view_at out;
+  out.node = index_;
+  const auto report = domains_->report(id);
+  out.is_in = report && (report->role == domain_role::member || report->role == domain_role::leaving);
+  if (!out.is_in) return out;
+  out.state = report->state;
+  for (const auto& m : domains_->members(id)) out.members[run_.owner(m.view.member)] = m.view.level;
+  for (std::uint64_t key = 0; key < registers_max; ++key)
+    if (const auto number = write_shown(*domains_->membership(id), key)) out.put[key] = *number;
+  return out;
+}
+
+std::size_t workload_node::events_held() const {
+  std::size_t held = 0;
+  if (!alive()) return held;
+  for (const auto& t : run_.domain->topics)
+    if (const auto info = topics_->info(t.value.topic)) held += info->multicast.pending;
+  return held;
+}
+
+} // namespace hanse::sim

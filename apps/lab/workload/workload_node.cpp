@@ -1,0 +1,251 @@
+// See internal/workload_node.hpp. This file has the lives of a node, and what the judges learn from its router.
+#include "hanse/lab/workload/internal/workload_node.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/lab/workload/internal/bodies.hpp"
+#include "hanse/lab/workload/internal/liar.hpp"
+
+namespace hanse::sim {
+
+namespace {
+
+constexpr std::int64_t skew_max_ms = 100;           ///< normal difference of a clock, as with NTP
+constexpr std::uint64_t first_node_stream = 0x1000; ///< each node has a random stream of its own
+
+} // namespace
+
+workload_node::workload_node(run_state& run, std::uint32_t index)
+    : run_(run), index_(index), host_(network_host(index)), random_(run_stream(run.seed, first_node_stream + index)),
+      key_(key_pair::generate(random_)), engine_key_(key_pair::generate(random_)),
+      skew_us_(1000 * (static_cast<std::int64_t>(random_.below(2 * skew_max_ms + 1)) - skew_max_ms)) {}
+
+workload_node::~workload_node() = default;
+
+// --- life ---
+
+node_options workload_node::options() {
+  node_options o;
+  o.key = key_;
+  o.log = run_.log ? log_level::info : log_level::quiet;
+  o.sink = [this](log_level, std::string_view event, const log_fields& fields) {
+    if (event == "link_closed") link_end_ = fields.back().second;
+  };
+  for (const auto& stranger : run_.strangers) o.trust[stranger] = trust_default - 1;
+  o.on_start = [this](node& n) { return start_engine(n); };
+  if (run_.domain) o.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content_}});
+  auto& tuning = run_.world.power_on(host_, o);
+  tuning.share_adverts = run_.what.gossip;
+  // A busy link soon forgets a payload. Then only the router can recognise its replay.
+  if ((run_.seed + index_) % 2 == 0) tuning.link.recent_max = 0;
+  tuning.adjust_directory = [this](directory_options& directory) {
+    directory.established_trust = trust_default; // the nodes of a run have one operator
+    directory.read_advert = [this](const bytes& wire) { return run_.read_advert(wire); };
+  };
+  auto& environment = tuning.environment;
+  environment.now_us = [clock = environment.now_us, skew = static_cast<std::uint64_t>(skew_us_)] {
+    return clock() + skew;
+  };
+  environment.observers.push_back(this);
+  environment.shares_metrics = true;
+  return o;
+}
+
+void workload_node::start() {
+  run_.count("starts");
+  run_.record(trace_kind::start, index_, ++lives_);
+  if (liar_) liar_->before_start();
+  lasts_ = std::make_shared<bool>();
+  auto started = node::start(run_.world.actors(), options());
+  if (!started) {
+    run_.judge.violate(invariant::converges,
+                       run_.judge.name(index_) + " does not start: " + to_string(started.error()));
+    return power_off();
+  }
+  node_ = *std::move(started);
+  const auto& core = *node_->core();
+  expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(core.router), "router");
+  expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(core.transport), "transport");
+  expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(core.store), "store");
+  expect_to_last(engine_, "engine");
+  if (run_.domain) start_domain();
+  run_.world.run_for(0); // until each actor has shown its machine
+  if (liar_) liar_->after_start();
+}
+
+/// An actor that ends by itself, such as by an exception, fails the run.
+void workload_node::expect_to_last(const caf::strong_actor_ptr& actor, std::string_view what) {
+  compat::on_termination(actor, [this, what, lasts = std::weak_ptr{lasts_}](const caf::error& why) {
+    if (lasts.expired()) return;
+    run_.judge.violate(invariant::converges, "the " + std::string{what} + " of " + run_.judge.name(index_) +
+                                                 " has ended: " + caf::to_string(why));
+    power_off();
+  });
+}
+
+/// With all nodes as contacts, a node dials when it has a message. Otherwise it keeps links to its contacts, and learns
+/// of engines through them.
+void workload_node::meet() {
+  if (!alive()) return;
+  std::vector<bytes> wires;
+  for (const auto contact : contacts_of(run_.what, run_.seed, index_)) {
+    const auto& other = *run_.nodes[contact];
+    if (!other.alive()) continue;
+    if (run_.what.contacts > 0) {
+      (void)node_->add(other.node_->ticket());
+      continue;
+    }
+    wires.push_back(other.adverts().node(other.node_id())->wire);
+    wires.push_back(other.adverts().engine(other.engine_id())->wire);
+  }
+  const auto& core = *node_->core();
+  (void)hanse::internal::ask<std::uint64_t>(core, core.router, learn_atom_v, identity{}, std::move(wires));
+  run_.world.run_for(0);
+}
+
+void workload_node::suffers(trace_kind fault, std::uint64_t x) {
+  run_.record(fault, index_, x);
+  if (fault == trace_kind::commit) run_.count("commits");
+  if (fault == trace_kind::pause) paused_until_ = std::max(paused_until_, x);
+  if (fault != trace_kind::crash) return;
+  power_off();
+  run_.judge.crashed(index_);
+  if (run_.domain) run_.domain->events.ended(index_);
+}
+
+void workload_node::power_off() {
+  run_.world.power_off(host_);
+  lasts_.reset();
+  router_ = nullptr;
+  takes_part_ = false;
+  paused_until_ = 0;
+}
+
+void workload_node::destroy() {
+  add_drops(run_.dropped);
+  engine_ = nullptr;
+  node_.reset();
+}
+
+void workload_node::turn(byzantine_behaviour b) {
+  const bool was_honest = honest();
+  if (was_honest) liar_ = std::make_unique<liar>(*this);
+  liar_->behaviour = b;
+  run_.judge.exempt(index_);
+  if (b == byzantine_behaviour::starve) { // the operator of all other nodes trusts this one less
+    run_.strangers.push_back(node_id());
+    for (const auto& other : run_.nodes)
+      other->later(0, [&n = *other, id = node_id()] { (void)n.node_->set_trust(id, trust_default - 1); });
+  }
+  if (was_honest && alive()) liar_->after_start();
+}
+
+void workload_node::later(time_ms delay, std::function<void()> action) {
+  if (!alive()) return;
+  run_.world.after(delay, [this, lasts = std::weak_ptr{lasts_}, action = std::move(action)]() mutable {
+    run_.world.run_for(0);
+    if (lasts.expired()) return;
+    const auto now = run_.now();
+    if (run_.world.is_paused(host_)) return later(std::max(paused_until_, now + 1) - now, std::move(action));
+    run_.world.work_for(host_);
+    action();
+  });
+}
+
+// --- what the router reports ---
+
+void workload_node::performs(const router& machine, const router_effects& out) {
+  router_ = &machine;
+  for (const auto& request : out.dial) {
+    run_.count("dials");
+    run_.record(trace_kind::dial, index_, run_.owner(request.peer), request.link);
+  }
+  for (const auto& [peer, is_up] : out.peers) {
+    run_.count(is_up ? "links" : "links_lost");
+    run_.record(is_up ? trace_kind::link_up : trace_kind::link_down, index_, run_.owner(peer), 0,
+                is_up ? "" : link_end_);
+  }
+}
+
+void workload_node::received(const identity&, const std::vector<inbound>& messages) {
+  for (const auto& in : messages) {
+    const auto& m = in.message;
+    run_.record(trace_kind::receive, index_, message_number(m), run_.owner(m.source),
+                run_.log && m.destination == node_id() ? m.protocol.name : std::string{});
+  }
+}
+
+void workload_node::dropped(const envelope* message, const error& why) {
+  drop(message ? message_number(*message) : 0, why.code);
+}
+
+void workload_node::drop(std::uint64_t message, errc why) {
+  run_.record(trace_kind::drop, index_, message, static_cast<std::uint64_t>(why));
+}
+
+void workload_node::learned(const identity& subject, std::uint64_t version) {
+  const auto owner = run_.owner(subject);
+  run_.count("adverts_learned");
+  run_.record(trace_kind::advert, index_, version, owner);
+  if (owner == any_node) return; // a liar has invented it
+  const bool is_engine = subject == run_.nodes[owner]->engine_id();
+  if (owner == index_) run_.judge.signed_version(index_, is_engine, version);
+  run_.judge.knows(index_, owner, is_engine, version);
+}
+
+// --- for the judges ---
+
+void workload_node::add_drops(counts& all) const {
+  if (!node_) return;
+  for (const auto& [reason, count] : node_->services().counters.drops()) all[reason] += count;
+}
+
+std::string workload_node::unsettled() const {
+  if (!alive()) return "it is down";
+  const auto s = router_->streams();
+  if (router_->waiting() > 0) return "messages wait for the disk or a route";
+  if (s.queued > 0) return std::to_string(s.queued) + " messages are not acknowledged";
+  if (s.pending > 0) return std::to_string(s.pending) + " messages are held back";
+  if (s.open > 0) return std::to_string(s.open) + " messages are being handled";
+  if (router_->requests().size() > 0) return std::to_string(router_->requests().size()) + " messages have no outcome";
+  return {};
+}
+
+void workload_node::check_bounds() const {
+  if (!alive()) return;
+  auto& judge = run_.judge;
+  const reliable_config limits;
+  const auto s = router_->streams();
+  judge.size("outgoing streams", s.streams_out, limits.streams_max);
+  judge.size("queued bytes", s.queued_bytes, limits.node_bytes_max);
+  judge.size("incoming streams", s.streams_in, limits.streams_max);
+  judge.size("messages held back", s.pending, limits.pending_max);
+  judge.size("bytes held back", s.pending_bytes, limits.pending_bytes_max);
+  judge.size("messages in hand", s.open, limits.open_max);
+  judge.size("nodes known", adverts().node_count(), advert_nodes_max);
+  judge.size("engines known", adverts().engine_count(), advert_engines_max);
+  judge.size("replay pairs", router_->replays().size(), replay_pairs_max);
+  judge.size("replay ids", router_->replays().remembered_ids(), replay_ids_max);
+  if (run_.domain)
+    for (const auto& topic : topics_->all_topics()) {
+      const auto is = topics_->info(topic)->multicast;
+      const multicast_config at_most;
+      judge.size("events held back", is.pending, at_most.pending_max);
+      judge.size("events kept", is.stored, at_most.store_events_max);
+      judge.size("chains of publishers", is.chains, at_most.chains_max);
+    }
+  static const auto pool_limits = default_node_limits();
+  judge.size("links", router_->connections().links(), pool_limits.links_max);
+  judge.size("handshakes", router_->connections().handshakes(), pool_limits.handshakes_max);
+}
+
+std::vector<std::uint32_t> workload_node::neighbours() const {
+  std::vector<std::uint32_t> out;
+  if (!alive()) return out;
+  for (const auto& peer : router_->known().linked()) {
+    const auto other = run_.owner(peer);
+    if (other != any_node && run_.nodes[other]->honest() && run_.nodes[other]->alive()) out.push_back(other);
+  }
+  return out;
+}
+
+} // namespace hanse::sim

@@ -1,0 +1,45 @@
+#include "hanse/lab/world/disk.hpp"
+
+#include "hanse/actors/store/database.hpp"
+
+namespace hanse::test {
+
+expected<unit> disk::write(const std::vector<record>& records) {
+  ++commits;
+  const auto fate = on_commit ? on_commit(records.size()) : commit_fate::written;
+  if (fate == commit_fate::failed) return error{errc::io_error, "the simulated disk has failed"};
+  if (fate == commit_fate::lost) return ok();
+  for (const auto& r : records) {
+    if (r.value.empty())
+      tables[r.table].erase(r.key);
+    else
+      tables[r.table][r.key] = r.value;
+  }
+  return ok();
+}
+
+expected<std::vector<record>> disk::load(std::string_view table) {
+  std::vector<record> found;
+  if (const auto i = tables.find(table); i != tables.end())
+    for (const auto& [key, value] : i->second) found.push_back({i->first, key, value});
+  return found;
+}
+
+expected<std::vector<record>> disk::scan(std::string_view table, byte_view from, byte_view to, std::size_t limit) {
+  std::vector<record> found;
+  const auto i = tables.find(table);
+  if (i == tables.end()) return found;
+  const auto end = to_bytes(to);
+  for (auto at = i->second.lower_bound(to_bytes(from));
+       at != i->second.end() && at->first < end && found.size() < limit; ++at)
+    found.push_back({i->first, at->first, at->second});
+  return found;
+}
+
+expected<unit> disk::copy_to(const std::string& path) {
+  HANSE_TRY(auto copy, database::open(path));
+  for (const auto& [name, entries] : tables) HANSE_CHECK(copy.write(*load(name)));
+  return ok();
+}
+
+} // namespace hanse::test

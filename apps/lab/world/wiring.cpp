@@ -1,0 +1,250 @@
+#include "hanse/lab/world/wiring.hpp"
+
+#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/protocols/wire/codec.hpp"
+#include "hanse/protocols/wire/unsigned_batch.hpp"
+
+#include <algorithm>
+
+namespace hanse::test {
+
+namespace {
+
+constexpr time_ms duplicate_within_ms = 50; ///< a duplicate comes soon, as in real networks
+
+void append_frame(bytes& out, frame_kind kind, byte_view payload) {
+  append(out, frame_header(kind, payload.size()));
+  append(out, payload);
+}
+
+/// Returns the name that a message's arguments begin with, or the name of its handler (actors/engine/body.hpp).
+std::string handler_of(const envelope& m) {
+  const auto arguments = split_call(m.body.view()).arguments;
+  msgpack_reader in{arguments, arguments.size()};
+  in.allow_arguments();
+  if (in.array(codec_tokens_max) == 0) return {};
+  if (in.peek() == token_kind::text) return std::string{in.text(arguments.size())};
+  const auto name = in.peek() == token_kind::blob ? as_text(in.blob(arguments.size())) : "";
+  return std::string{name.starts_with("h:") ? name.substr(2) : ""};
+}
+
+bool is_aimed_at(const message_fault& f, byte_view payload) {
+  if (f.protocol.empty() && f.handler.empty()) return true;
+  return std::ranges::any_of(messages_in(payload), [&](const envelope& m) {
+    return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
+           (f.handler.empty() || f.handler == handler_of(m));
+  });
+}
+
+} // namespace
+
+std::vector<envelope> messages_in(byte_view payload) {
+  const shared_bytes copy{to_bytes(payload)};
+  std::vector<envelope> messages;
+  if (auto opened = open(copy)) messages = std::move(opened->messages);
+  if (auto opened = open_unsigned(copy))
+    for (auto& one : *opened) messages.push_back(std::move(one.message));
+  return messages;
+}
+
+/// What a link writes to. It has no mailbox, and closes its stream when the link lets go of it.
+class wiring::wire final : public compat::proxy {
+public:
+  wire(caf::actor_config& config, wiring* owner, endpoint_id endpoint)
+      : compat::proxy(config), endpoint(endpoint), owner_(*owner) {}
+  ~wire() override { owner_.close(endpoint); }
+
+  const char* name() const override { return "hanse.wire"; }
+  void kill_proxy(compat::host_type*, caf::error) override {}
+
+  bool enqueue(caf::mailbox_element_ptr what, compat::host_type*) override {
+    const auto& content = what->payload;
+    if (content.match_elements<caf::byte_buffer>())
+      owner_.write(endpoint, std::as_bytes(std::span{content.get_as<caf::byte_buffer>(0)}));
+    else if (content.match_elements<caf::strong_actor_ptr>()) // the transport's answer to `accept`
+      owner_.accepted(endpoint, content.get_as<caf::strong_actor_ptr>(0));
+    return true;
+  }
+
+  const endpoint_id endpoint;
+
+private:
+  wiring& owner_;
+};
+
+wiring::wiring(std::uint64_t seed, sim_network& network, mem_network& memory)
+    : random_(seed), network_(network), memory_(memory) {
+  memory.wires = this;
+}
+
+caf::strong_actor_ptr wiring::make_wire(caf::actor_system& system, endpoint_id endpoint) {
+  return compat::make_proxy<wire>(system, system.next_actor_id(), this, endpoint);
+}
+
+// --- streams ---
+
+void wiring::dial(const std::string& from, const std::string& to, const link_actor& link) {
+  ends_.emplace(network_.connect(from, to, now_), stream_end{from, to, caf::actor_cast<caf::weak_actor_ptr>(link)});
+}
+
+std::string wiring::source_of(const caf::strong_actor_ptr& far) const {
+  const auto end = ends_.find(static_cast<const wire*>(far->get())->endpoint);
+  return end == ends_.end() ? std::string{} : end->second.there;
+}
+
+void wiring::advance(time_ms now) {
+  now_ = now;
+  for (auto& e : network_.advance(now)) arrive(std::move(e));
+  while (late_.next() <= now) late_.take()();
+}
+
+void wiring::arrive(sim_event e) {
+  if (e.what == sim_event::kind::accepted) return accept(e);
+  const auto found = ends_.find(e.endpoint);
+  if (found == ends_.end()) return;
+  auto& end = found->second;
+  if (!end.link) return end.early.push_back(std::move(e));
+  const auto link = caf::actor_cast<link_actor>(end.link.lock());
+  if (!link) return close(e.endpoint);
+  if (e.what == sim_event::kind::connected) {
+    compat::anon_send(link, start_link_atom_v, make_wire(link->home_system(), e.endpoint));
+  } else if (e.what == sim_event::kind::data) {
+    const auto* first = reinterpret_cast<const compat::byte_type*>(e.bytes.data());
+    compat::anon_send(link, caf::byte_buffer{first, first + e.bytes.size()});
+  } else {
+    close(e.endpoint);
+    if (e.why == errc::unreachable)
+      compat::anon_send(link, close_link_atom_v, e.why, false);
+    else
+      compat::anon_send(link, closed_atom_v, e.why.detail);
+  }
+}
+
+void wiring::accept(const sim_event& e) {
+  const auto transport = memory_.find(e.host);
+  if (!transport) return network_.close(e.endpoint, now_);
+  ends_.emplace(e.endpoint, stream_end{e.host, e.from});
+  const auto far = make_wire(transport->home_system(), e.endpoint);
+  compat::deliver(transport, far, caf::make_message_id(1), caf::make_message(memory_dial_atom_v, far), nullptr);
+}
+
+void wiring::accepted(endpoint_id endpoint, const caf::strong_actor_ptr& link) {
+  const auto found = ends_.find(endpoint);
+  if (found == ends_.end()) return;
+  found->second.link = caf::actor_cast<caf::weak_actor_ptr>(link);
+  for (auto& e : std::exchange(found->second.early, {})) arrive(std::move(e));
+}
+
+void wiring::close(endpoint_id endpoint) {
+  const auto ended = ends_.extract(endpoint);
+  if (!ended) return;
+  open_.erase({ended.mapped().here, ended.mapped().there, endpoint});
+  network_.close(endpoint, now_);
+}
+
+void wiring::crash(const std::string& node) {
+  for (const auto end : network_.crash(node, now_)) ends_.erase(end);
+  memory_.forget(node);
+  ++crashes_[node];
+  open_.erase(open_.lower_bound({node, "", 0}), open_.lower_bound({node + '\0', "", 0}));
+}
+
+// --- frames ---
+
+void wiring::send(endpoint_id endpoint, byte_view data) {
+  counts_.bytes += data.size();
+  (void)network_.send(endpoint, data, now_); // the link hears that its stream has ended
+}
+
+void wiring::write(endpoint_id endpoint, byte_view data) {
+  const auto found = ends_.find(endpoint);
+  if (found == ends_.end()) return;
+  auto& end = found->second;
+  if (!std::exchange(end.has_greeted, true)) return send(endpoint, data); // the handshake of the session
+  std::copy_n(data.data(), data.size(), end.output.prepare(data.size()).data());
+  end.output.commit(data.size());
+  bytes out;
+  for (auto next = end.output.next(); next && *next; next = end.output.next()) {
+    const auto [kind, payload] = **next;
+    if (kind == frame_kind::hello) open_.emplace(end.here, end.there, endpoint);
+    if (kind == frame_kind::bye) open_.erase({end.here, end.there, endpoint});
+    if (kind != frame_kind::data && kind != frame_kind::adverts) {
+      append_frame(out, kind, payload);
+    } else if (!rewrite) {
+      pass(end, kind, payload, out);
+    } else if (auto changed = to_bytes(payload); rewrite(end.here, end.there, kind, changed)) {
+      pass(end, kind, changed, out);
+    }
+  }
+  send(endpoint, out);
+}
+
+/// Appends a frame to `out`, unless a fault loses, repeats or delays it.
+void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out) {
+  if (kind == frame_kind::data) ++counts_.payloads;
+  if (kind != frame_kind::data || (faults_.empty() && cut_until_.empty())) return append_frame(out, kind, payload);
+  const auto delays = is_cut_off(end, payload) ? std::vector<time_ms>{} : draw_delays(end, payload);
+  if (delays.empty()) ++counts_.lost;
+  if (delays.empty() && on_loss) on_loss(end.here, end.there, payload);
+  if (delays.size() > 1) ++counts_.repeated;
+  for (const auto delay : delays) {
+    if (delay == 0) {
+      append_frame(out, kind, payload);
+      continue;
+    }
+    ++counts_.late;
+    late_.at(now_ + delay,
+             [this, from = end.here, to = end.there, crashes = crashes_[end.here], copy = to_bytes(payload)] {
+               if (crashes_[from] == crashes) inject(from, to, frame_kind::data, copy);
+             });
+  }
+}
+
+void wiring::cut(const std::set<std::pair<std::string, std::string>>& paths, time_ms wall_ms) {
+  for (auto& [path, until] : cut_until_) until = std::min(until, wall_ms);
+  for (const auto& path : paths) cut_until_[path] = UINT64_MAX;
+}
+
+bool wiring::is_cut_off(const stream_end& end, byte_view payload) {
+  const auto cut = cut_until_.find({end.here, end.there});
+  if (cut == cut_until_.end()) return false;
+  bool has_newer = false;
+  for (const auto& m : messages_in(payload)) {
+    if (m.stream || m.protocol.name.starts_with("hanse.")) continue;
+    if (m.sent_ms < cut->second) return true;
+    has_newer = true;
+  }
+  if (has_newer) cut_until_.erase(cut); // the node has sent all that it kept
+  return false;
+}
+
+/// Returns the delay of each copy of a payload: {0} if nothing happens to it, and none if it is lost.
+std::vector<time_ms> wiring::draw_delays(const stream_end& end, byte_view payload) {
+  std::erase_if(faults_, [this](const message_fault& f) { return f.until_ms <= now_; });
+  std::vector<time_ms> delays{0};
+  for (const auto& f : faults_) {
+    if ((!f.from.empty() && f.from != end.here) || (!f.to.empty() && f.to != end.there)) continue;
+    if (random_.below(1000) >= f.permille || !is_aimed_at(f, payload)) continue;
+    ++counts_.hits[f.what];
+    if (f.what == sim::action_kind::loss) return {};
+    if (f.what == sim::action_kind::duplicate)
+      delays.push_back(random_.below(duplicate_within_ms));
+    else if (f.what == sim::action_kind::replay)
+      delays.push_back(random_.below(f.late_ms + 1));
+    else
+      delays.front() += random_.below(f.late_ms + 1);
+  }
+  return delays;
+}
+
+void wiring::inject(const std::string& from, const std::string& to, frame_kind kind, byte_view payload) {
+  const auto after = open_.lower_bound({from, to, UINT64_MAX});
+  if (after == open_.begin()) return;
+  const auto& [here, there, endpoint] = *std::prev(after);
+  if (here != from || there != to) return;
+  bytes out;
+  append_frame(out, kind, payload);
+  send(endpoint, out);
+}
+
+} // namespace hanse::test

@@ -1,0 +1,104 @@
+// Carries the links of a world's nodes through its simulated network. Their sessions encrypt nothing, so the wires see
+// whole frames, and can lose, repeat, delay, rewrite and add them.
+#pragma once
+
+#include "hanse/actors/base/caf_compat.hpp"
+#include "hanse/actors/transport/mem_network.hpp"
+#include "hanse/lab/network/sim_network.hpp"
+#include "hanse/lab/plan/plan.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/transport/link/framing.hpp"
+
+#include <tuple>
+#include <unordered_map>
+
+namespace hanse::test {
+
+/// A fault of single signed payloads. The streams below them stay reliable.
+struct message_fault {
+  sim::action_kind what = sim::action_kind::loss; ///< or duplicate, replay, reorder
+  std::string from = {}, to = {};                 ///< names of nodes; empty: all
+  std::uint64_t permille = 0;
+  time_ms until_ms = UINT64_MAX;
+  time_ms late_ms = 0;                     ///< the longest delay, for replay and reorder
+  std::string protocol = {}, handler = {}; ///< only payloads with such a message; empty: any
+};
+
+/// Returns the messages in the payload of a frame, or none if it is damaged.
+std::vector<envelope> messages_in(byte_view payload);
+
+struct wire_counts {
+  std::uint64_t bytes = 0, payloads = 0, lost = 0, repeated = 0, late = 0;
+  std::map<sim::action_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
+};
+
+class wiring final : public mem_wires {
+public:
+  /// `network` and `memory` must outlive this object.
+  wiring(std::uint64_t seed, sim_network& network, mem_network& memory);
+
+  void disturb(message_fault fault) { faults_.push_back(std::move(fault)); }
+  void calm() { faults_.clear(); } ///< ends all faults of messages
+
+  /// Loses the unreliable messages of engines on these paths, and on no others. Those that a node has sent before a
+  /// path leaves this set stay lost, even if the node kept them for a new link. `wall_ms` is the time of the nodes.
+  void cut(const std::set<std::pair<std::string, std::string>>& paths, time_ms wall_ms);
+
+  /// Sends a frame on the newest link between two nodes, as if `from` had. Does nothing if they have no link.
+  void inject(const std::string& from, const std::string& to, frame_kind kind, byte_view payload);
+
+  /// Sees each frame with messages or adverts before the faults do. It may change the payload, or return false to drop
+  /// the frame.
+  std::function<bool(const std::string& from, const std::string& to, frame_kind, bytes& payload)> rewrite;
+
+  /// Gets each payload that a fault loses.
+  std::function<void(const std::string& from, const std::string& to, byte_view payload)> on_loss;
+
+  const wire_counts& counts() const noexcept { return counts_; }
+
+  // --- for the world ---
+
+  time_ms next_event_time() const noexcept { return std::min(network_.next_event_time(), late_.next()); }
+  void advance(time_ms now);
+  void crash(const std::string& node);
+
+  void dial(const std::string& from, const std::string& to, const link_actor& link) override;
+  std::string source_of(const caf::strong_actor_ptr& wire) const override;
+
+private:
+  class wire;
+
+  /// One end of a stream.
+  struct stream_end {
+    std::string here, there;
+    caf::weak_actor_ptr link = {};     ///< null until the node has accepted the stream
+    std::vector<sim_event> early = {}; ///< what has arrived until then
+    bool has_greeted = false;
+    frame_reader output = frame_reader{frame_size_max};
+  };
+
+  caf::strong_actor_ptr make_wire(caf::actor_system& system, endpoint_id endpoint);
+  void arrive(sim_event e);
+  void accept(const sim_event& e);
+  void accepted(endpoint_id endpoint, const caf::strong_actor_ptr& link);
+  void write(endpoint_id endpoint, byte_view data);
+  void pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out);
+  bool is_cut_off(const stream_end& end, byte_view payload);
+  std::vector<time_ms> draw_delays(const stream_end& end, byte_view payload);
+  void send(endpoint_id endpoint, byte_view data);
+  void close(endpoint_id endpoint);
+
+  seeded_random random_;
+  sim_network& network_;
+  mem_network& memory_;
+  time_ms now_ = 0;
+  std::unordered_map<endpoint_id, stream_end> ends_;
+  std::set<std::tuple<std::string, std::string, endpoint_id>> open_; ///< ends between their hello and their bye
+  std::map<std::string, std::uint64_t> crashes_;                     ///< by node; a crash ends its late payloads
+  std::vector<message_fault> faults_;
+  std::map<std::pair<std::string, std::string>, time_ms> cut_until_; ///< by path, in the time of the nodes
+  sim::agenda late_;
+  wire_counts counts_;
+};
+
+} // namespace hanse::test

@@ -1,0 +1,482 @@
+#include "hanse/lab/world/world.hpp"
+
+#include "hanse/actors/base/node_observer.hpp"
+#include "hanse/lab/world/disk.hpp"
+#include "hanse/lab/world/wiring.hpp"
+#include "hanse/transport/session/plain_session.hpp"
+
+#include <caf/system_messages.hpp>
+
+#include <algorithm>
+
+namespace hanse::test {
+
+namespace {
+
+constexpr std::uint64_t wall_start_us = 1'800'000'000'000'000;
+constexpr time_ms answer_ms = 120'000;           ///< longer than any call to a node waits
+constexpr std::uint64_t disk_group = 1ULL << 32; ///< for stores that wait; actors of a paused life wait by its number
+constexpr time_ms end_ms = 3'600'000;            ///< by then, the last timers of ended actors are due
+
+void end_at_once(const caf::strong_actor_ptr& actor) {
+  if (actor)
+    compat::deliver(actor, nullptr, caf::make_message_id(caf::message_priority::high),
+                    caf::make_message(caf::exit_msg{actor->address(), caf::exit_reason::kill}), nullptr);
+}
+
+} // namespace
+
+/// Turns what one node reports into sightings and events.
+class world::tap final : public node_observer {
+public:
+  tap(world& w, std::string name) : world_(w), name_(std::move(name)) {}
+
+  bool shows_messages = false;
+
+  using node_observer::performs;
+  void performs(const router&, const router_effects& out) override {
+    if (!shows_messages) return;
+    for (const auto& batch : out.to_links)
+      for (const auto& m : batch.messages) show(sighting::kind::sent, batch.node, m.message);
+  }
+  void received(const identity& peer, const std::vector<inbound>& messages) override {
+    if (!shows_messages) return;
+    for (const auto& m : messages) show(sighting::kind::received, peer, m.message);
+  }
+  void dropped(const envelope* message, const error& why) override {
+    if (message && shows_messages) world_.observer_({sighting::kind::refused, name_, {}, *message, why.code});
+  }
+  void engine_event(const identity&, std::string_view, std::string_view event, const log_fields& fields) override {
+    if (!world_.has_power(name_)) return;
+    world_.events_.push_back({world_.now_ms(), name_, std::string{event}, {fields.begin(), fields.end()}});
+    if (world_.follower_) world_.follower_(world_.events_.back());
+  }
+
+private:
+  void show(sighting::kind what, const identity& peer, const envelope& message) const {
+    const auto known = world_.names_.find(peer);
+    world_.observer_({what, name_, known == world_.names_.end() ? std::string_view{} : known->second, message});
+  }
+
+  world& world_;
+  const std::string name_;
+};
+
+/// A node over all its lives.
+struct world::host {
+  set_up engines;
+  node_options options;
+  std::shared_ptr<disk> records = std::make_shared<disk>();
+  std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
+  sim::range commit_ms{1, 8}; ///< as on an SSD
+  std::int64_t clock_ahead_ms = 0;
+  std::unique_ptr<tap> observer;
+  bool is_own = false; ///< the world starts it, and not the caller
+  std::uint32_t life = 0;
+  time_ms down_until = 0;         ///< when the last of the planned crashes ends
+  std::optional<member_node> now; ///< empty while it is down
+};
+
+world::world(std::uint64_t seed, const sim_path& path)
+    : seed_(seed), random_(seed), net_(random_.next_u64(), path), memory_(make_mem_network()),
+      wires_(std::make_unique<wiring>(~seed, net_, *memory_)), spawned_{{0, 0}} {}
+
+world::~world() {
+  agenda_ = {};
+  follower_ = {};
+  invariants_.clear();
+  observer_ = [](const sighting&) {};
+  wires_->rewrite = {};
+  for (auto& [name, h] : hosts_) pause(name, false);
+  for (auto& [name, h] : hosts_) h.now.reset();
+  end_crashed_actors();
+  run(now_ms() + end_ms,
+      [this] { return is_idle() && commits_.next() == UINT64_MAX && system_.next_timer_us() == UINT64_MAX; });
+}
+
+// --- nodes ---
+
+const key_pair& world::key(const std::string& name) {
+  if (const auto known = keys_.find(name); known != keys_.end()) return known->second;
+  const auto hash = blake2b_256({as_byte_view(std::to_string(seed_)), as_byte_view(name)});
+  std::uint64_t drawn = 0;
+  for (const auto b : hash.view().first(8)) drawn = drawn << 8 | std::to_integer<std::uint64_t>(b);
+  seeded_random random{drawn};
+  return keys_.emplace(name, key_pair::generate(random)).first->second;
+}
+
+member_node& world::start(const std::string& name, set_up engines, node_options options) {
+  auto& h = hosts_[name];
+  expect(!h.now, "a node is started once");
+  h.is_own = true;
+  h.engines = std::move(engines);
+  h.options = std::move(options);
+  boot(name, h);
+  return *h.now;
+}
+
+void world::restart(const std::string& name) {
+  auto& h = hosts_.at(name);
+  if (!h.now) boot(name, h);
+}
+
+node_tuning& world::power_on(const std::string& name, node_options& o) {
+  auto& h = hosts_[name];
+  h.life = static_cast<std::uint32_t>(lives_.size());
+  lives_.push_back({&h, now_ms()});
+  spawn_for(h.life);
+  net_.listen(name);
+  o.listen = {"mem://" + name};
+  o.memory = memory_;
+  auto tuning = std::make_shared<node_tuning>(o.tuning ? *o.tuning : node_tuning{});
+  auto& environment = tuning->environment;
+  environment.now_us = [this, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms)] {
+    return start + system_.now_us();
+  };
+  environment.random = std::make_shared<seeded_random>(random_.next_u64());
+  environment.run_actors = [this](const auto& done) { run(now_ms() + answer_ms, done); };
+  if (!h.observer) h.observer = std::make_unique<tap>(*this, name);
+  h.observer->shows_messages = static_cast<bool>(observer_);
+  environment.observers.push_back(h.observer.get());
+  tuning->store = h.records;
+  tuning->sessions = [](link_role role, const link_config& link) {
+    return make_plain_session(role, link.self, link.expected_peer);
+  };
+  o.on_start = [this, name, number = h.life, next = std::move(o.on_start)](node& n) {
+    lives_[number].store = n.core()->store->id();
+    names_[n.id()] = name;
+    return next ? next(n) : ok();
+  };
+  o.tuning = tuning;
+  return *tuning;
+}
+
+void world::power_off(const std::string& name) {
+  if (!has_power(name)) return;
+  wires_->crash(name);
+  const auto number = hosts_.at(name).life;
+  lives_[number].is_dead = true;
+  pause(name, false);
+  system_.put_back(disk_group + number);
+}
+
+bool world::has_power(const std::string& name) const {
+  const auto i = hosts_.find(name);
+  return i != hosts_.end() && i->second.life != 0 && !lives_[i->second.life].is_dead;
+}
+
+void world::work_for(const std::string& name) {
+  spawn_for(hosts_.at(name).life);
+}
+
+void world::pause(const std::string& name, bool paused) {
+  const auto number = hosts_.at(name).life;
+  lives_[number].is_paused = paused && has_power(name);
+  if (!paused) system_.put_back(number);
+}
+
+bool world::is_paused(const std::string& name) const {
+  return lives_[hosts_.at(name).life].is_paused;
+}
+
+void world::boot(const std::string& name, host& h) {
+  const auto before = spawned_.back().second;
+  auto o = h.options;
+  o.name = name;
+  if (!o.key) o.key = key("node " + name);
+  if (!o.sink) {
+    o.log = log_level::debug;
+    o.sink = [this, name](auto, std::string_view event, const log_fields& fields) {
+      auto line = name + ' ' + std::string{event};
+      for (auto& [key, value] : fields) line += ' ' + value;
+      note(line);
+    };
+  }
+  power_on(name, o);
+
+  auto parts = o.parts ? *o.parts : part_options{};
+  parts.blocks.table = h.content;
+  auto node = member_node::start(actors(), std::move(o), parts.domains, parts.topics, parts.blocks);
+  expect(node.has_value(), "node " + name + " starts" + (node ? "" : ": " + to_string(node.error())));
+  h.now.emplace(*std::move(node));
+  if (h.engines) h.engines(*h.now);
+  for (auto& [other, far] : hosts_)
+    if (far.now && &far != &h) {
+      (void)far.now->node->add(h.now->node->ticket());
+      (void)h.now->node->add(far.now->node->ticket());
+    }
+  spawn_for(before);
+  note(name + " is up");
+}
+
+void world::crash(const std::string& name) {
+  auto& h = hosts_.at(name);
+  if (!h.now) return;
+  note(name + " crashes");
+  power_off(name);
+  const auto core = h.now->node->core();
+  for (const auto& engine : core->locals()) {
+    dead_engines_.insert(engine->id());
+    end_at_once(engine);
+  }
+  for (const auto& shell :
+       {caf::actor_cast<caf::strong_actor_ptr>(core->router), caf::actor_cast<caf::strong_actor_ptr>(core->transport),
+        caf::actor_cast<caf::strong_actor_ptr>(core->store),
+        caf::actor_cast<caf::strong_actor_ptr>(h.now->domains->handle()),
+        caf::actor_cast<caf::strong_actor_ptr>(h.now->blocks->handle()),
+        caf::actor_cast<caf::strong_actor_ptr>(h.now->topics->handle())})
+    end_at_once(shell);
+  end_crashed_actors();
+  h.now.reset(); // this stops nothing, because its actors have ended
+}
+
+std::vector<std::string> world::node_names() const {
+  std::vector<std::string> names;
+  for (const auto& [name, h] : hosts_)
+    if (h.is_own) names.push_back(name);
+  return names;
+}
+
+bool world::is_up(const std::string& name) const {
+  const auto i = hosts_.find(name);
+  return i != hosts_.end() && i->second.now;
+}
+
+member_node& world::member(const std::string& name) {
+  const auto i = hosts_.find(name);
+  expect(i != hosts_.end() && i->second.now, "node " + name + " is up");
+  return *i->second.now;
+}
+
+identity world::domain(const std::string& name, const std::vector<std::string>& members) {
+  const auto owner = key("domain " + name);
+  domain_config c;
+  c.domain = owner.identity();
+  c.version = 1;
+  c.name = name;
+  c.introducers = {make_introducer((*this)[members.front()].core()->advert)};
+  for (const auto& m : members) {
+    const auto entered = member(m).domains->enter({sign(c, owner), {}, "", ""});
+    expect(entered.has_value(), m + " enters the domain " + name);
+  }
+  for (const auto& m : members) {
+    const auto seen = member(m).domains->await_members(c.domain, members.size(), 60'000);
+    expect(seen.has_value(), m + " sees all members of " + name + (seen ? "" : ": " + to_string(seen.error())));
+  }
+  return c.domain;
+}
+
+identity world::topic(const identity& domain, const std::string& name, const std::string& by) {
+  const auto topic = key("topic " + name);
+  const auto added = member(by).topics->add(sign(topic_advert{topic.identity(), 1, domain, name, {}, {}}, topic));
+  expect(added.has_value(), "the topic " + name + " is made" + (added ? "" : ": " + to_string(added.error())));
+  return topic.identity();
+}
+
+// --- time ---
+
+time_ms world::wall_ms() const noexcept {
+  return wall_start_us / 1000 + now_ms();
+}
+
+void world::run_for(time_ms duration) {
+  run_until({}, duration);
+}
+
+/// A broken invariant is thrown here, and not where it is found, because a node may be waiting there.
+bool world::run_until(const std::function<bool()>& done, time_ms timeout_ms) {
+  const auto is_over = [&] { return broken_ || (done && done()); };
+  const bool is_done = run(now_ms() + timeout_ms, invariants_.empty() && !broken_ ? done : is_over);
+  if (const auto what = std::exchange(broken_, {})) throw failure{*what};
+  return is_done;
+}
+
+void world::after(time_ms delay, std::function<void()> action) {
+  agenda_.at(now_ms() + delay, std::move(action));
+}
+
+/// Runs actors, timers and the network until `done` returns true or the time is `until`. Nodes that wait for something
+/// call this, too. Only the outermost call runs planned actions, because these may end the node that waits.
+bool world::run(time_ms until, const std::function<bool()>& done) {
+  const auto caller = spawned_.back().second;
+  ++depth_;
+  bool is_done = false;
+  for (;;) {
+    while (!(is_done = done && done()) && system_.jobs() > 0) step();
+    if (is_done || now_ms() >= until) break;
+    auto next = std::min({until, wires_->next_event_time(), commits_.next()});
+    if (depth_ == 1) next = std::min(next, agenda_.next());
+    if (const auto timer = system_.next_timer_us(); timer != UINT64_MAX) next = std::min(next, (timer + 999) / 1000);
+    const auto now = system_.now_us();
+    system_.advance_us(next * 1000 > now ? next * 1000 - now : 1);
+    wires_->advance(now_ms());
+    while (commits_.next() <= now_ms()) commits_.take()();
+    while (depth_ == 1 && agenda_.next() <= now_ms()) {
+      spawn_for(caller); // otherwise its actors would crash with the node that happened to run last
+      agenda_.take()();
+    }
+  }
+  --depth_;
+  spawn_for(caller);
+  return is_done;
+}
+
+void world::step() {
+  const auto job = random_.below(system_.jobs()); // CAF guarantees no order between actors
+  const auto actor = system_.actor_of(job);
+  const auto number = life_of(actor);
+  if (lives_[number].is_dead || dead_engines_.contains(actor)) return system_.kill(job);
+  if (lives_[number].is_paused) return system_.set_aside(job, number);
+  if (actor != 0 && actor == lives_[number].store && waits_for_disk(number))
+    return system_.set_aside(job, disk_group + number);
+  ++steps_;
+  spawn_for(number);
+  system_.run(job);
+  check_invariants();
+}
+
+void world::check_invariants() {
+  for (const auto& [what, holds] : invariants_) {
+    if (holds()) continue;
+    broken_ = what;
+    note("does not hold: " + what);
+    return invariants_.clear();
+  }
+}
+
+/// Returns whether the store of a life must wait before it runs. A real store blocks while it commits. This one waits
+/// first and then commits at once, which looks the same from outside. A node starts without delay.
+bool world::waits_for_disk(std::uint32_t number) {
+  auto& l = lives_[number];
+  const auto now = now_ms();
+  if (now == l.born_ms || (now == l.commit_ms && l.commits == l.of->records->commits)) return false;
+  const auto [least, most] = l.of->commit_ms;
+  l.commit_ms = now + least + random_.below(most - least + 1);
+  l.commits = l.of->records->commits;
+  if (l.commit_ms == now) return false;
+  commits_.at(l.commit_ms, [this, number] { system_.put_back(disk_group + number); });
+  return true;
+}
+
+/// Assigns the actors that are spawned from now on to a life of a node.
+void world::spawn_for(std::uint32_t life) {
+  if (spawned_.back().second == life) return;
+  const auto next = actors().latest_actor_id() + 1;
+  if (spawned_.back().first == next)
+    spawned_.back().second = life;
+  else
+    spawned_.emplace_back(next, life);
+}
+
+std::uint32_t world::life_of(caf::actor_id actor) const {
+  const auto after = std::ranges::upper_bound(spawned_, actor, {}, &std::pair<caf::actor_id, std::uint32_t>::first);
+  return std::prev(after)->second;
+}
+
+bool world::is_dead(caf::actor_id actor) const {
+  return lives_[life_of(actor)].is_dead || dead_engines_.contains(actor);
+}
+
+/// Ends the actors of crashed nodes.
+void world::end_crashed_actors() {
+  for (std::size_t job = 0; job < system_.jobs();) {
+    if (!is_dead(system_.actor_of(job))) {
+      ++job;
+      continue;
+    }
+    system_.kill(job);
+    job = 0;
+  }
+}
+
+// --- faults ---
+
+disk& world::disk_of(const std::string& name) {
+  return *hosts_[name].records;
+}
+
+void world::set_commit_time(const std::string& name, time_ms least, time_ms most) {
+  expect(least <= most, "the time of a commit is a range");
+  hosts_[name].commit_ms = {least, most};
+}
+
+void world::set_clock(const std::string& name, std::int64_t ahead_ms) {
+  hosts_[name].clock_ahead_ms = ahead_ms;
+}
+
+void world::cut_off(const std::string& name) {
+  std::set<std::string> others;
+  for (const auto& [other, h] : hosts_)
+    if (other != name) others.insert(other);
+  net_.partition({name}, others, false, now_ms());
+}
+
+void world::heal() {
+  net_.heal(now_ms());
+}
+
+bool world::number_fault(const std::string& text) {
+  faults_.push_back("fault " + std::to_string(faults_.size() + 1) + ": " + text);
+  return !kept_faults_ || kept_faults_->contains(faults_.size());
+}
+
+void world::plan_fault(const std::string& kind, const std::string& name, time_ms delay, time_ms length) {
+  const auto times = " at " + std::to_string(now_ms() + delay) + " ms for " + std::to_string(length) + " ms";
+  if (!number_fault(kind + ' ' + name + times)) return;
+  after(delay, [this, kind, name, length] {
+    note(kind + ' ' + name);
+    if (kind == "crash") {
+      crash(name);
+      auto& until = hosts_.at(name).down_until;
+      until = std::max(until, now_ms() + length);
+      return after(length, [this, name, &until] {
+        if (now_ms() >= until) restart(name);
+      });
+    }
+    for (const auto& [other, h] : hosts_) { // each path opens when the last partition that blocks it ends
+      if (other == name) continue;
+      net_.clog(name, other, now_ms() + length, now_ms());
+      net_.clog(other, name, now_ms() + length, now_ms());
+    }
+  });
+}
+
+void world::run_with(const faults& f, time_ms duration) {
+  if (f.partitions + f.crashes > 0)
+    expect(duration > 0 && f.length_min <= f.length_max && hosts_.size() > (f.partitions > 0 ? 1U : 0U),
+           "faults can happen: they need time, a range of lengths, and nodes (two for a partition)");
+  // Separate random numbers, so that a fault can be left out without changing the rest of the run.
+  seeded_random random{seed_ + faults_.size()};
+  for (std::uint32_t i = 0; i < f.partitions + f.crashes; ++i) {
+    const auto host = std::next(hosts_.begin(), static_cast<std::ptrdiff_t>(random.below(hosts_.size())));
+    const auto delay = random.below(duration);
+    const auto length = f.length_min + random.below(f.length_max - f.length_min + 1);
+    plan_fault(i < f.partitions ? "partition" : "crash", host->first, delay, std::min(length, duration - delay));
+  }
+  run_for(duration + 1);
+  heal();
+  for (const auto& [name, h] : hosts_) restart(name);
+}
+
+// --- results ---
+
+void world::expect(bool holds, const std::string& what) {
+  if (!holds) throw failure{what};
+}
+
+void world::always(std::string what, std::function<bool()> holds) {
+  invariants_.emplace_back(std::move(what), std::move(holds));
+}
+
+void world::observe(std::function<void(const sighting&)> observer) {
+  observer_ = std::move(observer);
+  wires_->on_loss = [this](const std::string& from, const std::string& to, byte_view payload) {
+    for (const auto& message : messages_in(payload)) observer_({sighting::kind::lost, from, to, message});
+  };
+}
+
+void world::note(const std::string& line) {
+  trace_.push_back(std::to_string(now_ms()) + ' ' + line);
+}
+
+} // namespace hanse::test

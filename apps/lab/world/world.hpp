@@ -1,0 +1,265 @@
+// Tests your engines in a simulated network: several nodes with real CAF actors, in virtual time, with latency,
+// partitions, crashes and restarts. The same seed gives the same run. docs/guide/testing.md explains it.
+//
+//   void seats_are_sold_once(hanse::test::world& w) {
+//     w.start("office", [&](hanse::node& n) { … n.spawn_engine<…>({.key = w.key("office")}) … });
+//     w.start("alice");
+//     auto sold = w.ask<void>(w["alice"].remote<office_actor>(w.key("office").identity()), sell_atom_v, 7);
+//     w.expect(sold.has_value(), "a free seat is sold");
+//   }
+//   int main() { return hanse::test::search(seats_are_sold_once); } // shortens and prints the first failure
+#pragma once
+
+#include "hanse/actors/domains/member_node.hpp"
+#include "hanse/actors/hanse.hpp"
+#include "hanse/lab/network/agenda.hpp"
+#include "hanse/lab/network/sim_network.hpp"
+#include "hanse/lab/world/seeded_system.hpp"
+
+#include <set>
+#include <stdexcept>
+
+namespace hanse::test {
+
+/// Packets get lost: one delivery in a hundred waits until TCP repeats it.
+inline constexpr sim_path usual_path{.latency_min = 1, .latency_max = 40, .spike_permille = 10, .spike_ms = 200};
+
+/// Random faults over a period.
+struct faults {
+  std::uint32_t partitions = 0; ///< a node is cut off from all others
+  std::uint32_t crashes = 0;    ///< a node stops at once, and restarts with what was durable
+  time_ms length_min = 100;     ///< length of each fault
+  time_ms length_max = 10'000;
+};
+
+/// Thrown by `world::expect`.
+struct failure : std::runtime_error {
+  using std::runtime_error::runtime_error;
+};
+
+/// An answer that arrives later. Empty until then.
+template <class T>
+using reply = std::shared_ptr<std::optional<caf::expected<T>>>;
+
+/// A message on its way between nodes, for `world::observe`. Its source and id identify it.
+struct sighting {
+  enum class kind : std::uint8_t { sent, received, lost, refused };
+  kind what{};
+  std::string_view node; ///< where it happened; a lost message left this node
+  std::string_view peer; ///< the node at the other end of the link; empty if the message was refused
+  const envelope& message;
+  errc why = errc::none; ///< if it was refused
+};
+
+/// An event that an engine has reported with `context.event`.
+struct engine_report {
+  time_ms at_ms = 0;
+  std::string node, name;
+  std::map<std::string, std::string> fields;
+};
+
+class disk;
+class wiring;
+struct finding;
+using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullopt: all
+
+class world {
+public:
+  using set_up = std::function<void(member_node&)>; ///< may also take a hanse::node&
+
+  explicit world(std::uint64_t seed, const sim_path& path = usual_path);
+  ~world();
+  world(const world&) = delete;
+  world& operator=(const world&) = delete;
+
+  // --- nodes ---
+
+  /// Starts a node. All nodes know each other. `engines` spawns the node's engines,
+  /// now and after each restart. The name, key and network in `options` are filled in.
+  member_node& start(const std::string& name, set_up engines = {}, node_options options = {});
+
+  /// Stops a node at once: its actors handle nothing more, and what was not durable is lost.
+  void crash(const std::string& name);
+  void restart(const std::string& name); ///< after a crash
+
+  /// Pauses or resumes a node. Its actors handle nothing meanwhile, but its clock goes on.
+  void pause(const std::string& name, bool paused);
+  bool is_paused(const std::string& name) const;
+
+  std::vector<std::string> node_names() const; ///< of all that `start` has started, ascending
+  bool is_up(const std::string& name) const;
+  member_node& member(const std::string& name); ///< valid until the node crashes
+  node& operator[](const std::string& name) { return *member(name).node; }
+
+  /// Returns the same key for the same name, for engines that keep their identity over restarts.
+  const key_pair& key(const std::string& name);
+
+  /// Creates a domain with these members, or a topic in a domain.
+  identity domain(const std::string& name, const std::vector<std::string>& members);
+  identity topic(const identity& domain, const std::string& name, const std::string& member);
+
+  // --- nodes that the caller starts and destroys itself ---
+
+  /// Begins a life of a node, and gives `options` its clock, randomness, network and disk. Returns their tuning.
+  node_tuning& power_on(const std::string& name, node_options& options);
+  void power_off(const std::string& name); ///< its actors handle nothing more, and its links break
+  bool has_power(const std::string& name) const;
+  void work_for(const std::string& name); ///< the actors that the caller spawns next belong to this node
+
+  // --- requests ---
+
+  /// Sends a request with a result of type R. Time passes only while the world runs.
+  template <class R, class Handle, class... Ts>
+  reply<R> call(const Handle& to, Ts... xs) {
+    auto answer = std::make_shared<std::optional<caf::expected<R>>>();
+    actors().spawn([answer, to, xs...](caf::event_based_actor* self) {
+      auto failed = [answer](const caf::error& why) { answer->emplace(why); };
+      if constexpr (std::is_void_v<R>)
+        compat::request(self, to, caf::infinite, xs...).then([answer] { answer->emplace(); }, failed);
+      else
+        compat::request(self, to, caf::infinite, xs...).then([answer](R& x) { answer->emplace(std::move(x)); }, failed);
+    });
+    return answer;
+  }
+
+  /// Sends a request and runs until the answer arrives. The test fails if this takes more than ten minutes.
+  template <class R, class Handle, class... Ts>
+  caf::expected<R> ask(const Handle& to, Ts... xs) {
+    auto answer = call<R>(to, std::move(xs)...);
+    expect(run_until([&] { return answer->has_value(); }, 600'000), "a request is answered");
+    return std::move(**answer);
+  }
+
+  // --- time ---
+
+  time_ms now_ms() const noexcept { return system_.now_us() / 1000; } ///< since the world began
+  time_ms wall_ms() const noexcept;                                   ///< since 1970, on a node whose clock is right
+  bool is_idle() const noexcept { return system_.jobs() == 0; }       ///< no actor has work until time passes
+  std::uint64_t steps() const noexcept { return steps_; }             ///< how many messages its actors have handled
+  void run_for(time_ms duration);
+  bool run_until(const std::function<bool()>& done, time_ms timeout_ms = 60'000);
+  void after(time_ms delay, std::function<void()> action); ///< while the world runs
+
+  // --- faults ---
+
+  /// Runs for this time with faults. At the end, the network is healed and all nodes are up. faults.hpp has more kinds.
+  void run_with(const faults& f, time_ms duration);
+  void cut_off(const std::string& name); ///< until `heal`
+  void heal();
+
+  /// Gives a fault the next number, for the report of a failure. The text begins with its kind. Returns false if the
+  /// search tries the run without this fault.
+  bool number_fault(const std::string& text);
+
+  /// Lets each commit of a node take a time in this range, instead of 1 to 8 ms. A crash meanwhile loses the commit.
+  void set_commit_time(const std::string& name, time_ms least, time_ms most);
+
+  /// Makes the clock of a node wrong by this much, from its next start on.
+  void set_clock(const std::string& name, std::int64_t ahead_ms);
+
+  /// These are for faults of streams, of single messages (wiring.hpp) and of commits (disk.hpp). fault_driver.hpp
+  /// performs those of a schedule.
+  sim_network& network() noexcept { return net_; }
+  wiring& wires() noexcept { return *wires_; }
+  disk& disk_of(const std::string& name);
+
+  // --- results ---
+
+  /// Fails the test unless `holds`.
+  void expect(bool holds, const std::string& what);
+
+  /// Checks an invariant whenever an actor has handled a message. It must not call the world or its nodes.
+  void always(std::string what, std::function<bool()> holds);
+
+  /// Returns what engines have reported so far, in order.
+  const std::vector<engine_report>& events() const noexcept { return events_; }
+
+  /// Calls `follower` at each event, in place of the one before. It runs within an actor, so it must act by `after`.
+  void on_event(std::function<void(const engine_report&)> follower) { follower_ = std::move(follower); }
+
+  /// Shows the messages of nodes that start from now on to `observer`. It must not call the world.
+  void observe(std::function<void(const sighting&)> observer);
+
+  /// Adds a line to the trace, which is the same for the same seed.
+  void note(const std::string& line);
+  const std::vector<std::string>& trace() const noexcept { return trace_; }
+  const std::vector<std::string>& faults_so_far() const noexcept { return faults_; }
+
+  random_source& random() noexcept { return random_; }
+  caf::actor_system& actors() noexcept { return system_.actors(); }
+
+private:
+  friend std::optional<finding> run_once(const std::function<void(world&)>&, std::uint64_t, const sim_path&,
+                                         const kept_faults&);
+  struct host;
+  class tap;
+
+  /// The time from a start of a node until it stops.
+  struct life {
+    host* of = nullptr; ///< null for the test itself
+    time_ms born_ms = 0;
+    caf::actor_id store = 0;
+    time_ms commit_ms = 0;     ///< when the store's next commit is complete
+    std::uint64_t commits = 0; ///< of its disk, when that commit began
+    bool is_dead = false, is_paused = false;
+  };
+
+  void boot(const std::string& name, host& h);
+  bool run(time_ms until, const std::function<bool()>& done);
+  void step();
+  void check_invariants();
+  void spawn_for(std::uint32_t life);
+  std::uint32_t life_of(caf::actor_id actor) const;
+  bool is_dead(caf::actor_id actor) const;
+  bool waits_for_disk(std::uint32_t number);
+  void end_crashed_actors();
+  void plan_fault(const std::string& kind, const std::string& name, time_ms delay, time_ms length);
+
+  const std::uint64_t seed_;
+  seeded_random random_;
+  sim_network net_;
+  std::vector<std::string> trace_, faults_;
+  std::shared_ptr<mem_network> memory_;
+  std::unique_ptr<wiring> wires_;
+  std::function<void(const sighting&)> observer_;
+  std::vector<engine_report> events_;
+  std::function<void(const engine_report&)> follower_;
+  std::vector<std::pair<std::string, std::function<bool()>>> invariants_;
+  std::optional<std::string> broken_;     ///< the first invariant that did not hold
+  std::map<identity, std::string> names_; ///< of nodes
+  sim::agenda agenda_, commits_;
+  seeded_system system_; ///< its last actors use the members above
+  std::map<std::string, host> hosts_;
+  std::map<std::string, key_pair> keys_;
+  std::vector<std::pair<caf::actor_id, std::uint32_t>> spawned_; ///< life of a node by its first actor; 0: the test
+  std::vector<life> lives_{1};
+  std::set<caf::actor_id> dead_engines_;
+  std::uint32_t depth_ = 0;
+  std::uint64_t steps_ = 0;
+  kept_faults kept_faults_;
+};
+
+// --- many seeds ---
+
+struct search_options {
+  std::uint64_t first = 1;
+  std::uint64_t seeds = 100;
+  sim_path path = usual_path;
+};
+
+struct finding {
+  std::uint64_t seed = 0;
+  std::string what;                  ///< did not hold
+  std::set<std::size_t> faults;      ///< faults that the failure needs
+  std::vector<std::string> in_words; ///< descriptions of these faults
+  std::vector<std::string> trace;
+};
+
+/// Runs a test with one seed after the other until it fails. Then leaves out the faults that the failure does not need.
+std::optional<finding> find_failure(const std::function<void(world&)>& test, const search_options& options = {});
+
+/// For `main`: prints what `find_failure` finds and how to replay it. Returns 1 after a failure. The environment
+/// variable HANSE_SEED ("17", or "17:2,5" for only the faults 2 and 5) replays one run and prints its trace.
+int search(const std::function<void(world&)>& test, const search_options& options = {});
+
+} // namespace hanse::test
