@@ -254,4 +254,38 @@ class Steps(Case):
             {"do": "run", "command": "sleep 600", "timeout_s": 1}]}, "cluster")
 
 
+class OneLanguage(Case):
+    """A step or an engine more changes nothing about what the other keys mean."""
+    WORK = {"nodes": [{"name": "core", "count": 2}, {"name": "edge", "count": 3}], "duration_ms": 4000,
+            "defaults": {"engines": ECHO}, "workload": [{"per_minute": 60}],
+            "steps": [{"do": "call", "from": "core1", "to": "core2/e", "protocol": "echo/1.0", "body": ["x"]}]}
+
+    def test_liars_and_replies_work_beside_engines(self):
+        for behaviour in ("withhold", "equivocate", "replay", "forge"):
+            report = self.run_scenario("sim", {
+                **self.WORK, "expect": ["causal_order", "authentic"], "workload": [{"per_minute": 60, "reply_permille": 500}],
+                "faults": [{"do": "byzantine", "from": "edge", "behaviour": behaviour}, {"do": "crash", "per_minute": 30}]})
+            self.assertEqual((report["faults"]["byzantine"], report["notes"]), (1, []))
+            self.assertGreater(report["checked"]["messages"], 10)
+
+    def test_members_leave_and_are_expelled_and_the_domain_is_judged(self):
+        work = [{"do": "leave", "from": "edge", "per_minute": 20, "away_ms": 500}, {"do": "expel", "to": "edge", "per_minute": 20},
+                {"do": "put"}, {"do": "publish", "topic": "news"}]
+        scenario = {**self.WORK, "domain": {"introducers": 1}, "topics": [{"name": "news"}], "workload": work}
+        self.assertLessEqual({"writes", "deliveries", "calls"}, set(self.run_scenario("sim", scenario)["checked"]))
+        self.refused("the steps or engines use the domain", {**scenario, "steps": [
+            {"do": "topic_publish", "topic": "news", "node": "core1"}]})
+
+    def test_an_invariant_that_does_not_hold_fails_a_run_with_steps(self):
+        self.refused("converges: ", {**self.WORK, "converge_ms": 1000, "links": [{"latency_ms": 1500}]})
+
+    def test_regions_and_the_direction_of_a_link_set_latencies(self):
+        def round_trip_ms(a, b, **more):
+            report = self.run_scenario("sim", {"nodes": [{**TWO[0], **a}, {**TWO[1], **b}], **more,
+                                               "steps": [ADD, load(seconds=1, call_timeout_ms=900)]})
+            return report["steps"][-1]["figures"]["p50_us"] / 1000
+        self.assertAlmostEqual(round_trip_ms({"region": "london"}, {"region": "tokyo"}), 246, delta=5)
+        self.assertAlmostEqual(round_trip_ms({}, {}, links=[{"from": "a", "to": "b", "latency_ms": 100}]), 100, delta=5)
+
+
 main()

@@ -51,6 +51,24 @@ TEST_CASE("shrinking stays within its limit of runs, and its result still fails"
   CHECK(left.size() < 500);
 }
 
+TEST_CASE("several runs at once give the same result in fewer rounds") {
+  const auto shrink_with = [](std::size_t at_once) {
+    int rounds = 0;
+    const auto first_failing = [&](const std::vector<std::vector<action>>& all) -> std::optional<std::size_t> {
+      ++rounds;
+      for (std::size_t i = 0; i < all.size(); ++i)
+        if (has(all[i], 3) && has(all[i], 90) && has(all[i], 150)) return i;
+      return std::nullopt;
+    };
+    auto left = minimize(numbered(200), {first_failing, 400, at_once});
+    return std::pair{std::move(left), rounds};
+  };
+  const auto alone = shrink_with(1), together = shrink_with(4);
+  CHECK(alone.first.size() == 3);
+  CHECK((together.first == alone.first));
+  CHECK(together.second < alone.second);
+}
+
 TEST_CASE("a run that does not converge shrinks to a schedule that still does not") {
   auto s = test::quiet(4, 5000);
   s.converge_ms = 3000;

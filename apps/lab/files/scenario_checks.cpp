@@ -121,10 +121,14 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
       note(root["nodes"][i].contains("config"), item_path("nodes", i) + ".config", why);
     return notes;
   }
-  const std::string why = "only the simulator uses it, in a file without steps or engines";
-  note(root.contains("signatures") && s.signatures != sim::signing_share::real, "signatures", why);
+  note(root.contains("signatures") && s.signatures != sim::signing_share::real, "signatures",
+       "the nodes of the program always sign");
+  if (f.is_judged) return notes;
+  const std::string why = runner == scenario_runner::processes ? "only the simulator uses it"
+                          : s.workload.empty() && !s.domain    ? "the scenario has no work"
+                                                               : steps_share_work;
   note(!s.expect.empty(), "expect", why);
-  note(!s.gossip, "gossip", why);
+  note(!s.gossip && runner == scenario_runner::processes, "gossip", why);
   note(s.domain && root["domain"].contains("enter_ms"), "domain.enter_ms", why);
   for (std::size_t i = 0; i < s.topics.size(); ++i)
     note(s.topics[i].history > 0, item_path("topics", i) + ".history", why);

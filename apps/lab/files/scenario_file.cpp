@@ -273,7 +273,7 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
   auto name = names.nodes.begin();
   auto group = f.scenario.groups.begin();
   in.each("nodes", [&](object_reader& n) {
-    for (const auto* key : {"name", "count"}) (void)n.find(key); // read already
+    for (const auto* key : {"name", "count", "region"}) (void)n.find(key); // read already
     auto [overrides, engines] = read_node_settings(n);
     check_programs(n, names.is_simulated);
     engines.insert(engines.end(), defaults.second.begin(), defaults.second.end());
@@ -324,14 +324,13 @@ bool needs_whole_nodes(const json& root) {
 /// Reads the part for whole nodes, which are processes unless they are simulated.
 void read_cluster(object_reader& in, scenario_file& f, scenario_names& names) {
   if (names.is_simulated) f.network = network_kind::automatic;
-  if (f.scenario.node_count() > processes_max)
+  if (!names.is_simulated && f.scenario.node_count() > processes_max)
     return in.problem("nodes", "expected at most " + std::to_string(processes_max) + " processes");
   read_nodes(in, f, names);
   for (const auto& g : f.scenario.groups)
-    if (g.region != sim::cloud_region{})
-      in.problem("nodes", "only the simulator knows regions, in a file without steps or engines");
+    if (!names.is_simulated && g.region != sim::cloud_region{}) in.problem("nodes", "only the simulator knows regions");
   for (const auto& link : f.scenario.links)
-    if (link.from != "*") in.problem("links", "only the simulator knows \"from\", in a file without steps or engines");
+    if (!names.is_simulated && link.from != "*") in.problem("links", "only the simulator knows \"from\"");
   if (f.network == network_kind::loopback && !f.scenario.links.empty())
     in.problem("links", "processes need \"network\": \"namespaces\" (or \"auto\") beside it");
   names.network = f.network;
@@ -346,7 +345,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names) {
   } else {
     in.require("steps", "a list of objects, or a \"workload\"");
     f.steps = read_own_steps();
-    link_peers(in, f, names);
+    link_peers(in, f);
   }
   f.shapes_links = names.shapes_links;
 }

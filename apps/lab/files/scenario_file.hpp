@@ -62,6 +62,7 @@ struct scenario_file {
   // For processes, and for the simulator if the file has steps or engines.
   network_kind network = network_kind::loopback;
   bool steps_begin_with_faults = false;
+  bool is_judged = false; ///< the simulation performs the work and checks its invariants; else the work becomes steps
   bool shapes_links = false;          ///< a step or the start shapes them
   milliseconds timeout{300'000};      ///< for the whole run
   milliseconds ready_timeout{30'000}; ///< for a node to be ready

@@ -36,6 +36,7 @@ constexpr kind_description kind_descriptions[] = {
     {"steps", "load", "Calls an engine at a steady pace, and reports the latencies."},
     {"steps", "check_history", "Judges the calls of earlier steps, for example whether they are linearizable."},
     {"steps", "check_events", "Checks that reports of an event which agree in some fields agree in others, too."},
+    {"steps", "check_progress", "Checks that a call was answered soon after the end of the last fault."},
     {"steps", "send_file", "Sends a file from one engine to another, and compares the hashes."},
     {"steps", "kill", "Ends nodes with SIGKILL."},
     {"steps", "stop", "Ends nodes with SIGTERM."},

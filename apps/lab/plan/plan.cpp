@@ -299,6 +299,18 @@ std::vector<std::uint32_t> contacts_of(const scenario& s, std::uint64_t seed, st
   return out;
 }
 
+std::vector<std::vector<action>> whole_faults(const std::vector<action>& schedule) {
+  std::vector<std::vector<action>> faults;
+  const action* last = nullptr;
+  for (const auto& a : schedule) {
+    if (!last || a.what != action_kind::block || a.what != last->what || a.at != last->at || a.y != last->y)
+      faults.emplace_back();
+    faults.back().push_back(a);
+    last = &a;
+  }
+  return faults;
+}
+
 std::vector<action> plan(const scenario& s, std::uint64_t seed) {
   return planner{s, seed}.make();
 }

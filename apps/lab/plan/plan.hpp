@@ -97,6 +97,9 @@ std::vector<std::uint32_t> domain_nodes(const scenario& s);
 /// is the next node, which connects all nodes in a ring; the rest are random.
 std::vector<std::uint32_t> contacts_of(const scenario& s, std::uint64_t seed, std::uint32_t index);
 
+/// Returns a schedule in groups that begin and end together: the paths of one partition, or any single other action.
+std::vector<std::vector<action>> whole_faults(const std::vector<action>& schedule);
+
 /// Returns everything that happens, ascending by time. A scenario and a seed give the same schedule on every platform.
 /// Precondition: problems_of(s).empty().
 std::vector<action> plan(const scenario& s, std::uint64_t seed);

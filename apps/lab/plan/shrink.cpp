@@ -1,48 +1,95 @@
 #include "hanse/lab/plan/shrink.hpp"
 
 #include <algorithm>
+#include <iterator>
+#include <numeric>
 
 namespace hanse::sim {
+namespace {
 
-std::vector<action> minimize(std::vector<action> best, std::uint32_t runs_max,
-                             const std::function<bool(const std::vector<action>&)>& fails) {
-  const auto attempt = [&](std::vector<action> fewer) {
-    if (runs_max == 0 || fewer.size() == best.size()) return false;
-    --runs_max;
-    if (!fails(fewer)) return false;
-    best = std::move(fewer);
-    return true;
-  };
-  const auto without = [&](auto unwanted) {
-    auto fewer = best;
-    std::erase_if(fewer, unwanted);
-    attempt(std::move(fewer));
-  };
-  for (std::size_t kind = 0; kind < words<action_kind>.size(); ++kind)
-    without([kind](const action& a) { return static_cast<std::size_t>(a.what) == kind; });
-  std::uint32_t nodes = 0;
-  for (const auto& a : best)
-    if (a.a != any_node) nodes = std::max(nodes, a.a + 1);
-  for (std::uint32_t n = 0; n < nodes && runs_max > 0; ++n) without([n](const action& a) { return a.a == n; });
-
-  // This is ddmin without its tests of single parts, which rarely fail if the failure needs a sequence of actions.
-  std::size_t parts = 2;
-  while (runs_max > 0 && best.size() >= 2) {
-    const auto size = (best.size() + parts - 1) / parts;
-    bool smaller = false;
-    for (std::size_t begin = 0; begin < best.size() && runs_max > 0;) {
-      auto fewer = best;
-      const auto end = std::min(begin + size, fewer.size());
-      fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(begin), fewer.begin() + static_cast<std::ptrdiff_t>(end));
-      if (attempt(std::move(fewer)))
-        smaller = true; // the actions after the removed ones now begin at `begin`
-      else
-        begin = end;
+/// Tries `kept` without each of `removals` in turn, and keeps each success. Returns whether there was one.
+bool remove_each(part_numbers& kept, const std::vector<part_numbers>& removals, shrink_trials<part_numbers>& trials) {
+  const auto before = kept.size();
+  for (std::size_t next = 0; next < removals.size() && trials.runs_left > 0;) {
+    std::vector<part_numbers> candidates;
+    part_numbers tried;
+    for (; next < removals.size() && candidates.size() < std::min(trials.at_once, trials.runs_left); ++next) {
+      part_numbers fewer;
+      std::ranges::set_difference(kept, removals[next], std::back_inserter(fewer));
+      if (fewer.size() == kept.size()) continue;
+      candidates.push_back(std::move(fewer));
+      tried.push_back(next);
     }
-    if (size == 1 && !smaller) break;
-    parts = smaller ? std::max<std::size_t>(parts - 1, 2) : std::min(parts * 2, best.size());
+    if (candidates.empty()) break;
+    const auto failing = trials.first_failing(candidates);
+    trials.runs_left -= failing ? *failing + 1 : candidates.size(); // so that the result does not depend on `at_once`
+    if (!failing) continue;
+    kept = std::move(candidates[*failing]);
+    next = tried[*failing] + 1;
   }
-  return best;
+  return kept.size() < before;
+}
+
+/// Returns the actions of the parts that the failure needs.
+std::vector<action> minimize_parts(const std::vector<std::vector<action>>& parts,
+                                   const std::vector<part_numbers>& guesses,
+                                   shrink_trials<std::vector<action>>& trials) {
+  const auto schedule_of = [&](const part_numbers& kept) {
+    std::vector<action> schedule;
+    for (const auto i : kept) schedule.insert(schedule.end(), parts[i].begin(), parts[i].end());
+    return schedule;
+  };
+  const auto first_failing = [&](const std::vector<part_numbers>& candidates) {
+    std::vector<std::vector<action>> schedules;
+    std::ranges::transform(candidates, std::back_inserter(schedules), schedule_of);
+    return trials.first_failing(schedules);
+  };
+  shrink_trials<part_numbers> by_number{first_failing, trials.runs_left, trials.at_once};
+  const auto kept = needed_parts(parts.size(), guesses, by_number);
+  trials.runs_left = by_number.runs_left;
+  return schedule_of(kept);
+}
+
+} // namespace
+
+/// This is ddmin without its tests of single ranges, which rarely fail if the failure needs a sequence of actions.
+part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& guesses,
+                          shrink_trials<part_numbers>& trials) {
+  part_numbers kept(count);
+  std::iota(kept.begin(), kept.end(), std::size_t{0});
+  remove_each(kept, guesses, trials);
+  for (auto size = (kept.size() + 1) / 2; !kept.empty() && trials.runs_left > 0;) {
+    std::vector<part_numbers> ranges((kept.size() + size - 1) / size);
+    for (std::size_t i = 0; i < kept.size(); ++i) ranges[i / size].push_back(kept[i]);
+    if (!remove_each(kept, ranges, trials) && size == 1) break;
+    size = (std::min(size, kept.size()) + 1) / 2;
+  }
+  return kept;
+}
+
+std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials) {
+  const auto faults = whole_faults(schedule);
+  std::map<std::pair<bool, std::uint32_t>, part_numbers> alike; // by kind, and then by node
+  for (std::size_t i = 0; i < faults.size(); ++i) {
+    const auto& a = faults[i].front();
+    alike[{false, static_cast<std::uint32_t>(a.what)}].push_back(i);
+    if (a.a != any_node) alike[{true, a.a}].push_back(i);
+  }
+  std::vector<part_numbers> guesses;
+  for (auto& [key, parts] : alike) guesses.push_back(std::move(parts));
+  schedule = minimize_parts(faults, guesses, trials);
+  if (whole_faults(schedule).size() == schedule.size()) return schedule;
+  std::vector<std::vector<action>> singles;
+  for (auto& a : schedule) singles.push_back({std::move(a)});
+  return minimize_parts(singles, {}, trials);
+}
+
+std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,
+                             const std::function<bool(const std::vector<action>&)>& fails) {
+  const auto first_failing = [&](const std::vector<std::vector<action>>& one) {
+    return fails(one.front()) ? std::optional<std::size_t>{0} : std::nullopt;
+  };
+  return minimize(std::move(schedule), {first_failing, runs_max});
 }
 
 } // namespace hanse::sim

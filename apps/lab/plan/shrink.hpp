@@ -20,8 +20,28 @@ struct shrunk {
 /// Precondition: `run(s, seed, schedule)` violates an invariant.
 shrunk shrink(const scenario& s, std::uint64_t seed, std::vector<action> schedule, const shrink_options& options = {});
 
-/// Returns a part of `schedule` that still fails. Calls `fails` at most `runs_max` times: first without all actions of
-/// one kind, then without those of one node, then without smaller and smaller parts. Precondition: fails(schedule).
+/// The numbers of some parts of a run, ascending.
+using part_numbers = std::vector<std::size_t>;
+
+/// How the shrinker tries candidates.
+template <class Candidate>
+struct shrink_trials {
+  /// Gets up to `at_once` candidates, which it may run side by side. Returns the index of the first that still fails.
+  std::function<std::optional<std::size_t>(const std::vector<Candidate>&)> first_failing;
+  std::size_t runs_left = 400;
+  std::size_t at_once = 1;
+};
+
+/// Returns those of `count` parts that a failure needs. Tries it without each of `guesses` first, and then without
+/// smaller and smaller ranges. Precondition: it fails with all parts.
+part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& guesses,
+                          shrink_trials<part_numbers>& trials);
+
+/// Returns a part of `schedule` that still fails. Leaves out all actions of one kind, those of one node, whole faults,
+/// and then single paths of partitions. Precondition: the schedule fails.
+std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials);
+
+/// The same with one run at a time. Calls `fails` at most `runs_max` times.
 std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,
                              const std::function<bool(const std::vector<action>&)>& fails);
 

@@ -3,32 +3,18 @@
 #pragma once
 
 #include "hanse/lab/platforms/emulated_links.hpp"
+#include "hanse/lab/platforms/platform.hpp"
 
 namespace hanse::app {
 
-/// Paths from one node to another, by their names.
-using node_paths = std::set<std::pair<std::string, std::string>>;
-
-/// What steps can do to a network, real or simulated.
-class network_control {
-public:
-  virtual ~network_control() = default;
-
-  /// Shapes a node's link from now on. Only if links can be shaped. Error: `io_error`.
-  virtual expected<unit> shape(const std::string& node, const sim_path& path) = 0;
-
-  /// Drops all packets on these paths, and on no others. Packets that are already on their way may still arrive.
-  virtual expected<unit> block(const node_paths& paths) = 0;
-};
-
 /// Thread-safe after `make`. The destructor removes the namespaces, unless `keep` was called.
-class cluster_network final : public network_control {
+class cluster_network {
 public:
   /// Removes what killed runs have left, and creates namespaces and links. With `keep`, nodes and network may outlive
   /// this process. Errors, whose detail says what to do: `permission_denied` (not root), `not_found` (no iproute2),
   /// `io_error`.
   static expected<std::unique_ptr<cluster_network>> make(const scenario_file& plan, bool keep);
-  ~cluster_network() override;
+  ~cluster_network();
   cluster_network(const cluster_network&) = delete;
   cluster_network& operator=(const cluster_network&) = delete;
 
@@ -40,8 +26,9 @@ public:
   const std::string& links() const noexcept { return links_; }
   const std::string& unshaped_because() const noexcept { return unshaped_; }
 
-  expected<unit> shape(const std::string& node, const sim_path& path) override;
-  expected<unit> block(const node_paths& paths) override;
+  /// See `platform`.
+  expected<unit> shape(const std::string& node, const sim_path& path);
+  expected<unit> block(const node_paths& paths);
 
   /// Leaves the network to the nodes that keep running, and returns the command that removes it.
   std::string keep();

@@ -1,23 +1,16 @@
 // Runs the nodes of a cluster inside this process, in virtual time. Steps use them in place of processes.
 #pragma once
 
-#include "hanse/lab/platforms/cluster_network.hpp"
+#include "hanse/lab/files/scenario_file.hpp"
+#include "hanse/lab/platforms/platform.hpp"
 #include "hanse/lab/record/engine_events.hpp"
-#include "hanse/program/control/control_backend.hpp"
 
 namespace hanse::app {
 
-/// The functions do what those of `cluster` with the same names do. While this object exists, its thread has a
-/// `virtual_time`.
-class simulated_nodes : public network_control {
+/// What only a simulation can do. While this object exists, its thread has a `virtual_time`.
+class simulated_nodes : public platform {
 public:
-  virtual identity identity_of(const std::string& node) = 0;
-  virtual expected<unit> start(const std::string& node) = 0; ///< with the config.json in its directory
-  virtual void end(const std::string& node, bool crashes) = 0;
-  virtual void pause(const std::string& node, bool paused) = 0;
-  virtual control_result ask(const std::string& node, const nlohmann::json& request, milliseconds timeout,
-                             int file) = 0;
-  virtual void lose_messages(const node_paths& paths) = 0;
+  virtual identity identity_of(const std::string& node) = 0; ///< follows from the seed
   virtual random_source& random() = 0;
 
   /// Tells `journal` of faults and, if it is traced, of messages, commits and events. Null ends that.
@@ -31,6 +24,14 @@ public:
 
   /// Returns how many of them have taken effect. A fault of messages counts the messages that it hit.
   virtual sim::counts injected() const = 0;
+
+  /// Gives the nodes an action of the work, or makes one lie. Precondition: the scenario's `is_judged`.
+  /// Error: `bad_value` as soon as an invariant does not hold.
+  virtual expected<unit> work(const sim::action& a) = 0;
+
+  /// Waits until the work has settled, and returns what the invariants have judged. No more work may follow.
+  /// Errors: `bad_value`, `cancelled`.
+  virtual expected<sim::counts> conclude_work(step_scope& scope) = 0;
 
   virtual void set_commit_time(const std::string& node, sim::range ms) = 0;
 };

@@ -1,11 +1,10 @@
-// Starts, stops, kills and queries the node processes of a scenario, and creates their directories.
+// The nodes of a scenario as steps see them, on any platform: their keys, their faults, and what steps have made.
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
 #include "hanse/lab/checks/counts.hpp"
 #include "hanse/lab/files/engine_program.hpp"
-#include "hanse/lab/platforms/child_process.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/record/engine_events.hpp"
@@ -25,30 +24,6 @@ struct cluster_options {
   simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
   milliseconds measure_every{0};         ///< the interval of series over time; 0: the run is not measured
   bool is_traced = false;                ///< keeps all that happens, for a picture
-};
-
-/// The deadline of a step, and the nodes that it used. Their logs are shown if the step fails. Thread-safe.
-class step_scope {
-public:
-  step_scope(steady_time deadline, const stop_event& abort) : deadline(deadline), abort(abort) {}
-
-  const steady_time deadline;
-  const stop_event& abort;
-
-  void involve(const std::string& node);
-  std::set<std::string> involved() const;
-
-  /// Returns the milliseconds that are left, at least 1.
-  milliseconds left() const;
-
-  wait_limit limit() const { return {deadline, &abort}; }
-
-  /// Waits briefly before the next attempt. Errors: `cancelled`, `timed_out`.
-  expected<unit> pause() const;
-
-private:
-  mutable std::mutex mutex_;
-  std::set<std::string> involved_; ///< guarded by mutex_
 };
 
 /// Returns what `work` returns, or an error if it throws, as it does when a node's answer has an unexpected form.
@@ -92,15 +67,10 @@ struct endpoint {
 };
 
 /// A node in the summary and in the output of `--keep`.
-struct node_summary {
+struct node_summary : node_state {
   std::string name;
   std::string identity;
   std::filesystem::path directory;
-  std::filesystem::path socket;
-  pid_t pid = 0;
-  std::uint32_t starts = 0;
-  bool running = false;
-  bool paused = false; ///< by a step, so that it does not answer
 };
 
 /// Things that steps have created, by name. Thread-safe.
@@ -144,14 +114,6 @@ struct kept_content {
   std::vector<std::string> keepers; ///< other nodes with a replica
 };
 
-/// The network of the nodes, for the output and the report.
-struct network_summary {
-  std::string kind = "loopback"; ///< or "namespaces", "hosts", "simulated"
-  std::string links;             ///< of namespaces: "veth" (plain or with netem), "emulated"
-  std::string note;              ///< where the network differs from the scenario, and why
-  std::string removal;           ///< how to remove it, if it is kept
-};
-
 /// Returns the names of the nodes of a group, or of all for "*". The name of a node stands for this node.
 std::vector<std::string> nodes_called(const sim::scenario& s, const std::string& name);
 
@@ -181,9 +143,6 @@ public:
   /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
   control_result ask(const std::string& node, const nlohmann::json& request, step_scope& scope, int file = -1);
 
-  /// Loses the unreliable messages of engines on these paths, and on no others. For overlapping_faults.
-  expected<unit> lose_messages(const node_paths& paths);
-
   /// Returns the source of keys, which follows from the seed in a simulation.
   random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
 
@@ -208,38 +167,21 @@ public:
   expected<nlohmann::json> fill(nlohmann::json value, step_scope& scope);
   expected<std::string> fill_text(const std::string& text, step_scope& scope);
 
-  /// Returns the ticket that a node printed when it was ready.
-  expected<std::string> ticket_of(const std::string& node);
-
-  /// Fails if a node or a program has ended by itself. After a failure, `grace` is how long to wait for that.
-  expected<unit> check_alive(milliseconds grace, step_scope& scope);
-
   /// Returns the end of a node's log.
   std::string log_tail(const std::string& node, std::size_t lines) const;
-
-  /// Copies a file to the machine of a node and returns its path there, or the other way round.
-  expected<std::string> send_file(const std::filesystem::path& file, const std::string& node, step_scope& scope) const;
-  expected<std::filesystem::path> fetch_file(const std::filesystem::path& file, const std::string& node,
-                                             step_scope& scope) const;
 
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 
-  /// The network, between `prepare` and `stop_all`. Null if steps cannot change it; the summary's note says why.
-  network_control* network() const noexcept {
-    return network_ ? static_cast<network_control*>(network_.get()) : options_.simulation;
-  }
+  app::platform& platform() const noexcept { return processes_ ? *processes_ : *options_.simulation; }
   simulated_nodes* simulation() const noexcept { return options_.simulation; } ///< null with processes
-  const network_summary& network_facts() const noexcept { return network_facts_; }
-
-  void stop_all();
-  void keep_running();
 
   run_journal journal;
   engine_events events{journal};
   overlapping_faults faults;
 
+  named_table<std::string> tickets{"ticket of"}; ///< by node, from when it was last ready
   named_table<cluster_domain> domains{"domain"};
   named_table<std::shared_ptr<checked_topic>> topics{"topic"};
   named_table<kept_content> contents{"content"};
@@ -248,14 +190,9 @@ public:
 private:
   struct node;
 
-  node& find(const std::string& name) const;
-  expected<unit> make_network(step_scope& scope);
-  expected<unit> make_keys(node& n);
-  expected<unit> write_config(node& n, step_scope& scope);
-  expected<unit> launch(node& n);
-  control_result read_ready_line(node& n, step_scope& scope);
-  expected<unit> await_ready(node& n, step_scope& scope);
-  expected<unit> start_program(node& n, const engine_program& program, step_scope& scope);
+  const node& find(const std::string& name) const;
+  expected<unit> make_keys(const node& n);
+  expected<program_launch> launch_of(const node& n, const engine_program& program, step_scope& scope);
   expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
 
   const scenario_file& plan_;
@@ -263,12 +200,8 @@ private:
   system_random random_;
   std::mutex choices_mutex_;
   seeded_random choices_;                    ///< guarded by choices_mutex_
-  process_starter starter_;                  ///< must outlive the nodes, so it is declared before them
-  std::unique_ptr<cluster_network> network_; ///< fixed after `prepare`
-  std::unique_ptr<remote_hosts> hosts_;      ///< fixed after `prepare`
-  network_summary network_facts_;            ///< fixed after `prepare`
-  std::vector<std::unique_ptr<node>> nodes_;
-  node_paths losing_;
+  std::unique_ptr<app::platform> processes_; ///< null in a simulation
+  std::vector<node> nodes_;
   std::atomic<std::uint64_t> next_number_ = 0;            ///< that ${number} gives
   named_table<std::string> identities_{"engine or node"}; ///< by endpoint text
 };

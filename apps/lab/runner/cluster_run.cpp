@@ -91,13 +91,13 @@ void cluster_run::conclude(run_report& report) {
   report.checked = cluster_.checked.all();
   if (!report.kept) {
     shown_.note("stopping the nodes");
-    cluster_.stop_all();
+    cluster_.platform().stop_all();
   }
   report.directory = cluster_.directory();
   report.steps = records_;
   report.elapsed_us = since_start();
-  if (report.kept) cluster_.keep_running();
-  report.network = cluster_.network_facts();
+  if (report.kept) cluster_.platform().keep_running();
+  report.network = cluster_.platform().network;
 }
 
 expected<unit> cluster_run::bring_up() {
@@ -106,7 +106,7 @@ expected<unit> cluster_run::bring_up() {
   shown_.step_started(record.name);
   step_scope scope{deadline_, abort_}; // each node has a limit of its own to be ready
   auto up = cluster_.prepare(scope);
-  const auto& network = cluster_.network_facts();
+  const auto& network = cluster_.platform().network;
   if (up && (network.kind != "loopback" || !network.note.empty()))
     shown_.note("network: " + network.kind + (network.links.empty() ? "" : ", " + network.links + " links") +
                 (network.note.empty() ? "" : "; " + network.note));
@@ -187,7 +187,7 @@ expected<unit> cluster_run::run_step(const scenario_step& step, step_record& rec
   step_work work{cluster_, scope};
   auto outcome = step.kind == "join" ? join(step.names, scope) : perform(step, work);
   auto cancelled = !outcome && outcome.error() == errc::cancelled;
-  auto alive = cancelled ? ok() : cluster_.check_alive(outcome ? 0ms : death_grace, scope);
+  auto alive = cancelled ? ok() : cluster_.platform().check_alive(outcome ? 0ms : death_grace, scope);
   if (!alive)
     outcome =
         outcome ? alive.error() : error{outcome.error().code, outcome.error().detail + "; " + alive.error().detail};

@@ -51,8 +51,7 @@ expected<unit> overlapping_faults::block(const std::string& name, const node_pat
     all.insert(fault.paths.begin(), fault.paths.end());
     if (fault.loses_messages) losing.insert(fault.paths.begin(), fault.paths.end());
   }
-  HANSE_CHECK(cluster_.lose_messages(losing));
-  HANSE_CHECK(cluster_.network()->block(all));
+  HANSE_CHECK(cluster_.platform().block(all, losing));
   cluster_.journal.fault_ends(kind, name);
   if (!paths.empty()) cluster_.journal.fault_begins(kind, name, paths_in_words(paths));
   return ok();

@@ -2,12 +2,12 @@
 // down, paused or cut off until the last of them ends.
 #pragma once
 
-#include "hanse/lab/platforms/cluster_network.hpp"
+#include "hanse/lab/files/scenario_file.hpp"
+#include "hanse/lab/platforms/platform.hpp"
 
 namespace hanse::app {
 
 class cluster;
-class step_scope;
 
 enum class outage_kind : std::uint8_t { crash, stop, pause };
 

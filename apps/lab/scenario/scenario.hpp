@@ -39,7 +39,7 @@ struct period {
   time_ms to_ms = 0;
 };
 
-/// A region of a cloud, as an index of its name. simulation.cpp has the latencies between regions.
+/// A region of a cloud, as an index of its name. links.cpp has the latencies between regions.
 enum class cloud_region : std::uint8_t {};
 template <>
 inline constexpr std::array<std::string_view, 11> words<cloud_region>{"none",      "dallas", "toronto",  "washington",

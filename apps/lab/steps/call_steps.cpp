@@ -38,8 +38,8 @@ step_action send_file(step_reader& r) {
     const auto hash = to_hex(original.hash.view());
     HANSE_TRY(const auto sender, w.nodes.identity_of(from, w.scope));
     HANSE_TRY(const auto receiver, w.nodes.identity_of(to, w.scope));
-    HANSE_TRY(const auto there, w.nodes.send_file(file, from.node, w.scope));
-    const auto order = json::array({"send_file", there, receiver});
+    HANSE_TRY(const auto there, w.nodes.platform().send_file(file, from.node, w.scope));
+    const auto order = json::array({"send_file", there.string(), receiver});
     HANSE_TRY(const auto sent, app::call(w, {from.node, ""}, sender, "file_sender/1.0", order));
     if (sent.at(0) != hash)
       return error{errc::bad_checksum, "the sender's hash is " + compact(sent.at(0)) + ", the file's " + hash};
@@ -51,7 +51,7 @@ step_action send_file(step_reader& r) {
       copy = w.nodes.directory() / to.node / stat.at(0).get<std::string>();
       return std::string{};
     }));
-    HANSE_TRY(const auto fetched, w.nodes.fetch_file(copy, to.node, w.scope));
+    HANSE_TRY(const auto fetched, w.nodes.platform().fetch_file(copy, to.node, w.scope));
     HANSE_TRY(const auto arrived, hash_file(fetched));
     if (arrived.hash != original.hash)
       return error{errc::bad_checksum, "the file that arrived is another one: " + copy.string()};

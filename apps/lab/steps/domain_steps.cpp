@@ -60,7 +60,7 @@ step_action domain_create(step_reader& r) {
     for (const auto& [instance, nodes] : instances) {
       std::vector<introducer> list;
       for (const auto& node : nodes) {
-        HANSE_TRY(const auto ticket, w.nodes.ticket_of(node));
+        HANSE_TRY(const auto ticket, w.nodes.tickets.get(node));
         HANSE_TRY(const auto advert, parse_ticket(ticket));
         list.push_back(make_introducer(advert));
         d.introducers.insert(node);
@@ -103,7 +103,7 @@ step_action domain_join(step_reader& r) {
     if (!instance.empty()) request["instance"] = instance;
     if (!domain.key_file.empty()) {
       HANSE_TRY(request["key_file"],
-                w.nodes.send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
+                w.nodes.platform().send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
     }
     HANSE_CHECK(w.nodes.ask(node, request, w.scope));
     return wait_until(w, [&]() -> expected<std::string> {
@@ -176,7 +176,7 @@ step_action domain_do(step_reader& r) {
 step_action domain_check(step_reader& r) {
   const auto name = r.domain();
   const auto nodes = r.required_nodes();
-  const auto members = r.in.count("members", 1, processes_max, 1);
+  const auto members = r.in.count("members", 1, sim::nodes_max, 1);
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
     std::set<std::string> states;

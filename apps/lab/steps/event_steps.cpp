@@ -135,7 +135,8 @@ private:
     std::unique_lock lock{mutex_};
     const auto actions = faults_.strike(index_of(node), elapsed_ms());
     lock.unlock();
-    if (actions.empty() || (faults_.rule.what == sim::fault_kind::partition && !w_.nodes.network())) return;
+    if (actions.empty() || (faults_.rule.what == sim::fault_kind::partition && !w_.nodes.platform().controls_network()))
+      return;
     for (const auto& a : actions) w_.nodes.journal.add(a);
     const auto done = perform_fault(actions, names_, w_);
     lock.lock();

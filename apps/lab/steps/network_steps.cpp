@@ -27,8 +27,8 @@ void check_network(step_reader& r) {
 template <class F>
 step_action on_network(F act) {
   return [act](step_work& w) -> step_result {
-    if (auto* network = w.nodes.network()) return act(*network, w);
-    return step_outcome{0, w.nodes.network_facts().note, true};
+    if (w.nodes.platform().controls_network()) return act(w);
+    return step_outcome{0, w.nodes.platform().network.note, true};
   };
 }
 
@@ -38,11 +38,11 @@ step_action shape_link(step_reader& r) {
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   const auto path = read_path(r.in);
-  return on_network([=](network_control& network, step_work& w) -> step_result {
-    if (!w.nodes.network_facts().note.empty()) return step_outcome{0, w.nodes.network_facts().note, true};
+  return on_network([=](step_work& w) -> step_result {
+    if (!w.nodes.platform().network.note.empty()) return step_outcome{0, w.nodes.platform().network.note, true};
     for (const auto& node : nodes) {
       w.scope.involve(node);
-      HANSE_CHECK(network.shape(node, path));
+      HANSE_CHECK(w.nodes.platform().shape(node, path));
     }
     return step_outcome{nodes.size(), joined(nodes)};
   });
@@ -129,7 +129,7 @@ step_action partition(step_reader& r) {
   check_network(r);
   const auto find_paths = r.in.has("mode") ? read_shape(r) : read_sides(r);
   const auto length = r.length();
-  return on_network([=](network_control&, step_work& w) -> step_result {
+  return on_network([=](step_work& w) -> step_result {
     step_outcome outcome;
     HANSE_TRY(const auto paths, find_paths(w, outcome));
     HANSE_CHECK(length.count() > 0 ? partition_for(length, paths, w) : w.nodes.faults.block(steps_partition, paths));
@@ -139,7 +139,7 @@ step_action partition(step_reader& r) {
 
 step_action heal(step_reader& r) {
   check_network(r);
-  return on_network([](network_control&, step_work& w) -> step_result {
+  return on_network([](step_work& w) -> step_result {
     HANSE_CHECK(w.nodes.faults.block(steps_partition, {}));
     return step_outcome{1, "all reach all"};
   });

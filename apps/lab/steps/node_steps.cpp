@@ -12,9 +12,11 @@ using nlohmann::json;
 
 namespace {
 
-/// Returns the links to create. The first node of each pair gets the ticket of the second.
-std::vector<std::pair<std::string, std::string>> pairs_of(const std::string& shape, const std::vector<std::string>& n) {
-  std::vector<std::pair<std::string, std::string>> pairs;
+/// Links to create. The first node of each pair gets the ticket of the second.
+using node_pairs = std::vector<std::pair<std::string, std::string>>;
+
+node_pairs pairs_of(const std::string& shape, const std::vector<std::string>& n) {
+  node_pairs pairs;
   for (std::size_t i = 0; i < n.size(); ++i) {
     if (shape == "mesh")
       for (std::size_t j = i + 1; j < n.size(); ++j) pairs.emplace_back(n[i], n[j]);
@@ -42,23 +44,28 @@ expected<unit> await_links(step_work& w, const std::string& node, const std::vec
   });
 }
 
+expected<unit> link_pairs(const node_pairs& pairs, step_work& w) {
+  HANSE_CHECK(run_in_parallel(pairs.size(), nodes_at_once, [&](std::size_t i) -> expected<unit> {
+    HANSE_TRY(const auto ticket, w.nodes.tickets.get(pairs[i].second));
+    HANSE_CHECK(w.nodes.ask(pairs[i].first, {{"command", "add"}, {"ticket", ticket}}, w.scope));
+    return ok();
+  }));
+  std::map<std::string, std::vector<std::string>> peers;
+  for (const auto& [one, other] : pairs) {
+    peers[one].push_back(other);
+    peers[other].push_back(one);
+  }
+  for (const auto& [node, its_peers] : peers) HANSE_CHECK(await_links(w, node, its_peers));
+  return ok();
+}
+
 step_action add(step_reader& r) {
   const auto shape = r.in.choice("shape", {"mesh", "line", "star", "ring"});
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   return [=](step_work& w) -> step_result {
     const auto pairs = pairs_of(shape, nodes);
-    HANSE_CHECK(run_in_parallel(pairs.size(), nodes_at_once, [&](std::size_t i) -> expected<unit> {
-      HANSE_TRY(const auto ticket, w.nodes.ticket_of(pairs[i].second));
-      HANSE_CHECK(w.nodes.ask(pairs[i].first, {{"command", "add"}, {"ticket", ticket}}, w.scope));
-      return ok();
-    }));
-    std::map<std::string, std::vector<std::string>> peers;
-    for (const auto& [one, other] : pairs) {
-      peers[one].push_back(other);
-      peers[other].push_back(one);
-    }
-    for (const auto& [node, its_peers] : peers) HANSE_CHECK(await_links(w, node, its_peers));
+    HANSE_CHECK(link_pairs(pairs, w));
     return step_outcome{pairs.size(), shape + " of " + std::to_string(nodes.size()) + " nodes, all links up"};
   };
 }
@@ -207,6 +214,22 @@ step_action run_command(step_reader& r) {
 }
 
 } // namespace
+
+scenario_step link_contacts(const scenario_file& f) {
+  scenario_step step{"exchange tickets", "add"};
+  step.timeout *= patience_for(f.nodes.size());
+  step.run = [s = f.scenario, seed = f.seed.value_or(1)](step_work& w) -> step_result {
+    const auto names = sim::node_names(s);
+    node_pairs pairs;
+    for (std::uint32_t i = 0; i < names.size(); ++i)
+      for (const auto contact : sim::contacts_of(s, seed, i))
+        if (s.contacts > 0 || i < contact) pairs.emplace_back(names[i], names[contact]);
+    HANSE_CHECK(link_pairs(pairs, w));
+    const std::string shape = s.contacts == 0 ? "mesh" : "contacts";
+    return step_outcome{pairs.size(), shape + " of " + std::to_string(names.size()) + " nodes, all links up"};
+  };
+  return step;
+}
 
 expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w) {
   auto done = ok();

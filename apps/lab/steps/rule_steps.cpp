@@ -1,6 +1,6 @@
-// Turns the rules of a scenario into steps for real nodes, as the simulator does in virtual time. The nodes learn of
-// each other, join the domain and subscribe. Then each action happens at its time. In the end, all must agree.
-// The file's own steps come after all this, or beside the actions.
+// Turns the rules of a scenario into steps. The nodes learn of each other. Then each action happens at its time, and in
+// the end all must agree. A simulation performs and judges the work by itself. For processes, further steps join the
+// domain, do the work and check it. The file's own steps come after all this, or beside the actions.
 #include "hanse/lab/steps/steps.hpp"
 
 #include <algorithm>
@@ -17,6 +17,8 @@ constexpr const char* domain_name = "domain";
 constexpr const char* scheduled_fault = "fault"; // the kind of their steps
 const std::set<std::string> set_up_steps{"add",        "domain_create", "domain_join",     "shape_link",
                                          "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create"};
+constexpr std::array disturbing_steps{"kill",      "stop",       "restart",    "pause",
+                                      "partition", "shape_link", "shape_disk", "inject"};
 constexpr const char* schedule_name = "work and faults";
 
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
@@ -24,6 +26,16 @@ bool has_step(const json& steps, const std::string& kind) {
   return steps.is_array() && std::ranges::any_of(steps, [&](const json& step) {
            return step.is_object() && (step.value("do", json{}) == kind || has_step(step.value("steps", json{}), kind));
          });
+}
+
+bool is_work(const sim::action& a) {
+  return a.what == sim::action_kind::send || a.what >= sim::action_kind::byzantine;
+}
+
+step_result judge_work(step_work& w) {
+  HANSE_TRY(const auto checked, w.nodes.simulation()->conclude_work(w.scope));
+  for (const auto& [kind, count] : checked) w.nodes.checked.add(kind, count);
+  return step_outcome{1, "every invariant held: " + sim::counts_text(checked)};
 }
 
 /// Returns how long a crash, a pause or a blocked path lasts.
@@ -90,11 +102,11 @@ public:
       : in_(in), file_(f), rules_(f.scenario), names_(names) {}
 
   void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
-    refuse();
+    file_.is_judged = names_.is_simulated && has_work() && !do_steps_share_work();
+    if (!file_.is_judged) refuse();
     if (!in_.problems().empty()) return;
-    if (!has_own_links())
-      add({{"do", "add"}, {"name", "exchange tickets"}, {"shape", rules_.contacts == 0 ? "mesh" : "ring"}});
-    if (rules_.domain) add_domain();
+    if (!has_own_links()) file_.steps.push_back(link_contacts(file_));
+    if (rules_.domain && !file_.is_judged) add_domain();
     const auto schedule = read_schedule();
     if (!in_.has("timeout_s") && schedule) file_.timeout += schedule->timeout;
     const auto is_beside = schedule && steps_begin_with_faults();
@@ -117,6 +129,27 @@ public:
   }
 
 private:
+  bool has_work() const {
+    return !rules_.workload.empty() || rules_.domain ||
+           std::ranges::count(rules_.faults, sim::fault_kind::byzantine, &sim::fault_rule::what) > 0 ||
+           (file_.schedule && std::ranges::any_of(*file_.schedule, is_work));
+  }
+
+  /// Returns whether steps or engines may do something that the judges of the work would blame on the nodes.
+  bool do_steps_share_work() {
+    const auto part = [this](const char* key) { return in_.has(key) ? *in_.find(key) : json{}; };
+    const auto steps = part("steps");
+    const auto text = to_line(json::array({steps, part("nodes"), part("defaults")}));
+    const auto mentions = [&](const std::string& word) { return text.find(word) != text.npos; };
+    const auto is_named = [&](const sim::topic_rule& t) { return mentions(to_line(t.name)); };
+    if (rules_.domain && (mentions("domain") || mentions("topic") || std::ranges::any_of(rules_.topics, is_named)))
+      return true;
+    const auto may_overlap = in_.has("steps_begin") ? in_.text("steps_begin") == "with_faults"
+                                                    : rules_.workload.empty() && has_step(steps, "load");
+    return may_overlap &&
+           std::ranges::any_of(disturbing_steps, [&](const char* kind) { return has_step(steps, kind); });
+  }
+
   /// Returns whether the faults are only there for steps that link the nodes themselves.
   bool has_own_links() {
     const auto* steps = in_.find("steps");
@@ -136,6 +169,11 @@ private:
   }
 
   void add_checks() {
+    if (file_.is_judged) {
+      const milliseconds timeout{rules_.converge_ms};
+      if (!in_.has("timeout_s")) file_.timeout += timeout;
+      return file_.steps.push_back({"the invariants hold", "invariants", 0, timeout, judge_work});
+    }
     const auto timeout_s = 1 + rules_.converge_ms / 1000;
     if (rules_.domain)
       add({{"do", "domain_check"},
@@ -148,10 +186,9 @@ private:
   }
 
   void refuse(const std::string& place, std::string_view what) {
-    const auto needs_bare_nodes = what == "byzantine" || what == "leave" || what == "expel";
-    in_.problem(place, (names_.is_simulated ? "whole nodes" : "processes") + (" cannot do \"" + std::string{what}) +
-                           "\" yet; `hanse sim run` can" +
-                           (needs_bare_nodes ? ", in a file without steps or engines" : ""));
+    const auto name = "\"" + std::string{what} + "\"";
+    in_.problem(place, names_.is_simulated ? name + " cannot be simulated here: " + steps_share_work
+                                           : "processes cannot do " + name + " yet; `hanse sim run` can");
   }
 
   void refuse() {
@@ -207,6 +244,7 @@ private:
   std::optional<scenario_step> read_schedule() {
     const auto schedule = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
     for (const auto& a : schedule) translate(a);
+    if (file_.is_judged) add_work({.at = rules_.duration_ms, .a = sim::any_node}); // so that liars get their time
     for (const auto& [kind_and_times, actions] : cuts_) add_fault(actions);
     if (has_injected_)
       add_fault(rules_.duration_ms, 0, "heal", [](step_work& w) { return w.nodes.simulation()->end_injected(); });
@@ -249,10 +287,21 @@ private:
               [actions, names = names_.nodes](step_work& w) { return perform_fault(actions, names, w); });
   }
 
+  void add_work(const sim::action& a) {
+    has_faults_ = has_faults_ || a.what == sim::action_kind::byzantine;
+    scenario_step step{"an invariant does not hold", "work"};
+    step.run = [a](step_work& w) -> step_result {
+      HANSE_CHECK(w.nodes.simulation()->work(a));
+      return step_outcome{1, ""};
+    };
+    timed_.push_back({milliseconds{a.at}, std::move(step)});
+  }
+
   void at(time_ms when, json step) { timed_.push_back({milliseconds{when}, read(std::move(step))}); }
 
   void translate(const sim::action& a) {
     using kind = sim::action_kind;
+    if (file_.is_judged && is_work(a)) return add_work(a);
     const auto node = sim::node_name(rules_, a.a), to = sim::node_name(rules_, a.b);
     const auto domain_do = [&](json more) {
       json step{{"do", "domain_do"}, {"domain", domain_name}, {"node", node}, {"action", to_string(a.what)}};
@@ -329,7 +378,8 @@ expected<unit> perform_fault(const std::vector<sim::action>& actions, const std:
   const milliseconds length{length_of(first)};
   if (first.what == kind::crash || first.what == kind::pause)
     return outage_for(length, first.what == kind::crash ? outage_kind::crash : outage_kind::pause, {names[first.a]}, w);
-  if (!w.nodes.network()) return ok(); // the report says why there is none, and counts no such fault
+  if (!w.nodes.platform().controls_network())
+    return ok(); // the report says why there is none, and counts no such fault
   node_paths paths;
   for (const auto& a : actions) {
     paths.emplace(names[a.a], names[a.b]);
@@ -338,7 +388,7 @@ expected<unit> perform_fault(const std::vector<sim::action>& actions, const std:
   return partition_for(length, paths, w, first.what == kind::clog ? "clog" : "partition");
 }
 
-void link_peers(object_reader& in, scenario_file& f, scenario_names& names) {
+void link_peers(object_reader& in, scenario_file& f) {
   const auto has_peers = [](const scenario_node& n) {
     return std::ranges::any_of(n.config.value("engines", json::array()), [](const json& engine) {
       return engine.contains("peers") || engine.contains("maelstrom");
@@ -346,9 +396,7 @@ void link_peers(object_reader& in, scenario_file& f, scenario_names& names) {
   };
   const auto* steps = in.find("steps");
   if (!steps || has_step(*steps, "add") || std::ranges::count_if(f.nodes, has_peers) < 2) return;
-  const json step{{"do", "add"}, {"name", "exchange tickets"}};
-  object_reader reader{in.problems(), step, "workload"};
-  f.steps.insert(f.steps.begin(), read_step(reader, names));
+  f.steps.insert(f.steps.begin(), link_contacts(f));
 }
 
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,

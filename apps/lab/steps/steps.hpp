@@ -94,13 +94,20 @@ private:
 
 scenario_step read_step(object_reader& in, scenario_names& names);
 
+/// Says why a simulation turns the work into steps, as it is done for processes.
+inline constexpr const char* steps_share_work =
+    "the steps or engines use the domain, or steps disturb the nodes during the work";
+
 /// Adds the steps that follow from the domain, the work, the faults and the schedule of a scenario, and among them
 /// those that `read_own_steps` returns.
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
                     const std::function<std::vector<scenario_step>()>& read_own_steps);
 
 /// Puts a step that links all nodes before the others, if engines have peers and no step links their nodes.
-void link_peers(object_reader& in, scenario_file& f, scenario_names& names);
+void link_peers(object_reader& in, scenario_file& f);
+
+/// Returns the step that links each node to its `contacts`.
+scenario_step link_contacts(const scenario_file& f);
 
 /// Returns what performs a fault rule that follows the events of engines, until the scenario's `duration_ms` is over.
 step_action faults_after_events(const sim::scenario& s, const sim::fault_rule& rule, std::uint64_t seed);

@@ -13,45 +13,10 @@ constexpr std::string_view counted =
     "links_lost adverts_learned misdeeds role_changes writes removals promotions operations_refused events "
     "events_refused topic_joins gaps proofs";
 
-signature_bytes stand_in_for(const identity& signer, byte_view message) {
-  signature_bytes out{};
-  std::ranges::copy(blake2b_256({signer.bytes(), message}).bytes, out.begin());
-  return out;
-}
-
-constexpr hanse::internal::signature_scheme stand_in_scheme{
-    [](const std::uint8_t*, const identity& signer, byte_view message) { return stand_in_for(signer, message); },
-    [](const identity& signer, byte_view message, const signature_bytes& signature) {
-      return signature == stand_in_for(signer, message);
-    }};
-
-bool has_real_signatures(const scenario& s, std::uint64_t seed) {
-  return s.signatures == signing_share::real || (s.signatures == signing_share::some && seed % 8 == 0);
-}
-
-std::vector<std::string> host_names(const scenario& s) {
-  std::vector<std::string> names;
-  for (std::uint32_t i = 0, count = s.node_count(); i < count; ++i) names.push_back(network_host(i));
-  return names;
-}
-
 } // namespace
 
-stand_in_signatures::stand_in_signatures() : before_(hanse::internal::exchange_signature_scheme(&stand_in_scheme)) {}
-
-sim_path path_for_all(const scenario& s) {
-  for (const auto& l : s.links)
-    if (l.from == "*" && l.to == "*") return l.path;
-  return {};
-}
-
-run_state::run_state(const scenario& s, std::uint64_t seed_of_run, trace_log* log_of_run)
-    : what(s), seed(seed_of_run),
-      stand_ins(has_real_signatures(s, seed) ? nullptr : std::make_unique<stand_in_signatures>()),
-      judge(s.node_count()), log(log_of_run), world(run_stream(seed, 1), path_for_all(s)),
-      faults(world, host_names(s),
-             {[this](std::uint32_t node) { nodes[node]->destroy(); },
-              [this](std::uint32_t node) { nodes[node]->start(); }}) {
+run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_stage& stage, trace_log* log_of_run)
+    : run_stage(stage), what(s), seed(seed_of_run), judge(s.node_count()), log(log_of_run) {
   for (std::size_t at = 0, end = 0; end != counted.npos; at = end + 1) {
     end = counted.find(' ', at);
     counters[counted.substr(at, end - at)] = 0;
@@ -63,7 +28,6 @@ run_state::run_state(const scenario& s, std::uint64_t seed_of_run, trace_log* lo
     const auto& added = *nodes.emplace_back(std::make_unique<workload_node>(*this, i));
     owners[added.node_id()] = owners[added.engine_id()] = i;
   }
-  faults.report = [this](trace_kind kind, std::uint32_t node, std::uint64_t x) { nodes[node]->suffers(kind, x); };
 }
 
 run_state::~run_state() {

@@ -188,6 +188,7 @@ void workload_node::accuse(const identity& who) {
 
 void workload_node::performs(const domain_node& machine, const domain_effects& out) {
   domains_ = &machine;
+  if (!run_.domain) return;
   for (const auto& effect : out) {
     if (const auto* role = std::get_if<domain_role_changed>(&effect)) {
       run_.count("role_changes");
@@ -201,6 +202,7 @@ void workload_node::performs(const domain_node& machine, const domain_effects& o
 
 void workload_node::performs(const topics& machine, const topics_effects& out) {
   topics_ = &machine;
+  if (!run_.domain) return;
   auto& d = *run_.domain;
   for (const auto& effect : out) {
     if (const auto* joined = std::get_if<topic_joined>(&effect)) {
@@ -222,6 +224,7 @@ void workload_node::performs(const topics& machine, const topics_effects& out) {
 }
 
 void workload_node::topics_follow(const identity&, bool is_member) {
+  if (!run_.domain) return;
   auto& d = *run_.domain;
   if (std::exchange(takes_part_, is_member) == is_member) return;
   if (!is_member) return d.events.ended(index_);

@@ -47,6 +47,7 @@ private:
     run_.count("sent");
     run_.record(trace_kind::send, index_, number, m.to);
     run_.judge.sent(number, index_, m.to, m.reliable, fingerprint(body));
+    if (m.reliable && run_.is_guest) ++node_.messages_open_;
     if (m.reliable && number % request_every == 0) {
       const auto* first = reinterpret_cast<const compat::byte_type*>(body.data());
       const auto receiver = context_.remote<workload_actor>(to, {.reliable = true, .ttl_ms = m.ttl_ms});
@@ -85,7 +86,7 @@ private:
     auto& random = node_.random_;
     auto m = run_.messages[number]; // [0] stands for unknown messages
     const bool fails = !m.probe && random.below(1000) < errors_permille;
-    if (random.below(1000) < m.reply_permille && run_.nodes.size() > 1 && !run_.healed) {
+    if (random.below(1000) < m.reply_permille && run_.nodes.size() > 1 && !run_.healed && node_.node_) {
       m.from = index_;
       m.to = static_cast<std::uint32_t>(random.below(run_.nodes.size() - 1));
       if (m.to >= index_) ++m.to;
@@ -101,6 +102,7 @@ private:
   /// Tells the judge the outcome of a reliable message.
   void ended(std::uint64_t number, errc code) {
     const bool is_confirmed = code == errc::none, is_refused = code == errc::queue_full || code == errc::table_full;
+    if (node_.messages_open_ > 0) --node_.messages_open_;
     const bool is_final = code != errc::in_doubt && code != error_code;
     run_.record(is_confirmed ? trace_kind::confirm : trace_kind::fail, index_, number,
                 static_cast<std::uint64_t>(code));

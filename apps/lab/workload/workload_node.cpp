@@ -15,8 +15,8 @@ constexpr std::uint64_t first_node_stream = 0x1000; ///< each node has a random 
 } // namespace
 
 workload_node::workload_node(run_state& run, std::uint32_t index)
-    : run_(run), index_(index), host_(network_host(index)), random_(run_stream(run.seed, first_node_stream + index)),
-      key_(key_pair::generate(random_)), engine_key_(key_pair::generate(random_)),
+    : run_(run), index_(index), host_(run.hosts[index]), random_(run_stream(run.seed, first_node_stream + index)),
+      key_(run.is_guest ? run.world.key(host_) : key_pair::generate(random_)), engine_key_(key_pair::generate(random_)),
       skew_us_(1000 * (static_cast<std::int64_t>(random_.below(2 * skew_max_ms + 1)) - skew_max_ms)) {}
 
 workload_node::~workload_node() = default;
@@ -30,38 +30,51 @@ node_options workload_node::options() {
   o.sink = [this](log_level, std::string_view event, const log_fields& fields) {
     if (event == "link_closed") link_end_ = fields.back().second;
   };
-  for (const auto& stranger : run_.strangers) o.trust[stranger] = trust_default - 1;
-  o.on_start = [this](node& n) { return start_engine(n); };
   if (run_.domain) o.parts = std::make_shared<part_options>(part_options{.blocks = {.table = content_}});
   auto& tuning = run_.world.power_on(host_, o);
-  tuning.share_adverts = run_.what.gossip;
+  equip(o, tuning);
   // A busy link soon forgets a payload. Then only the router can recognise its replay.
   if ((run_.seed + index_) % 2 == 0) tuning.link.recent_max = 0;
-  tuning.adjust_directory = [this](directory_options& directory) {
-    directory.established_trust = trust_default; // the nodes of a run have one operator
-    directory.read_advert = [this](const bytes& wire) { return run_.read_advert(wire); };
-  };
   auto& environment = tuning.environment;
   environment.now_us = [clock = environment.now_us, skew = static_cast<std::uint64_t>(skew_us_)] {
     return clock() + skew;
   };
-  environment.observers.push_back(this);
   environment.shares_metrics = true;
   return o;
 }
 
-void workload_node::start() {
+void workload_node::equip(node_options& o, node_tuning& tuning) {
   run_.count("starts");
   run_.record(trace_kind::start, index_, ++lives_);
   if (liar_) liar_->before_start();
   lasts_ = std::make_shared<bool>();
+  for (const auto& stranger : run_.strangers) o.trust[stranger] = trust_default - 1;
+  o.on_start = [this, others = std::move(o.on_start)](node& n) -> expected<unit> {
+    HANSE_CHECK(others(n)); // the world has set one
+    return start_engine(n);
+  };
+  tuning.share_adverts = run_.what.gossip;
+  tuning.adjust_directory = [this](directory_options& directory) {
+    directory.established_trust = trust_default; // the nodes of a run have one operator
+    directory.read_advert = [this](const bytes& wire) { return run_.read_advert(wire); };
+  };
+  tuning.environment.observers.push_back(this);
+}
+
+void workload_node::start() {
   auto started = node::start(run_.world.actors(), options());
   if (!started) {
     run_.judge.violate(invariant::converges,
                        run_.judge.name(index_) + " does not start: " + to_string(started.error()));
     return power_off();
   }
-  node_ = *std::move(started);
+  own_node_ = *std::move(started);
+  board(*own_node_);
+}
+
+void workload_node::board(node& started) {
+  if (run_.is_guest) run_.world.run_for(0); // the judges look at the node while `start_domain` waits
+  node_ = &started;
   const auto& core = *node_->core();
   expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(core.router), "router");
   expect_to_last(caf::actor_cast<caf::strong_actor_ptr>(core.transport), "transport");
@@ -118,12 +131,19 @@ void workload_node::power_off() {
   router_ = nullptr;
   takes_part_ = false;
   paused_until_ = 0;
+  messages_open_ = 0;
 }
 
 void workload_node::destroy() {
   add_drops(run_.dropped);
   engine_ = nullptr;
-  node_.reset();
+  node_ = nullptr;
+  own_node_.reset();
+}
+
+void workload_node::dismiss() {
+  lasts_.reset();
+  destroy();
 }
 
 void workload_node::turn(byzantine_behaviour b) {
@@ -201,6 +221,8 @@ void workload_node::add_drops(counts& all) const {
 
 std::string workload_node::unsettled() const {
   if (!alive()) return "it is down";
+  if (messages_open_ > 0) return std::to_string(messages_open_) + " messages have no outcome";
+  if (run_.is_guest) return {}; // other engines may keep the router busy for ever
   const auto s = router_->streams();
   if (router_->waiting() > 0) return "messages wait for the disk or a route";
   if (s.queued > 0) return std::to_string(s.queued) + " messages are not acknowledged";

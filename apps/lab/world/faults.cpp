@@ -28,14 +28,8 @@ public:
   planned_faults& operator=(const planned_faults&) = delete;
 
   void run(const sim::fault_plan& plan) {
-    for (auto first = plan.schedule.begin(); first != plan.schedule.end();) {
-      const auto last = std::find_if(first + 1, plan.schedule.end(), [&](const sim::action& a) {
-        return a.what != sim::action_kind::block || a.what != first->what || a.at != first->at || a.y != first->y;
-      });
-      if (const std::vector<sim::action> fault{first, last}; is_kept(fault))
-        later(first->at, [this, fault] { apply(fault); });
-      first = last;
-    }
+    for (const auto& fault : sim::whole_faults(plan.schedule))
+      if (is_kept(fault)) later(fault.front().at, [this, fault] { apply(fault); });
     for (const auto& rule : plan.event_rules) {
       auto& faults = followed_.emplace_back(scenario_, rule, world_.random().next_u64());
       for (const auto at : faults.times()) later(at, [this, &faults] { strike(faults, {}); });

@@ -2,9 +2,11 @@
 #include "hanse/lab/world/world.hpp"
 
 #include "hanse/lab/checks/counts.hpp"
+#include "hanse/lab/plan/shrink.hpp"
 
 #include <cstdlib>
 #include <iostream>
+#include <numeric>
 #include <sstream>
 
 namespace hanse::test {
@@ -43,20 +45,18 @@ std::optional<finding> find_failure(const std::function<void(world&)>& test, con
   auto seed = options.first;
   for (; !found && seed < options.first + options.seeds; ++seed) found = run_once(test, seed, options.path, {});
   if (!found) return found;
-  std::size_t runs = 0;
-  const auto without = [&](std::set<std::size_t> kept) {
-    if (runs++ >= shorter_runs_max) return false;
+  const auto first_failing = [&](const std::vector<sim::part_numbers>& one) -> std::optional<std::size_t> {
+    std::set<std::size_t> kept;
+    for (const auto part : one.front()) kept.insert(part + 1); // the numbers of faults begin with 1
     auto shorter = run_once(test, found->seed, options.path, std::move(kept));
-    if (!shorter || shorter->what != found->what) return false;
+    if (!shorter || shorter->what != found->what) return std::nullopt;
     found = std::move(shorter);
-    return true;
+    return 0;
   };
-  if (found->faults.empty() || without({})) return found;
-  for (const auto number : std::set<std::size_t>{found->faults}) {
-    auto fewer = found->faults;
-    fewer.erase(number);
-    without(std::move(fewer));
-  }
+  sim::part_numbers all(found->faults.size());
+  std::iota(all.begin(), all.end(), std::size_t{0});
+  sim::shrink_trials<sim::part_numbers> trials{first_failing, shorter_runs_max};
+  sim::needed_parts(all.size(), {all}, trials);
   return found;
 }
 

@@ -2,6 +2,9 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include "hanse/lab/platforms/simulated_nodes.hpp"
+#include "hanse/lab/platforms/socket_relay.hpp"
+#include "hanse/lab/scenario/links.hpp"
+#include "hanse/lab/workload/internal/judged_run.hpp"
 #include "hanse/lab/world/fault_driver.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/lab/world/world.hpp"
@@ -10,6 +13,8 @@
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/control/body_text.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
+
+#include <csignal>
 
 namespace hanse::app {
 namespace {
@@ -47,46 +52,67 @@ std::string message_in_words(const envelope& m) {
 class simulation final : public simulated_nodes, virtual_time {
 public:
   simulation(const scenario_file& plan, std::filesystem::path directory)
-      : directory_(std::move(directory)), names_(sim::node_names(plan.scenario)),
-        world_(plan.seed.value_or(1), {.latency_min = 0, .latency_max = 1}),
+      : rules_(plan.scenario), directory_(std::move(directory)), names_(sim::node_names(plan.scenario)),
+        world_(plan.seed.value_or(1), sim::path_for_all(rules_, {.latency_min = 0, .latency_max = 1})),
         driver_(world_, names_,
                 {.crash = [this](std::uint32_t node) { switch_node(names_[node], false); },
                  .restart = [this](std::uint32_t node) { switch_node(names_[node], true); }}) {
-    for (const auto& name : names_) hosts_.try_emplace(name);
+    network.kind = "simulated";
+    sim::set_paths(world_.network(), rules_, names_);
+    for (std::uint32_t i = 0; i < names_.size(); ++i) hosts_[names_[i]].index = i;
+    if (plan.is_judged) judged_.emplace(rules_, plan.seed.value_or(1), sim::run_stage{world_, driver_, names_, true});
+    is_judging_ = plan.is_judged;
     driver_.report = [this](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
       if (journal_ && what == sim::trace_kind::disk_error) journal_->fault_begins("disk_error", names_[node]);
       if (what == sim::trace_kind::commit) note("commit", names_[node], "commit of " + std::to_string(records));
+      if (is_judging_) judged_->node(node).suffers(what, records);
     };
   }
 
   ~simulation() override {
     is_closing_ = true;
     switches_.clear();
-    for (const auto& name : names_) end(name, true);
+    for (const auto& name : names_) switch_off(name, true);
   }
 
   identity identity_of(const std::string& name) override { return world_.key(name).identity(); }
 
-  expected<unit> start(const std::string& name) override {
-    auto& h = hosts_.at(name);
-    std::lock_guard lock{h.changing};
-    if (h.backend) return error{errc::already_exists, name + " is running"};
-    h.is_wanted = true;
-    return boot(name, h);
+  expected<unit> prepare(node_configs configs, step_scope&) override {
+    for (const auto& [name, config] : configs)
+      HANSE_CHECK(replace_file(directory_ / name / "config.json", to_line(config, 2) + "\n", 0600));
+    return ok();
   }
 
-  void end(const std::string& name, bool crashes) override {
+  control_result start(const std::string& name, const std::vector<program_launch>&, step_scope& scope) override {
     auto& h = hosts_.at(name);
-    std::lock_guard lock{h.changing};
-    h.is_wanted = false;
-    if (crashes && has_injected_) // otherwise, a disk error that waits for a commit would hit the next start
-      driver_.reboot(static_cast<std::uint32_t>(std::ranges::find(names_, name) - names_.begin()), 0);
-    shut_down(name, h, crashes);
+    {
+      std::lock_guard lock{h.changing};
+      if (h.backend) return error{errc::already_exists, name + " is running"};
+      h.is_wanted = true;
+      HANSE_CHECK(boot(name, h));
+    }
+    h.state = {control_socket_of(directory_, name), 0, h.state.starts + 1, true, false};
+    if (is_judging_ && h.state.starts == 1 && ++started_ == names_.size()) judged_->begin();
+    while (true) { // a clock jump or a disk error may restart the node meanwhile
+      auto status = ask(name, {{"command", "status"}}, scope.left(), -1, scope);
+      if (status || !scope.pause()) return status;
+    }
   }
 
-  void pause(const std::string& name, bool paused) override { world_.pause(name, paused); }
+  expected<unit> end(const std::string& name, int signal, step_scope&) override {
+    switch_off(name, signal == SIGKILL);
+    return ok();
+  }
 
-  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file) override {
+  void pause(const std::string& name, bool paused) override {
+    hosts_.at(name).state.paused = paused;
+    world_.pause(name, paused);
+  }
+
+  node_state state_of(const std::string& name) override { return hosts_.at(name).state; }
+
+  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
+                     step_scope&) override {
     const auto deadline = now() + timeout;
     const error late{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
     if (!wait([&] { return !world_.is_paused(name); }, deadline)) return late;
@@ -103,14 +129,14 @@ public:
     return ok();
   }
 
-  expected<unit> block(const node_paths& paths) override {
+  bool controls_network() const override { return true; }
+
+  expected<unit> block(const node_paths& paths, const node_paths& losing) override {
     blocked_ = paths;
-    world_.heal();
-    for (const auto& [from, to] : blocked_) world_.network().partition({from}, {to}, true, world_.now_ms());
+    block_again();
+    world_.wires().cut(losing, world_.wall_ms());
     return ok();
   }
-
-  void lose_messages(const node_paths& paths) override { world_.wires().cut(paths, world_.wall_ms()); }
 
   random_source& random() override { return world_.random(); }
 
@@ -137,13 +163,31 @@ public:
 
   expected<unit> end_injected() override {
     while_none_starts([&] { driver_.heal(); });
-    HANSE_CHECK(block(blocked_)); // the driver has lifted the partitions of steps, too
+    block_again(); // the driver has lifted the partitions of steps, too
     for (const auto& name : names_) journal_->fault_ends("clock_jump", name);
     wait([this] { return std::ranges::all_of(switches_, &task::has_ended); });
     return restarted_;
   }
 
-  sim::counts injected() const override { return driver_.happened(); }
+  sim::counts injected() const override { return judged_ ? judged_->faults() : driver_.happened(); }
+
+  expected<unit> work(const sim::action& a) override {
+    judged_->perform(a);
+    return verdict();
+  }
+
+  expected<sim::counts> conclude_work(step_scope& scope) override {
+    HANSE_CHECK(verdict());
+    while_none_starts([&] { judged_->heal(); });
+    wait([&] { return judged_->is_over() || scope.abort.is_set(); }, now() + milliseconds{judged_->settling_max_ms()});
+    if (scope.abort.is_set()) return errc::cancelled;
+    HANSE_CHECK(restarted_);
+    if (!judged_->verdict()) judged_->conclude();
+    HANSE_CHECK(verdict());
+    judged_->dismiss();
+    is_judging_ = false;
+    return judged_->checked();
+  }
 
   void set_commit_time(const std::string& name, sim::range ms) override {
     world_.set_commit_time(name, ms.min, ms.max);
@@ -151,11 +195,33 @@ public:
 
 private:
   struct host {
+    std::uint32_t index = 0;
+    node_state state; ///< as the steps see it, which know nothing of injected faults
     node_config config;
     task_mutex changing;                      ///< held while the node starts or ends
     std::shared_ptr<runtime_backend> backend; ///< null unless it runs; each request holds a copy
     bool is_wanted = false;                   ///< by the steps; then it starts again after an injected fault
   };
+
+  expected<unit> verdict() const {
+    const auto& broken = judged_->verdict();
+    return broken ? error{errc::bad_value, std::string{to_string(broken->what)} + ": " + broken->text} : ok();
+  }
+
+  void block_again() {
+    world_.heal();
+    for (const auto& [from, to] : blocked_) world_.network().partition({from}, {to}, true, world_.now_ms());
+  }
+
+  void switch_off(const std::string& name, bool crashes) {
+    auto& h = hosts_.at(name);
+    h.state.running = false;
+    std::lock_guard lock{h.changing};
+    h.is_wanted = false;
+    // Otherwise, a disk error that waits for a commit would hit the next start.
+    if (crashes && has_injected_) driver_.reboot(h.index, 0);
+    shut_down(name, h, crashes);
+  }
 
   expected<unit> boot(const std::string& name, host& h) {
     HANSE_TRY(const auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
@@ -169,17 +235,22 @@ private:
         fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
         write(level, event, fields);
       };
-      auto& environment = world_.power_on(name, o).environment;
+      auto& tuning = world_.power_on(name, o);
+      tuning.share_adverts = rules_.gossip;
+      if (is_judging_) judged_->node(h.index).equip(o, tuning);
+      auto& environment = tuning.environment;
       environment.now_us = [&h, clock = environment.now_us] {
         return clock() + 1'000'000 * h.config.control.clock_ahead_s;
       };
-      environment.run_actors = [this, name](const condition& done) {
+      environment.run_actors = [this, name, run_world = environment.run_actors](const condition& done) {
+        if (is_world_running_) return run_world(done); // the work calls nodes from there, and no task may interrupt it
         wait(done);
         world_.work_for(name);
       };
     };
     HANSE_CHECK(make_private_directory(h.config.data_dir));
     HANSE_CHECK(backend->start());
+    if (is_judging_) judged_->node(h.index).board(*backend->own_node);
     h.backend = std::move(backend);
     return ok();
   }
@@ -187,7 +258,9 @@ private:
   void shut_down(const std::string& name, host& h, bool crashes) {
     auto backend = std::move(h.backend);
     if (!backend) return;
-    pause(name, false);
+    world_.pause(name, false);
+    if (is_judging_ && world_.has_power(name)) judged_->node(h.index).suffers(sim::trace_kind::crash, 0);
+    if (is_judging_) judged_->node(h.index).destroy();
     if (crashes) world_.power_off(name);
     backend->ending = true;
     wait([&] { return backend.use_count() == 1; }); // for the requests under way
@@ -247,9 +320,12 @@ private:
 
   void run_until(const condition& done, steady_time deadline) override {
     const auto left = std::chrono::ceil<milliseconds>(std::min(deadline, now() + std::chrono::hours{1}) - now());
+    is_world_running_ = true;
     world_.run_until([&] { return world_.is_idle() && done(); }, static_cast<time_ms>(left.count()));
+    is_world_running_ = false;
   }
 
+  const sim::scenario rules_;
   const std::filesystem::path directory_;
   const std::vector<std::string> names_;
   std::map<std::string, host> hosts_;
@@ -257,9 +333,11 @@ private:
   engine_events* events_ = nullptr;
   node_paths blocked_;
   expected<unit> restarted_ = ok(); ///< the first error of a start after an injected fault
-  bool has_injected_ = false, is_closing_ = false;
+  bool has_injected_ = false, is_closing_ = false, is_judging_ = false, is_world_running_ = false;
+  std::size_t started_ = 0; ///< nodes that have had their first start
   test::world world_;
   test::fault_driver driver_;
+  std::optional<sim::judged_run> judged_;
   std::list<task> switches_;
 };
 

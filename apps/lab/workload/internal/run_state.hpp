@@ -1,7 +1,6 @@
 // What all nodes of a run share: the world, its faults, the judges and the trace.
 #pragma once
 
-#include "hanse/crypto/keys/internal/signature_scheme.hpp"
 #include "hanse/lab/simulation.hpp"
 #include "hanse/lab/workload/internal/domain_setup.hpp"
 #include "hanse/lab/world/fault_driver.hpp"
@@ -23,28 +22,21 @@ struct message_info {
   time_ms sent_ms = 0;
 };
 
-/// The path between nodes for which no other rule holds.
-sim_path path_for_all(const scenario& s);
-
 /// Returns the seed of one of the random streams of a run.
 inline std::uint64_t run_stream(std::uint64_t seed, std::uint64_t purpose) {
   return (seed << 20) ^ (purpose + 0x5349'4d00'0000'0000); // "SIM" keeps them apart from those of plan.cpp
 }
 
-/// While it exists, this thread's signatures are hashes of the signer and the message. Liars do not make use of that.
-class stand_in_signatures {
-public:
-  stand_in_signatures();
-  ~stand_in_signatures() { hanse::internal::exchange_signature_scheme(before_); }
-  stand_in_signatures(const stand_in_signatures&) = delete;
-  stand_in_signatures& operator=(const stand_in_signatures&) = delete;
-
-private:
-  const hanse::internal::signature_scheme* before_;
+/// Where a run happens. The world and the driver must outlive it.
+struct run_stage {
+  test::world& world;
+  test::fault_driver& faults;
+  std::vector<std::string> hosts; ///< the world's name of each node
+  bool is_guest = false;          ///< the caller starts the nodes, and they have other engines, too
 };
 
-struct run_state {
-  run_state(const scenario& s, std::uint64_t seed, trace_log* log);
+struct run_state : run_stage {
+  run_state(const scenario& s, std::uint64_t seed, const run_stage& stage, trace_log* log);
   ~run_state();
 
   time_ms now() const noexcept { return world.now_ms(); }
@@ -62,7 +54,6 @@ struct run_state {
 
   const scenario& what;
   const std::uint64_t seed;
-  const std::unique_ptr<stand_in_signatures> stand_ins; ///< null if signatures are real
   bool healed = false;
   checker judge;
   std::unique_ptr<domain_setup> domain; ///< null if the scenario has no domain
@@ -77,8 +68,6 @@ struct run_state {
   std::uint64_t probes_open = 0;
   std::vector<time_ms> published_ms;                 ///< by event number
   std::vector<time_ms> message_delays, event_delays; ///< one for each delivery
-  test::world world;
-  test::fault_driver faults;
   std::vector<std::unique_ptr<workload_node>> nodes;
 };
 

@@ -18,11 +18,17 @@ public:
   const identity& engine_id() const { return engine_key_.identity(); }
   std::uint32_t index() const { return index_; }
   const std::string& host() const { return host_; } ///< its name in the world
-  bool alive() const { return router_ != nullptr; }
+  bool alive() const { return router_ != nullptr && node_ != nullptr; }
   bool honest() const { return !liar_; }
 
   // --- life ---
-  void start();
+  void start(); ///< makes a node of its own
+
+  /// A guest does not call `start`. Its owner calls these before and after it starts a node in the world.
+  void equip(node_options& o, node_tuning& tuning);
+  void board(node& started);
+  void dismiss(); ///< leaves the node alone from now on
+
   void meet();                                     ///< gives it the tickets of its contacts
   void suffers(trace_kind fault, std::uint64_t x); ///< see fault_driver::report
   void power_off();
@@ -92,7 +98,9 @@ private:
   bool enters_ = false; ///< the operator wants the node to be a member
 
   // These belong to one life.
-  std::unique_ptr<node> node_;
+  std::unique_ptr<node> own_node_; ///< null in a guest
+  node* node_ = nullptr;
+  std::uint64_t messages_open_ = 0; ///< reliable ones of its engine that have no outcome yet
   node_parts parts_;
   caf::strong_actor_ptr engine_;
   std::shared_ptr<bool> lasts_;    ///< expires when the power goes off

@@ -24,6 +24,7 @@ public:
 
   std::chrono::seconds patience{std::chrono::hours{24}}; ///< real time for one run
 
+  std::size_t jobs() const noexcept { return jobs_; }
   bool has_room() const noexcept { return runs_.size() < jobs_; }
 
   /// Calls `work` in a new process, whose temporary files are removed afterwards. Errors: `io_error`.

@@ -1,5 +1,6 @@
 // hanse sim search: runs a scenario under one seed after the other, with faults of the seed's choice. It reduces the
-// first failure to the faults that it needs. Then it writes a scenario that repeats the failure, and a picture.
+// first failure to the faults, load and nodes that it needs. Then it writes a scenario that repeats the failure, and a
+// picture.
 #include "hanse/lab/plan/random_faults.hpp"
 #include "hanse/lab/plan/shrink.hpp"
 #include "hanse/program/base/quoting.hpp"
@@ -87,8 +88,7 @@ public:
     runs_.kill_all();
     found_after_ = seconds();
     if (failure_ && !failure_->is_calm) {
-      c_.err << "Seed " << failure_->seed
-             << " fails. Leaving out the faults that it does not need; Ctrl-C stops that.\n"
+      c_.err << "Seed " << failure_->seed << " fails. Leaving out what it does not need; Ctrl-C stops that.\n"
              << std::flush;
       shrink();
     }
@@ -154,11 +154,15 @@ private:
     return document;
   }
 
+  expected<scenario_file> parse(const json& document) const {
+    return parse_scenario(to_line(document), a_.scenario, scenario_runner::simulator);
+  }
+
   /// Runs in the new process. With `picture`, it also writes that file.
   trial simulate(const json& document, const std::string& picture) {
     trial t;
     t.is_broken = true;
-    const auto plan = parse_scenario(to_line(document), a_.scenario, scenario_runner::simulator);
+    const auto plan = parse(document);
     if (!plan) {
       c_.fail("read the scenario", plan.error());
     } else if (plan->nodes.empty()) {
@@ -209,24 +213,60 @@ private:
     for (const auto& [name, n] : t.events) seen_events_[name] += n;
   }
 
-  /// Takes these faults if the same failure happens with them.
-  bool try_faults(sim::fault_plan faults) {
-    const auto t = run_alone(failure_->seed, document_for(failure_->seed, faults));
-    if (!t || t->kind != failure_->outcome.kind) return false;
-    failure_ = {failure_->seed, std::move(faults), *t};
-    return true;
+  /// Runs candidates side by side, and takes the first with which the same failure happens.
+  std::optional<std::size_t> take_first_failing(const std::vector<sim::fault_plan>& candidates) {
+    for (std::size_t i = 0; i < candidates.size() && !interrupts_.abort.is_set(); ++i)
+      if (!start(i, document_for(failure_->seed, candidates[i]))) break;
+    std::map<std::size_t, trial> failing;
+    while (const auto ended = runs_.next())
+      if (auto t = read(*ended); t.kind == failure_->outcome.kind) failing[ended->seed] = std::move(t);
+    if (failing.empty()) return std::nullopt;
+    auto& [index, outcome] = *failing.begin();
+    failure_ = {failure_->seed, candidates[index], std::move(outcome)};
+    return index;
+  }
+
+  /// Makes a whole number of the scenario smaller, for as long as the same failure happens. It may be a variable.
+  void shrink_number(const json::json_pointer& place, std::uint64_t least) {
+    if (!document_.contains(place)) return;
+    auto value = document_[place];
+    fill_variables(value, [this](const std::string& name, const std::string&) {
+      return std::make_optional(document_["set"].value(name, json{}));
+    });
+    if (!value.is_number_unsigned()) return;
+    for (auto best = value.get<std::uint64_t>(); least < best;) {
+      const auto tried = least + (best - least) / 2;
+      auto before = std::exchange(document_[place], tried);
+      if (parse(document_for(failure_->seed, failure_->faults)) && take_first_failing({failure_->faults})) {
+        best = tried;
+      } else {
+        document_[place] = std::move(before);
+        least = tried + 1;
+      }
+    }
+  }
+
+  /// Applies `shrink_number` to a key of each item in a list of the scenario.
+  void shrink_each(const std::string& list, const std::string& key, std::uint64_t least) {
+    for (std::size_t i = 0; document_.contains(list) && i < document_[list].size(); ++i)
+      shrink_number(json::json_pointer{} / list / i / key, least);
   }
 
   void shrink() {
     if (!failure_->faults.event_rules.empty()) { // what they have done can be left out one by one
       auto document = document_for(failure_->seed, {failure_->faults.schedule, {}});
       for (const auto& done : failure_->outcome.event_faults) document["schedule"].push_back(done);
-      if (const auto plan = parse_scenario(to_line(document), a_.scenario, scenario_runner::simulator))
-        try_faults({*plan->schedule, {}});
+      if (const auto plan = parse(document)) take_first_failing({{*plan->schedule, {}}});
     }
-    sim::minimize(failure_->faults.schedule, shrinking_runs_max, [this](const std::vector<sim::action>& fewer) {
-      return try_faults({fewer, failure_->faults.event_rules});
-    });
+    shrink_each("steps", "seconds", 1); // first, because it makes all further runs quicker
+    const auto first_failing = [this](const std::vector<std::vector<sim::action>>& schedules) {
+      std::vector<sim::fault_plan> candidates;
+      for (const auto& schedule : schedules) candidates.push_back({schedule, failure_->faults.event_rules});
+      return take_first_failing(candidates);
+    };
+    sim::minimize(failure_->faults.schedule, {first_failing, shrinking_runs_max, runs_.jobs()});
+    shrink_each("steps", "per_second", 1);
+    shrink_each("nodes", "count", 2); // a single node would have another name
   }
 
   void report() {
@@ -291,7 +331,7 @@ private:
   command_context& c_;
   search_arguments a_;
   scenario_file plan_;
-  const json document_;
+  json document_; ///< shrinking makes its numbers smaller
   interrupt_watch interrupts_;
   forked_runs runs_;
   const steady_time began_ = steady_now();

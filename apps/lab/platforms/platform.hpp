@@ -1,0 +1,93 @@
+// Where the nodes of a cluster run. The runner knows nodes only through this interface. processes.hpp implements it for
+// this machine and for other hosts, and simulated_nodes.hpp for virtual time.
+#pragma once
+
+#include "hanse/lab/network/sim_network.hpp"
+#include "hanse/lab/platforms/step_scope.hpp"
+#include "hanse/program/control/control_backend.hpp"
+
+#include <map>
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+
+/// Paths from one node to another, by their names.
+using node_paths = std::set<std::pair<std::string, std::string>>;
+
+/// The configurations of all nodes, by their names.
+using node_configs = std::map<std::string, nlohmann::json>;
+
+/// The network of the nodes, for the output and the report.
+struct network_summary {
+  std::string kind = "loopback"; ///< or "namespaces", "hosts", "simulated"
+  std::string links;             ///< of namespaces: "veth" (plain or with netem), "emulated"
+  std::string note;              ///< where the network differs from the scenario, and why
+  std::string removal;           ///< how to remove it, if it is kept
+};
+
+/// An engine that is a program beside its node.
+struct program_launch {
+  std::string engine;
+  std::string maelstrom;                ///< as in engine_program
+  std::vector<std::string> environment; ///< NAME=VALUE
+  std::vector<std::string> command;
+};
+
+struct node_state {
+  std::filesystem::path socket;
+  pid_t pid = 0;
+  std::uint32_t starts = 0;
+  bool running = false;
+  bool paused = false; ///< by a step, so that it does not answer
+};
+
+/// Each node has a directory with its name in that of the cluster. Thread-safe after `prepare`.
+class platform {
+public:
+  virtual ~platform() = default;
+
+  /// Makes the network, and gives each node its configuration with an address in it.
+  virtual expected<unit> prepare(node_configs configs, step_scope& scope) = 0;
+
+  /// Starts a node and its programs, and waits until all are ready. Returns the node's "identity" and "ticket".
+  virtual control_result start(const std::string& node, const std::vector<program_launch>& programs,
+                               step_scope& scope) = 0;
+
+  /// See the functions of `cluster` with these names.
+  virtual expected<unit> end(const std::string& node, int signal, step_scope& scope) = 0;
+  virtual void pause(const std::string& node, bool paused) = 0;
+  virtual control_result ask(const std::string& node, const nlohmann::json& request, milliseconds timeout, int file,
+                             step_scope& scope) = 0;
+  virtual node_state state_of(const std::string& node) = 0;
+
+  /// Returns whether `shape` and `block` may be called. If not, the note in `network` says why.
+  virtual bool controls_network() const = 0;
+
+  /// Shapes what arrives at a node from now on. Error: `io_error`.
+  virtual expected<unit> shape(const std::string& node, const sim_path& path) = 0;
+
+  /// Drops all packets on `paths`, and on no others. On those in `losing`, the unreliable messages of engines are lost,
+  /// too, and do not arrive afterwards. Packets that are already on their way may still arrive.
+  virtual expected<unit> block(const node_paths& paths, const node_paths& losing) = 0;
+
+  /// Fails if a node or a program has ended by itself. After a failure, `grace` is how long to wait for that.
+  virtual expected<unit> check_alive(milliseconds /*grace*/, step_scope&) { return ok(); }
+
+  /// Copies a file to the machine of a node and returns its path there, or the other way round.
+  virtual expected<std::filesystem::path> send_file(const std::filesystem::path& file, const std::string& /*node*/,
+                                                    step_scope&) {
+    return std::filesystem::absolute(file);
+  }
+  virtual expected<std::filesystem::path> fetch_file(const std::filesystem::path& file, const std::string& /*node*/,
+                                                     step_scope&) {
+    return file;
+  }
+
+  virtual void stop_all() {}     ///< with SIGTERM, and after 5 s with SIGKILL
+  virtual void keep_running() {} ///< lets the nodes outlive this process
+
+  network_summary network;
+  std::size_t starts_at_once = 32; ///< more: nodes compete for processors, and each is ready later
+};
+
+} // namespace hanse::app

@@ -1,0 +1,317 @@
+#include "hanse/lab/platforms/processes.hpp"
+
+#include "hanse/lab/platforms/maelstrom.hpp"
+#include "hanse/lab/platforms/socket_relay.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/control_client.hpp"
+
+#include <algorithm>
+#include <csignal>
+
+namespace hanse::app {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+
+namespace {
+
+constexpr std::chrono::seconds exit_grace{1}; // for a process to end after it has closed its output
+constexpr std::chrono::seconds stop_grace{5}; // between SIGTERM and SIGKILL
+constexpr std::size_t ready_line_max = 1 << 16;
+constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are under way
+
+/// Runs the arguments after $2 in the directory $1, or in $2 on a host that lacks $1. All output goes to the log.
+constexpr const char* engine_script = R"(cd "$1" 2>/dev/null || cd "$2"; shift 2; exec "$@" >&2)";
+
+} // namespace
+
+local_processes::local_processes(const scenario_file& plan, fs::path program, fs::path directory, bool keep)
+    : plan_(plan), program_(std::move(program)), directory_(std::move(directory)), keep_(keep) {
+  for (const auto& n : plan.nodes) nodes_.try_emplace(n.name);
+}
+
+expected<unit> local_processes::make_network() {
+  if (plan_.network == network_kind::loopback) return ok();
+  auto made = cluster_network::make(plan_, keep_);
+  if (!made && plan_.network == network_kind::automatic) {
+    network.note = "loopback, as no network namespaces can be made: " + made.error().detail;
+    return ok();
+  }
+  if (!made)
+    return error{made.error().code,
+                 "the scenario's network namespaces cannot be made: " + made.error().detail +
+                     "; with \"network\": \"auto\" it runs on loopback instead, without the steps that "
+                     "shape and cut links"};
+  namespaces_ = *std::move(made);
+  network.kind = "namespaces";
+  network.links = namespaces_->links();
+  if (!namespaces_->unshaped_because().empty()) {
+    network.note = "links are not shaped: " + namespaces_->unshaped_because();
+    return ok();
+  }
+  for (const auto& link : plan_.scenario.links)
+    for (const auto i : sim::nodes_of(plan_.scenario, link.to)) HANSE_CHECK(shape(plan_.nodes[i].name, link.path));
+  return ok();
+}
+
+expected<unit> local_processes::prepare(node_configs configs, step_scope&) {
+  HANSE_CHECK(make_network());
+  for (auto& [name, config] : configs)
+    HANSE_CHECK(write_config(name, std::move(config), namespaces_ ? namespaces_->address_of(name) : ""));
+  return ok();
+}
+
+expected<unit> local_processes::write_config(const std::string& name, json config, const std::string& address) const {
+  if (!address.empty() && config["listen"] == json::array({loopback_listen}))
+    config["listen"] = json::array({"tls://" + address + ":0"});
+  config["control_socket"] = control_socket_of(directory_, name).string();
+  return write_new_file(directory_ / name / "config.json", to_line(config, 2) + "\n");
+}
+
+fs::path local_processes::socket_of(const std::string& name) const {
+  return control_socket_of(directory_, name);
+}
+
+process_spec local_processes::node_command(const std::string& name) const {
+  return {{program_.string(), "node", "run", "--json", (directory_ / name / "config.json").string()}, {}, {}};
+}
+
+process_spec local_processes::program_command(const std::string&, const std::vector<std::string>& words) const {
+  return {words, {}, {}};
+}
+
+expected<child_process> local_processes::launch(const std::string& name, process_spec spec) {
+  spec.log = directory_ / name / "node.log";
+  spec.die_with_parent = !keep_;
+  if (namespaces_) spec.network = namespaces_->network_of(name);
+  return starter_.start(std::move(spec));
+}
+
+control_result local_processes::start(const std::string& name, const std::vector<program_launch>& programs,
+                                      step_scope& scope) {
+  auto& n = nodes_.at(name);
+  auto spec = node_command(name);
+  spec.directory = directory_ / name; // files that an engine writes without a path stay there
+  {
+    std::lock_guard lock{n.mutex};
+    HANSE_TRY(auto process, launch(name, std::move(spec)));
+    n.process.emplace(std::move(process));
+    n.programs.clear(); // of a node that ended by itself
+    n.wanted = true;
+    n.paused = false;
+    ++n.starts;
+  }
+  HANSE_TRY(auto ready, read_ready_line(name, scope));
+  for (const auto& program : programs) HANSE_CHECK(start_program(name, program, scope));
+  return ready;
+}
+
+control_result local_processes::read_ready_line(const std::string& name, step_scope& scope) {
+  auto& n = nodes_.at(name);
+  unique_fd output;
+  {
+    std::lock_guard lock{n.mutex};
+    output = n.process->take_output();
+  }
+  auto deadline = std::min(scope.deadline, steady_now() + plan_.ready_timeout);
+  line_channel channel{std::move(output), ready_line_max, &scope.abort};
+  auto line = channel.read_line(deadline);
+  for (; line; line = channel.read_line(deadline)) { // login scripts and plug-ins may print other lines
+    const auto ready = parse_json(*line);
+    if (ready && ready->is_object() && ready->value("identity", json{}).is_string() &&
+        ready->value("ticket", json{}).is_string())
+      return *ready;
+  }
+  if (line.error() != errc::link_closed) return error{line.error().code, name + " is not ready"};
+  std::lock_guard lock{n.mutex};
+  const auto ended = n.process->ended(steady_now() + exit_grace);
+  n.wanted = false;
+  return error{errc::unreachable,
+               name + " " + (ended ? n.process->how_it_ended() : "closed its output") + " before it was ready"};
+}
+
+/// Starts a program beside its node, and waits until the node has its engine.
+expected<unit> local_processes::start_program(const std::string& name, const program_launch& program,
+                                              step_scope& scope) {
+  const auto subject = "the program of " + name + "/" + program.engine;
+  std::error_code unknown; // then the program runs in the node's directory
+  const auto here = fs::current_path(unknown);
+  std::vector<std::string> words{"env"};
+  const auto add = [&words](const std::vector<std::string>& more) {
+    words.insert(words.end(), more.begin(), more.end());
+  };
+  add(program.environment);
+  add({"sh", "-c", engine_script, "sh", unknown ? directory_ / name : here, directory_ / name});
+  if (!program.maelstrom.empty()) {
+    add(own_program());
+    add({"cluster", "maelstrom", program.maelstrom, "--"});
+  }
+  add(program.command);
+  HANSE_TRY(auto process, launch(name, program_command(name, words)));
+
+  step_scope starting{std::min(scope.deadline, steady_now() + plan_.ready_timeout), scope.abort};
+  const auto is_its_engine = [&](const json& engine) {
+    return engine.value("local", false) && engine.value("name", "") == program.engine;
+  };
+  while (true) {
+    if (process.ended())
+      return error{errc::engine_down, subject + " " + process.how_it_ended() + " before it was ready"};
+    HANSE_TRY(const auto answer,
+              ask(name, {{"command", "engines"}}, std::min(scope.left(), plan_.ready_timeout), -1, scope));
+    if (std::ranges::any_of(answer.at("engines"), is_its_engine)) break;
+    if (const auto waited = starting.pause(); !waited)
+      return error{waited.code(), subject + " hosts no engine called \"" + program.engine + "\""};
+  }
+  auto& n = nodes_.at(name);
+  std::lock_guard lock{n.mutex};
+  n.programs.emplace(program.engine, std::move(process));
+  return ok();
+}
+
+expected<unit> local_processes::end(const std::string& name, int signal, step_scope& scope) {
+  auto& n = nodes_.at(name);
+  bool may_fail = signal != SIGTERM;
+  {
+    std::lock_guard lock{n.mutex};
+    if (!n.process) return error{errc::not_found, name + " is not running"};
+    may_fail = !std::exchange(n.wanted, false) || may_fail; // it may be ending by itself already
+    n.process->signal(SIGCONT);                             // a paused process must resume to end
+    if (signal != 0) {
+      n.process->signal(signal);
+      n.programs.clear();
+    }
+  }
+  while (true) {
+    {
+      std::lock_guard lock{n.mutex};
+      if (n.process->ended(steady_now() + step_poll_interval)) break;
+    }
+    if (scope.abort.is_set()) return errc::cancelled;
+    if (steady_now() >= scope.deadline)
+      return error{errc::timed_out, name + " did not end" +
+                                        (signal == SIGKILL   ? " after SIGKILL"
+                                         : signal == SIGTERM ? " after SIGTERM"
+                                                             : "")};
+  }
+  std::lock_guard lock{n.mutex};
+  if (may_fail || n.process->succeeded()) return ok();
+  return error{errc::internal, name + " " + n.process->how_it_ended() + " when it was stopped"};
+}
+
+void local_processes::pause(const std::string& name, bool paused) {
+  auto& n = nodes_.at(name);
+  std::lock_guard lock{n.mutex};
+  n.paused = paused;
+  n.process->signal(paused ? SIGSTOP : SIGCONT);
+  for (const auto& [engine, program] : n.programs) program.signal(paused ? SIGSTOP : SIGCONT);
+}
+
+control_result local_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
+                                    step_scope& scope) {
+  return ask_node(socket_of(name), request, timeout, &scope.abort, file);
+}
+
+node_state local_processes::state_of(const std::string& name) {
+  auto& n = nodes_.at(name);
+  std::lock_guard lock{n.mutex};
+  return {socket_of(name), n.process ? n.process->pid() : 0, n.starts, n.process && !n.process->ended(), n.paused};
+}
+
+expected<unit> local_processes::shape(const std::string& name, const sim_path& path) {
+  return namespaces_->shape(name, path);
+}
+
+/// TCP would deliver everything afterwards, so programs for Maelstrom are told which messages to drop.
+expected<unit> local_processes::block(const node_paths& paths, const node_paths& losing) {
+  std::error_code missing;
+  for (const auto& [from, to] : std::exchange(losing_, losing))
+    if (!losing.contains({from, to})) fs::remove(partition_mark(directory_ / from, to), missing);
+  for (const auto& [from, to] : losing)
+    HANSE_CHECK(open_file(partition_mark(directory_ / from, to), O_WRONLY | O_CREAT));
+  return namespaces_->block(paths);
+}
+
+expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scope) {
+  const auto deadline = steady_now() + grace;
+  do {
+    for (auto& [name, n] : nodes_) {
+      std::lock_guard lock{n.mutex};
+      if (!n.wanted) continue;
+      if (n.process->ended()) {
+        n.wanted = false;
+        return error{errc::unreachable, name + " " + n.process->how_it_ended() + " by itself"};
+      }
+      for (auto& [engine, program] : n.programs) {
+        if (!program.ended()) continue;
+        scope.involve(name);
+        return error{errc::engine_down,
+                     "the program of " + name + "/" + engine + " " + program.how_it_ended() + " by itself"};
+      }
+    }
+    if (grace.count() > 0) std::this_thread::sleep_for(step_poll_interval);
+  } while (steady_now() < deadline);
+  return ok();
+}
+
+void local_processes::stop_all() {
+  for (auto& [name, n] : nodes_) {
+    std::lock_guard lock{n.mutex};
+    n.wanted = false;
+    n.programs.clear();
+    if (!n.process || n.process->ended()) continue;
+    n.process->signal(SIGTERM);
+    n.process->signal(SIGCONT); // a paused process must resume to end
+  }
+  auto deadline = steady_now() + stop_grace;
+  for (auto& [name, n] : nodes_) {
+    std::lock_guard lock{n.mutex};
+    if (n.process && !n.process->ended(deadline)) n.process->signal(SIGKILL);
+  }
+  deadline = steady_now() + exit_grace; // an ssh that hangs passes no signal on
+  for (auto& [name, n] : nodes_) {
+    std::lock_guard lock{n.mutex};
+    if (n.process) n.process->kill_at(deadline);
+  }
+  namespaces_.reset();
+}
+
+void local_processes::keep_running() {
+  for (auto& [name, n] : nodes_) {
+    std::lock_guard lock{n.mutex};
+    n.wanted = false;
+    if (n.process) n.process->release();
+    for (auto& [engine, program] : n.programs) program.release();
+  }
+  if (namespaces_) network.removal = namespaces_->keep();
+}
+
+remote_processes::remote_processes(const scenario_file& plan, fs::path program, fs::path directory,
+                                   std::vector<remote_host> hosts)
+    : local_processes(plan, std::move(program), std::move(directory), false), machines_(std::move(hosts)) {
+  starts_at_once = logins_at_once;
+}
+
+expected<unit> remote_processes::prepare(node_configs configs, step_scope& scope) {
+  if (plan_.network == network_kind::namespaces)
+    return error{errc::bad_config, "hosts have their own network; with \"network\": \"auto\" the scenario runs there "
+                                   "without the steps that shape and cut links"};
+  network.kind = "hosts";
+  network.note = std::to_string(machines_.size()) + " hosts, whose links are not shaped or cut";
+  HANSE_TRY(hosts_,
+            remote_hosts::connect(machines_, sim::node_names(plan_.scenario), directory_, starter_, scope.limit()));
+  for (auto& [name, config] : configs) HANSE_CHECK(write_config(name, std::move(config), hosts_->address_of(name)));
+  return hosts_->copy_cluster(program_, starter_, scope.limit());
+}
+
+control_result remote_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
+                                     step_scope& scope) {
+  return file >= 0 ? hosts_->ask(name, request, file, scope.limit())
+                   : local_processes::ask(name, request, timeout, file, scope);
+}
+
+void remote_processes::stop_all() {
+  local_processes::stop_all();
+  hosts_.reset();
+}
+
+} // namespace hanse::app

@@ -1,0 +1,97 @@
+// Runs each node of a cluster as a process, on this machine or on other hosts.
+#pragma once
+
+#include "hanse/lab/platforms/cluster_network.hpp"
+#include "hanse/lab/platforms/remote_hosts.hpp"
+
+namespace hanse::app {
+
+class local_processes : public platform {
+public:
+  /// `program` runs a node as PROGRAM node run --json CONFIG. With `keep`, nodes may outlive this process.
+  local_processes(const scenario_file& plan, std::filesystem::path program, std::filesystem::path directory, bool keep);
+
+  expected<unit> prepare(node_configs configs, step_scope& scope) override;
+  control_result start(const std::string& name, const std::vector<program_launch>& programs,
+                       step_scope& scope) override;
+  expected<unit> end(const std::string& name, int signal, step_scope& scope) override;
+  void pause(const std::string& name, bool paused) override;
+  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
+                     step_scope& scope) override;
+  node_state state_of(const std::string& name) override;
+  bool controls_network() const override { return namespaces_ != nullptr; }
+  expected<unit> shape(const std::string& name, const sim_path& path) override;
+  expected<unit> block(const node_paths& paths, const node_paths& losing) override;
+  expected<unit> check_alive(milliseconds grace, step_scope& scope) override;
+  void stop_all() override;
+  void keep_running() override;
+
+protected:
+  /// Writes the configuration of a node. It listens at `address` unless that is empty, or it names another place.
+  expected<unit> write_config(const std::string& name, nlohmann::json config, const std::string& address) const;
+
+  virtual std::filesystem::path socket_of(const std::string& name) const;
+  virtual process_spec node_command(const std::string& name) const;
+  virtual process_spec program_command(const std::string& name, const std::vector<std::string>& words) const;
+  virtual std::vector<std::string> own_program() const { return {program_.string()}; }
+
+  const scenario_file& plan_;
+  const std::filesystem::path program_, directory_;
+  process_starter starter_; ///< must outlive the nodes, so it is declared before them
+
+private:
+  /// Requests to a node do not lock its mutex, so that a hanging node can be killed.
+  struct node {
+    std::mutex mutex; ///< guards everything below
+    std::optional<child_process> process;
+    std::map<std::string, child_process> programs; ///< by the name of their engine
+    bool wanted = false;                           ///< it should be running
+    bool paused = false;
+    std::uint32_t starts = 0;
+  };
+
+  expected<unit> make_network();
+  expected<child_process> launch(const std::string& name, process_spec spec);
+  control_result read_ready_line(const std::string& name, step_scope& scope);
+  expected<unit> start_program(const std::string& name, const program_launch& program, step_scope& scope);
+
+  const bool keep_;
+  std::unique_ptr<cluster_network> namespaces_; ///< fixed after `prepare`
+  std::map<std::string, node> nodes_;           ///< has all from the start
+  node_paths losing_;
+};
+
+/// Spreads the nodes over machines that `ssh` or `srun` reaches.
+class remote_processes final : public local_processes {
+public:
+  remote_processes(const scenario_file& plan, std::filesystem::path program, std::filesystem::path directory,
+                   std::vector<remote_host> hosts);
+
+  expected<unit> prepare(node_configs configs, step_scope& scope) override;
+  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
+                     step_scope& scope) override;
+  expected<std::filesystem::path> send_file(const std::filesystem::path& file, const std::string& name,
+                                            step_scope& scope) override {
+    return hosts_->send(file, name, scope.limit());
+  }
+  expected<std::filesystem::path> fetch_file(const std::filesystem::path& file, const std::string& name,
+                                             step_scope& scope) override {
+    return hosts_->fetch(file, name, scope.limit());
+  }
+  void stop_all() override;
+
+private:
+  std::filesystem::path socket_of(const std::string& name) const override {
+    return (directory_ / name).string() + ".sock"; // which leads to the one on the host
+  }
+  process_spec node_command(const std::string& name) const override { return hosts_->command_for(name); }
+  process_spec program_command(const std::string& name, const std::vector<std::string>& words) const override {
+    return hosts_->command_for(name, words);
+  }
+  std::vector<std::string> own_program() const override { return hosts_->own_program(); }
+
+  const std::vector<remote_host> machines_;
+  std::unique_ptr<remote_hosts> hosts_; ///< fixed after `prepare`
+};
+
+} // namespace hanse::app
