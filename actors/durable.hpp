@@ -8,6 +8,7 @@
 
 #include "hanse/actors/durable/turn_actor.hpp"
 #include "hanse/actors/node.hpp"
+#include "hanse/transport/durable/given_up_message.hpp"
 
 #include <deque>
 #include <stdexcept>
@@ -134,7 +135,25 @@ public:
   /// The timer does not fire after this, even if it is due already.
   void cancel_timer(std::string_view name) const;
 
+  /// Lets the engine get this message of its interface after messages were given up, also if that happened before this
+  /// start. One message may stand for several. Call it at each start. Throws `schema_mismatch`.
+  template <class... Ts>
+  void on_given_up(Ts&&... message) const {
+    set_notice(caf::make_message(std::forward<Ts>(message)...));
+  }
+
+  /// Returns the next few given-up messages whose numbers are above `after`, oldest first. Returns none at the end.
+  std::vector<given_up_message> given_up(std::uint64_t after = 0) const;
+
+  /// Sends a given-up message as a new one. If it was in doubt, it may now be handled twice. Throws `not_found`.
+  void send_again(std::uint64_t number) const;
+
+  /// Erases a given-up message. Throws `not_found`.
+  void drop_given_up(std::uint64_t number) const;
+
 private:
+  bytes own_body(const std::string& what, const caf::message& message) const;
+  void set_notice(const caf::message& message) const;
   void start_timer(std::string_view name, std::chrono::milliseconds delay, const caf::message& message) const;
 
   std::shared_ptr<durable_engine> engine_;

@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
+#include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
@@ -391,7 +392,10 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   else
     compat::anon_send(core.router, add_engine_atom_v, std::move(e));
   core.set_local(id, engine);
-  if (durable) durable->start();
+  if (auto* turn = durable_engine::current(); turn && how == hosting::returns_at_once)
+    adopt_child(*turn, shared, id, options.name, engine, durable);
+  else if (durable)
+    durable->start();
   return id;
 }
 

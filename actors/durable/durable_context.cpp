@@ -75,12 +75,34 @@ void engine_store::erase(std::string_view key) const {
 durable_context::durable_context(internal::durable_parts parts)
     : engine_context(std::move(parts.context)), engine_(std::move(parts.engine)), handlers_(parts.handlers) {}
 
+/// Encodes a message of the engine to itself.
+bytes durable_context::own_body(const std::string& what, const caf::message& message) const {
+  auto body = value_or_throw(internal::for_handler(encode_message(message), message.types(), handlers_));
+  if (const auto fits = decode_message(handlers_, body); !fits)
+    throw store_error{{fits.code(), what + ": " + fits.error().detail}};
+  return body;
+}
+
 void durable_context::start_timer(std::string_view name, std::chrono::milliseconds delay,
                                   const caf::message& message) const {
-  const auto body = value_or_throw(internal::for_handler(encode_message(message), message.types(), handlers_));
-  if (const auto fits = decode_message(handlers_, body); !fits)
-    throw store_error{{fits.code(), "the timer \"" + std::string{name} + "\": " + fits.error().detail}};
+  const auto body = own_body("the timer \"" + std::string{name} + '"', message);
   value_or_throw(engine_->set_timer(name, delay.count() > 0 ? static_cast<time_ms>(delay.count()) : 0, body));
+}
+
+void durable_context::set_notice(const caf::message& message) const {
+  value_or_throw(engine_->on_given_up(own_body("the message for on_given_up", message)));
+}
+
+std::vector<given_up_message> durable_context::given_up(std::uint64_t after) const {
+  return value_or_throw(engine_->given_up(after, values_per_page));
+}
+
+void durable_context::send_again(std::uint64_t number) const {
+  value_or_throw(engine_->take_given_up(number, true));
+}
+
+void durable_context::drop_given_up(std::uint64_t number) const {
+  value_or_throw(engine_->take_given_up(number, false));
 }
 
 void durable_context::cancel_timer(std::string_view name) const {
@@ -100,7 +122,6 @@ expected<hosted<caf::strong_actor_ptr>> internal::host_durable(const std::shared
     auto next = spawn_in_turn(alive, options, engine, handlers, make);
     return next ? *std::move(next) : nullptr;
   };
-  options.supervisors.push_back(core->services->self); // like the handle of any other local engine, ours may end it
   const auto id = first ? host_engine(core, *first, interface, std::move(options), how, std::move(again), engine)
                         : expected<identity>{first.error()};
   if (id) return hosted<caf::strong_actor_ptr>{remote_handle(*core, interface, core->services->self, *id, {}), *id};

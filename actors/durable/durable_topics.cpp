@@ -2,7 +2,6 @@
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 
 #include "hanse/actors/durable/internal/durable_engines.hpp"
-#include "hanse/actors/durable/internal/turn_actors.hpp"
 
 namespace hanse::internal {
 
@@ -27,7 +26,7 @@ pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const
 
 std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& core,
                                         const caf::strong_actor_ptr& subscriber, subscribe_request& request) {
-  if (!is_actor_of(turn, subscriber)) return {};
+  if (turn.actor != subscriber->get()) return {};
   const auto engine = turn.share();
   const auto is_resumed = turn.subscribe(request.topic, request.history > 0 ? 0 : core.services->now_ms());
   if (!is_resumed) turn.spoil(is_resumed.error());

@@ -1,7 +1,6 @@
 // See turn_actor.hpp.
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
-#include "hanse/actors/durable/internal/turn_actors.hpp"
 #include "hanse/actors/engine/held_host.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 
@@ -16,26 +15,16 @@ void run_planned_actions(Actor& actor) {
   if constexpr (requires { actor.run_actions(); }) actor.run_actions();
 }
 
-struct {
-  std::mutex mutex;
-  std::map<const caf::abstract_actor*, const durable_engine*> all;
-} turn_actors;
-
 class turn_loop final : public turn_mailbox {
 public:
   turn_loop(caf::scheduled_actor& actor, caf::error& exit_reason, std::function<bool()> awaits_response)
       : actor_(actor), exit_reason_(exit_reason), awaits_response_(std::move(awaits_response)),
         engine_(durable_engine::current()->share()) {
-    const std::lock_guard guard{turn_actors.mutex};
-    turn_actors.all[&actor_] = engine_.get();
-  }
-  ~turn_loop() override {
-    const std::lock_guard guard{turn_actors.mutex};
-    turn_actors.all.erase(&actor_);
+    engine_->actor = &actor_;
   }
 
   bool push(caf::mailbox_element_ptr& what, compat::host_type* host) override {
-    if (taking_from_gateway == this) {
+    if (durable_engine::current() == engine_.get() && is_taking_from_gateway_) {
       from_gateway_.push_back(std::move(what));
       return true;
     }
@@ -164,10 +153,10 @@ private:
     if (!gateway) throw store_error{{errc::cancelled, "the engine has stopped"}};
     std::vector<inbound> one;
     one.push_back(std::move(in));
-    taking_from_gateway = this;
+    is_taking_from_gateway_ = true;
     compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
                     caf::make_message(std::move(one)), nullptr);
-    taking_from_gateway = nullptr;
+    is_taking_from_gateway_ = false;
     for (auto& element : std::exchange(from_gateway_, {})) {
       if (element->mid.is_request()) request_ = element->mid;
       consume(std::move(element));
@@ -203,8 +192,6 @@ private:
     return caf::resumable::done;
   }
 
-  static inline thread_local const turn_loop* taking_from_gateway = nullptr;
-
   caf::scheduled_actor& actor_;
   caf::error& exit_reason_;
   const std::function<bool()> awaits_response_;
@@ -213,7 +200,7 @@ private:
   caf::mailbox_element_ptr current_;
   caf::message_id request_; ///< that the gateway has opened for this turn
   caf::error reason_;       ///< if the actor has not quit by itself
-  bool is_launched_ = false, is_initialized_ = false, is_ending_ = false;
+  bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
 
   std::mutex mutex_; ///< guards the members below
   std::deque<letter> letters_;
@@ -222,12 +209,6 @@ private:
 };
 
 } // namespace
-
-bool is_actor_of(const durable_engine& engine, const caf::strong_actor_ptr& actor) {
-  const std::lock_guard guard{turn_actors.mutex};
-  const auto known = turn_actors.all.find(actor->get());
-  return known != turn_actors.all.end() && known->second == &engine;
-}
 
 std::unique_ptr<turn_mailbox> turn_mailbox::make(caf::scheduled_actor& actor, caf::error& exit_reason,
                                                  std::function<bool()> awaits_response) {

@@ -207,17 +207,26 @@ private:
     // A header could make the engine handle something else than the question that it signs.
     const bool may_sign = options_.key && in.message.kind == message_kind::ask && to.encoded.empty();
     const auto question = may_sign ? internal::question_in(payload) : std::nullopt;
-    auto call = decode(to, question.value_or(payload));
+    expected<internal::piece_store::whole> large = internal::piece_store::whole{};
+    if (to.header->transfer) large = table_->pieces.take(to.header->transfer);
+    if (!large) return refuse(large.error());
+    auto call = decode(to, large->room ? byte_view{large->arguments} : question.value_or(payload));
+    if (!call && options_.durable) options_.durable->set_unreadable(call.error());
     if (!call) return refuse(call.error());
     // A one-way message is delivered as a request if the gateway needs its result, or must keep it from a caller that
     // takes no messages. A blocking actor would not run the action of `mark`.
     const bool takes_results = to.header->sender.has_value();
-    const bool has_stray_result = !takes_results && (!call->handler || !call->handler->results.empty());
+    // Any caller can name another engine as the sender. That engine might take our error for its supervisor's.
+    const auto& named = to.header->sender;
+    const bool names_other_engine = named && named->at && named->at != to.who.id && !named->ref;
+    const bool has_stray_result =
+        names_other_engine || (!takes_results && (!call->handler || !call->handler->results.empty()));
     const bool is_blocking = compat::is_blocking(to.receiver);
     auto mid = caf::make_message_id();
     if (is_awaited || has_stray_result || is_blocking) {
       auto r = as_request();
       if (in.message.kind != message_kind::ask && takes_results) r.result_to = to.sender;
+      r.withholds_error = names_other_engine;
       r.may_stay_unread = is_blocking && !is_awaited;
       if (question)
         r.sign = [key = *options_.key, protocol = in.message.protocol, asked = to_bytes(*question)](byte_view results) {
@@ -229,15 +238,13 @@ private:
         mid = caf::make_message_id(requests.open(std::move(r)));
     }
     compat::deliver(to.receiver, to.sender, mid, std::move(call->content), host);
+    if (large->room && !options_.durable) // a durable engine handles it in this turn
+      internal::after_mailbox(
+          to.receiver, [room = std::move(large->room)](bool) {}, host);
   }
 
   expected<internal::decoded_call> decode(const addressing& to, byte_view arguments) {
     const auto& h = *to.header;
-    bytes large;
-    if (h.transfer) {
-      HANSE_TRY(large, table_->pieces.take(h.transfer));
-      arguments = large;
-    }
     const auto names = h.types ? std::string_view{*h.types} : std::string_view{};
     const bool is_error = names == compat::type_name<caf::error>();
     if (to.handlers && !is_error && !(is_for_references() && is_stream_message(names)))
@@ -253,6 +260,8 @@ private:
   /// An actor that is no engine can be ended by all that were given its reference.
   bool may_end(const addressing& to) const {
     if (!to.handlers) return true;
+    // The program's own handle ends any other local engine directly. That of a durable one comes this way.
+    if (options_.durable && to.who.id == table_->services().self) return true;
     return std::ranges::any_of(options_.supervisors,
                                [&to](const identity& id) { return id && (id == to.who.id || id == to.who.node); });
   }
@@ -264,7 +273,8 @@ private:
       return ok();
     case call_kind::piece:
       table_->sweep_later();
-      return table_->pieces.put(h.transfer, payload, internal::handle_scope::now->peer, table_->services().now_ms());
+      return table_->pieces.put(h.transfer, payload, internal::handle_scope::now->peer, id_,
+                                table_->services().now_ms());
     case call_kind::link:
     case call_kind::unlink:
     case call_kind::exit:

@@ -6,7 +6,10 @@
 namespace hanse::internal {
 namespace {
 
-/// Sends each piece as a request, and the next one when an answer has come.
+constexpr time_ms room_retry_min_ms = 20, room_retry_max_ms = 500; ///< the pause doubles while the receiver has no room
+
+/// Sends each piece as a request, and the next one when an answer has come. The first goes alone, and is repeated until
+/// the receiver has room.
 class piece_sender final : public compat::proxy {
 public:
   using callback = std::function<void(expected<reference>, compat::host_type*)>;
@@ -14,7 +17,8 @@ public:
   piece_sender(caf::actor_config& config, std::shared_ptr<handle_table> table, post pattern, bytes arguments,
                callback done)
       : compat::proxy(config), table_(std::move(table)), pattern_(std::move(pattern)), arguments_(std::move(arguments)),
-        done_(std::move(done)) {
+        done_(std::move(done)),
+        deadline_ms_(table_->services().now_ms() + std::max<time_ms>(pattern_.message.ttl_ms, piece_patience_ms)) {
     table_->services().random().fill(transfer_.bytes);
   }
 
@@ -22,20 +26,37 @@ public:
   void kill_proxy(compat::host_type*, caf::error) override {}
 
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
+    if (what->payload.match_elements<tick_atom>()) {
+      const auto alive = std::move(waiting_);
+      send(count() - 1, host);
+      return true;
+    }
     for (const auto& a : what->payload.get_as<std::vector<answer>>(0)) {
-      if (a.fault)
+      if (a.fault && a.fault->code == errc::queue_full && confirmed_ == 0 && table_->services().now_ms() < deadline_ms_)
+        wait_for_room();
+      else if (a.fault)
         finish(error{a.fault->code, a.fault->detail}, host);
       else if (++confirmed_ == count())
         finish(transfer_, host);
       else
-        send_next(host);
+        while (sent_ + 1 < std::min(count(), confirmed_ + pieces_under_way_max)) send(sent_++, host);
     }
     return true;
   }
 
-  void send_next(compat::host_type* host) {
-    const auto number = sent_++;
-    if (number >= count() || is_finished_) return;
+  void start(compat::host_type* host) { send(count() - 1, host); }
+
+private:
+  std::size_t count() const noexcept { return (arguments_.size() + piece_size - 1) / piece_size; }
+
+  void wait_for_room() {
+    pause_ms_ = std::clamp(2 * pause_ms_, room_retry_min_ms, room_retry_max_ms);
+    waiting_ = caf::strong_actor_ptr{ctrl()};
+    table_->services().tick_later(caf::weak_actor_ptr{ctrl()}, pause_ms_);
+  }
+
+  void send(std::size_t number, compat::host_type* host) {
+    if (is_finished_) return;
     const auto rest = byte_view{arguments_}.subspan(number * piece_size);
     auto out = msgpack_writer::appending_to(encode(call_header{.kind = call_kind::piece, .transfer = transfer_}));
     out.array(2);
@@ -47,9 +68,6 @@ public:
     if (!table_->posts().add(std::move(p), host)) finish(error{errc::cancelled, "the node has stopped"}, host);
   }
 
-private:
-  std::size_t count() const noexcept { return (arguments_.size() + piece_size - 1) / piece_size; }
-
   void finish(expected<reference> outcome, compat::host_type* host) {
     if (!is_finished_.exchange(true)) done_(std::move(outcome), host);
   }
@@ -58,8 +76,11 @@ private:
   const post pattern_;
   const bytes arguments_;
   const callback done_;
+  const time_ms deadline_ms_;
   reference transfer_;
-  std::atomic<std::size_t> sent_{0}, confirmed_{0};
+  std::size_t sent_ = 0, confirmed_ = 0; ///< only the router's thread uses these; the first piece is not among `sent_`
+  time_ms pause_ms_ = 0;
+  caf::strong_actor_ptr waiting_; ///< this actor, while no request keeps it alive
   std::atomic<bool> is_finished_{false};
 };
 
@@ -75,53 +96,87 @@ void send_in_pieces(handle_table& table, const envelope& like, bytes arguments,
   const auto sender =
       compat::make_proxy<piece_sender>(table.system(), table.system().next_actor_id(), table.shared_from_this(),
                                        std::move(p), std::move(arguments), std::move(done));
-  for (std::size_t i = 0; i < pieces_under_way_max; ++i) static_cast<piece_sender*>(sender->get())->send_next(host);
+  static_cast<piece_sender*>(sender->get())->start(host);
 }
 
-expected<unit> piece_store::put(const reference& transfer, byte_view payload, const identity& peer, time_ms now) {
+struct piece_store::ledger {
+  std::mutex mutex;
+  quota<> piece_shares{kept_pieces_bytes_max};
+  std::map<std::pair<identity, identity>, std::size_t> by_receiver; ///< the same bytes, by peer and receiver
+};
+
+/// The room of one message.
+class piece_store::reservation {
+public:
+  reservation(std::shared_ptr<ledger> book, const identity& peer, const identity& receiver)
+      : peer(peer), book_(std::move(book)), receiver_(receiver) {}
+  reservation(const reservation&) = delete;
+  reservation& operator=(const reservation&) = delete;
+
+  ~reservation() {
+    if (size_ == 0) return;
+    const std::lock_guard guard{book_->mutex};
+    book_->piece_shares.give_back(peer, size_);
+    const auto held = book_->by_receiver.find({peer, receiver_});
+    if ((held->second -= size_) == 0) book_->by_receiver.erase(held);
+  }
+
+  /// It grows with each piece if the sender runs Hanse 0.3, which begins with the first.
+  bool grow_to(std::size_t size) {
+    if (size <= size_) return true;
+    const std::lock_guard guard{book_->mutex};
+    const auto held = book_->by_receiver.find({peer, receiver_});
+    if (size_ == 0 && held != book_->by_receiver.end() && held->second + size > message_size_max) return false;
+    if (!book_->piece_shares.take(peer, size - size_)) return false;
+    book_->by_receiver[{peer, receiver_}] += size - size_;
+    size_ = size;
+    return true;
+  }
+
+  const identity peer;
+
+private:
+  const std::shared_ptr<ledger> book_;
+  const identity receiver_;
+  std::size_t size_ = 0;
+};
+
+expected<unit> piece_store::put(const reference& transfer, byte_view payload, const identity& peer,
+                                const identity& receiver, time_ms now) {
   msgpack_reader in{payload};
   in.array_exactly(2);
   const auto number = in.unsigned_integer(message_size_max / piece_size);
   const auto piece = in.blob(piece_size);
   HANSE_CHECK(in.finish());
   const std::lock_guard guard{mutex_};
+  if (!ledger_) ledger_ = std::make_shared<ledger>();
   const auto known = transfers_.find(transfer);
-  if (known != transfers_.end() && known->second.peer != peer) return errc::wrong_signer;
-  if (known != transfers_.end() && known->second.pieces.contains(number)) return ok();
-  if (!piece_shares_.take(peer, piece_size)) // a short piece costs as much, so that their number is bounded
-    return error{errc::queue_full,
-                 "the receiver keeps too many large messages of this node that have not arrived whole"};
-  auto& t = transfers_.try_emplace(transfer, kept_transfer{peer}).first->second;
-  t.pieces.emplace(number, to_bytes(piece));
-  t.expires_ms = now + piece_patience_ms;
+  const auto room =
+      known != transfers_.end() ? known->second.room : std::make_shared<reservation>(ledger_, peer, receiver);
+  if (room->peer != peer) return errc::wrong_signer;
+  if (!room->grow_to((number + 1) * piece_size))
+    return error{errc::queue_full, "the receiver keeps too many large messages of this node that it has not handled"};
+  auto& t = transfers_.try_emplace(transfer, kept_transfer{room}).first->second;
+  if (t.pieces.try_emplace(number, to_bytes(piece)).second) t.expires_ms = now + piece_patience_ms;
   return ok();
 }
 
-expected<bytes> piece_store::take(const reference& transfer) {
+expected<piece_store::whole> piece_store::take(const reference& transfer) {
   std::unique_lock guard{mutex_};
   const auto found = transfers_.extract(transfer);
-  if (found) give_back(found.mapped());
   guard.unlock();
   if (!found || found.mapped().pieces.rbegin()->first + 1 != found.mapped().pieces.size())
     return error{errc::not_found, "the pieces of this large message are gone; send it again"};
-  bytes whole;
-  whole.reserve(found.mapped().pieces.size() * piece_size);
-  for (const auto& [number, piece] : found.mapped().pieces) whole.insert(whole.end(), piece.begin(), piece.end());
-  return whole;
+  whole message{{}, std::move(found.mapped().room)};
+  message.arguments.reserve(found.mapped().pieces.size() * piece_size);
+  for (auto& [number, piece] : found.mapped().pieces) append(message.arguments, std::exchange(piece, {}));
+  return message;
 }
 
 bool piece_store::sweep(time_ms now) {
   const std::lock_guard guard{mutex_};
-  std::erase_if(transfers_, [&](const auto& t) {
-    if (t.second.expires_ms > now) return false;
-    give_back(t.second);
-    return true;
-  });
+  std::erase_if(transfers_, [now](const auto& t) { return t.second.expires_ms <= now; });
   return !transfers_.empty();
-}
-
-void piece_store::give_back(const kept_transfer& t) {
-  piece_shares_.give_back(t.peer, t.pieces.size() * piece_size);
 }
 
 } // namespace hanse::internal

@@ -406,10 +406,10 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
     if (!why) return errc::bad_value;
     return caf::make_message(std::move(why));
   }
-  bytes large;
+  piece_store::whole large;
   if (header.transfer) {
     HANSE_TRY(large, table_->pieces.take(header.transfer));
-    results = large;
+    results = large.arguments;
   }
   if (request.handler && !header.types) return hanse::decode_message(request.handler->results, results);
   HANSE_TRY(const auto types, types_named(header.types.value_or("")));

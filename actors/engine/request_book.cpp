@@ -66,7 +66,7 @@ void request_book::answered(std::uint64_t number, const caf::message& content, c
   if (found.empty()) return;
   const auto& r = found.mapped();
   if (!by) return fail(r, {errc::engine_down, "the engine has ended"}, host);
-  if (!r.result_to) return finish(r, content, host);
+  if (!r.result_to || (r.withholds_error && content.match_elements<caf::error>())) return finish(r, content, host);
   if (!content.empty() && !content.match_elements<caf::unit_t>())
     compat::deliver(r.result_to, by, caf::make_message_id(), content, host);
   report_handled(r, errc::none, host);

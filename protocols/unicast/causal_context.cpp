@@ -105,6 +105,13 @@ bool causal_context::expire(time_ms now) {
   return gone != 0;
 }
 
+void causal_context::clear() {
+  entries_.clear();
+  settled_ = 0;
+  earliest_ = UINT64_MAX;
+  ++changes_;
+}
+
 bool causal_context::live(const causal_dep& dep) const noexcept {
   const auto at = find(dep.source, dep.destination);
   return at != entries_.end() && std::tie(dep.epoch, dep.seq) <= std::tie(at->dep.epoch, at->dep.seq) &&

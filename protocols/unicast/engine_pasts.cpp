@@ -33,6 +33,7 @@ bool engine_pasts::make_room(const identity& engine, const std::vector<causal_de
   auto* e = find(engine);
   if (!e || e->past.size() + deps.size() <= config_.context_max) return true; // deps alone are within causal_deps_max
   e->past.expire(now);
+  if (e->past.size() + deps.size() > config_.context_max && is_durable(engine)) e->past.clear();
   if (e->past.size() + deps.size() <= config_.context_max) return true;
   consider_probing(*e, now);
   return false;
@@ -111,6 +112,7 @@ void engine_pasts::forget_if_unused(const identity& engine) {
 }
 
 void engine_pasts::erase(const identity& engine) {
+  durable_engines_.erase(engine);
   const auto it = engines_.find(engine);
   if (it == engines_.end()) return;
   timers_.cancel(it->second);

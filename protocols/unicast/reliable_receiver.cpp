@@ -39,7 +39,7 @@ in_stream* reliable_receiver::open(const stream_key& key, std::uint64_t epoch, c
   s.from = from;
   s.serial = ++serials_;
   s.epoch = epoch;
-  s.has_durable_engine = durable_engines_.contains(key.destination);
+  s.has_durable_engine = pasts_.is_durable(key.destination);
   by_destination_[key.destination].insert(key.source);
   stats_.streams_in = streams_.size();
   return &s;
@@ -90,6 +90,7 @@ expected<in_stream*> reliable_receiver::stream_of(const envelope& m, time_ms now
 expected<unit> reliable_receiver::receive(envelope m, time_ms now, unicast_effects& out, const account& from) {
   ++stats_.received;
   HANSE_TRY(auto* s, stream_of(m, now, out, from));
+  s->sender = from.node;
   auto result = arrive(*s, std::move(m), now, out);
   if (!result) ++stats_.refused;
   run_ready(now, out);
@@ -236,7 +237,7 @@ void reliable_receiver::release(in_stream& s, envelope m, time_ms now, unicast_e
   ++stats_.open;
   if (s.has_durable_engine) {
     ++stats_.delivered;
-    return out.push_back(unicast_deliver{std::move(m)});
+    return out.push_back(unicast_deliver{std::move(m), s.sender});
   }
   make_dirty(s, now);
   releasing_.push_back(std::move(m));

@@ -64,7 +64,7 @@ void reliable_receiver::persisted(std::uint64_t token, time_ms, unicast_effects&
       if (!wanted) continue; // its engine was removed meanwhile
       if (epoch == s->epoch) s->set_state(seq, in_state::delivered);
       ++stats_.delivered;
-      out.push_back(unicast_deliver{std::move(m)});
+      out.push_back(unicast_deliver{std::move(m), s->sender});
     }
   }
 }
@@ -104,7 +104,7 @@ void reliable_receiver::abandon(in_stream& s, time_ms now, unicast_effects& out)
 
 void reliable_receiver::host_durable(const identity& engine, const std::vector<key_value_write>& streams, time_ms now,
                                      unicast_effects& out) {
-  durable_engines_.insert(engine);
+  pasts_.set_durable(engine);
   for (const auto& [key, value] : streams) {
     const auto stream = decode_record_key(key);
     auto* known = stream ? find(*stream) : nullptr;
@@ -123,7 +123,6 @@ void reliable_receiver::release_durable(const identity& engine, time_ms now, uni
 }
 
 void reliable_receiver::engine_removed(const identity& engine, time_ms now, unicast_effects& out) {
-  durable_engines_.erase(engine);
   const auto it = by_destination_.find(engine);
   if (it == by_destination_.end()) return;
   std::set<identity> senders;

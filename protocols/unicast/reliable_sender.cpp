@@ -72,14 +72,17 @@ expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effe
   HANSE_CHECK(check_room(it != streams_.end() ? &it->second : nullptr, message));
   auto& e = pasts_.get(key.source);
   e.past.expire(now);
-  if (e.past.size() >= config_.context_max && !e.past.contains(key.source, key.destination))
-    return error{errc::queue_full, "the engine has too many causal dependencies"};
+  if (e.past.size() >= config_.context_max && !e.past.contains(key.source, key.destination)) {
+    if (!pasts_.is_durable(key.source)) return error{errc::queue_full, "the engine has too many causal dependencies"};
+    e.past.clear();
+  }
 
   // Ids strictly increase, even across restarts, so the first id is an epoch that is newer than all earlier ones.
   auto& s = it != streams_.end() ? it->second : open(key, message.id, now);
   const auto seq = s.end();
   out_message m;
   m.expires_ms = message.expires_ms();
+  m.sent_ms = now;
   m.size = static_cast<std::uint32_t>(message.body.size());
   capture(s, m, e);
   message.stream = stream_position{s.epoch, seq, {}};
@@ -125,6 +128,16 @@ bool reliable_sender::fill_deps(out_stream& s, std::uint64_t seq, time_ms now) {
   std::erase_if(m.unsettled, [&](std::uint32_t i) { return !e.past.live(past[i]); });
   for (; m.looked_at < past.size() && m.unsettled.size() <= causal_deps_max; ++m.looked_at)
     if (e.past.live(past[m.looked_at])) m.unsettled.push_back(m.looked_at);
+  if (m.unsettled.size() > causal_deps_max && pasts_.is_durable(e.id)) {
+    const auto deadline = m.sent_ms + durable_causal_patience_ms;
+    if (now < deadline) {
+      pasts_.wake(e, deadline);
+    } else {
+      e.past.clear();
+      m.unsettled.clear();
+      pasts_.wake(e, now + 1); // for its other streams that are blocked
+    }
+  }
   if (m.unsettled.size() > causal_deps_max) {
     e.blocked.emplace(m.order, s.key.destination);
     e.past.keep_settled(true);

@@ -32,7 +32,8 @@
 //
 // A *durable* engine (`host_durable`) commits the marks of its messages itself, together with their effects, and takes
 // them along when it moves. So its messages are delivered without a commit, are delivered again unless they were
-// handled, and are never in doubt.
+// handled, and are never in doubt. It repeats its own messages for days, so it does not let them wait for dead
+// destinations: if one has had too many deps for two seconds, the engine begins a new causal history, as after a crash.
 #pragma once
 
 #include "hanse/crypto/random.hpp"
@@ -98,6 +99,7 @@ struct unicast_persist {
 /// once.
 struct unicast_deliver {
   envelope message;
+  identity node = {}; ///< that sent the latest message of its stream
 };
 
 /// The message `id` of `source` has been handled by `destination`.

@@ -88,6 +88,21 @@ inline void reboot(world& w, const std::string& name, time_ms down_ms = 0) {
   w.restart(name);
 }
 
+/// Ends an engine and moves its data. Returns the options with which its new node spawns it.
+inline engine_options move_data(world& w, const key_pair& key, const std::string& from, const std::string& to) {
+  const auto entry = w[from].release(key.identity(), true);
+  REQUIRE(entry);
+  for (bytes after;;) {
+    auto rows = read_engine_data(w[from], key.identity(), after, 200);
+    REQUIRE(rows);
+    if (rows->empty()) break;
+    after = rows->back().key;
+    REQUIRE(write_engine_data(w[to], key.identity(), std::move(*rows)));
+  }
+  REQUIRE(erase_engine_data(w[from], key.identity()));
+  return {.key = key, .advert_version = entry->advert_version};
+}
+
 inline bool mentions(const std::string& text, std::string_view part) {
   return text.find(part) != std::string::npos;
 }

@@ -4,21 +4,6 @@
 namespace durable_test {
 namespace {
 
-/// Ends an engine and moves its data. Returns the options with which its new node spawns it.
-engine_options move_data(world& w, const key_pair& key, const std::string& from, const std::string& to) {
-  const auto entry = w[from].release(key.identity(), true);
-  REQUIRE(entry);
-  for (bytes after;;) {
-    auto rows = read_engine_data(w[from], key.identity(), after, 200);
-    REQUIRE(rows);
-    if (rows->empty()) break;
-    after = rows->back().key;
-    REQUIRE(write_engine_data(w[to], key.identity(), std::move(*rows)));
-  }
-  REQUIRE(erase_engine_data(w[from], key.identity()));
-  return {.key = key, .advert_version = entry->advert_version};
-}
-
 /// Orders random transfers between accounts for three seconds, and checks the balances after `faults`.
 void check_transfers(world& w, const std::vector<std::string>& names, const std::function<void()>& faults) {
   std::map<std::string, std::int64_t> wanted;

@@ -97,6 +97,18 @@ TEST_CASE("large arguments and answers travel in pieces, and keep the order of t
   }
 }
 
+TEST_CASE("large messages that do not fit their receiver's share together arrive one after the other") {
+  two_sides s;
+  const auto far = s.remote();
+  std::vector<test::reply<caf::byte_buffer>> answers;
+  for (int i = 0; i < 4; ++i)
+    answers.push_back(s.w.call<caf::byte_buffer>(far, shop::large_atom_v, std::uint32_t{34 << 20}));
+  for (const auto& answer : answers) {
+    REQUIRE(s.w.run_until([&] { return answer->has_value(); }));
+    CHECK_MESSAGE(**answer, to_string((*answer)->error()));
+  }
+}
+
 TEST_CASE("a small message of another actor does not wait for a large one") {
   two_sides s;
   const auto far = s.remote();

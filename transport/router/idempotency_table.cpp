@@ -97,6 +97,11 @@ std::pair<std::vector<message_id>, std::optional<record>> idempotency_table::ans
   return {std::move(others), record_of(i->first, &e)};
 }
 
+void idempotency_table::undo(const envelope& request) {
+  const auto found = open_.extract(std::pair{request.source, request.id});
+  if (found && entries_.erase(found.mapped()) != 0) forget(request.source);
+}
+
 void idempotency_table::forget(const identity& caller) {
   const auto count = per_caller_.find(caller);
   if (--count->second == 0) per_caller_.erase(count);

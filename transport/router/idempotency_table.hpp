@@ -1,5 +1,6 @@
 // Requests with an idempotency key: the engine handles the first one, and repetitions get the same answer. So a caller
-// that was told `in_doubt` can safely repeat its request. Part of router.hpp.
+// that was told `in_doubt` can safely repeat its request. The router has one table, and each durable engine has
+// its own.
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
@@ -34,6 +35,14 @@ public:
 
   /// Adds a request with a key. Errors: `bad_value` (the key belongs to another request), `queue_full`.
   expected<verdict> take(const envelope& request, time_ms now);
+
+  /// Whether the request's key is remembered.
+  bool knows(const envelope& request) const {
+    return entries_.contains({request.source, request.destination, request.in_reply_to});
+  }
+
+  /// Forgets a request that was the first with its key, and that its engine has not handled after all.
+  void undo(const envelope& request);
 
   /// An engine of this node answers. Returns the ids of the other requests that get this answer, and what to store.
   std::pair<std::vector<message_id>, std::optional<record>> answered(const envelope& answer);

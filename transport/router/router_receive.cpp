@@ -155,7 +155,9 @@ void router::to_engine(inbound&& in) {
     const auto host = directory_.host_of(m.source);
     in.sender_node = directory_.account_of(host ? host : m.source);
   }
-  if (m.kind == message_kind::ask && m.in_reply_to != 0 && target == m.destination)
+  // A durable engine keeps its idempotency keys itself. The router knows only those that Hanse 0.3 has stored.
+  if (m.kind == message_kind::ask && m.in_reply_to != 0 && target == m.destination &&
+      (!engine->is_durable || idempotent_.knows(m)))
     return to_engine_once(std::move(in));
   scope_.trace(m, "deliver");
   scope_.deliver(engine->gateway, std::move(in));
@@ -167,11 +169,6 @@ void router::to_engine_once(inbound in) {
   const auto& m = in.message;
   auto known = idempotent_.take(m, scope_.now());
   if (known && known->is_first) {
-    if (const auto* engine = engines_.find(m.destination); engine->is_durable) {
-      scope_.write(std::move(*known->change)); // it commits before the engine's turn, which must keep its place
-      scope_.trace(m, "deliver");
-      return scope_.deliver(engine->gateway, std::move(in));
-    }
     std::vector<record> change;
     change.push_back(std::move(*known->change));
     return save(std::move(change), [this, in = std::move(in)]() mutable {

@@ -1,5 +1,6 @@
-// Arguments that are too large for one envelope travel ahead of their message, in pieces. The receiving node keeps the
-// pieces within the sender's share until the message names them.
+// Arguments that are too large for one envelope travel ahead of their message, in pieces. The last piece goes first.
+// Its number tells the size, so the receiving node reserves room for the whole message within the sender's share, or
+// lets the sender wait. The room stays taken until the receiver has handled the message.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
@@ -9,7 +10,8 @@ namespace hanse::internal {
 inline constexpr std::size_t piece_size = 256 * 1024;  ///< larger: other messages of the same sender wait longer
 inline constexpr std::size_t pieces_under_way_max = 8; ///< per message; fewer: slower over long distances
 inline constexpr std::size_t kept_pieces_bytes_max = 256 * 1024 * 1024; ///< per node; one peer gets at most half
-inline constexpr time_ms piece_patience_ms = 60'000; ///< how long pieces wait for the next one, or for their message
+/// How long pieces wait for the next one, or for their message. A sender waits at least as long for room.
+inline constexpr time_ms piece_patience_ms = 60'000;
 
 class handle_table;
 
@@ -21,27 +23,35 @@ void send_in_pieces(handle_table& table, const envelope& like, bytes arguments,
 /// Thread-safe.
 class piece_store {
 public:
-  /// Keeps the payload of a message of call_kind::piece. Errors: those of msgpack_reader, `queue_full`, `too_long`.
-  expected<unit> put(const reference& transfer, byte_view payload, const identity& peer, time_ms now);
+  struct whole {
+    bytes arguments;
+    std::shared_ptr<void> room; ///< gives the sender's share back when it is destroyed
+  };
+
+  /// Keeps the payload of a message of call_kind::piece for the engine or node `receiver`. One peer gets
+  /// message_size_max for one receiver, so that a slow engine leaves room for the others. Errors: those of
+  /// msgpack_reader, `queue_full`, `too_long`.
+  expected<unit> put(const reference& transfer, byte_view payload, const identity& peer, const identity& receiver,
+                     time_ms now);
 
   /// Removes a transfer and returns its bytes. Errors: `not_found`.
-  expected<bytes> take(const reference& transfer);
+  expected<whole> take(const reference& transfer);
 
   /// Forgets transfers that were given up. Returns whether others remain.
   bool sweep(time_ms now);
 
 private:
+  struct ledger;
+  class reservation;
   struct kept_transfer {
-    identity peer;
+    std::shared_ptr<reservation> room;
     std::map<std::uint64_t, bytes> pieces = {}; ///< by their number
     time_ms expires_ms = 0;
   };
 
-  void give_back(const kept_transfer& t);
-
   std::mutex mutex_;
   std::map<reference, kept_transfer> transfers_;
-  quota<> piece_shares_{kept_pieces_bytes_max};
+  std::shared_ptr<ledger> ledger_; ///< null until the first piece
 };
 
 } // namespace hanse::internal

@@ -14,6 +14,7 @@ struct open_request {
   bool wants_types = false;             ///< the caller does not know the types of the results
   bool may_stay_unread = false;         ///< a one-way message to a blocking actor: it gives up its credit early
   caf::strong_actor_ptr result_to = {}; ///< the sender of a one-way message that is delivered as a request
+  bool withholds_error = false;         ///< from `result_to`; it goes to the caller, as if there were no `result_to`
   time_ms expires_ms = 0;
   std::function<expected<bytes>(byte_view)> sign = {}; ///< if set, makes the body of the answer from the results
 };

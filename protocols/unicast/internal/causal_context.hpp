@@ -23,6 +23,9 @@ public:
   /// Drops entries that nobody delivers any more: clock_skew_max_ms after they expire, because clocks may be behind.
   bool expire(time_ms now);
 
+  /// Drops all entries.
+  void clear();
+
   /// Whether a position that was captured earlier is still not known to be settled.
   bool live(const causal_dep& dep) const noexcept;
 

@@ -16,6 +16,10 @@ inline constexpr std::uint32_t probe_delay_min_ms = 100;  ///< most positions ar
 inline constexpr std::uint32_t probe_delay_max_ms = 5000; ///< between two probes to a destination that is silent
 inline constexpr std::size_t probe_destinations_max = 16; ///< destinations that are probed at a time
 
+/// How long a message of a durable engine waits for its dependencies to become few enough. Shorter: a burst to many
+/// healthy receivers loses its causal order. Longer: dead receivers delay the messages to healthy ones by that much.
+inline constexpr std::uint32_t durable_causal_patience_ms = 2000;
+
 struct local_engine : timed {
   identity id;
   causal_context past;
@@ -40,6 +44,10 @@ public:
   local_engine& get(const identity& engine);
   local_engine* find(const identity& engine);
 
+  /// A durable engine forgets its past rather than wait for it, until `erase`.
+  void set_durable(const identity& engine) { durable_engines_.insert(engine); }
+  bool is_durable(const identity& engine) const { return durable_engines_.contains(engine); }
+
   /// Whether `deps` fit into the engine's context. Deps that it already has may be counted twice. If there is no room,
   /// probes are sent to make some: try again later.
   bool make_room(const identity& engine, const std::vector<causal_dep>& deps, time_ms now);
@@ -52,6 +60,9 @@ public:
 
   /// Sends probes soon, if there is anything to ask.
   void consider_probing(local_engine& e, time_ms now);
+
+  /// Makes `tick` return the engine at that time or earlier.
+  void wake(local_engine& e, time_ms when) { timers_.wake(e, when); }
 
   /// Handles the next engine whose timer is due: expires its context and sends probes. Null if none is due.
   local_engine* tick(time_ms now, unicast_effects& out);
@@ -69,6 +80,7 @@ private:
 
   const reliable_config& config_;
   std::unordered_map<identity, local_engine> engines_; // never iterated
+  std::set<identity> durable_engines_;
   timer_queue<local_engine> timers_;
   std::uint64_t serials_ = 0;
   std::uint64_t probes_sent_ = 0;

@@ -34,7 +34,8 @@ expected<stream_key> decode_record_key(byte_view key);
 
 struct in_stream : timed {
   stream_key key;
-  account from; ///< the node whose share this stream uses
+  account from;    ///< the node whose share this stream uses
+  identity sender; ///< the node that sent its latest message
   std::uint64_t epoch = 0;
   std::uint64_t next = 1;                    ///< the next seq to release
   std::uint64_t settled = 0;                 ///< all up to this are settled

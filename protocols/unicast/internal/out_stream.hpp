@@ -25,7 +25,7 @@ struct out_message {
       unsettled;               ///< indices of live entries in `past`; at most one more than a message may carry
   std::uint32_t looked_at = 0; ///< the entries of `past` before this index were checked
   time_ms expires_ms = 0;
-  time_ms sent_ms = 0;      ///< last transmission
+  time_ms sent_ms = 0;      ///< of the last transmission; before the first, of `send`
   std::uint64_t order = 0;  ///< among all messages of its engine
   std::uint32_t size = 0;   ///< bytes of the body
   std::uint32_t charge = 0; ///< bytes of the body and the captured past, which is what it costs to keep

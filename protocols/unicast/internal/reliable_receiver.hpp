@@ -106,7 +106,6 @@ private:
   std::vector<stream_key> erased_;                     ///< records to erase with the next commit
   std::vector<envelope> releasing_;                    ///< messages of the open commit
   std::deque<commit> committing_;
-  std::set<identity> durable_engines_;
   std::uint64_t tokens_ = 0;
   time_ms write_at_ = 0; ///< when records must be written even if nothing is released; 0: nothing to write
   timer_queue<in_stream> timers_;

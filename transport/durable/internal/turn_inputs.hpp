@@ -1,11 +1,23 @@
-// What waits for a turn of a durable engine: messages, due timers and events, in the order of their arrival. It also
-// counts the turns that did not commit, so that one input cannot end the engine, or its process, for ever.
+// What waits for a turn of a durable engine: messages, due timers, events and notices, in the order of their arrival.
+// It also counts the turns that did not commit, so that one input cannot end the engine, or its process, for ever.
 #pragma once
 
-#include "hanse/actors/durable/durable_engine.hpp"
-#include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/transport/durable/internal/turn_rows.hpp"
+#include "hanse/transport/durable/turn_ready.hpp"
+
+#include <deque>
+#include <set>
 
 namespace hanse::internal {
+
+/// An event of a topic to which the engine subscribes.
+struct turn_event {
+  identity topic, publisher;
+  shared_bytes body;
+  bool is_causal = false; ///< it has the position below in its publisher's chain
+  std::uint64_t epoch = 0, seq = 0;
+  time_ms published_ms = 0;
+};
 
 struct turn_input {
   inbound in;
@@ -14,7 +26,7 @@ struct turn_input {
   std::string name = {};   ///< the same each time that it comes; empty if it never comes again
   time_ms made_ms = 0;     ///< when it was sent, published or due
   std::string timer = {};  ///< its row of row_kind::due
-  std::string cursor = {}; ///< its row of row_kind::cursor, which gets `seq`
+  std::string cursor = {}; ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
   bool is_counted = false; ///< its next turn is among its stored tries
 };
@@ -23,7 +35,7 @@ struct turn_input {
 class turn_inputs {
 public:
   /// It writes tries to `rows.next`, and subscriptions to `rows.turn`.
-  turn_inputs(engine_rows& rows, time_ms started_ms) : rows_(rows), started_ms_(started_ms) {}
+  turn_inputs(turn_rows& rows, time_ms started_ms) : rows_(rows), started_ms_(started_ms) {}
 
   expected<unit> load();
 
@@ -34,10 +46,13 @@ public:
   void timer_was_set(time_ms due_ms) { next_due_ms_ = std::min(next_due_ms_, due_ms); }
   time_ms next_due_ms() const noexcept { return queued_timers_ == 0 ? next_due_ms_ : UINT64_MAX; }
 
+  /// Adds a notice if messages were given up of which the engine has not been told. `last_number` is above them all.
+  expected<unit> add_notice(inbound pattern, const shared_bytes& body, std::uint64_t last_number);
+
   /// As those of durable_engine.
   expected<bool> subscribe(const identity& topic, time_ms since_ms);
   expected<unit> unsubscribe(const identity& topic);
-  expected<std::uint64_t> add(const topic_delivery& event, const inbound& pattern);
+  expected<std::uint64_t> add(const turn_event& event, const inbound& pattern);
 
   turn_input* front() noexcept { return queue_.empty() ? nullptr : &queue_.front(); }
   turn_input pop();
@@ -60,7 +75,7 @@ private:
     std::set<std::string> resumed = {};               ///< the chains of which an event has come since `subscribe`
   };
 
-  engine_rows& rows_;
+  turn_rows& rows_;
   const time_ms started_ms_;
   std::deque<turn_input> queue_;
   std::uint64_t arrivals_ = 0;

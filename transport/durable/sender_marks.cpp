@@ -1,5 +1,5 @@
 // See internal/sender_marks.hpp. A row is [stream record, number, node].
-#include "hanse/actors/durable/internal/sender_marks.hpp"
+#include "hanse/transport/durable/internal/sender_marks.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -10,7 +10,7 @@ constexpr time_ms mark_sweep_ms = 60'000;
 
 } // namespace
 
-expected<unit> sender_marks::load(const engine_rows& rows) {
+expected<unit> sender_marks::load(const turn_rows& rows) {
   HANSE_TRY(const auto stored, rows.scan(row_key(row_kind::mark)));
   for (const auto& [key, value] : stored) {
     HANSE_TRY(const auto sender, identity::decode_unchecked(as_byte_view(key).subspan(1)));
@@ -35,12 +35,16 @@ std::vector<key_value_write> sender_marks::streams(const identity& engine, time_
   return records;
 }
 
-std::optional<errc> sender_marks::screen(const inbound& in, const outbox_position& position) const {
+std::optional<errc> sender_marks::screen(const inbound& in, const outbox_position& position, time_ms now) const {
   const auto known = marks_.find(in.message.source);
   if (known == marks_.end() && !mark_shares_.has_room(in.sender_node.node, 1, in.sender_node.established))
     return errc::table_full;
-  if (position.number != 0)
-    return screen_number(in.message.kind, position, known == marks_.end() ? 0 : known->second.number);
+  if (position.number != 0) {
+    const auto last = known == marks_.end() ? 0 : known->second.number;
+    const bool is_beyond_memory = position.number / 1000 + durable_memory_ms <= now;
+    if (is_beyond_memory && (last == 0 || position.number <= last)) return errc::in_doubt;
+    return screen_number(in.message.kind, position, last);
+  }
   if (known == marks_.end()) return std::nullopt;
   const auto& stream = known->second.stream;
   if (in.delivery->epoch < stream.epoch && in.message.sent_ms < stream.retain_until_ms) return errc::in_doubt;
@@ -71,7 +75,7 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   changed_.insert(in.message.source);
 }
 
-void sender_marks::write(engine_rows::changes& to, time_ms now) {
+void sender_marks::write(turn_rows::changes& to, time_ms now) {
   const auto key_of = [](const identity& sender) { return row_key(row_kind::mark, as_text(sender.wire())); };
   for (const auto& sender : std::exchange(changed_, {})) {
     const auto& mark = marks_.at(sender);
@@ -82,7 +86,7 @@ void sender_marks::write(engine_rows::changes& to, time_ms now) {
   sweep_ms_ = now + mark_sweep_ms;
   std::erase_if(marks_, [&](const auto& entry) {
     const auto& mark = entry.second;
-    if (now < mark.stream.retain_until_ms + (mark.number != 0 ? 2 * outbox_patience_ms : 0)) return false;
+    if (now < mark.stream.retain_until_ms + (mark.number != 0 ? durable_memory_ms : 0)) return false;
     if (mark.is_charged) mark_shares_.give_back(mark.node);
     to[key_of(entry.first)] = {};
     return true;

@@ -2,31 +2,34 @@
 // message, so the router needs no mark of its own before delivery, and restores its streams from these.
 //
 // A mark has two parts. The position in the sender's stream recognises retransmissions. A durable sender also repeats a
-// message in new streams, so it numbers its messages (see outbox.hpp), and the mark has the last number.
+// message in new streams, so it numbers its messages (see turn_outbox.hpp), and the mark has the last number. It is
+// kept for durable_memory_ms. An older message may have been handled under a mark that is gone, so it is in doubt.
 #pragma once
 
-#include "hanse/actors/durable/durable_engine.hpp"
-#include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/protocols/unicast/internal/in_stream.hpp"
+#include "hanse/transport/durable/internal/turn_rows.hpp"
+#include "hanse/transport/durable/turn_ready.hpp"
+
+#include <set>
 
 namespace hanse::internal {
 
 /// Not thread-safe.
 class sender_marks {
 public:
-  expected<unit> load(const engine_rows& rows);
+  expected<unit> load(const turn_rows& rows);
 
   /// The records for reliable_unicast::host_durable.
   std::vector<key_value_write> streams(const identity& engine, time_ms now) const;
 
   /// Returns none if the engine shall get this message. Otherwise, returns the result for its sender.
-  std::optional<errc> screen(const inbound& in, const outbox_position& position) const;
+  std::optional<errc> screen(const inbound& in, const outbox_position& position, time_ms now) const;
 
   /// Marks a message as handled, with the result for its sender.
   void advance(const inbound& in, const outbox_position& position, errc result, time_ms now);
 
   /// Writes the marks that have changed, and erases those whose messages cannot come again.
-  void write(engine_rows::changes& to, time_ms now);
+  void write(turn_rows::changes& to, time_ms now);
 
 private:
   struct sender_mark {

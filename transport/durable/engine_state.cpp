@@ -1,8 +1,8 @@
 // See internal/engine_state.hpp.
-#include "hanse/actors/durable/internal/engine_state.hpp"
+#include "hanse/transport/durable/internal/engine_state.hpp"
 
-#include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/transport/durable/turn_ready.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -16,6 +16,10 @@ expected<unit> check_entry(std::string_view key, std::size_t size, std::size_t s
   if (size <= size_max) return ok();
   return error{errc::too_long, "the value of \"" + std::string{key} + "\" has " + std::to_string(size) +
                                    " bytes and may have " + std::to_string(size_max) + "; split it"};
+}
+
+std::size_t row_cost(std::string_view row, std::size_t size) {
+  return size == 0 ? 0 : row_overhead_bytes + row.size() + size;
 }
 
 std::string due_key(time_ms due_ms, std::string_view name) {
@@ -67,11 +71,18 @@ void engine_state::end_turn(bool is_kept) {
   last_read_ = {};
 }
 
-/// Writes a row that counts for the quota.
+void engine_state::add_between_turns(const std::string& row, bytes value) {
+  header_.used_bytes += row_cost(row, value.size());
+  rows_.next[row] = std::move(value);
+}
+
+void engine_state::erase_between_turns(const std::string& row, std::size_t size) {
+  header_.used_bytes -= row_cost(row, size);
+  rows_.next[row] = {};
+}
+
 expected<unit> engine_state::write(std::string row, bytes value) {
-  const auto cost = [&row](std::size_t size) {
-    return static_cast<std::int64_t>(size == 0 ? 0 : row_overhead_bytes + row.size() + size);
-  };
+  const auto cost = [&row](std::size_t size) { return static_cast<std::int64_t>(row_cost(row, size)); };
   auto [read_row, old_size] = std::exchange(last_read_, {});
   if (read_row != row) {
     HANSE_TRY(const auto old, rows_.get(row));

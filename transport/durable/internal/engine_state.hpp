@@ -1,7 +1,8 @@
 // What a durable engine's handlers read and write: its values and timers, within its quota.
 #pragma once
 
-#include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/transport/durable/internal/turn_rows.hpp"
 
 namespace hanse::internal {
 
@@ -13,7 +14,7 @@ public:
     shared_bytes body = {};
   };
 
-  engine_state(engine_rows& rows, engine_header& header, std::uint64_t quota_bytes)
+  engine_state(turn_rows& rows, engine_header& header, std::uint64_t quota_bytes)
       : rows_(rows), header_(header), quota_bytes_(quota_bytes) {}
 
   /// Returns no bytes if there is no such value.
@@ -29,14 +30,24 @@ public:
   /// Returns the name of the timer that a row of the kind `due` stands for.
   static std::string timer_name(const std::string& due_row);
 
+  /// Writes another kind of row that counts for the quota. Errors: `table_full`, those of the disk.
+  expected<unit> write(std::string row, bytes value);
+
+  /// Adds a row to the next commit, even beyond the quota. An open turn that is undone does not take it back.
+  void add_between_turns(const std::string& row, bytes value);
+
+  /// Erases a row of `size` bytes likewise.
+  void erase_between_turns(const std::string& row, std::size_t size);
+
+  bool exceeds_quota() const { return header_.used_bytes + static_cast<std::uint64_t>(added_bytes_) > quota_bytes_; }
+
   /// Counts the writes of a turn for the quota, or forgets them.
   void end_turn(bool is_kept);
 
 private:
-  expected<unit> write(std::string row, bytes value);
   expected<unit> replace_timer(std::string_view name, bytes row);
 
-  engine_rows& rows_;
+  turn_rows& rows_;
   engine_header& header_;
   const std::uint64_t quota_bytes_;
   std::int64_t added_bytes_ = 0;                  ///< by the open turn

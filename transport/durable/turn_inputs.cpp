@@ -1,5 +1,5 @@
 // See internal/turn_inputs.hpp.
-#include "hanse/actors/durable/internal/turn_inputs.hpp"
+#include "hanse/transport/durable/internal/turn_inputs.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -65,6 +65,24 @@ expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) 
   return ok();
 }
 
+expected<unit> turn_inputs::add_notice(inbound pattern, const shared_bytes& body, std::uint64_t last_number) {
+  const auto cursor = row_key(row_kind::told);
+  HANSE_TRY(const auto stored, rows_.get(cursor));
+  HANSE_TRY(const auto told, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
+  const auto given_up = row_key(row_kind::given_up);
+  HANSE_TRY(const auto news, rows_.scan(given_up, given_up + sortable(told + 1), 1));
+  if (news.empty()) return ok();
+  const auto& first = news.front().first;
+  pattern.message.body = body;
+  queue_.push_back({.in = std::move(pattern),
+                    .arrival = next_arrival(),
+                    .name = first,
+                    .made_ms = from_sortable(first.substr(1)) / 1000,
+                    .cursor = cursor,
+                    .seq = last_number});
+  return ok();
+}
+
 expected<bool> turn_inputs::subscribe(const identity& topic, time_ms since_ms) {
   const auto key = row_key(row_kind::subscription, as_text(topic.wire()));
   HANSE_TRY(const auto stored, rows_.get(key));
@@ -91,12 +109,13 @@ expected<unit> turn_inputs::unsubscribe(const identity& topic) {
   return ok();
 }
 
-expected<std::uint64_t> turn_inputs::add(const topic_delivery& event, const inbound& pattern) {
+expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound& pattern) {
   const auto known = subscriptions_.find(event.topic);
   if (known == subscriptions_.end()) return std::uint64_t{0};
   auto& s = known->second;
   turn_input input{pattern, next_arrival()};
   input.in.message.source = event.publisher;
+  input.in.message.destination = event.topic;
   input.in.message.body = event.body;
   input.in.peer = {};
   std::uint64_t missed = 0;

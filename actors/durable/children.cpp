@@ -1,0 +1,55 @@
+// See internal/children.hpp.
+#include "hanse/actors/durable/internal/children.hpp"
+
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+
+#include <caf/system_messages.hpp>
+
+namespace hanse::internal {
+namespace {
+
+/// Ends an engine when it is destroyed, unless the engine's parent has committed.
+class unborn_child {
+public:
+  unborn_child(const std::shared_ptr<node_core>& core, const identity& id, caf::strong_actor_ptr actor,
+               std::shared_ptr<durable_engine> durable)
+      : core_(core), id_(id), actor_(std::move(actor)), durable_(std::move(durable)) {}
+  unborn_child(const unborn_child&) = delete;
+  unborn_child& operator=(const unborn_child&) = delete;
+
+  ~unborn_child() {
+    if (!actor_) return;
+    if (const auto core = core_.lock()) {
+      compat::anon_send(core->router, remove_engine_atom_v, id_,
+                        error{errc::engine_down, "the turn that spawned it was undone"});
+      core->forget_local(id_, actor_);
+    }
+    if (durable_)
+      durable_->close();
+    else
+      compat::deliver(actor_, nullptr, caf::make_message_id(),
+                      caf::make_message(caf::exit_msg{actor_->address(), closed_reason()}), nullptr);
+  }
+
+  void keep() {
+    actor_ = nullptr;
+    if (durable_) durable_->start();
+  }
+
+private:
+  const std::weak_ptr<node_core> core_;
+  const identity id_;
+  caf::strong_actor_ptr actor_;
+  const std::shared_ptr<durable_engine> durable_;
+};
+
+} // namespace
+
+void adopt_child(durable_engine& turn, const std::shared_ptr<node_core>& core, const identity& id,
+                 std::string_view name, const caf::strong_actor_ptr& actor,
+                 const std::shared_ptr<durable_engine>& durable) {
+  if (const auto noted = durable ? turn.add_child(id, name) : ok(); !noted) turn.spoil(noted.error());
+  turn.defer([child = std::make_shared<unborn_child>(core, id, actor, durable)] { child->keep(); });
+}
+
+} // namespace hanse::internal

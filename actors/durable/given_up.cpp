@@ -1,0 +1,46 @@
+// See ../given_up.hpp.
+#include "hanse/actors/given_up.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/transport/durable/internal/given_up_rows.hpp"
+
+namespace hanse {
+namespace {
+
+expected<unit> take_given_up_and_wait(node& n, const identity& id, std::uint64_t number, bool sends_again) {
+  HANSE_CHECK(internal::check_may_wait());
+  auto& engines = *n.core()->durable;
+  const auto engine = engines.find(id);
+  if (!engine || engine->state().is_closed)
+    return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
+  HANSE_CHECK(engine->take_given_up_between_turns(number, sends_again));
+  HANSE_TRY(auto disk, engines.disk());
+  const auto committed = internal::rows_of(std::move(disk), id);
+  for (;;) { // the engine's commit may have to follow one that is under way
+    const auto before = engine->state();
+    HANSE_CHECK(engines.write_and_wait(*n.core(), {}));
+    HANSE_TRY(const auto row, committed.get(internal::given_up_key(number)));
+    if (row.empty()) return ok();
+    if (before.is_closed && before.is_idle) return error{errc::engine_down, "the engine has stopped"};
+  }
+}
+
+} // namespace
+
+expected<std::vector<given_up_message>> given_up_messages(node& n, const identity& engine, std::uint64_t after,
+                                                          std::size_t limit) {
+  HANSE_TRY(auto disk, n.core()->durable->disk());
+  return internal::scan_given_up(internal::rows_of(std::move(disk), engine), after, limit);
+}
+
+expected<unit> send_again(node& n, const identity& engine, std::uint64_t number) {
+  return take_given_up_and_wait(n, engine, number, true);
+}
+
+expected<unit> drop_given_up(node& n, const identity& engine, std::uint64_t number) {
+  return take_given_up_and_wait(n, engine, number, false);
+}
+
+} // namespace hanse

@@ -1,0 +1,91 @@
+// The rows of one durable engine, as its turns see them: what is on the disk, overlaid by what is not committed yet.
+// A row's key begins with a row_kind.
+#pragma once
+
+#include "hanse/crypto/bytes.hpp"
+#include "hanse/crypto/error.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+
+namespace hanse::internal {
+
+/// The letters are stored.
+enum class row_kind : char {
+  header = 'a',       ///< engine_header
+  given_up = 'b',     ///< number -> time, reason, envelope
+  cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
+  due = 'd',          ///< time, name of a timer: the timers in the order in which they fire
+  generation = 'e',   ///< which copy of the engine this is
+  tries = 'f',        ///< a message, timer or event -> how often its turn began without a commit
+  idempotency = 'i',  ///< a record of idempotency_table
+  child = 'k',        ///< a durable engine that a turn has spawned -> its name
+  told = 'l',         ///< the engine has been told of the given-up messages up to this number
+  mark = 'm',         ///< sender -> sender_mark
+  unsent = 'o',       ///< number -> envelope
+  subscription = 's', ///< topic -> when it began
+  timer = 't',        ///< name -> time, body
+  value = 'v',
+  set_aside = 'x', ///< slot -> set_aside_message
+};
+
+inline std::string row_key(row_kind kind, std::string_view rest = {}) {
+  return static_cast<char>(kind) + std::string{rest};
+}
+
+/// Eight bytes that sort like the number.
+std::string sortable(std::uint64_t number);
+std::uint64_t from_sortable(std::string_view text);
+
+struct engine_header {
+  std::uint64_t used_bytes = 0;
+  std::uint64_t last_number = 0; ///< of an unsent or given-up message
+  std::uint64_t set_aside = 0;   ///< how many so far
+
+  /// Numbers follow the clock, so that they go on rising after an older backup was restored.
+  std::uint64_t next_number(std::uint64_t now_us) { return last_number = std::max(last_number + 1, now_us); }
+};
+bytes encode(const engine_header& header);
+expected<engine_header> decode_engine_header(byte_view value); ///< errors: `bad_version`, those of msgpack_reader
+
+/// Not thread-safe.
+class turn_rows {
+public:
+  using changes = std::map<std::string, bytes, std::less<>>; ///< an empty value erases the row
+  using list = std::vector<std::pair<std::string, bytes>>;
+
+  /// Returns at most `limit` committed rows with `from` <= key < `to`, in order.
+  using reader = std::function<expected<list>(std::string_view from, std::string_view to, std::size_t limit)>;
+
+  explicit turn_rows(reader committed) : committed_(std::move(committed)) {}
+
+  expected<bytes> get(std::string_view key) const; ///< empty if there is no such row
+
+  /// Returns at most `limit` rows whose keys begin with `prefix`, in order, starting at `from`.
+  expected<list> scan(std::string_view prefix, std::string_view from = {}, std::size_t limit = SIZE_MAX) const;
+
+  /// The error of the first read that failed. It tells the disk's errors from those that a handler makes up.
+  const error& failure() const noexcept { return failure_; }
+
+  /// Moves the changes of `turn` to `next`. Returns their bytes.
+  std::size_t end_turn();
+
+  /// The changes of `committing` are on the disk now.
+  void end_commit();
+
+  changes turn;       ///< of the open turn
+  changes next;       ///< of finished turns, for the next commit
+  changes committing; ///< on their way to the disk
+
+private:
+  expected<list> read(std::string_view from, std::string_view to, std::size_t limit) const;
+  void remember(std::string_view key, const bytes& value) const;
+
+  reader committed_;
+  mutable error failure_;
+  mutable changes recent_; ///< small values as they are on the disk; a read from there costs as much as a whole turn
+  mutable std::size_t recent_bytes_ = 0;
+};
+
+} // namespace hanse::internal
