@@ -28,6 +28,9 @@ target_link_libraries(dissemination PRIVATE hanse::protocols benchmark::benchmar
 add_executable(primitives primitives.cpp)
 target_link_libraries(primitives PRIVATE hanse::protocols benchmark::benchmark hanse_build_options)
 
+add_executable(certificates certificates.cpp)
+target_link_libraries(certificates PRIVATE hanse::protocols PkgConfig::sodium hanse_build_options)
+
 add_executable(simulation simulation.cpp)
 target_link_libraries(simulation PRIVATE hanse::sim benchmark::benchmark hanse_build_options)
 

@@ -1,6 +1,6 @@
 # Each example is a program of its own, and a test runs it. What it prints is in docs/guide/examples.md, which the test compares.
 foreach(example first_engine local_calculator networked_calculator approval group_chat file_sharing three_nodes
-    shared_settings)
+    shared_settings notaries)
   add_executable(${example} ${example}.cpp)
   target_link_libraries(${example} PRIVATE hanse::actors hanse_build_options)
   hanse_compile_quickly(${example})
@@ -39,11 +39,11 @@ if(HANSE_BUILD_TESTS)
   add_test(NAME example_calculator COMMAND ${PROJECT_SOURCE_DIR}/test/users/calculator.sh
     $<TARGET_FILE:local_calculator> $<TARGET_FILE:networked_calculator>)
   add_test(NAME example_group_chat COMMAND ${PROJECT_SOURCE_DIR}/test/users/group_chat.sh $<TARGET_FILE:group_chat>)
-  foreach(example approval file_sharing three_nodes shared_settings seat_sales replicas bank raft cordial_miners)
+  foreach(example approval file_sharing three_nodes shared_settings notaries seat_sales replicas bank raft cordial_miners)
     add_test(NAME example_${example} COMMAND ${PROJECT_SOURCE_DIR}/test/users/example_output.sh $<TARGET_FILE:${example}>)
   endforeach()
   set_tests_properties(example_calculator example_group_chat example_approval example_file_sharing
-    example_three_nodes example_shared_settings PROPERTIES LABELS cluster TIMEOUT 120)
+    example_three_nodes example_shared_settings example_notaries PROPERTIES LABELS cluster TIMEOUT 120)
   add_test(NAME example_compare_gossip COMMAND compare_gossip)
   add_test(NAME example_flood_dissemination COMMAND flood_dissemination)
   set_tests_properties(example_compare_gossip example_flood_dissemination PROPERTIES PASS_REGULAR_EXPRESSION "   5  [0-9%. ]+\n")

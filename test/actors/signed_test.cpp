@@ -229,4 +229,43 @@ TEST_CASE("signed: an engine seals a value that only its recipient opens") {
   CHECK(*v.w.ask<std::string>(v.at(3), *box) == "wrong_recipient");
 }
 
+TEST_CASE("signed: an engine gets a group's certified answer although a member disagrees") {
+  voters v{{"good", "bad", "good", "good"}};
+  const auto agreed = v.poll();
+  CHECK(agreed.name == "agreed");
+  CHECK(agreed.fields.at("on") == "tea is good");
+  v.w.crash("3");
+  const auto split = v.poll();
+  CHECK(split.name == "no_agreement");
+  CHECK(split.fields.at("why").find("2 of 4 signed the same answer") != std::string::npos);
+}
+
+TEST_CASE("signed: between real nodes, an answer is bound to its question, and a forged vote reaches no handler") {
+  const ballot_types types;
+  node_fixture f;
+  const auto here = f.start("mem://here"), there = f.start("mem://there");
+  for (std::uint64_t n = 1; n <= 3; ++n)
+    REQUIRE(there->spawn_engine<voter_actor, ballots::voter>({.key = key_of(n)}, first_four(), std::string{"good"}));
+  REQUIRE(here->add(there->ticket()));
+  const auto agreed = here->certify<std::string, voter_actor>(first_four(), ballots::think_atom_v, "tea");
+  REQUIRE_MESSAGE(agreed, to_string(agreed.error()));
+  const auto later = certificate<answer_to<std::string>>::decode(agreed->wire()).value();
+  CHECK(later.is_by(first_four(), "voter/1.0"));
+  CHECK(later->result == "tea is good");
+  CHECK(later->answers<voter_actor>(ballots::think_atom_v, "tea"));
+  CHECK_FALSE(later->answers<voter_actor>(ballots::think_atom_v, "coffee"));
+
+  const auto send = [&](bytes body) {
+    auto p = note_to({}, key_of(1).identity(), {"voter", 1, 0}, shared_bytes{std::move(body)});
+    p.message.kind = message_kind::ask;
+    return here->send(std::move(p)).get().fault;
+  };
+  auto body = *encode_body(vote_of(2, "a"));
+  CHECK_FALSE(send(body));
+  body.back() ^= std::byte{1};
+  const auto refused = send(body);
+  REQUIRE(refused);
+  CHECK(refused->code == errc::schema_mismatch);
+}
+
 } // namespace signed_test

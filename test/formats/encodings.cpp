@@ -13,6 +13,7 @@
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/protocols/blocklace/lace_sync.hpp"
+#include "hanse/protocols/signed/sealed_record.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
@@ -245,12 +246,24 @@ void add_records(collection& out) {
       for (const auto& w : write->writes) out.add("record/unicast", concat({w.key, w.value.value_or(bytes{})}));
 }
 
+void add_signed_values(collection& out) {
+  const statement said{"vote", "chain 1", {std::byte{7}}};
+  const std::vector votes{*evidence::sign(key(1), said), *evidence::sign(key(3), said)};
+  const auto inner = *signer_group::of(1, {id(2), id(3)});
+  const auto outer = *signer_group::weighted(3, {{id(1), 2}, {inner.id(), 1}}, {inner});
+  seeded_random random{1};
+  out.add("evidence/signed", votes.front().wire());
+  out.add("evidence/certificate", evidence::combine(outer, votes)->wire());
+  out.add("sealed/value", encode(*seal_statement(id(1), said, random)));
+}
+
 } // namespace
 
 std::vector<encoding> all_encodings() {
   collection out;
   add_messages(out);
   add_identities(out);
+  add_signed_values(out);
   add_links(out);
   add_topics(out);
   add_domains(out);

@@ -11,6 +11,7 @@
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
 #include "hanse/protocols/blocklace/block.hpp"
+#include "hanse/protocols/signed/sealed_record.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
@@ -66,6 +67,12 @@ void reads_map_op(byte_view in) {
   if (decode_map_op(in)) static_cast<void>(value_in(in));
 }
 
+/// Also checks that the signatures that were read give the same bytes again.
+void reads_evidence(byte_view in) {
+  const auto proof = evidence::decode(in);
+  if (proof && evidence::combine(proof->group(), proof->split())->wire() != to_bytes(in)) std::abort();
+}
+
 } // namespace
 
 std::vector<target> decoders() {
@@ -75,6 +82,8 @@ std::vector<target> decoders() {
       {"fault", reads<decode_fault>},
       {"signature", reads<decode_message_signature>},
       {"composite", reads<decode_composite>},
+      {"evidence", reads_evidence},
+      {"sealed", reads_canonical<decode_sealed_record>},
       {"node_advert", reads<decode_node_advert>},
       {"engine_advert", reads<decode_engine_advert>},
       {"adverts", reads<decode_adverts>},

@@ -64,7 +64,7 @@ using command_adder = void(CLI::App& parent, command_context& context);
 command_adder add_id_commands, add_node_commands, add_question_commands, add_engine_commands, add_domain_node_commands,
     add_domain_commands, add_topic_commands, add_content_commands, add_block_commands, add_top_command,
     add_dashboard_command, add_cluster_commands, add_sim_commands, add_compare_command, add_reproduce_command,
-    add_search_command, add_new_commands, add_manual_commands;
+    add_search_command, add_new_commands, add_manual_commands, add_verify_command;
 
 /// Returns the subcommands in the order of --help.
 std::vector<const CLI::App*> subcommands_of(const CLI::App& app);

@@ -46,7 +46,7 @@ std::string unknown_command(const CLI::App& program, int argc, const char* const
 /// Gives each command the heading under which --help lists it.
 void group_by_subject(CLI::App& program) {
   const std::pair<const char*, std::vector<std::string>> subjects[] = {
-      {"Nodes and keys", {"node", "id", "add", "peers", "trust"}},
+      {"Nodes and keys", {"node", "id", "verify", "add", "peers", "trust"}},
       {"Engines and messages", {"new", "engine", "engines", "send", "ping"}},
       {"Domains and topics", {"domain", "topic", "pub", "sub"}},
       {"Content", {"put", "get", "remove", "block"}},
@@ -116,9 +116,10 @@ int run_program(int argc, const char* const* argv, std::ostream& out, std::ostre
   program.failure_message([](const CLI::App*, const CLI::Error& e) {
     return std::string{"hanse: "} + e.what() + "\n       Run with --help for an example.\n";
   });
-  for (auto* add : {add_node_commands, add_question_commands, add_engine_commands, add_id_commands, add_domain_commands,
-                    add_topic_commands, add_top_command, add_dashboard_command, add_content_commands,
-                    add_block_commands, add_cluster_commands, add_sim_commands, add_new_commands, add_manual_commands})
+  for (auto* add :
+       {add_node_commands, add_question_commands, add_engine_commands, add_id_commands, add_verify_command,
+        add_domain_commands, add_topic_commands, add_top_command, add_dashboard_command, add_content_commands,
+        add_block_commands, add_cluster_commands, add_sim_commands, add_new_commands, add_manual_commands})
     add(program, context);
   if (std::getenv("HANSE_COMPLETE")) { // set by the scripts of `hanse completion`
     complete(program, {argv + 1, argv + argc}, out);
