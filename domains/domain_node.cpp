@@ -174,7 +174,8 @@ void domain_node::activate(entry& e, time_ms now, domain_effects& out) {
   for (const auto& i : introducers_of(config))
     if (i.node != self_) e.membership->add_contact(i.node);
   reach_introducers(e, out);
-  for (const auto& n : links_) e.membership->peer_up(n, now, effects);
+  for (const auto& n : links_)
+    if (may_hear_of(e, n)) e.membership->peer_up(n, now, effects);
   take(e, std::move(effects), now, out);
   // until then, only searches that reach a node with the advert find the domain
   e.announces_at = now + random_.below(4 * config_.announce_min_ms);

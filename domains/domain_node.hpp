@@ -154,6 +154,7 @@ private:
   struct taking;
   struct search {
     time_ms until = 0, again_at = 0;
+    search_by next = search_by::identity; ///< they alternate, because the domain may be private
   };
   using entries = std::map<identity, std::unique_ptr<entry>>;
 
@@ -197,7 +198,10 @@ private:
   void answer(entry& e, time_ms now, domain_effects& out);
   void search_on(time_ms now, domain_effects& out);
   void follow(entry& e, time_ms now, domain_effects& out);
+  bool is_private(const identity& domain) const;
+  bool may_hear_of(const entry& e, const identity& node) const;
   bool announces(const entry& e) const;
+  void announce_to(const identity& domain, const std::vector<identity>& keepers, time_ms now, domain_effects& out);
   void announce(entry& e, time_ms now, domain_effects& out);
   std::vector<bytes> adverts_of(const entry& e) const;
 

@@ -56,7 +56,8 @@ void domain_node::link_up(const identity& node, time_ms now, domain_effects& out
   if (seen_.size() < config_.seen_max || seen_.contains(node)) seen_[node] = now;
   for (auto& [domain, e] : entries_) {
     if (e->overlay) e->overlay->link_up(node, now);
-    if (e->is_active()) e->membership->peer_up(node, now, taking<membership_effects>{*this, now, out, e.get()});
+    if (e->is_active() && may_hear_of(*e, node))
+      e->membership->peer_up(node, now, taking<membership_effects>{*this, now, out, e.get()});
   }
   search_.add(node, {}, now);
 }
@@ -160,7 +161,7 @@ void domain_node::take(search_effects effects, time_ms now, domain_effects& out)
                    },
                    [&](search_ended& s) {
                      if (const auto* e = find_entry(s.domain); e && announces(*e))
-                       for (const auto& node : s.nearest) adverts_.tell(node, s.domain, tells);
+                       announce_to(s.domain, s.nearest, now, out);
                    },
                },
                effect);

@@ -48,6 +48,7 @@ std::vector<bytes> domain_node::adverts_of(const entry& e) const {
 
 expected<unit> domain_node::find(const identity& domain, time_ms now, domain_effects& out) {
   if (const auto* known = adverts_.find(domain)) out.push_back(domain_found{domain, known->value.version});
+  if (is_private(domain) && find_active(domain)) return ok(); // a search would name it; members get its adverts anyway
   if (searches_.size() >= config_.finds_max && !searches_.contains(domain)) return errc::table_full;
   searches_[domain] = {now + config_.find_ms, now};
   search_on(now, out);
@@ -61,7 +62,8 @@ void domain_node::search_on(time_ms now, domain_effects& out) {
     if (now < s.again_at || search_.is_searching(domain)) continue;
     s.again_at = now + config_.find_again_ms;
     const auto* known = adverts_.find(domain);
-    (void)search_.start(domain, known ? known->value.version : 0, now, effects);
+    (void)search_.start(domain, known ? known->value.version : 0, now, effects, s.next);
+    s.next = s.next == search_by::identity ? search_by::alias : search_by::identity;
   }
 }
 
@@ -79,6 +81,17 @@ void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
   }
 }
 
+bool domain_node::is_private(const identity& domain) const {
+  const auto* advert = adverts_.find(domain);
+  return advert && advert->value.auth == auth_mechanism::psk;
+}
+
+/// Whether this node may begin to talk to `node` about the domain.
+bool domain_node::may_hear_of(const entry& e, const identity& node) const {
+  return !is_private(e.domain) || e.membership->is_member(node) || e.membership->was_member(node) ||
+         is_introducer(adverts_.find(e.domain)->value, node);
+}
+
 /// Whether this node is an introducer, which stores the advert at the nodes near the domain, so that others find it
 /// there.
 bool domain_node::announces(const entry& e) const {
@@ -89,7 +102,20 @@ bool domain_node::announces(const entry& e) const {
 void domain_node::announce(entry& e, time_ms now, domain_effects& out) {
   e.announces_ms = std::clamp(e.announces_ms * 2, config_.announce_min_ms, config_.announce_max_ms);
   e.announces_at = now + e.announces_ms / 2 + random_.below(e.announces_ms);
-  (void)search_.start(e.domain, std::nullopt, now, taking<search_effects>{*this, now, out});
+  (void)search_.start(e.domain, std::nullopt, now, taking<search_effects>{*this, now, out},
+                      is_private(e.domain) ? search_by::alias : search_by::identity);
+}
+
+/// Gives the nodes near a domain its advert. If it is private, they get only the address of this introducer.
+void domain_node::announce_to(const identity& domain, const std::vector<identity>& keepers, time_ms now,
+                              domain_effects& out) {
+  const auto introducers = introducers_of(adverts_.find(domain)->value);
+  const auto own = std::ranges::find(introducers, self_, &introducer::node);
+  for (const auto& keeper : keepers)
+    if (!is_private(domain))
+      adverts_.tell(keeper, domain, taking<domain_store_effects>{*this, now, out});
+    else if (own != introducers.end())
+      search_.offer_referral(keeper, domain, own->advert, taking<search_effects>{*this, now, out});
 }
 
 // --- reports ---

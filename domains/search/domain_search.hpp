@@ -7,9 +7,13 @@
 // node in common, so that a liar spoils only one of them (S/Kademlia, Baumgart and Mies 2007). No answer has to be
 // trusted: the domain's owner signs its advert, and the link proves the identity of the node that answers.
 //
+// The nodes near a private domain must learn neither its identity nor its advert. So they are searched for by an alias,
+// which is a hash of the identity, and keep only a list of introducers, which a node that searches then asks.
+//
 // Bodies of "hanse.domain-advert/1.0" beside those of the store:
 //   seek   [3, 1, domain, version]           asks for an advert newer than this version, or for nearer nodes
 //   near   [4, 1, domain, [node, advert, …]] the nearest nodes that the sender knows, and their signed adverts
+//   refer  [5, 1, alias, [node, advert, …]]  introducers of a private domain; an introducer sends it about itself
 #pragma once
 
 #include "hanse/crypto/hash.hpp"
@@ -29,14 +33,16 @@ using search_place = std::uint64_t;
 
 /// Bounds and times. test/domains/search/domain_search_test.cpp measures what they achieve.
 struct domain_search_config {
-  std::size_t contacts = 16;            ///< known at each distance; larger: fewer hops, more memory
-  std::size_t copies = 8;               ///< nodes that keep an advert
-  std::size_t paths = 6;                ///< larger: more liars do no harm, more messages
-  std::size_t asks_max = 7;             ///< on one path, one after the other
-  std::size_t per_source_max = 3;       ///< nodes asked because one node named them: a liar may invent nodes
-  std::size_t searches_max = 256;       ///< under way
-  std::uint32_t answer_ms = 1500;       ///< then the next node is asked
-  std::uint32_t refresh_ms = 3'600'000; ///< between two searches for the nodes near this one; the first comes earlier
+  std::size_t contacts = 16;             ///< known at each distance; larger: fewer hops, more memory
+  std::size_t copies = 8;                ///< nodes that keep an advert
+  std::size_t paths = 6;                 ///< larger: more liars do no harm, more messages
+  std::size_t asks_max = 7;              ///< on one path, one after the other
+  std::size_t per_source_max = 3;        ///< nodes asked because one node named them: a liar may invent nodes
+  std::size_t searches_max = 256;        ///< under way
+  std::size_t referrals_max = 1024;      ///< introducers of private domains that this node refers others to
+  std::uint32_t referral_ms = 7'200'000; ///< then one is forgotten; above domain_node_config::announce_max_ms
+  std::uint32_t answer_ms = 1500;        ///< then the next node is asked
+  std::uint32_t refresh_ms = 3'600'000;  ///< between two searches for the nodes near this one; the first comes earlier
   rate_limit asked{120, 6000, 60'000};
 };
 
@@ -57,6 +63,9 @@ struct search_ended {
 using search_effect = std::variant<peer_message, peer_reach, search_asked, search_ended>;
 using search_effects = std::vector<search_effect>;
 
+/// How a search names its domain to the nodes that it asks.
+enum class search_by : std::uint8_t { identity, alias };
+
 /// The machine. Not thread-safe. `random` must outlive it.
 class domain_search {
 public:
@@ -67,17 +76,21 @@ public:
 
   /// Looks for adverts newer than `version`, or, without one, for the nearest nodes only. Ends in one `search_ended`,
   /// unless it is stopped because the advert came. Errors: `table_full`.
-  expected<unit> start(const identity& domain, std::optional<std::uint64_t> version, time_ms now, search_effects& out);
+  expected<unit> start(const identity& domain, std::optional<std::uint64_t> version, time_ms now, search_effects& out,
+                       search_by by = search_by::identity);
   void stop(const identity& domain) { lookups_.erase(domain); }
   bool is_searching(const identity& domain) const { return lookups_.contains(domain); }
 
   /// Whether this node should keep the domain's advert: as far as it knows, few nodes are nearer.
   bool is_near(const identity& domain) const;
 
-  /// Tells `to` which nodes are nearer to the domain.
+  /// Asks `keeper` to refer searches for a private domain to this node, whose signed advert is `advert`.
+  void offer_referral(const identity& keeper, const identity& domain, const bytes& advert, search_effects& out) const;
+
+  /// Tells `to` which nodes are nearer to the domain, and which introducers have offered themselves under this alias.
   void answer(const identity& to, const identity& domain, search_effects& out) const;
 
-  /// Whether `body` is a seek or a near.
+  /// Whether `body` is one of the bodies above.
   static bool takes(byte_view body);
 
   /// Errors: those of msgpack_reader, `bad_type`, `bad_version`, `rate_limited`, `not_found` (an answer to no question
@@ -108,18 +121,28 @@ private:
     time_ms until = 0;
     std::size_t asks = 0;
   };
+  struct referral {
+    identity alias, node;
+    bytes advert;
+    time_ms until = 0;
+  };
   struct lookup {
+    identity name; ///< the domain, or its alias
     search_place place = 0;
     std::optional<std::uint64_t> version;
     std::vector<path> paths;
     std::set<identity> asked;
+    std::set<identity> referrers;              ///< asked nodes that have named introducers
     std::map<identity, std::size_t> named;     ///< how many nodes were asked because this one named them
     std::map<search_place, identity> answered; ///< by distance
   };
   using lookups = std::map<identity, lookup>;
 
   std::vector<candidate> nearest(search_place place, std::size_t count) const;
-  void ask_next(const identity& domain, lookup& l, path& p, time_ms now, search_effects& out);
+  expected<unit> take_referrals(const identity& from, const identity& alias, std::vector<candidate> named, time_ms now,
+                                search_effects& out);
+  lookups::iterator lookup_named(const identity& name);
+  void ask_next(lookup& l, path& p, time_ms now, search_effects& out);
   lookups::iterator end_if_done(lookups::iterator l, search_effects& out);
 
   identity self_;
@@ -127,6 +150,7 @@ private:
   random_source& random_;
   domain_search_config config_;
   std::vector<contact> contacts_;
+  std::vector<referral> referrals_;
   lookups lookups_;
   rate_limiter asked_;
   time_ms refresh_at_ = 0; ///< 0: there is no contact yet

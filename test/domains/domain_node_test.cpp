@@ -453,6 +453,38 @@ TEST_CASE("nodes near a domain's identity keep its newest advert, and others do 
   CHECK(keepers(first + 1) >= 1);
 }
 
+TEST_CASE("strangers hear nothing of a private domain, but refer a node that has its identity to an introducer") {
+  domain_world w;
+  std::set<identity> told;
+  w.observe = [&told](const domain_world::packet& p) {
+    if (as_text(p.body).find(as_text(id(1).bytes())) != std::string_view::npos) told.insert(p.to);
+  };
+  for (const auto n : {11, 12, 66, 67}) w.add(n);
+  w.link(11, 12);
+  w.link(11, 66);
+  REQUIRE(w.enter(11, two_instances(), good));
+  REQUIRE(w.enter(12, two_instances(), good, "west"));
+  w.link(12, 66);
+  w.link(12, 67);
+  w.advance(60'000);
+  w.restart(11, good);
+  REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.find(id(1), w.now, out); }));
+  w.advance(60'000);
+  CHECK(w.members(12).size() == 3); // with the introducer that never starts
+  CHECK(told == std::set{id(11), id(12)});
+
+  // 13 can only ask 66, which names no other node, as if the introducer were far away in a large network.
+  w.config.search.per_source_max = 0;
+  w.add(13);
+  w.link(13, 66);
+  w.links.insert({{id(11), id(13)}, {id(13), id(11)}}); // a link that is dialled when it is needed
+  REQUIRE(w.with(13, [&](auto& m, auto& out) { return m.find(id(1), w.now, out); }));
+  CHECK_FALSE(w.machine(13).advert(id(1)));
+  w.advance(5'000);
+  CHECK(w.machine(13).advert(id(1)));
+  CHECK_FALSE(w.machine(66).advert(id(1)));
+}
+
 TEST_CASE("membership messages from strangers are refused, and change nothing") {
   domain_world w;
   start_two(w);

@@ -7,6 +7,7 @@
 #include "hanse/domains/domain_node.hpp"
 
 #include <deque>
+#include <functional>
 
 namespace hanse::test {
 
@@ -48,6 +49,7 @@ struct domain_world {
   std::deque<packet> queue;
   std::set<std::pair<identity, identity>> links; ///< both directions
   std::size_t messages = 0;
+  std::function<void(const packet&)> observe; ///< sees each packet that arrives
 
   world_node& add(std::uint64_t number) {
     auto n = std::make_unique<world_node>(number);
@@ -121,6 +123,7 @@ struct domain_world {
       auto& to = *nodes.at(p.to);
       domain_effects out;
       ++messages;
+      if (observe) observe(p);
       (void)to.machine->receive(p.from, p.which, channel(p.from, p.to), p.body, now, out);
       perform(to, std::move(out));
     }
