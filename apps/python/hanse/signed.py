@@ -80,7 +80,7 @@ class Group:
             raise BadValue("too_long", f"a group has at most {SIGNERS_MAX} members on {GROUP_DEPTH_MAX} levels")
         descriptor = _DESCRIPTOR_HEAD.pack(_GROUP_FORMAT, threshold, len(given)) + b"".join(
             _DESCRIPTOR_MEMBER.pack(*member) for member in sorted(self._weights.items()))
-        self.identity = Identity(_GROUP + _hash(descriptor))
+        self.identity: Identity = Identity(_GROUP + _hash(descriptor))
         self._descriptors: dict[bytes, bytes] = {self.identity: descriptor}
         for group in self._nested.values():
             individuals.update(group.members)
@@ -168,7 +168,7 @@ class Signed(bytes):
         if any(not isinstance(label, str) or len(label.encode()) > LABEL_BYTES_MAX for label in (self.type, self.context)):
             raise ValueError(f"a type and a context are texts of at most {LABEL_BYTES_MAX} bytes")
         self.signer = _identity(identity)
-        signer = _read_group(identity, descriptors) if self.signer[:1] == _GROUP else self.signer
+        signer: Identity | Group = _read_group(identity, descriptors) if self.signer[:1] == _GROUP else self.signer
         members = signer.members if isinstance(signer, Group) else [signer]
         self._statement = [self.type, self.context, value]
         self._signatures = {m: s for m, s in zip(members, signatures) if isinstance(s, bytes)}
