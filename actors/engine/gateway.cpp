@@ -43,7 +43,7 @@ public:
     auto& content = what->payload;
     const bool is_queued = options_.durable && durable_engine::current() != options_.durable.get();
     if (content.match_elements<std::vector<inbound>>() && is_queued)
-      options_.durable->push(std::move(content.get_mutable_as<std::vector<inbound>>(0)));
+      queue_for_turns(std::move(content.get_mutable_as<std::vector<inbound>>(0)), host);
     else if (content.match_elements<std::vector<inbound>>())
       take(content.get_mutable_as<std::vector<inbound>>(0), host);
     else if (content.match_elements<caf::strong_actor_ptr>()) // the engine was restarted
@@ -116,6 +116,31 @@ private:
     const auto result = screen_number(in.message.kind, position, last);
     if (!result) last = position.number;
     return result;
+  }
+
+  /// A durable engine gets a large message whole, so that it waits and is tried again like any other. Pieces need no
+  /// turn.
+  void queue_for_turns(std::vector<inbound> messages, compat::host_type* host) {
+    std::vector<inbound> pieces, others;
+    for (auto& in : messages) {
+      const auto [encoded, arguments] = split_call(in.message.body.view());
+      const bool may_be_large = arguments.empty() || in.message.protocol.name == actors_protocol().name;
+      auto header = in.count == 1 && may_be_large ? decode_call_header(encoded) : call_header{};
+      if (header && header->kind == call_kind::call && header->transfer) join_pieces(in, *header);
+      (header && header->kind == call_kind::piece && !in.delivery ? pieces : others).push_back(std::move(in));
+    }
+    if (!pieces.empty()) take(pieces, host);
+    options_.durable->push(std::move(others));
+  }
+
+  /// If the pieces are gone, the message stays as it is, and its turn refuses it.
+  void join_pieces(inbound& in, call_header header) {
+    auto large = table_->pieces.take(std::exchange(header.transfer, {}));
+    if (!large) return;
+    auto body = encode(header);
+    append(body, large->arguments);
+    in.message.body = shared_bytes{std::move(body)};
+    in.credit = std::make_shared<credit>([room = std::move(large->room)](std::uint32_t) {});
   }
 
   void take(std::vector<inbound>& messages, compat::host_type* next) {
@@ -238,7 +263,7 @@ private:
         mid = caf::make_message_id(requests.open(std::move(r)));
     }
     compat::deliver(to.receiver, to.sender, mid, std::move(call->content), host);
-    if (large->room && !options_.durable) // a durable engine handles it in this turn
+    if (large->room)
       internal::after_mailbox(
           to.receiver, [room = std::move(large->room)](bool) {}, host);
   }

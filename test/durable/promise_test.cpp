@@ -257,4 +257,20 @@ TEST_CASE("an undone turn leaves no child, and a durable child does nothing befo
   CHECK(w["a"].local_engines()->size() == 3);
 }
 
+TEST_CASE("a large message is tried again like any other, and is set aside without its body") {
+  int tries = 0;
+  world w{1};
+  w.start("client");
+  host_script(w, "a", [&tries](scripted&, const std::string& word) {
+    if (++tries != 3) throw std::runtime_error{"undone"};
+    return std::to_string(word.size());
+  });
+  CHECK(run(w, "a", std::string(1'500'000, 'x'), reliably) == "1500000");
+  CHECK(mentions(run(w, "a", std::string(1'500'000, 'y'), reliably), "set aside"));
+  const auto kept = set_aside_messages(w["a"], id_of(w, "a"));
+  REQUIRE(kept);
+  REQUIRE(kept->size() == 1);
+  CHECK(kept->front().body.empty());
+}
+
 } // namespace durable_test

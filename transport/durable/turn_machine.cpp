@@ -467,9 +467,11 @@ void turn_machine::set_aside(turn_input input, const error& why) {
 /// Keeps the input of the open turn for the operator. The engine is also the sender of a timer, and gives it up.
 void turn_machine::keep_input(const error& why) {
   const auto& m = turn_->input->in.message;
+  const auto arguments = split_call(m.body.view()).arguments;
+  const auto body = arguments.size() <= body_size_max ? arguments : byte_view{}; // a larger one does not fit a row
   const auto slot = header_.set_aside++ % set_aside_slots;
   rows_.turn[row_key(row_kind::set_aside, sortable(slot))] =
-      encode_array(header_.set_aside, now(), m.source, to_bytes(to_string(why)), split_call(m.body.view()).arguments);
+      encode_array(header_.set_aside, now(), m.source, to_bytes(to_string(why)), body);
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
   if (!turn_->input->timer.empty()) turn_->given_up = fault_of(why);
 }
