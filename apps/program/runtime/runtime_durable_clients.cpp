@@ -5,6 +5,7 @@
 #include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/program/runtime/client_lines.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/json_body.hpp"
 
 namespace hanse::app {
@@ -111,8 +112,8 @@ private:
   }
 
   expected<unit> take_step(const std::string& kind, const json& step) {
-    if (kind == "get" || kind == "scan") {
-      const auto values = kind == "get" ? get(step) : scan(step);
+    if (kind == "get" || kind == "scan" || kind == "given_up") {
+      const auto values = kind == "get" ? get(step) : kind == "scan" ? scan(step) : given_up(step);
       program_.progress({{"read", values ? json{{"values", *values}} : json{{"error", to_json(values.error())}}}});
       return ok();
     }
@@ -141,6 +142,19 @@ private:
     return values;
   }
 
+  expected<json> given_up(const json& step) {
+    HANSE_CHECK(check_keys(step, {"do", "after"}));
+    HANSE_TRY(const auto page, engine_->given_up(step.value("after", std::uint64_t{0}), program_scan_values));
+    auto values = json::array();
+    std::size_t size = 0;
+    for (const auto& m : page) {
+      values.push_back(describe_given_up(m));
+      values.back()["msgpack"] = to_hex(arguments_of(m.body));
+      if ((size += m.body.size()) > program_scan_bytes) break;
+    }
+    return values;
+  }
+
   expected<unit> change(const std::string& kind, const json& step) {
     const auto text = [&step](const char* key) { return step.at(key).get<std::string>(); };
     if (kind == "put") {
@@ -165,6 +179,15 @@ private:
       HANSE_CHECK(check_body(message.message.body.view(), body_size_max));
       engine_->send(std::move(message));
       return ok();
+    }
+    if (kind == "on_given_up") {
+      HANSE_CHECK(check_keys(step, {"do", "msgpack"}));
+      HANSE_TRY(const auto body, body_in(step));
+      return engine_->on_given_up(body);
+    }
+    if (kind == "send_again" || kind == "drop_given_up") {
+      HANSE_CHECK(check_keys(step, {"do", "number"}));
+      return engine_->take_given_up(step.at("number").get<std::uint64_t>(), kind == "send_again");
     }
     if (kind == "event") return report_event(step);
     return error{errc::bad_value, "unknown step \"" + kind + '"'};
