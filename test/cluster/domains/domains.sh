@@ -55,7 +55,8 @@ says 'permission_denied' on x why gate --within "$domain"
 on a domain publish lab-2.json >/dev/null
 second=$(value "$("$hanse" --json domain show lab-2.json)" ticket)
 version=$("$hanse" --json domain show lab-2.json | grep -o '"version": *[0-9]*' | head -1 | grep -o '[0-9]*$')
-for n in b c x; do until_says "$version" on $n --json domain status lab; done
+for n in b c; do until_says "$version" on $n --json domain status lab; done
+until_says "$version" on x --json domain find "$domain" # an outsider has to ask, because the domain is private
 refused stale on a domain publish lab.json
 on b domain graph lab --out lab.svg
 grep -q '<svg' lab.svg || fail "no picture"
