@@ -1,6 +1,6 @@
 // What a node stores for its durable engines, for operators: look at values, and move or erase all data of an engine.
 // These functions wait for the disk, so actors must not call them. They see committed data only. All can fail with
-// `io_error`.
+// `io_error`, and with `bad_checksum` if a row is damaged.
 #pragma once
 
 #include "hanse/actors/node.hpp"
@@ -39,6 +39,9 @@ expected<std::vector<stored_value>> stored_values(node& n, const identity& engin
 /// Returns the messages that an engine has set aside, oldest first.
 expected<std::vector<set_aside_message>> set_aside_messages(node& n, const identity& engine);
 
+/// Returns the durable engines that an engine has spawned in its turns, and that have data on this node.
+expected<std::vector<identity>> stored_children(node& n, const identity& engine);
+
 // The functions below fail with `permission_denied` while the engine runs here. node::release stops it.
 
 /// Returns about `bytes_max` of the rows after the key `after`, which is empty at first. Returns none at the end. The
@@ -46,10 +49,12 @@ expected<std::vector<set_aside_message>> set_aside_messages(node& n, const ident
 expected<std::vector<key_value_write>> read_engine_data(node& n, const identity& engine, byte_view after,
                                                         std::size_t bytes_max);
 
-/// Stores such rows, and returns when they are durable. Erase the engine's earlier data first.
+/// Stores such rows, and returns when they are durable. Erase the engine's earlier data first. The data gets its next
+/// generation; see engine_copies.hpp.
 expected<unit> write_engine_data(node& n, const identity& engine, std::vector<key_value_write> rows);
 
-/// Erases all rows of an engine. That may take several commits, so call it again if it was interrupted.
+/// Erases all rows of an engine, also damaged ones. That may take several commits, so call it again if it was
+/// interrupted.
 expected<unit> erase_engine_data(node& n, const identity& engine);
 
 } // namespace hanse

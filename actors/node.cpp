@@ -222,9 +222,9 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (tuning.adjust_directory) tuning.adjust_directory(directory);
   core->posts = std::make_shared<post_queue>(router);
   core->transport = system.spawn<transport_actor::stateful_impl<transport_shell>>(core->services, std::move(t), router);
-  core->router = system.spawn<router_actor::stateful_impl<router_shell>>(core->services, *core->key,
-                                                                         std::move(directory), std::move(pool), stored,
-                                                                         core->posts, core->transport, core->store);
+  core->router = system.spawn<router_actor::stateful_impl<router_shell>>(
+      core->services, *core->key, std::move(directory), std::move(pool), stored, core->posts, core->transport,
+      core->store, core);
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
   result->parts_ = std::move(parts);

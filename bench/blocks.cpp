@@ -83,7 +83,7 @@ int main(int argc, char** argv) {
   const std::filesystem::path folder = argc > 2 ? argv[2] : std::filesystem::temp_directory_path();
   const auto file = folder / "hanse-bench-blocks.db";
   const auto remove = [&file] {
-    for (const auto* end : {"", "-wal", "-shm", "-journal"}) std::filesystem::remove(file.string() + end);
+    for (const auto* end : {"", "-wal", "-shm", "-journal", "-created"}) std::filesystem::remove(file.string() + end);
   };
   const auto domain = key_of(9).identity();
   measure_hashing(size_bytes);

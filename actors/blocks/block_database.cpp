@@ -1,6 +1,8 @@
 // Block data and block names are in separate tables, so that looking up a name only reads small pages.
 #include "hanse/actors/blocks/block_database.hpp"
 
+#include "hanse/actors/blocks/block_check.hpp"
+
 #include <algorithm>
 
 namespace hanse {
@@ -12,8 +14,8 @@ namespace {
 // block, with a checksum, and double the processor time and disk writes. A rollback journal only stores old pages,
 // which new blocks do not have. In exchange, a commit waits for the disk three times instead of once.
 const std::vector<const char*> block_settings{
-    "PRAGMA page_size=32768",    "PRAGMA journal_mode=PERSIST", "PRAGMA synchronous=FULL",
-    "PRAGMA cell_size_check=ON", "PRAGMA cache_size=-24576",    "PRAGMA journal_size_limit=16777216",
+    "PRAGMA page_size=32768",  "PRAGMA auto_vacuum=INCREMENTAL", "PRAGMA journal_mode=PERSIST",
+    "PRAGMA synchronous=FULL", "PRAGMA cache_size=-24576",       "PRAGMA journal_size_limit=16777216",
 };
 
 constexpr const char* block_schema =
@@ -90,8 +92,16 @@ block_database::block_database(sqlite_file file) : file_(std::move(file)) {}
 
 expected<std::unique_ptr<block_database>> block_database::open(const std::filesystem::path& path, const char* vfs) {
   assert(block_statements.size() == statement_count);
-  const sqlite_format format{0x48616e42,       1, block_settings, block_schema, block_statements,
-                             {blocks_from_0_1}}; // "HanB"
+  // A block is checked against its name when it is read. A lease is also in its index, and the two must agree.
+  const sqlite_format format{.application_id = 0x48616e42, // "HanB"
+                             .version = 1,
+                             .settings = block_settings,
+                             .schema = block_schema,
+                             .statements = block_statements,
+                             .migrations = {blocks_from_0_1},
+                             .check = "PRAGMA integrity_check(lease)",
+                             .checked_bytes_max = UINT64_MAX,
+                             .is_missed = true};
   HANSE_TRY(auto file, sqlite_file::open(path, format, vfs));
   std::unique_ptr<block_database> db{new block_database{std::move(file)}};
   query q{db->file_, all_holders};
@@ -101,6 +111,20 @@ expected<std::unique_ptr<block_database>> block_database::open(const std::filesy
     const auto holder = read_holder(q.blob_at(1));
     if (!holder) return db->file_.fail("damaged: a domain");
     db->note_holder(*holder, static_cast<std::int64_t>(q.number_at(0)));
+  }
+}
+
+expected<std::uint64_t> count_damaged_blocks(const std::filesystem::path& path) {
+  HANSE_TRY(auto file, sqlite_file::inspect(path, "PRAGMA integrity_check(1)"));
+  HANSE_TRY(const auto is_of_0_1, file.read_number(blocks_from_0_1.is_needed));
+  HANSE_CHECK(file.add_statement(is_of_0_1 != 0
+                                     ? "SELECT name, content FROM block LEFT JOIN octets ON id = block.octets"
+                                     : "SELECT name, content FROM block LEFT JOIN bytes ON id = block.bytes"));
+  std::uint64_t damaged = 0;
+  for (query q{file, 0};;) {
+    HANSE_TRY(const auto more, q.step());
+    if (!more) return damaged;
+    if (!equal(q.blob_at(0), blake2b_256(q.blob_at(1)).view())) ++damaged;
   }
 }
 

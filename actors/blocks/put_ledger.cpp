@@ -25,7 +25,7 @@ const sqlite_format& ledger_format() {
   static const sqlite_format format{
       0x48507574, // "HPut"
       1,
-      {"PRAGMA locking_mode=EXCLUSIVE", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL", "PRAGMA foreign_keys=ON",
+      {"PRAGMA auto_vacuum=INCREMENTAL", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL", "PRAGMA foreign_keys=ON",
        "PRAGMA cache_size=-8192", "PRAGMA journal_size_limit=16777216"},
       "CREATE TABLE put(id INTEGER PRIMARY KEY AUTOINCREMENT, domain BLOB NOT NULL, until INTEGER NOT NULL, root BLOB);"
       "CREATE INDEX put_root ON put(root, domain, until);"

@@ -1,6 +1,7 @@
 // See ../engine_data.hpp.
 #include "hanse/actors/engine_data.hpp"
 
+#include "hanse/actors/durable/internal/copies.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/durable/internal/engine_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -12,7 +13,7 @@ using internal::engine_rows;
 using internal::row_kind;
 
 constexpr std::size_t rows_per_export_read = 16; ///< each may have a megabyte
-constexpr std::size_t erased_bytes_per_commit = 4 << 20;
+constexpr std::size_t erased_rows_per_commit = 256;
 
 expected<engine_rows> committed_rows(node& n, const identity& engine) {
   HANSE_TRY(auto disk, n.core()->durable->disk());
@@ -23,7 +24,10 @@ expected<engine_rows> resting_rows(node& n, const identity& engine) {
   auto& engines = *n.core()->durable;
   if (engines.is_open(engine))
     return error{errc::permission_denied, "the engine " + to_short_string(engine) + " runs here; stop it first"};
-  if (const auto closed = engines.find(engine)) HANSE_CHECK(internal::drain(*n.core(), *closed));
+  if (const auto closed = engines.find(engine)) {
+    HANSE_CHECK(internal::drain(*n.core(), *closed));
+    HANSE_CHECK(engines.write_and_wait(*n.core(), {})); // a stale copy notes why it has stopped
+  }
   return committed_rows(n, engine);
 }
 
@@ -74,6 +78,18 @@ expected<std::vector<set_aside_message>> set_aside_messages(node& n, const ident
   return messages;
 }
 
+expected<std::vector<identity>> stored_children(node& n, const identity& engine) {
+  HANSE_TRY(const auto rows, committed_rows(n, engine));
+  HANSE_TRY(const auto spawned, rows.scan(internal::row_key(row_kind::child)));
+  std::vector<identity> children;
+  for (const auto& row : spawned) {
+    HANSE_TRY(const auto child, identity::decode_unchecked(as_byte_view(row.first).subspan(1)));
+    HANSE_TRY(const auto its_rows, committed_rows(n, child));
+    if (const auto first = its_rows.scan({}, {}, 1); !first || !first->empty()) children.push_back(child);
+  }
+  return children;
+}
+
 expected<std::vector<key_value_write>> read_engine_data(node& n, const identity& engine, byte_view after,
                                                         std::size_t bytes_max) {
   HANSE_TRY(const auto rows, resting_rows(n, engine));
@@ -93,21 +109,38 @@ expected<std::vector<key_value_write>> read_engine_data(node& n, const identity&
 
 expected<unit> write_engine_data(node& n, const identity& engine, std::vector<key_value_write> rows) {
   HANSE_TRY(const auto resting, resting_rows(n, engine));
+  HANSE_TRY(const auto counted, resting.get(internal::row_key(row_kind::generation)));
+  std::optional<bytes> brought; // data that has never moved has no such row
+  if (counted.empty() && std::ranges::any_of(rows, [](const auto& r) { return r.value.has_value(); }))
+    brought.emplace();
   std::vector<record> records;
   for (auto& [key, value] : rows) {
     if (key.empty() || key.front() < std::byte{'a'} || key.front() > std::byte{'z'})
       return error{errc::bad_value, "a row is not one that read_engine_data has returned"};
-    records.push_back(resting.record_of(as_text(key), std::move(value).value_or(bytes{})));
+    if (as_text(key) == internal::row_key(row_kind::generation) && value)
+      brought = std::move(value);
+    else
+      records.push_back(resting.record_of(as_text(key), std::move(value).value_or(bytes{})));
+  }
+  if (brought) {
+    HANSE_TRY(records.emplace_back(), internal::record_of_arrival(*n.core(), engine, *brought));
   }
   return n.core()->durable->write_and_wait(*n.core(), std::move(records));
 }
 
 expected<unit> erase_engine_data(node& n, const identity& engine) {
-  for (;;) {
-    HANSE_TRY(auto rows, read_engine_data(n, engine, {}, erased_bytes_per_commit));
-    if (rows.empty()) return ok();
-    for (auto& row : rows) row.value.reset();
-    HANSE_CHECK(write_engine_data(n, engine, std::move(rows)));
+  HANSE_TRY(const auto rows, resting_rows(n, engine));
+  HANSE_TRY(const auto weak, n.core()->durable->disk());
+  const auto disk = weak.lock();
+  if (!disk) return error{errc::cancelled, "the node has stopped"};
+  const auto end = rows.record_of("\xff", {}).key;
+  for (auto from = rows.record_of({}, {}).key;;) {
+    HANSE_TRY(auto found, disk->scan_keys(internal::state_table, from, end, erased_rows_per_commit));
+    if (found.empty()) return ok();
+    from = std::max(from, found.back().key);
+    from.emplace_back();
+    for (auto& r : found) r.value.clear();
+    HANSE_CHECK(n.core()->durable->write_and_wait(*n.core(), std::move(found)));
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/node_observer.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/domains/overlay/overlay_message.hpp"
@@ -38,9 +39,9 @@ void follow(const router_actor& router, const identity& id, const caf::strong_ac
 
 router_shell::router_shell(pointer self, services_ptr services, const key_pair& key, directory_options options,
                            pool_config pool, const std::vector<record>& restored, std::shared_ptr<post_queue> posts,
-                           transport_actor transport, store_actor store)
+                           transport_actor transport, store_actor store, std::weak_ptr<const node_core> core)
     : self_(self), services_(std::move(services)), posts_(std::move(posts)), transport_(std::move(transport)),
-      store_(std::move(store)),
+      store_(std::move(store)), core_(std::move(core)),
       router_(key, std::move(options), std::move(pool), services_->random(), *this, services_->now_us()) {
   compat::ignore_stray_errors(self_);
   for (const auto& why : router_.restore(restored))
@@ -102,10 +103,17 @@ router_actor::behavior_type router_shell::make_behavior() {
         return to_caf(error{errc::unreachable, "there is no link to its node"});
       },
 
-      [this](add_engine_atom, engine_entry& e) {
+      [this](add_engine_atom, engine_entry& e) -> caf::result<void> {
+        if (const auto core = e.is_durable ? core_.lock() : nullptr) internal::describe_copy(*core, e);
+        if (const auto allowed = router_.check_copy(e); !allowed) {
+          e.halt(allowed.error());
+          compat::send(self_, actor_of<gateway_actor>(e.gateway), stop_atom_v, caf::error{});
+          return to_caf(allowed.error());
+        }
         const auto& hosting = hostings_[e.id] = std::make_shared<unit>();
         follow(router_actor{self_}, e.id, e.engine.as<caf::strong_actor_ptr>(), e.restart, hosting);
         run([&] { router_.add_engine(std::move(e)); });
+        return {};
       },
       [this](remove_engine_atom, const identity& id, const error& reason) -> caf::result<engine_entry> {
         hostings_.erase(id);

@@ -12,6 +12,8 @@
 
 namespace hanse {
 
+struct node_core;
+
 class router_shell : private router_observer {
 public:
   using pointer = router_actor::pointer;
@@ -20,7 +22,7 @@ public:
   /// `restored`: the records of `router_tables`.
   router_shell(pointer self, services_ptr services, const key_pair& key, directory_options options, pool_config pool,
                const std::vector<record>& restored, std::shared_ptr<post_queue> posts, transport_actor transport,
-               store_actor store);
+               store_actor store, std::weak_ptr<const node_core> core);
 
   router_actor::behavior_type make_behavior();
 
@@ -49,6 +51,7 @@ private:
   std::shared_ptr<post_queue> posts_;
   transport_actor transport_;
   store_actor store_;
+  std::weak_ptr<const node_core> core_;
   router router_;
   std::vector<caf::weak_actor_ptr> followers_;         ///< get routes_changed_atom
   std::map<identity, std::shared_ptr<void>> hostings_; ///< of the engines here; see `follow`

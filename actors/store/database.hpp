@@ -1,7 +1,7 @@
-// Durable key-value tables in one SQLite file. One connection writes, and another one reads meanwhile.
+// Durable key-value tables in one SQLite file. One connection writes, and others read meanwhile. Each record has a
+// checksum, so a read returns what was written or fails.
 #pragma once
 
-#include "hanse/actors/base/messages.hpp"
 #include "hanse/actors/store/record_store.hpp"
 #include "hanse/actors/store/sqlite_file.hpp"
 
@@ -14,6 +14,13 @@ public:
   /// Opens or creates. Errors: those of sqlite_file::open.
   static expected<database> open(const std::filesystem::path& path);
 
+  /// Reads all of a file that no node has open, also of an earlier release, and gives `take` its sound records. Returns
+  /// the damaged ones, without values. Errors: those of sqlite_file::inspect, `bad_version`.
+  static expected<std::vector<record>> inspect(const std::filesystem::path& path, const batch_taker& take);
+
+  /// Says whose a record is: "the engine hk1…" or "the node's table advert".
+  static std::string owner_of(const record& r);
+
   /// Writes all records in one transaction; durable when it returns. Error: `io_error`.
   expected<unit> write(const std::vector<record>& records) override;
 
@@ -23,6 +30,9 @@ public:
   expected<std::vector<record>> load(std::string_view table) override;
 
   expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to, std::size_t limit) override;
+  expected<std::vector<record>> scan_keys(std::string_view table, byte_view from, byte_view to,
+                                          std::size_t limit) override;
+  expected<unit> read_all(const batch_taker& take) override;
 
 private:
   struct reader;

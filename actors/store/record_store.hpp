@@ -5,7 +5,8 @@
 
 namespace hanse {
 
-/// Not thread-safe, except for `scan`: store_shell owns it. Errors: `io_error`.
+/// store_shell owns it, and alone calls `write`, `load` and `copy_to`. Any thread may call the other functions, which
+/// do not wait for a write. Errors: `io_error`; `bad_checksum` if a record is damaged, which leaves all others usable.
 class record_store {
 public:
   virtual ~record_store() = default;
@@ -13,13 +14,22 @@ public:
   /// Writes all records in one transaction, which is durable when this returns.
   virtual expected<unit> write(const std::vector<record>& records) = 0;
 
-  /// Returns all records of a table, ascending by key.
+  /// Returns all records of a table, ascending by key. A damaged one has an empty value.
   virtual expected<std::vector<record>> load(std::string_view table) = 0;
 
-  /// Returns at most `limit` committed records with `from` <= key < `to`, ascending. Any thread may call it, and it
-  /// does not wait for a write.
+  /// Returns at most `limit` committed records with `from` <= key < `to`, ascending.
   virtual expected<std::vector<record>> scan(std::string_view table, byte_view from, byte_view to,
                                              std::size_t limit) = 0;
+
+  /// Like `scan`, but does not mind damage and may leave the values out. It finds the records to erase.
+  virtual expected<std::vector<record>> scan_keys(std::string_view table, byte_view from, byte_view to,
+                                                  std::size_t limit) {
+    return scan(table, from, to, limit);
+  }
+
+  /// Gives `take` all records of one moment, in batches, until it fails. Writes go on meanwhile.
+  using batch_taker = std::function<expected<unit>(const std::vector<record>&)>;
+  virtual expected<unit> read_all(const batch_taker&) { return error{errc::not_found, "this node has no database"}; }
 
   /// Writes everything to a new file that database::open can read.
   virtual expected<unit> copy_to(const std::string& path) = 0;

@@ -3,9 +3,72 @@
 
 #include <sqlite3.h>
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cstring>
+#include <fstream>
+#include <thread>
 
 namespace hanse {
+
+namespace {
+
+constexpr int lock_patience_ms = 1000; ///< another node on this directory may be about to stop
+/// A file keeps this much free room for new data. With less, a busy file would shrink and grow again all the time.
+constexpr std::uint64_t free_bytes_max = 4 << 20;
+constexpr const char* one_process_vfs = "unix-excl"; ///< keeps the index of a write-ahead log in memory
+
+std::filesystem::path creation_mark_of(const std::filesystem::path& file) {
+  return file.string() + "-created";
+}
+
+expected<unit> check_not_lost(const std::filesystem::path& file) {
+  std::error_code failed;
+  if (!exists(creation_mark_of(file), failed)) return ok();
+  if (const auto size = file_size(file, failed); !failed && size > 0) return ok();
+  return error{errc::io_error, file.string() +
+                                   " was lost or emptied, with all that the node and its engines had stored " +
+                                   "in it. Restore a backup, or remove " + creation_mark_of(file).string() +
+                                   " to go on without that data"};
+}
+
+} // namespace
+
+/// Keeps every other user of SQLite out of a file, also in this process. SQLite's own locks end as soon as the process
+/// closes any descriptor of the file, for example after a command has read it. This one ends with its own descriptor.
+class sqlite_file::lock {
+public:
+  explicit lock(int fd) : fd_(fd) {}
+  ~lock() { ::close(fd_); }
+  lock(const lock&) = delete;
+  lock& operator=(const lock&) = delete;
+
+  static expected<std::shared_ptr<lock>> take(const std::filesystem::path& path, bool writes) {
+    const int fd = ::open(path.c_str(), (writes ? O_RDWR | O_CREAT : O_RDONLY) | O_CLOEXEC, 0600);
+    if (fd < 0)
+      return error{errno == ENOENT && !writes ? errc::not_found : errc::io_error,
+                   "cannot open " + path.string() + ": " + std::strerror(errno)};
+    auto held = std::make_shared<lock>(fd);
+    struct flock range {};
+    range.l_type = writes ? F_WRLCK : F_RDLCK;
+    range.l_start = 0x40000000; // SQLite's "pending byte", which it locks first, except with one_process_vfs
+    range.l_len = 1;
+    for (int waited_ms = 0; ::fcntl(fd, F_OFD_SETLK, &range) != 0; waited_ms += 10) {
+      if (errno != EAGAIN && errno != EACCES)
+        return error{errc::io_error, "cannot lock " + path.string() + ": " + std::strerror(errno)};
+      if (waited_ms >= lock_patience_ms)
+        return error{errc::io_error, "cannot use " + path.string() +
+                                         ": database is locked (is another node running on this data directory?)"};
+      std::this_thread::sleep_for(std::chrono::milliseconds{10});
+    }
+    return held;
+  }
+
+private:
+  int fd_;
+};
 
 void sqlite_file::closer::operator()(sqlite3* db) const noexcept {
   sqlite3_close_v2(db);
@@ -15,13 +78,22 @@ void sqlite_file::closer::operator()(sqlite3_stmt* statement) const noexcept {
   sqlite3_finalize(statement);
 }
 
+std::string sqlite_file::name() const {
+  const auto* path = sqlite3_db_filename(db_.get(), "main");
+  return path ? path : "database";
+}
+
+bool sqlite_file::has_met_damage() const {
+  return sqlite3_errcode(db_.get()) == SQLITE_CORRUPT;
+}
+
 error sqlite_file::fail(std::string_view what) {
-  const auto* name = sqlite3_db_filename(db_.get(), "main");
-  auto text = std::string{name ? name : "database"} + ": " + std::string{what};
-  if (sqlite3_errcode(db_.get()) != SQLITE_OK) text += std::string{": "} + sqlite3_errmsg(db_.get());
-  if (sqlite3_errcode(db_.get()) == SQLITE_BUSY) text += " (is another node running on this data directory?)";
-  failed_ = error{errc::io_error, std::move(text)};
-  return *failed_;
+  error why{errc::io_error, name() + ": " + std::string{what}};
+  if (sqlite3_errcode(db_.get()) != SQLITE_OK) why.detail += std::string{": "} + sqlite3_errmsg(db_.get());
+  if (sqlite3_errcode(db_.get()) == SQLITE_BUSY) why.detail += " (is another node running on this data directory?)";
+  if (has_met_damage()) why.detail += "; restore a backup";
+  if (!is_reader_) failed_ = why;
+  return why;
 }
 
 expected<unit> sqlite_file::execute(const char* sql) {
@@ -37,27 +109,93 @@ expected<unit> sqlite_file::add_statement(const char* sql) {
   return ok();
 }
 
-expected<int> sqlite_file::read_number(const char* pragma) {
-  HANSE_CHECK(add_statement(pragma));
+expected<int> sqlite_file::read_number(const char* sql) {
+  HANSE_CHECK(add_statement(sql));
   const auto statement = std::move(statements_.back());
   statements_.pop_back();
-  if (sqlite3_step(statement.get()) != SQLITE_ROW) return fail(pragma);
+  if (sqlite3_step(statement.get()) != SQLITE_ROW) return fail(sql);
   return sqlite3_column_int(statement.get(), 0);
+}
+
+expected<sqlite_file> sqlite_file::connect(const std::string& name, int flags, const char* vfs,
+                                           std::shared_ptr<lock> held) {
+  sqlite3* raw = nullptr;
+  const auto status = sqlite3_open_v2(name.c_str(), &raw, flags | SQLITE_OPEN_NOMUTEX, vfs ? vfs : one_process_vfs);
+  sqlite_file file;
+  file.lock_ = std::move(held);
+  file.db_.reset(raw);
+  if (status != SQLITE_OK) return error{errc::io_error, "cannot open " + name + ": " + sqlite3_errstr(status)};
+  sqlite3_busy_timeout(raw, lock_patience_ms);
+  (void)file.execute("PRAGMA cell_size_check=ON"); // it reads nothing, so it cannot fail
+  return file;
 }
 
 expected<sqlite_file> sqlite_file::open(const std::filesystem::path& path, const sqlite_format& format,
                                         const char* vfs) {
-  if (!vfs && format.has_readers) vfs = "unix-excl"; // locks the file for the process, not for the connection
-  sqlite3* raw = nullptr;
-  const auto status =
-      sqlite3_open_v2(path.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, vfs);
-  sqlite_file file;
-  file.db_.reset(raw);
-  if (status != SQLITE_OK) return error{errc::io_error, "cannot open " + path.string() + ": " + sqlite3_errstr(status)};
-  sqlite3_busy_timeout(raw, 1000); // another node on this directory may be about to stop
+  std::shared_ptr<lock> held;
+  if (!vfs && path != ":memory:") {
+    HANSE_CHECK(check_not_lost(path));
+    HANSE_TRY(held, lock::take(path, true));
+  }
+  HANSE_TRY(auto file, connect(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs, held));
   if (auto done = file.prepare(format); !done)
     return error{done.error().code, "cannot use " + path.string() + ": " + done.error().detail};
+  if (held && format.is_missed) // without room for the mark, the next start tries again
+    std::ofstream{creation_mark_of(path), std::ios::app}.close();
   return file;
+}
+
+expected<sqlite_file> sqlite_file::open_reader(const std::vector<const char*>& statements) const {
+  HANSE_TRY(auto file, connect(name(), SQLITE_OPEN_READWRITE, nullptr, lock_));
+  file.is_reader_ = true;
+  for (const auto* sql : statements) HANSE_CHECK(file.add_statement(sql));
+  return file;
+}
+
+expected<sqlite_file> sqlite_file::inspect(const std::filesystem::path& path, const char* check) {
+  HANSE_CHECK(check_not_lost(path));
+  HANSE_TRY(auto held, lock::take(path, false));
+  // Without a journal to apply, SQLite needs to write nothing, so the file may be on a read-only disk.
+  std::error_code ignored;
+  const bool has_journal = std::filesystem::exists(path.string() + "-wal", ignored) ||
+                           std::filesystem::exists(path.string() + "-journal", ignored);
+  std::string uri = "file:";
+  for (const char c : path.string()) uri += '%' + to_hex(as_byte_view(std::string_view{&c, 1}));
+  HANSE_TRY(auto file, connect(has_journal ? uri : uri + "?immutable=1", SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI,
+                               nullptr, std::move(held)));
+  sqlite3_db_config(file.db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+  file.is_reader_ = true;
+  HANSE_TRY(const auto version, file.read_number("PRAGMA user_version"));
+  if (version == 0) return error{errc::io_error, path.string() + " is empty"};
+  HANSE_CHECK(file.check_structure(check));
+  return file;
+}
+
+expected<unit> sqlite_file::check_structure(const char* sql) {
+  HANSE_CHECK(add_statement(sql));
+  const auto statement = std::move(statements_.back());
+  statements_.pop_back();
+  if (sqlite3_step(statement.get()) != SQLITE_ROW) return fail(sql);
+  std::string verdict = reinterpret_cast<const char*>(sqlite3_column_text(statement.get(), 0));
+  if (verdict == "ok") return ok();
+  std::ranges::replace(verdict, '\n', ' ');
+  return error{errc::io_error, name() + " is damaged (" + verdict + "); restore a backup"};
+}
+
+expected<std::uint64_t> sqlite_file::bytes_in(const char* pages) {
+  HANSE_TRY(const auto count, read_number(pages));
+  HANSE_TRY(const auto size, read_number("PRAGMA page_size"));
+  return static_cast<std::uint64_t>(count) * static_cast<std::uint64_t>(size);
+}
+
+/// Shrinks the file. If that fails, for example on a full disk, the data is unchanged and a later call tries again.
+void sqlite_file::give_room_back() {
+  const auto free = bytes_in("PRAGMA freelist_count");
+  if (!free || *free <= free_bytes_max) return;
+  // A file of an earlier release must be written anew before it can shrink in steps.
+  const auto* sql = can_shrink_ ? "PRAGMA incremental_vacuum" : "VACUUM";
+  if (sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK) can_shrink_ = true;
+  sqlite3_wal_checkpoint_v2(db_.get(), nullptr, SQLITE_CHECKPOINT_PASSIVE, nullptr, nullptr);
 }
 
 /// Returns 0 for a new file. Writes nothing, so that a file that is refused stays as it is.
@@ -94,8 +232,15 @@ expected<unit> sqlite_file::bring_up_to_date(const sqlite_format& format, int ve
 
 expected<unit> sqlite_file::prepare(const sqlite_format& format) {
   HANSE_TRY(const auto version, read_version(format));
+  HANSE_TRY(const auto size, bytes_in("PRAGMA page_count"));
+  if (version != 0 && size <= format.checked_bytes_max) HANSE_CHECK(check_structure(format.check));
   for (const auto* setting : format.settings) HANSE_CHECK(execute(setting));
+  if (format.add_functions) format.add_functions(db_.get());
   HANSE_CHECK(bring_up_to_date(format, version));
+  HANSE_TRY(const auto auto_vacuum, read_number("PRAGMA auto_vacuum"));
+  can_shrink_ = auto_vacuum != 0;
+  HANSE_TRY(const auto free, bytes_in("PRAGMA freelist_count"));
+  if (can_shrink_ || free >= size / 4) give_room_back(); // writing a file anew must be worth its time
   for (const auto* sql : format.statements) HANSE_CHECK(add_statement(sql));
   return ok();
 }
@@ -116,6 +261,7 @@ expected<unit> sqlite_file::commit() {
   if (has_moved) return fail("was deleted or moved while the node ran; restore the data directory and start again");
   HANSE_CHECK(execute("COMMIT"));
   writing_ = false;
+  if (can_shrink_) give_room_back();
   return ok();
 }
 

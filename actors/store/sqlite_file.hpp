@@ -28,7 +28,13 @@ struct sqlite_format {
   const char* schema = "";                       ///< run once, in a transaction
   std::vector<const char*> statements;           ///< named by their index
   std::vector<sqlite_migration> migrations = {}; ///< oldest first; all that a file needs run in one transaction
-  bool has_readers = false;                      ///< this process may open it several times
+  bool has_readers = false;                      ///< `open_reader` may be used
+
+  /// Runs at each start if the file has at most `checked_bytes_max`. Unless it says "ok", the file is refused.
+  const char* check = "PRAGMA integrity_check(1)";
+  std::uint64_t checked_bytes_max = 64 << 20; ///< a start takes a few milliseconds longer for each MiB
+  bool is_missed = false; ///< FILE-created is kept beside the file, so that its loss is not taken for a first start
+  void (*add_functions)(sqlite3* db) = nullptr; ///< for the migrations
 };
 
 /// After the first I/O error, every call returns that error, because it is unknown which data is durable.
@@ -40,9 +46,21 @@ public:
   static expected<sqlite_file> open(const std::filesystem::path& path, const sqlite_format& format,
                                     const char* vfs = nullptr);
 
+  /// Opens another connection, for another thread to read from. An error does not disable it.
+  expected<sqlite_file> open_reader(const std::vector<const char*>& statements) const;
+
+  /// Opens a file of any version that no node has open, to read from it. Neither migrates nor creates it. Errors:
+  /// `not_found`, `io_error` (also if its structure is damaged, or it is empty).
+  static expected<sqlite_file> inspect(const std::filesystem::path& path, const char* check);
+
+  /// Returns the number in the first row of a query.
+  expected<int> read_number(const char* sql);
+  expected<unit> add_statement(const char* sql); ///< it gets the next index
+
   /// Begins a transaction if there is none. Closing the file rolls back what was not committed.
   expected<unit> begin();
-  /// Makes everything written so far durable. Error: `io_error`, also if the file was deleted or moved.
+  /// Makes everything written so far durable, and gives free room back. Error: `io_error`, also if the file was deleted
+  /// or moved.
   expected<unit> commit();
 
   /// Writes the committed data to a new file. This file stays usable if that fails. Error: `io_error`.
@@ -50,6 +68,8 @@ public:
 
   expected<unit> check() const { return failed_ ? expected<unit>{*failed_} : ok(); }
   std::int64_t last_row() const;
+  std::string name() const;
+  bool has_met_damage() const; ///< whether the last error came from the file's content
 
   /// Records an I/O error, or content that cannot be right.
   error fail(std::string_view what);
@@ -85,16 +105,21 @@ private:
     void operator()(sqlite3_stmt* statement) const noexcept;
   };
 
+  class lock;
+
+  static expected<sqlite_file> connect(const std::string& name, int flags, const char* vfs, std::shared_ptr<lock> held);
   expected<unit> execute(const char* sql);
-  expected<int> read_number(const char* pragma);
-  expected<unit> add_statement(const char* sql);
+  expected<unit> check_structure(const char* sql);
+  expected<std::uint64_t> bytes_in(const char* pages);
+  void give_room_back();
   expected<int> read_version(const sqlite_format& format);
   expected<unit> bring_up_to_date(const sqlite_format& format, int version);
   expected<unit> prepare(const sqlite_format& format);
 
+  std::shared_ptr<lock> lock_; ///< outlives all connections to the file
   std::unique_ptr<sqlite3, closer> db_;
   std::vector<std::unique_ptr<sqlite3_stmt, closer>> statements_;
-  bool writing_ = false;
+  bool writing_ = false, is_reader_ = false, can_shrink_ = false;
   std::optional<error> failed_;
 };
 

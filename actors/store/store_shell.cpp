@@ -1,7 +1,7 @@
 #include "hanse/actors/store/store_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/transport/router/router.hpp"
+#include "hanse/protocols/routing/advert_store.hpp"
 
 namespace hanse {
 
@@ -19,15 +19,10 @@ store_actor::behavior_type store_shell::make_behavior() {
         waiting_.push_back(promise);
         return promise;
       },
-      [this](back_up_atom, const std::string& copy) -> caf::result<void> {
-        commit();
-        if (!db_) return to_caf(error{errc::not_found, "this node keeps nothing on disk"});
-        return answer_of(copy_database(copy));
-      },
       [this](load_atom, const std::string& table) -> caf::result<std::vector<record>> {
         if (!db_) return std::vector<record>{};
         commit();
-        return answer_of(db_->load(table));
+        return answer_of(load(table));
       },
       [this](flush_atom) { commit(); },
       [this](stop_atom) {
@@ -38,11 +33,19 @@ store_actor::behavior_type store_shell::make_behavior() {
   };
 }
 
-/// Marks the copy as one. A node that starts with it then knows that it may have missed something.
-expected<unit> store_shell::copy_database(const std::string& file) {
-  HANSE_CHECK(db_->copy_to(file));
-  HANSE_TRY(auto copy, database::open(file));
-  return copy.write({copy_mark()});
+/// Fails if a record is damaged. Only adverts are dropped instead, because peers tell them again.
+expected<std::vector<record>> store_shell::load(const std::string& table) {
+  HANSE_TRY(auto records, db_->load(table));
+  const auto is_damaged = [](const record& r) { return r.value.empty(); };
+  std::vector<record> damaged;
+  std::ranges::copy_if(records, std::back_inserter(damaged), is_damaged);
+  if (damaged.empty()) return records;
+  const auto what = "node.db has a damaged row of " + database::owner_of(damaged.front());
+  if (table != advert_table) return error{errc::bad_checksum, what + ". Restore a backup"};
+  services_->log(log_level::error, "not_restored", {{"reason", what + "; a peer or its trust is forgotten"}});
+  HANSE_CHECK(db_->write(damaged));
+  std::erase_if(records, is_damaged);
+  return records;
 }
 
 void store_shell::commit() {

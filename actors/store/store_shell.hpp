@@ -24,7 +24,7 @@ public:
 
 private:
   void commit();
-  expected<unit> copy_database(const std::string& file);
+  expected<std::vector<record>> load(const std::string& table);
 
   pointer self_;
   std::shared_ptr<record_store> db_;

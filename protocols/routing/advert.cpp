@@ -15,6 +15,13 @@ using internal::field, internal::list_of;
 
 static_assert(ticket_size_max >= ticket_prefix.size() + 1 + (advert_size_max * 8 + 4) / 5 + 6);
 
+constexpr std::string_view durable_protocol_name = "hanse.durable";
+
+std::uint32_t generation_in(const std::vector<protocol_id>& protocols) {
+  if (protocols.empty() || protocols.back().name != durable_protocol_name || protocols.back().major == 0) return 0;
+  return (protocols.back().major - 1U) << 16 | protocols.back().minor;
+}
+
 bool is_address(std::string_view text) {
   return !text.empty() && std::ranges::all_of(text, [](char c) { return c > ' ' && c <= '~'; });
 }
@@ -68,6 +75,15 @@ constexpr internal::advert_codec engine_codec{"engine-advert", 1, &engine_advert
 
 } // namespace
 
+protocol_id durable_protocol(std::uint32_t generation) {
+  return {std::string{durable_protocol_name}, static_cast<std::uint16_t>((generation >> 16) + 1),
+          static_cast<std::uint16_t>(generation)};
+}
+
+std::uint32_t generation_of(const engine_advert& advert) {
+  return generation_in(advert.protocols);
+}
+
 expected<unit> check(const node_advert& advert) {
   return node_codec.check(advert);
 }
@@ -111,6 +127,9 @@ std::optional<advert_claim> read_claim(byte_view wire) {
   claim.subject = internal::read_identity(fields);
   if (claim.is_engine) internal::read_identity(fields);
   claim.version = fields.unsigned_integer();
+  std::vector<protocol_id> protocols;
+  if (claim.is_engine) internal::read_values(fields, list_of(protocols, protocol_count_max));
+  claim.generation = generation_in(protocols);
   return fields.good() ? std::optional{claim} : std::nullopt;
 }
 

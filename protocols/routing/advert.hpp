@@ -6,6 +6,7 @@
 #include "hanse/protocols/wire/protocol_id.hpp"
 
 #include <algorithm>
+#include <compare>
 
 namespace hanse {
 
@@ -46,11 +47,21 @@ struct node_advert {
 struct engine_advert {
   identity engine;
   identity node;
-  std::uint64_t version = 0; ///< highest wins, which lets an engine move
+  std::uint64_t version = 0; ///< highest wins within a generation, which lets an engine move
   std::vector<protocol_id> protocols;
   std::string name; ///< shown to people, at most 64 bytes, never trusted
   friend bool operator==(const engine_advert&, const engine_advert&) = default;
 };
+
+/// The last protocol in the advert of a durable engine. Its version carries the engine's generation, which grows
+/// whenever the engine starts from moved or restored data. Release 0.3 advertises generation 0, which means unknown.
+protocol_id durable_protocol(std::uint32_t generation);
+std::uint32_t generation_of(const engine_advert& advert); ///< 0 also if the engine is not durable, or has ended
+
+/// Orders two adverts of an engine by their generations. They are equal if one is unknown; then the version decides.
+constexpr std::strong_ordering compare_generations(std::uint32_t a, std::uint32_t b) noexcept {
+  return a == 0 || b == 0 ? std::strong_ordering::equal : a <=> b;
+}
 
 /// An advert with its signed bytes, which are stored and passed on.
 template <class Advert>
@@ -84,6 +95,7 @@ struct advert_claim {
   bool is_engine = false;
   identity subject;
   std::uint64_t version = 0;
+  std::uint32_t generation = 0;
 };
 
 /// Empty if `wire` is no advert.

@@ -145,8 +145,11 @@ expected<unit> advert_store::put(signed_engine_advert advert, advert_origin orig
       rank(engine_order_, id, e, false);
       out.push_back(advert_persist{{key_of(engine_key, id), value_of(origin, e.advert.wire)}});
     }
-    HANSE_CHECK(check_version(advert, e.advert));
+    const auto order = compare_generations(generation_of(advert.value), generation_of(e.advert.value));
+    if (std::is_lt(order)) return errc::stale;
+    if (std::is_eq(order)) HANSE_CHECK(check_version(advert, e.advert));
     from = e.advert.value.node;
+    if (e.origin == advert_origin::own && from != advert.value.node) e.origin = origin; // the engine has left this node
     unhost(id, from);
     summary_.toggle(id, e.advert.value.version);
   } else {

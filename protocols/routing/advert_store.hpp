@@ -1,6 +1,6 @@
 // What a node knows about others: adverts of nodes and engines, local trust, reputation and measurements. Adverts must
-// be verified before they are stored (advert.hpp). The highest version wins. The store is bounded. Writes and
-// notifications are returned as effects.
+// be verified before they are stored (advert.hpp). The highest generation wins, and then the highest version. The
+// store is bounded. Writes and notifications are returned as effects.
 #pragma once
 
 #include "hanse/protocols/routing/advert_summary.hpp"
@@ -111,9 +111,10 @@ public:
   advert_store& operator=(advert_store&&) = default;
 
   /// Stores an advert whose signature was verified, and appends effects on success. `teller` is the node that sent it;
-  /// none: the operator, or this node. An own or pinned advert keeps its origin when learned versions update it.
-  /// Errors: `stale` (an older version), `already_exists` (the same version; the first one stays. The detail says
-  /// "differs" if the bytes differ, which proves that the subject signed two), `table_full`.
+  /// none: the operator, or this node. An own or pinned advert keeps its origin when learned versions update it, until
+  /// an own engine moves. Errors: `stale` (an older generation or version), `already_exists` (the same version; the
+  /// first one stays. The detail says "differs" if the bytes differ, which proves that the subject signed two),
+  /// `table_full`.
   expected<unit> put(signed_node_advert advert, advert_origin origin, advert_effects& out, const identity& teller = {});
   expected<unit> put(signed_engine_advert advert, advert_origin origin, advert_effects& out,
                      const identity& teller = {});

@@ -4,6 +4,9 @@ import contextlib
 import itertools
 import json
 import os
+import shutil
+import socket
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -194,7 +197,11 @@ class EngineData(unittest.TestCase):
 
     def test_files_of_release_0_2_keep_an_engine_where_it_is(self):
         a, b = self.node("a", engines=[{"name": "sums", "type": "calculator"}]), self.node("b")
+        key = a.data / "engines/sums.key"
+        shutil.copy(key, self.folder)
         exported = a.ask("export_engine", engine="sums")["engine"]
+        shutil.move(self.folder / key.name, key)  # release 0.2 has left it there
+        key.with_suffix(".key.moved").unlink()
         earlier = {key: exported[key] for key in ("hanse-engine", "identity", "seed", "name", "type", "parameters", "advert_version")}
         (a.data / f"engines/{exported['identity']}.json").unlink()
         (b.data / "engines/sums.engine.json").write_text(json.dumps(earlier))
@@ -254,7 +261,7 @@ class EngineData(unittest.TestCase):
                     break
         self.assert_bob_gets_all(source)
 
-    def test_a_crash_at_any_point_of_an_export_or_import_leaves_the_engine_or_its_file(self):
+    def test_a_crash_at_any_point_of_an_export_or_import_loses_nothing(self):
         a = self.node("a")
         self.open_account(a)
         export, load = ("engine", "export", "ann", "--out", self.file), ("engine", "import", self.file)
@@ -263,8 +270,13 @@ class EngineData(unittest.TestCase):
                 if words is load:
                     self.ok(a, *export)
                 crashed = self.crashes(a, syncs, lambda: self.shell(a, *words))
-                self.assertEqual(a.state_of("ann"), "" if self.file.exists() else "running")
                 self.assertEqual(list(self.folder.glob(".*")), [])
+                if a.state_of("ann") == "leaving":
+                    self.ok(a, *export)
+                if words is load and a.state_of("ann") and self.file.exists():
+                    self.refused("on this node already", a, *load)
+                    self.file.unlink()
+                self.assertEqual(a.state_of("ann"), "" if self.file.exists() else "running")
                 if self.file.exists():
                     self.ok(a, *load)
                 self.pay(a)
@@ -272,6 +284,82 @@ class EngineData(unittest.TestCase):
                     self.assertGreater(syncs, 3)
                     break
         self.assert_bob_gets_all(a)
+
+    def test_a_key_is_only_where_its_engine_is(self):
+        a, b = self.node("a", engines=[{"name": "sums", "type": "calculator"}]), self.node("b")
+        self.open_account(a)
+        sums = next(e["identity"] for e in a.ask("stored_engines")["engines"] if e["name"] == "sums")
+        for source, target in (a, b), (b, a):
+            for name in "ann", "sums":
+                self.ok(source, "engine", "move", name, "--to", target.socket)
+            self.restart(a, b)
+            self.assertEqual([len(list(node.data.glob("engines/**/*.key"))) for node in (source, target)], [0, 2])
+            self.assertEqual([target.state_of(self.ann), target.state_of(sums)], ["running", "running"])
+        self.ok(a, "engine", "delete", "ann")
+        self.assertEqual([key.name for key in a.data.glob("engines/**/*.key")], ["sums.key"])
+
+    def test_the_command_opens_the_files_that_the_user_names(self):
+        a = self.node("a")
+        self.open_account(a)
+        for words in ("node", "backup", "saved"), ("engine", "export", "ann", "--out", "ann.engine"), ("engine", "import", "ann.engine"):
+            path = f"/proc/self/cwd/{words[-1]}"  # in the node's process, this leads elsewhere
+            subprocess.run(a.command(*words[:-1], path), cwd=self.folder, check=True, stdout=subprocess.DEVNULL)
+            self.assertEqual((self.folder / words[-1]).exists(), "import" not in words)
+        self.pay(a)
+
+    def test_a_damaged_row_stops_only_its_engine(self):
+        a = self.node("a")
+        self.open_account(a)
+        a.ask("import_engine", file=str(self.bobs_file))
+        self.ok(a, "node", "backup", self.folder / "saved")
+        self.ok(a, "node", "stop")
+        self.assertIn("nothing is damaged", self.ok(a, "node", "check", a.folder))
+        file = a.data / "node.db"
+        row = b"vbalance\xce" + (1_000_000 - 5).to_bytes(4, "big")
+        file.write_bytes(file.read_bytes().replace(row, row[:-1] + b"\0"))
+        self.assertIn(f"a damaged row of the engine {self.ann} (ann)", self.shell(a, "node", "check", a.folder).stdout)
+        self.restart(a)
+        self.refused(f"a damaged row of the engine {self.ann}", a, "engine", "get", "ann", "balance")
+        self.refused(f"a damaged row of the engine {self.ann}", a, "node", "backup", self.folder / "later")
+        self.assertEqual([*self.folder.glob("later"), *self.folder.glob(".*")], [])
+        self.assertGreaterEqual(a.ask("send", destination="bob", protocol="account/1.0", body=["balance"], expect_reply=True)["reply"][0], 1_000_000)
+        self.ok(a, "engine", "delete", "ann")
+        self.ok(a, "node", "backup", self.folder / "later")
+
+    def test_a_backup_that_is_not_whole_is_not_restored(self):
+        a = self.node("a")
+        self.open_account(a)
+        saved = self.folder / "saved"
+        self.ok(a, "node", "backup", saved)
+        for name, length in ("node.db", 0), ("node.db", 8192), ("engines/ann.key", 100), (f"engines/{self.ann}.json", None):
+            whole = (saved / name).read_bytes()
+            (saved / name).write_bytes(whole[:length])
+            if length is None:
+                (saved / name).unlink()
+            self.assertEqual(self.shell(a, "node", "check", saved).returncode, 1)
+            self.refused(name, a, "node", "restore", saved, self.folder / "new")
+            self.assertFalse((self.folder / "new").exists())
+            (saved / name).write_bytes(whole)
+        self.ok(a, "node", "check", saved)
+
+    def test_engines_write_while_a_backup_waits_for_its_disk(self):
+        a = self.node("a")
+        self.open_account(a)
+        for number in range(4):  # more than the socket holds
+            a.ask("spawn_engine", name=f"e{number}", type="echo", parameters={"text": "x" * 500_000})
+        with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as lines:
+            connection.connect(str(a.socket))
+            connection.sendall(b'{"command": "backup", "send": true}\n')
+            self.assertIn("records", json.loads(lines.readline()))
+            self.pay(a)
+            self.assertTrue(next(line for line in map(json.loads, lines) if line["done"])["ok"])
+
+    def test_a_node_keeps_its_lock_when_a_command_reads_its_database(self):
+        a = self.node("a")
+        with self.assertRaises(Refusal):
+            a.ask("import_engine", file=str(a.data / "node.db"))
+        with contextlib.closing(sqlite3.connect(a.data / "node.db", timeout=0)) as db:
+            self.assertRaisesRegex(sqlite3.OperationalError, "locked", db.execute, "SELECT count(*) FROM entry")
 
 
 if __name__ == "__main__":

@@ -250,12 +250,15 @@ std::size_t directory::learn(const std::vector<bytes>& wires, const identity& fr
   return count;
 }
 
-/// Whether this advert, or a newer one, is in the store. A false claim gains its sender nothing: it is not stored.
+/// Whether this advert, or a newer one of its generation, is in the store. A false claim gains its sender nothing: it
+/// is not stored.
 bool directory::is_known(byte_view advert) const {
   const auto claim = read_claim(advert);
   if (!claim) return false;
   const auto is_there = [&](const auto* known) { return known && known->value.version >= claim->version; };
-  return claim->is_engine ? is_there(store_.engine(claim->subject)) : is_there(store_.node(claim->subject));
+  if (!claim->is_engine) return is_there(store_.node(claim->subject));
+  const auto* engine = store_.engine(claim->subject);
+  return is_there(engine) && std::is_eq(compare_generations(claim->generation, generation_of(engine->value)));
 }
 
 /// Verifies and stores an advert. True if it was new.
@@ -328,7 +331,8 @@ void directory::remove_own(const identity& engine) {
   change();
 }
 
-/// Returns whether the advert was new. Bad adverts are counted.
+/// Returns whether the advert was new. Bad adverts are counted. A peer that tells of a stale copy of an engine gets the
+/// advert of the newer one.
 bool directory::put(any_signed_advert advert, advert_origin origin, const identity& from) {
   advert_effects effects;
   identity subject;
@@ -347,6 +351,12 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     auto& engine = std::get<signed_engine_advert>(advert);
     subject = engine.value.engine;
     version = engine.value.version;
+    const auto* known = store_.engine(subject);
+    const auto order = compare_generations(generation_of(engine.value), known ? generation_of(known->value) : 0);
+    if (std::is_lt(order) && from && from != scope_.self) scope_.out.adverts.push_back({{known->wire}, {}, from});
+    if (origin != advert_origin::own && local_.contains(subject) && known &&
+        (std::is_gt(order) || version > known->value.version))
+      scope_.rivals.push_back(engine.value);
     done = store_.put(std::move(engine), origin, effects, from);
   }
   perform(std::move(effects));

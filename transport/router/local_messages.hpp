@@ -153,6 +153,12 @@ struct handled {
   errc result = errc::none;
 };
 
+/// Which copy of a durable engine's data this node has. Only one copy may run; see router_copies.cpp.
+struct engine_copy {
+  std::uint32_t generation = 0; ///< grows whenever the data moves or is restored; 0: the node has no disk
+  error stopped = {};           ///< why this copy may not run; no error if it may
+};
+
 /// A local engine as the router knows it.
 struct engine_entry {
   identity id;
@@ -169,11 +175,13 @@ struct engine_entry {
   bool reads_call_headers = false;        ///< otherwise the router removes them (protocols/wire/call_header.hpp)
   bool is_durable = false;                ///< it commits the marks of its reliable messages itself
   std::vector<key_value_write> streams = {}; ///< these marks, for reliable_unicast::host_durable
+  engine_copy copy = {};
+  std::function<void(const error&)> halt = {}; ///< lets no more turns begin, because another copy has been found
 };
 
 /// The last protocol in the advert of a durable engine. Senders repeat their messages to it across its moves.
 inline const protocol_id& durable_protocol() {
-  static const protocol_id p{"hanse.durable", 1, 0};
+  static const auto p = durable_protocol(0);
   return p;
 }
 

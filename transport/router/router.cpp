@@ -81,6 +81,7 @@ router_effects router::finish() {
 
 /// When something has changed, looks again at messages without a route and at watches without a node.
 void router::follow_directory() {
+  for (const auto& rival : std::exchange(scope_.rivals, {})) meet_rival(rival);
   for (const auto& moved : directory_.take_moves()) {
     run<unicast_effects>([&](auto& fx) {
       if (is_durable(moved.engine)) return unicast_.durable_destination_moved(moved.engine, scope_.now(), fx);
@@ -281,23 +282,27 @@ void router::handled(const std::vector<hanse::handled>& done) {
 
 void router::add_engine(engine_entry e) {
   const auto id = e.id;
-  const auto* known = directory_.adverts().engine(id);
   // An engine that has moved here must not repeat the ids or the epochs of its last node; see `remove_engine`.
   if (e.advert_version > scope_.now())
     raise_ids(1000 * std::min(e.advert_version, scope_.now() + clock_skew_max_ms / 2));
-  const auto last = std::max(e.advert_version, known ? known->value.version : 0);
-  e.advert_version = last_.advert_version = next_advert_version(std::max(last, last_.advert_version), scope_.now());
-  engine_advert advert{id, scope_.self, e.advert_version, e.protocols, e.name};
-  if (e.is_durable) {
-    advert.protocols.push_back(durable_protocol());
+  if (e.is_durable)
     run<unicast_effects>([&](auto& fx) { unicast_.host_durable(id, std::exchange(e.streams, {}), scope_.now(), fx); });
-  }
-  directory_.add_own(sign(advert, *e.key));
+  e.advert_version = advertise(e, e.advert_version);
   if (e.is_leased) watches_.lease(id, scope_.now());
   engines_.add(std::move(e));
   watches_.hosted(id);
   std::erase_if(departed_, [&id](const auto& engine) { return engine.key.identity() == id; });
   for (auto& in : std::exchange(without_engine_, {})) screen(std::move(in));
+}
+
+/// Advertises an engine with a version above `above` and all that are known here. Returns that version.
+std::uint64_t router::advertise(const engine_entry& e, std::uint64_t above) {
+  if (const auto* known = directory_.adverts().engine(e.id)) above = std::max(above, known->value.version);
+  last_.advert_version = next_advert_version(std::max(above, last_.advert_version), scope_.now());
+  engine_advert advert{e.id, scope_.self, last_.advert_version, e.protocols, e.name};
+  if (e.is_durable) advert.protocols.push_back(durable_protocol(e.copy.generation));
+  directory_.add_own(sign(advert, *e.key));
+  return advert.version;
 }
 
 /// An advert without protocols tells all nodes that an engine has ended.
@@ -328,6 +333,8 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
   const auto watchers = watches_.take_watchers(engine);
   if (reason.code == errc::none) {
     watches_.released(engine);
+    if (const auto* last = directory_.adverts().engine(engine)) // `meet_rival` may have advertised it again
+      entry->advert_version = std::max(entry->advert_version, last->value.version);
     // Ids are ahead of the clock for a while after any peer's restart. The version tells the next node how far.
     if (clock_.last() > scope_.now_us)
       entry->advert_version = std::max(entry->advert_version, clock_.last() / 1000 + 1);

@@ -85,8 +85,9 @@ public:
   // --- engines and services of this node ---
   void posted(std::vector<post> posts);
   void handled(const std::vector<hanse::handled>& done);
-  void add_engine(engine_entry e); ///< its advert is among the effects
-  void retire();                   ///< advertises that all engines here end; they finish their work
+  void add_engine(engine_entry e);                        ///< its advert is among the effects
+  expected<unit> check_copy(const engine_entry& e) const; ///< call it before `add_engine`; error: `stale`
+  void retire(); ///< advertises that all engines here end; they finish their work
   /// `reason`: none if it moves away. `exit_reason` is for its watchers; see engine_gone. Error: `not_found`.
   expected<engine_entry> remove_engine(const identity& engine, const error& reason, bytes exit_reason = {});
   /// As service_table::serve and ::claim. Errors also: `already_exists` (the router speaks it), `bad_value`.
@@ -217,7 +218,11 @@ private:
   void address_adverts();
   void perform(pool_effects fx);
 
+  // router_copies.cpp
+  void meet_rival(const engine_advert& rival);
+
   // router.cpp
+  std::uint64_t advertise(const engine_entry& e, std::uint64_t above);
   expected<unit> restore(const record& r);
   void follow_directory();
   void tend();

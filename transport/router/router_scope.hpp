@@ -124,6 +124,7 @@ struct router_scope {
   time_us now_us = 0;
   router_effects out = {};
   std::vector<identity> readdressed = {}; ///< nodes whose addresses have changed, for the pool
+  std::vector<engine_advert> rivals = {}; ///< of other copies of engines here; see router_copies.cpp
 
   time_ms now() const noexcept { return now_us / 1000; }
 

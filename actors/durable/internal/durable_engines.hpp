@@ -13,6 +13,7 @@ public:
 
   /// A node without a `data_dir` gets a database in memory when it first needs one. Error: `io_error`.
   expected<std::weak_ptr<record_store>> disk();
+  bool has_disk() const noexcept { return has_disk_; }
 
   /// Commits records with those of the node's other writers. Calls `done` in the store's thread.
   void write(const node_core& core, std::vector<record> records, std::function<void(const error&)> done);

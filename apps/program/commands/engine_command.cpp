@@ -2,9 +2,10 @@
 #include "hanse/program/commands/engine_command.hpp"
 
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/control/control_client.hpp"
-#include "hanse/program/control/engine_move.hpp"
+#include "hanse/program/control/engine_file.hpp"
 #include "hanse/program/control/json_field.hpp"
 
 namespace hanse::app {
@@ -19,7 +20,10 @@ constexpr std::chrono::hours engine_data_timeout{
 void print_engine_name(command_context& c, const json& answer) {
   c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
   if (!answer.value("removed", true))
-    c.err << "hanse: the node cannot remove the file; remove it yourself, so that the engine is not imported twice\n";
+    c.err << "hanse: the file cannot be removed; remove it yourself, so that the engine is not imported twice\n";
+  if (answer.contains("generation"))
+    c.err << "hanse: this copy has taken over as generation " << answer.at("generation")
+          << ". It goes on from where it parted from other copies. " << what_may_repeat << '\n';
 }
 
 void print_stored_engines(command_context& c, const json& answer) {
@@ -57,13 +61,37 @@ control_result move_from_here(command_context& c, const std::string& engine, con
 }
 
 struct engine_move_options {
-  std::string engine, to;
+  std::string engine, to, file;
 };
 
+void print_moved(command_context& c, const char* doing, const control_result& answer) {
+  if (!answer) return c.fail_to_ask(doing, answer.error());
+  c.print(*answer, [&] { print_engine_name(c, *answer); });
+}
+
 void engine_move(command_context& c, const engine_move_options& o) {
-  const auto moved = move_from_here(c, o.engine, o.to);
-  if (!moved) return c.fail_to_ask("move the engine", moved.error());
-  c.print(*moved, [&] { print_engine_name(c, *moved); });
+  print_moved(c, "move the engine", move_from_here(c, o.engine, o.to));
+}
+
+/// A file is on the machine of the node, so a node that is asked over the network opens it itself.
+bool is_asked_remotely(const command_context& c) {
+  return !split_node_address(c.socket()).second.empty();
+}
+
+void engine_export(command_context& c, const engine_move_options& o) {
+  const auto node = asker_of(c.socket());
+  const auto file = fs::absolute(o.file);
+  print_moved(c, "export the engine",
+              is_asked_remotely(c) ? node({{"command", "export_engine"}, {"engine", o.engine}, {"file", file.string()}})
+                                   : export_engine_to(node, o.engine, file));
+}
+
+void engine_import(command_context& c, const engine_move_options& o) {
+  const auto node = asker_of(c.socket());
+  const auto file = fs::absolute(o.file);
+  print_moved(c, "import the engine",
+              is_asked_remotely(c) ? node({{"command", "import_engine"}, {"file", file.string()}})
+                                   : import_engine_from(node, file));
 }
 
 } // namespace
@@ -115,7 +143,9 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   request_command resume(e, context, "resume", "Start an engine that was stopped", "hanse engine resume sums",
                          "resume the engine", {{"command", "resume_engine"}}, print_engine_name);
   resume.add("ENGINE", "engine", engine_help)->required();
-  resume.add_flag("--force", "force", "Even if its move was interrupted; the other node must never run it");
+  resume.add_flag("--force", "force",
+                  "Even if its move was interrupted; it takes over from the copy that may have left");
+  resume.add_flag("--take-over", "take_over", "Make this copy the engine, although there is a newer one or a twin");
 
   request_command remove(e, context, "delete", "Stop an engine and delete its key and data for good",
                          "hanse engine delete sums", "delete the engine", {{"command", "delete_engine"}},
@@ -151,21 +181,16 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                   "The other node: its control socket, or its name if it lists this node in \"operators\"")
       ->required();
 
-  // The node needs whole paths: it runs in another directory.
-  const auto absolute = [](const std::string& file) { return fs::absolute(file).string(); };
-  request_command move_out(e, context, "export", "Stop an engine and write it to a file, to start it at another node",
-                           "hanse engine export calculator --out calculator.engine\n"
-                           "  hanse engine import calculator.engine --socket other/data/control.sock",
-                           "export the engine", {{"command", "export_engine"}}, print_engine_name, engine_data_timeout);
-  move_out.add("ENGINE", "engine", engine_help)->required();
-  move_out.add("--out", "file", "The file to write, 0600: it holds the engine's key and data")
-      ->required()
-      ->transform(absolute);
+  auto [out, x] = add_command(e, context, "export",
+                              "Stop an engine and write it to a file, to start it at another node", engine_export,
+                              "Example:\n  hanse engine export calculator --out calculator.engine\n"
+                              "  hanse engine import calculator.engine --socket other/data/control.sock");
+  out.add_option("ENGINE", x.engine, engine_help)->required();
+  out.add_option("--out", x.file, "The file to write, 0600: it holds the engine's key and data")->required();
 
-  request_command move_in(e, context, "import", "Start an exported engine here and remove the file",
-                          "hanse engine import calculator.engine", "import the engine", {{"command", "import_engine"}},
-                          print_engine_name, engine_data_timeout);
-  move_in.add("FILE", "file", "What `hanse engine export` wrote")->required()->transform(absolute);
+  auto [in, i] = add_command(e, context, "import", "Start an exported engine here and remove the file", engine_import,
+                             "Example:\n  hanse engine import calculator.engine");
+  in.add_option("FILE", i.file, "What `hanse engine export` wrote")->required();
 }
 
 } // namespace hanse::app

@@ -3,6 +3,7 @@
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/engine_command.hpp"
 #include "hanse/program/commands/node_runtime.hpp"
 #include "hanse/program/commands/passphrase.hpp"
@@ -10,6 +11,7 @@
 #include "hanse/program/control/control_client.hpp"
 #include "hanse/program/control/control_server.hpp"
 #include "hanse/program/control/descriptor_limit.hpp"
+#include "hanse/program/control/engine_move.hpp"
 #include "hanse/program/control/stop_signals.hpp"
 #include "hanse/protocols/routing/advert.hpp"
 
@@ -24,6 +26,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr int stop_timeout_ms = 30'000; ///< a node has to close links and write its data
+constexpr std::chrono::hours backup_timeout{1};
 
 struct init_options {
   std::string directory;
@@ -184,34 +187,52 @@ void node_drain(command_context& c, const drain_options& o) {
   if (o.to.empty() || move_all_engines(c, o.to)) end_node(c, {{"command", "drain"}, {"timeout_ms", o.patience_ms}});
 }
 
-struct restore_options {
+struct backup_options {
   std::string backup, directory;
 };
 
-/// Restores a node from a backup. Never replaces a file, which may be newer than the backup or another node's only key.
-expected<unit> restore(const fs::path& backup, const fs::path& directory) {
-  HANSE_TRY(const auto text, read_text_file(backup / "config.json", json_file_size_max));
-  HANSE_TRY(const auto config, parse_node_config(text, directory / "config.json"));
-  const auto files = files_to_back_up(config);
-  std::error_code failed;
-  for (const auto& [name, place] : files)
-    if (fs::exists(place, failed))
-      return error{errc::already_exists, place.string() + " already exists; restore into a new directory"};
-  HANSE_CHECK(make_private_directory(directory));
-  HANSE_CHECK(make_private_directory(config.data_dir));
-  for (const auto& [name, place] : files)
-    if (fs::copy(backup / name, place, fs::copy_options::recursive, failed); failed)
-      return error{errc::io_error, place.string() + ": " + failed.message()};
-  for (const auto& [name, place] : files) HANSE_CHECK(sync_tree(place));
-  return ok();
+/// Writes the pieces that the node sends, so that the user's rights and view of the file system count.
+control_result fetch_backup(const fs::path& socket, const fs::path& directory) {
+  HANSE_CHECK(write_backup(directory, [&socket](const auto& take) -> expected<unit> {
+    stop_event failure;
+    auto written = ok();
+    const auto write = [&](const json& piece) {
+      if (written) written = take(piece);
+      if (!written) failure.set();
+    };
+    const auto sent = ask_node(socket, {{"command", "backup"}, {"send", true}}, backup_timeout, &failure, -1, write);
+    return written && !sent ? sent.error() : written;
+  }));
+  return json{{"directory", directory.string()}};
 }
 
-void node_restore(command_context& c, const restore_options& o) {
-  if (const auto done = restore(o.backup, o.directory); !done) return c.fail("restore the node", done.error());
+void node_backup(command_context& c, const backup_options& o) {
+  const auto directory = fs::absolute(o.backup);
+  const auto let_node_write = [&] {
+    return ask_node(c.socket(), {{"command", "backup"}, {"directory", directory.string()}}, backup_timeout);
+  };
+  auto done = split_node_address(c.socket()).second.empty() ? fetch_backup(c.socket(), directory) : let_node_write();
+  if (is_unknown_to_node(done)) done = let_node_write();
+  if (!done) return c.fail_to_ask("make a backup", done.error());
+  c.print(*done, [&] { print_members(c, *done); });
+}
+
+void node_restore(command_context& c, const backup_options& o) {
+  if (const auto done = restore_backup(o.backup, o.directory); !done) return c.fail("restore the node", done.error());
   c.print({{"directory", o.directory}}, [&] {
     c.out << "restored; start it with `hanse node run " << shell_word((fs::path{o.directory} / "config.json").string())
-          << "`\n";
+          << "`\nIts durable engines go back to the time of the backup. " << what_may_repeat << '\n';
   });
+}
+
+void node_check(command_context& c, const backup_options& o) {
+  const auto folder = o.directory.empty() ? default_node_directory() : fs::path{o.directory};
+  const auto found = check_stored_data(folder);
+  c.print({{"records", found.records}, {"problems", found.problems}}, [&] {
+    for (const auto& problem : found.problems) c.out << problem << '\n';
+    if (found.problems.empty()) c.out << "nothing is damaged; " << found.records << " records were read\n";
+  });
+  if (!found.problems.empty()) c.exit_code = exit_failed;
 }
 
 void print_findings(command_context& c, const json& answer) {
@@ -265,11 +286,9 @@ void add_node_commands(CLI::App& program, command_context& context) {
   drain.add_option("--timeout", d.patience_ms, "Milliseconds that the engines may take to finish")
       ->capture_default_str();
 
-  request_command(node, context, "backup", "Copy the keys, configuration and database of a running node",
-                  "hanse node backup /mnt/backup/alice-monday", "make a backup", {{"command", "backup"}}, print_members)
-      .add("DIR", "directory", "A new directory, 0700. It holds the node's keys")
-      ->required()
-      ->transform([](const std::string& given) { return fs::absolute(given).string(); });
+  auto [backup, b] = add_command(node, context, "backup", "Copy the keys, configuration and database of a running node",
+                                 node_backup, "Example:\n  hanse node backup /mnt/backup/alice-monday");
+  backup.add_option("DIR", b.backup, "A new directory, 0700. It holds the node's keys")->required();
 
   auto [restored, s] =
       add_command(node, context, "restore", "Restore a node from a backup after its data was lost", node_restore,
@@ -277,6 +296,10 @@ void add_node_commands(CLI::App& program, command_context& context) {
                   "Example:\n  hanse node restore /mnt/backup/alice-monday ~/.config/hanse");
   restored.add_option("BACKUP", s.backup, "What `hanse node backup` wrote")->required();
   restored.add_option("DIR", s.directory, "A new directory for the node")->required();
+
+  auto [check, k] = add_command(node, context, "check", "Look for damage in a backup, or in the data of a stopped node",
+                                node_check, "Example:\n  hanse node check /mnt/backup/alice-monday");
+  check.add_option("DIR", k.directory, "A backup, a node's directory or its data_dir; by default ~/.config/hanse");
 }
 
 } // namespace hanse::app

@@ -6,16 +6,6 @@ using nlohmann::json;
 
 namespace {
 
-/// Whether a node of release 0.2 has refused a command or an argument that it does not know.
-bool is_unknown_to_node(const control_result& answer) {
-  return !answer && answer.error() == errc::bad_value && answer.error().detail.find("unknown ") != std::string::npos;
-}
-
-/// Whether a request may have taken effect, though it has failed.
-bool may_have_arrived(const error& e) {
-  return e == errc::timed_out || e == errc::link_closed || e == errc::cancelled || e == errc::in_doubt;
-}
-
 expected<unit> copy_engine_data(const node_asker& from, const node_asker& to, const json& engine) {
   for (std::uint64_t part = 0;; ++part) {
     HANSE_TRY(auto read, from({{"command", "export_data"}, {"engine", engine}, {"part", part}}));
@@ -33,6 +23,14 @@ error interrupted_move(const error& why) {
 }
 
 } // namespace
+
+bool is_unknown_to_node(const control_result& answer) {
+  return !answer && answer.error() == errc::bad_value && answer.error().detail.find("unknown ") != std::string::npos;
+}
+
+bool may_have_arrived(const error& e) {
+  return e == errc::timed_out || e == errc::link_closed || e == errc::cancelled || e == errc::in_doubt;
+}
 
 control_result move_engine_between(const node_asker& from, const node_asker& to, const std::string& engine) {
   HANSE_TRY(const auto source, from({{"command", "status"}}));

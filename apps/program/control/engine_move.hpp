@@ -8,6 +8,12 @@ namespace hanse::app {
 /// Sends a request to one node, and returns its answer.
 using node_asker = std::function<control_result(const nlohmann::json& request)>;
 
+/// Whether a node of an earlier release has refused a command or an argument that it does not know.
+bool is_unknown_to_node(const control_result& answer);
+
+/// Whether a request may have taken effect, though it has failed.
+bool may_have_arrived(const error& e);
+
 /// Moves `engine`, a name or an identity, or completes its interrupted move. Returns its `identity` and `name`. After
 /// an error, the engine runs at `from` again. If a node could not be asked, the error is `in_doubt`: the engine then
 /// runs on one node at most, and the caller should try again.

@@ -88,8 +88,9 @@ expected<unit> engine_data_writer::finish() const {
 }
 
 expected<bool> has_engine_data(node& host, const identity& engine) {
-  HANSE_TRY(const auto first, read_engine_data(host, engine, {}, 1));
-  return !first.empty();
+  const auto first = read_engine_data(host, engine, {}, 1);
+  if (!first && first.error() != errc::bad_checksum) return first.error();
+  return !first || !first->empty();
 }
 
 } // namespace hanse::app

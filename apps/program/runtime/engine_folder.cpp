@@ -79,6 +79,11 @@ expected<engine_record> engine_folder::find(const std::string& text) const {
   return records_.at(*found.begin());
 }
 
+bool engine_folder::contains(const fs::path& file) const {
+  const auto inside = file.lexically_normal().lexically_relative(directory_.lexically_normal());
+  return !inside.empty() && *inside.begin() != "..";
+}
+
 void engine_folder::keep(const engine_record& engine) {
   if (const auto old = records_.find(engine.id); old != records_.end()) names_.erase({old->second.name, engine.id});
   if (engine.place != engine_place::gone) names_.emplace(engine.name, engine.id);
@@ -89,9 +94,9 @@ std::string engine_folder::text_of(const engine_record& e) const {
   auto j = HANSE_MEMBERS(e, id, starts, version, imported, refused, to);
   j.update(settings_of(e));
   // The folder may be restored elsewhere. A key outside of it is found by the configuration.
-  const auto key_file = e.key_file.lexically_relative(directory_).string();
+  const auto key_file = contains(e.key_file) ? e.key_file.lexically_relative(directory_).string() : "";
   j.update({{"place", place_names.at(static_cast<std::size_t>(e.place))},
-            {"key_file", key_file.starts_with("..") ? "" : key_file},
+            {"key_file", key_file},
             {"file", e.file.string()},
             {"temporary", e.temporary.string()}});
   return to_line(j, 2) + '\n';
@@ -127,6 +132,12 @@ expected<unit> read_settings(const json& settings, engine_config& engine) {
     HANSE_TRY(engine.peers[name], identity::parse(peer));
   }
   return ok();
+}
+
+identity moved_engine_of(const fs::path& key_file) {
+  const auto text = read_text_file(moved_note_of(key_file), 1024);
+  const auto engine = text ? identity::parse(*text) : text.error();
+  return engine ? *engine : identity{};
 }
 
 expected<unit> remove_file(const fs::path& file) {

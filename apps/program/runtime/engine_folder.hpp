@@ -30,7 +30,7 @@ struct engine_record : engine_config {
   std::uint64_t refused = 0;  ///< the last move to this node that was cancelled
   std::string to;             ///< the node that it is leaving for, if that is known
 
-  /// During an export or import: the user's file, and the hidden name that it has meanwhile.
+  /// If release 0.3 has crashed in an export or import: the user's file, and the hidden name that it had meanwhile.
   std::filesystem::path file, temporary;
   bool is_configured = false; ///< not stored
 };
@@ -62,6 +62,9 @@ public:
   /// The key file of an engine that has moved here.
   std::filesystem::path key_file_of(const identity& engine) const { return directory_ / (to_string(engine) + ".key"); }
 
+  /// Whether a file is in this folder. Key files elsewhere belong to the user, and are never removed.
+  bool contains(const std::filesystem::path& file) const;
+
   task_mutex mutex;
   std::map<identity, engine_transfer<engine_data_reader>> exports;
   std::map<identity, engine_transfer<engine_data_writer>> imports;
@@ -80,6 +83,15 @@ nlohmann::json settings_of(const engine_config& engine);
 
 /// Reads them, also from an earlier release. Errors: those of identity::parse. Throws nlohmann::json::exception.
 expected<unit> read_settings(const nlohmann::json& settings, engine_config& engine);
+
+/// The file that replaces a key which is found by a name, while its engine is elsewhere. It has the engine's identity,
+/// and keeps the node from making a new engine under that name.
+inline std::filesystem::path moved_note_of(const std::filesystem::path& key_file) {
+  return key_file.string() + ".moved";
+}
+
+/// Returns the identity in that file, or none.
+identity moved_engine_of(const std::filesystem::path& key_file);
 
 /// Removes a file durably. It is no error if there is none. Error: `io_error`.
 expected<unit> remove_file(const std::filesystem::path& file);

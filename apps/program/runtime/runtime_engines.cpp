@@ -2,6 +2,7 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/program/control/body_text.hpp"
@@ -41,15 +42,22 @@ expected<engine_record> record_of(runtime_backend& n, const std::string& text) {
   return has_data ? e : found;
 }
 
-/// Stops an engine, and deletes its data, its key if no other engine has that file, and its record. After a crash, the
-/// engine is gone or complete, and the caller can repeat this.
+/// Stops an engine, and deletes its children, data, key and record. After a crash, the engine is gone or complete, and
+/// the caller can repeat this.
 expected<unit> delete_for_good(runtime_backend& n, engine_record e) {
   if (n.is_running(e.id)) HANSE_CHECK(n.parts.node->release(e.id, false));
   e.place = engine_place::gone;
   HANSE_CHECK(n.engines.save(e));
+  const auto children = stored_children(*n.parts.node, e.id); // a damaged list must not keep the engine from going
+  for (const auto& child : children ? *children : std::vector<identity>{}) {
+    HANSE_TRY(const auto record, record_of(n, to_string(child)));
+    if (record.place == engine_place::here && !record.is_configured) HANSE_CHECK(delete_for_good(n, record));
+  }
   HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
-  const bool is_ours = e.key_file.string().starts_with((n.engines_dir() / "").string());
-  if (is_ours && n.key_of(e)) HANSE_CHECK(remove_file(e.key_file));
+  if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));
+  const auto first_key = n.engines_dir() / (e.name + ".key"); // release 0.3 has left it when the engine moved away
+  if (const auto key = load_engine_key(n, first_key); key && key->identity() == e.id)
+    HANSE_CHECK(remove_file(first_key));
   return n.engines.remove(e.id);
 }
 
@@ -73,7 +81,8 @@ expected<engine_record> record_for_name(runtime_backend& n, const std::string& n
                        '`'};
     HANSE_CHECK(delete_for_good(n, *known));
   }
-  if (known || has_new_key) HANSE_CHECK(remove_file(key_file)); // an engine that has left keeps its key
+  if (known || has_new_key) HANSE_CHECK(remove_file(key_file));
+  HANSE_CHECK(remove_file(moved_note_of(key_file)));
   HANSE_TRY(const auto key, n.engine_key(*n.parts.node, key_file));
   engine_record e;
   e.id = key.identity();
@@ -117,7 +126,8 @@ control_result stop_engine(runtime_backend& n, control_request& r) {
     e->starts = false;
     HANSE_CHECK(n.engines.save(*e));
   }
-  HANSE_TRY(const auto released, n.parts.node->release(entry.id, false));
+  // Senders keep their messages for a durable engine, as during a move.
+  HANSE_TRY(const auto released, n.parts.node->release(entry.id, entry.is_durable));
   return json{{"name", released.name}, {"identity", released.id}};
 }
 
@@ -137,12 +147,17 @@ control_result list_stored_engines(runtime_backend& n) {
   auto list = json::array();
   for (const auto& [id, e] : n.engines.all()) {
     if (e.place == engine_place::gone && !e.is_configured) continue;
+    const auto copy = copy_of(*n.parts.node, id);
+    const auto trouble = copy ? copy->stopped : copy.error();
     const auto* state = e.place == engine_place::gone       ? "moved away"
                         : e.place == engine_place::leaving  ? "leaving"
                         : e.place == engine_place::arriving ? "arriving"
                         : n.is_running(id)                  ? "running"
+                        : trouble == errc::stale            ? "stale"
                                                             : "stopped";
     list.push_back({{"identity", id}, {"name", e.name}, {"type", e.type}, {"state", state}, {"to", e.to}});
+    if (copy) list.back()["generation"] = copy->generation;
+    if (trouble != errc::none) list.back()["reason"] = trouble.detail;
   }
   return json{{"engines", list}};
 }
@@ -193,14 +208,19 @@ control_result engine_set_aside(runtime_backend& n, control_request& r) {
 expected<unit> record_configured_engines(runtime_backend& n, node& host, std::map<identity, key_pair>& keys) {
   for (auto configured : n.config.engines) {
     if (configured.key_file.empty()) configured.key_file = n.engines_dir() / (configured.name + ".key");
-    HANSE_TRY(auto key, n.engine_key(host, configured.key_file));
-    auto e = n.engines.find(key.identity()).value_or(engine_record{});
+    const auto key = n.engine_key(host, configured.key_file);
+    const auto id = key ? key->identity() : moved_engine_of(configured.key_file);
+    if (!key && !id) return key.error();
+    auto e = n.engines.find(id).value_or(engine_record{});
     static_cast<engine_config&>(e) = configured;
-    e.id = key.identity();
+    e.id = id;
+    if (key)
+      keys.emplace(id, *key);
+    else if (e.place == engine_place::here)
+      e.place = engine_place::gone;
     e.is_configured = true;
     e.starts = false;
     HANSE_CHECK(n.engines.save(e));
-    keys.emplace(e.id, std::move(key));
   }
   return ok();
 }
@@ -260,13 +280,16 @@ expected<unit> runtime_backend::save_key(node& n, const fs::path& file, const ke
 expected<key_pair> runtime_backend::engine_key(node& n, const fs::path& file) {
   auto key = load_engine_key(*this, file);
   if (key || key.code() != errc::not_found) return key;
+  if (const auto moved = moved_engine_of(file))
+    return error{errc::not_found, file.stem().string() + " is on another node; see `hanse engines`. To use the name " +
+                                      "for a new engine, run `hanse engine delete " + to_string(moved) + '`'};
   auto fresh = key_pair::generate(n.services().random());
   HANSE_CHECK(save_key(n, file, fresh));
   return fresh;
 }
 
-/// Starts the engines that are here. Only one of the configuration keeps the node from starting if it fails, because
-/// the operator needs a running node to repair or delete the others.
+/// Starts the engines that are here. Only a mistake in the configuration keeps the node from starting, because the
+/// operator needs a running node to repair or delete an engine.
 expected<unit> runtime_backend::start_engines(node& n) {
   HANSE_CHECK(engines.open(engines_dir()));
   std::map<identity, key_pair> keys;
@@ -278,8 +301,10 @@ expected<unit> runtime_backend::start_engines(node& n) {
     if (e.place == engine_place::leaving) {
       done = cannot_run(e);
     } else if (e.place == engine_place::here && e.is_configured) {
-      if (const auto started = run_with_key(*this, n, e, keys.at(id)); !started)
+      const auto started = keys.contains(id) ? run_with_key(*this, n, e, keys.at(id)) : run_engine(n, e);
+      if (!started && started.error() != errc::stale && started.error() != errc::bad_checksum)
         return error{started.code(), "engine " + e.name + ": " + started.error().detail};
+      if (!started) done = started;
     } else if (e.place == engine_place::here && e.starts) {
       if (const auto started = run_engine(n, e); !started) done = started;
     }

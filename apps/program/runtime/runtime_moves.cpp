@@ -1,17 +1,16 @@
-// Moves engines with their data to and from this node, through a file or in parts through the control socket.
+// Moves engines with their data to and from this node, in parts through the control socket. The client takes them to
+// another node (control/engine_move.hpp) or to a file (control/engine_file.hpp).
 //
 // At any time, an engine may run in one place. Each step is durable before the next one begins:
-//   export to a file    write it under a hidden name -> record `gone` -> give it its name -> erase the data
-//   import from a file  record `arriving` -> store the data -> give the file a hidden name -> record `here` -> remove
-//   it node to node        record `leaving` -> there: `arriving`, store the data, `here` -> record `gone`, erase the
-//   data
-// After a crash, complete_move sees from the record and the hidden file which side has the engine. A `leaving` engine
-// stays so until control/engine_move.hpp has asked the other node.
+//   here: record `leaving` -> there: record `arriving`, store the data, record `here` -> here: record `gone`, erase the
+//   data and the key
+// After a crash, complete_move finishes or undoes what the record shows. A `leaving` engine stays so until the client
+// has found out whether the other side has it.
+#include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/control/engine_file.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
-
-#include <fstream>
 
 namespace hanse::app {
 
@@ -19,9 +18,6 @@ using nlohmann::json;
 namespace fs = std::filesystem;
 
 namespace {
-
-constexpr std::size_t engine_file_size_max = 64 * 1024; ///< bytes without the data; parameters take most of it
-constexpr std::size_t move_part_bytes = 256 * 1024;     ///< in hexadecimal, it fits a message from an operator's node
 
 /// An engine on its way, without its data.
 struct exported_engine {
@@ -70,6 +66,14 @@ bool is_noted_as_exported(const runtime_backend& n, const engine_record& e) {
   return text && text->find(to_string(e.id)) != text->npos;
 }
 
+/// Lets the node be its own client, for requests that name a file.
+node_asker own_asker(runtime_backend& n) {
+  return [&n](const json& request) -> control_result {
+    if (n.ending && request.contains("part")) return error{errc::cancelled, "the node is stopping"};
+    return n.answer(to_line(request));
+  };
+}
+
 // --- from this node ---
 
 expected<exported_engine> prepare_export(runtime_backend& n, const engine_record& e) {
@@ -78,53 +82,38 @@ expected<exported_engine> prepare_export(runtime_backend& n, const engine_record
   return exported_engine{e, std::move(key), has_data};
 }
 
+/// Returns the record of an engine that can leave, by its name or identity.
+expected<engine_record> record_for_export(runtime_backend& n, const std::string& name) {
+  const auto running = n.local_engine(name);
+  HANSE_TRY(const auto e, running ? n.engines.find(running->id).value_or(engine_record{}) : n.engines.find(name));
+  if (e.place != engine_place::here) return cannot_run(e);
+  if (e.key_file.empty() && e.type.empty())
+    return error{errc::bad_value, "only engines of a registered type and durable engines of programs can be exported"};
+  HANSE_TRY(const auto children, stored_children(*n.parts.node, e.id));
+  if (children.empty()) return e;
+  return error{errc::bad_value, e.name + " has spawned the durable engine " + to_string(children.front()) +
+                                    ", whose data would stay behind; delete that engine first"};
+}
+
 /// Stops an engine and calls `hand_over`. If that fails while the engine is still `here`, it runs again.
 control_result stop_for_export(runtime_backend& n, const std::string& name,
                                const std::function<control_result(exported_engine&)>& hand_over) {
-  HANSE_TRY(const auto running, n.local_engine(name));
-  auto e = n.engines.find(running.id);
-  if (!e || e->type.empty()) return error{errc::bad_value, "only engines of a registered type can be exported"};
-  HANSE_TRY(const auto released, n.parts.node->release(e->id, true));
-  e->version = released.advert_version;
-  auto exported = prepare_export(n, *e);
+  HANSE_TRY(auto e, record_for_export(n, name));
+  auto& host = *n.parts.node;
+  const bool was_running = n.is_running(e.id);
+  if (was_running) {
+    HANSE_TRY(const auto released, host.release(e.id, true));
+    e.version = released.advert_version;
+  } else {
+    HANSE_TRY(const auto copy, copy_of(host, e.id));
+    if (copy.stopped.code != errc::none) return copy.stopped;
+    e.version = next_advert_version(e.version, host.services().now_ms());
+  }
+  auto exported = prepare_export(n, e);
   auto answer = exported ? hand_over(*exported) : exported.error();
-  if (!answer && n.engines.find(e->id)->place == engine_place::here) {
-    HANSE_CHECK(n.run_engine(*n.parts.node, *e));
-    HANSE_CHECK(complete_move(n, *n.parts.node, e->id));
-  }
+  if (!answer && was_running && !e.type.empty() && n.engines.find(e.id)->place == engine_place::here)
+    HANSE_CHECK(n.run_engine(host, e));
   return answer;
-}
-
-expected<unit> write_export(runtime_backend& n, const exported_engine& x, const fs::path& file) {
-  const auto head = describe_export(x).dump(x.has_data ? -1 : 2) + '\n';
-  if (head.size() > engine_file_size_max)
-    return error{errc::too_long, "the engine's parameters do not fit a file; use `hanse engine move`"};
-  HANSE_TRY(const auto out, open_file(file, O_WRONLY | O_CREAT | O_EXCL));
-  HANSE_CHECK(write_all(out.get(), as_byte_view(head), file));
-  engine_data_reader data{*n.parts.node, x.engine.id, x.engine.version};
-  while (x.has_data) {
-    if (n.ending) return error{errc::cancelled, "the node is stopping"};
-    HANSE_TRY(const auto part, data.next(move_part_bytes));
-    if (part.empty()) break;
-    HANSE_CHECK(write_all(out.get(), part, file));
-  }
-  return sync_tree(file);
-}
-
-control_result export_to_file(runtime_backend& n, const std::string& name, const fs::path& file) {
-  if (std::error_code ignored; fs::exists(fs::symlink_status(file, ignored))) return io_failure(file, EEXIST);
-  if (::access(file.parent_path().c_str(), W_OK) != 0) return io_failure(file, errno);
-  return stop_for_export(n, name, [&](exported_engine& x) -> control_result {
-    auto& e = x.engine;
-    e.file = file;
-    e.temporary = temporary_name_beside(file);
-    HANSE_CHECK(n.engines.save(e));
-    HANSE_CHECK(write_export(n, x, e.temporary));
-    e.place = engine_place::gone;
-    HANSE_CHECK(n.engines.save(e));
-    HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
-    return json{{"name", e.name}, {"identity", e.id}, {"file", file.string()}};
-  });
 }
 
 json answer_with_engine(const exported_engine& x, bool is_repeated) {
@@ -142,13 +131,13 @@ control_result export_engine(runtime_backend& n, control_request& r) {
   const auto name = r.in.required_text("engine"), to = r.in.text("to");
   const auto file = absolute_path(r.in, "file");
   HANSE_CHECK(r.check());
+  if (!file.empty()) return export_engine_to(own_asker(n), name, file);
   const std::lock_guard lock{n.engines.mutex};
   if (const auto e = n.engines.find(name); e && e->place == engine_place::leaving) {
-    if (!file.empty() || e->to != to) return cannot_run(*e);
+    if (e->to != to) return cannot_run(*e);
     HANSE_TRY(const auto x, prepare_export(n, *e));
     return answer_with_engine(x, true);
   }
-  if (!file.empty()) return export_to_file(n, name, file);
   return stop_for_export(n, name, [&](exported_engine& x) -> control_result {
     x.engine.place = engine_place::leaving;
     x.engine.to = to;
@@ -209,27 +198,41 @@ control_result finish_export(runtime_backend& n, control_request& r) {
   return json{{"name", x.engine.name}, {"identity", x.engine.id}};
 }
 
+/// Starts an engine whose record says `here`, unless a program of its own runs it.
+control_result run_here(runtime_backend& n, const engine_record& e) {
+  if (!e.type.empty() && !n.is_running(e.id)) HANSE_CHECK(n.run_engine(*n.parts.node, e));
+  auto answer = describe_running(n, e);
+  if (e.type.empty()) answer["state"] = "stopped";
+  return answer;
+}
+
 /// Runs an engine whose data is here, from now on.
 control_result take_back(runtime_backend& n, engine_record e) {
   e.place = engine_place::here;
-  e.starts = !e.is_configured;
+  e.starts = !e.is_configured && !e.type.empty();
   e.to.clear();
   HANSE_CHECK(n.engines.save(e));
   n.engines.exports.erase(e.id);
-  if (!n.is_running(e.id)) HANSE_CHECK(n.run_engine(*n.parts.node, e));
-  return describe_running(n, e);
+  return run_here(n, e);
 }
 
-/// Starts an engine that was stopped, or whose move was interrupted.
+/// Starts an engine that was stopped. With `force` or `take_over`, this copy wins against all others.
 control_result resume_engine(runtime_backend& n, control_request& r) {
   const auto name = r.in.required_text("engine");
-  const auto is_forced = r.in.flag("force");
+  const auto is_forced = r.in.flag("force"), is_asked_to_take_over = r.in.flag("take_over");
   HANSE_CHECK(r.check());
   const std::lock_guard lock{n.engines.mutex};
   HANSE_TRY(const auto e, n.engines.find(name));
-  if (e.type.empty()) return error{errc::bad_value, e.name + " runs in a program of its own; start that"};
-  if (e.place != engine_place::here && !(e.place == engine_place::leaving && is_forced)) return cannot_run(e);
-  return take_back(n, e);
+  const bool is_leaving = e.place == engine_place::leaving;
+  const bool takes_over = is_asked_to_take_over || (is_leaving && is_forced);
+  if (e.place != engine_place::here && !(is_leaving && takes_over)) return cannot_run(e);
+  if (!takes_over && e.type.empty())
+    return error{errc::bad_value, e.name + " runs in a program of its own; start that"};
+  if (!takes_over) return take_back(n, e);
+  HANSE_TRY(const auto generation, take_over(*n.parts.node, e.id));
+  HANSE_TRY(auto answer, take_back(n, e));
+  answer["generation"] = generation;
+  return answer;
 }
 
 // --- to this node ---
@@ -249,13 +252,16 @@ expected<engine_record> record_for_arrival(runtime_backend& n, const exported_en
                                   to_string(e.id) + '`'};
   if (!e.is_configured) {
     static_cast<engine_config&>(e) = x.engine;
-    e.key_file = n.engines.key_file_of(x.engine.id);
+    // A program finds its engine's key by the name.
+    e.key_file = e.type.empty() ? n.engines_dir() / "clients" / (e.name + ".key") : n.engines.key_file_of(x.engine.id);
   }
   e.id = x.engine.id;
   e.place = engine_place::arriving;
-  e.starts = !e.is_configured;
+  e.starts = !e.is_configured && !e.type.empty();
   e.version = version;
   e.to.clear();
+  if (std::error_code ignored; e.type.empty() && fs::exists(e.key_file, ignored) && !n.key_of(e))
+    return error{errc::already_exists, "another engine of a program is called " + e.name + " on this node"};
   return e;
 }
 
@@ -263,9 +269,11 @@ expected<unit> begin_arrival(runtime_backend& n, node& host, const engine_record
   HANSE_CHECK(n.engines.save(e));
   n.engines.exports.erase(e.id);
   HANSE_CHECK(erase_engine_data(host, e.id));
-  if (e.is_configured) return ok();
+  if (n.key_of(e)) return ok();
+  HANSE_CHECK(make_private_directory(e.key_file.parent_path()));
   HANSE_CHECK(remove_file(e.key_file));
-  return n.save_key(host, e.key_file, key);
+  HANSE_CHECK(n.save_key(host, e.key_file, key));
+  return remove_file(moved_note_of(e.key_file));
 }
 
 /// Records that an engine is here, and starts it. If it does not start, it is `arriving` again.
@@ -274,58 +282,10 @@ control_result end_arrival(runtime_backend& n, const engine_record& arriving) {
   e.place = engine_place::here;
   e.imported = e.version;
   HANSE_CHECK(n.engines.save(e));
-  if (const auto started = n.run_engine(*n.parts.node, e); !started) {
-    HANSE_CHECK(n.engines.save(arriving));
-    return started.error();
-  }
-  if (is_noted_as_exported(n, e)) HANSE_CHECK(remove_file(exported_file_of(n, e)));
-  return describe_running(n, e);
-}
-
-expected<unit> store_file_data(runtime_backend& n, const engine_record& e, std::istream& in) {
-  engine_data_writer data{*n.parts.node, e.id, e.version};
-  std::string part(move_part_bytes, '\0');
-  while (in.read(part.data(), move_part_bytes).gcount() > 0) {
-    if (n.ending) return error{errc::cancelled, "the node is stopping"};
-    HANSE_CHECK(data.add(as_byte_view(part).first(static_cast<std::size_t>(in.gcount()))));
-  }
-  return data.finish();
-}
-
-/// Reads the beginning of an exported file. If the engine has data, `in` is left where that begins.
-expected<exported_engine> read_export(const fs::path& file, std::istream& in) {
-  std::string line;
-  for (char c = 0; line.size() < engine_file_size_max && in.get(c) && c != '\n';) line += c;
-  if (auto x = parse_export(line); x ? x->has_data : x.error() != errc::bad_value) return x;
-  HANSE_TRY(const auto text, read_text_file(file, engine_file_size_max));
-  return parse_export(text);
-}
-
-control_result import_file(runtime_backend& n, const fs::path& file) {
-  std::ifstream in{file, std::ios::binary};
-  HANSE_TRY(const auto x, read_export(file, in));
-  if (const auto e = n.engines.find(x.engine.id); e && e->place == engine_place::here && !x.has_data) {
-    HANSE_TRY(auto answer, take_back(n, *e));
-    answer["removed"] = remove_file(file).has_value();
-    return answer;
-  }
-  HANSE_TRY(auto e, record_for_arrival(n, x, true));
-  e.file = file;
-  e.temporary = temporary_name_beside(file);
-  auto answer = [&]() -> control_result {
-    HANSE_CHECK(begin_arrival(n, *n.parts.node, e, x.key));
-    if (x.has_data) HANSE_CHECK(store_file_data(n, e, in));
-    // Of two nodes that import the same file, only one can rename it. A file that cannot be renamed stays.
-    const auto taken = rename_file(file, e.temporary);
-    if (!taken && taken.error() == errc::not_found) return taken.error();
-    auto started = end_arrival(n, e);
-    if (started) (*started)["removed"] = taken.has_value();
-    if (!started && taken && n.engines.find(e.id)->place == engine_place::arriving)
-      HANSE_CHECK(rename_file(e.temporary, file));
-    return started;
-  }();
-  HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
-  return answer;
+  auto started = run_here(n, e);
+  if (!started) HANSE_CHECK(n.engines.save(arriving));
+  if (started && is_noted_as_exported(n, e)) HANSE_CHECK(remove_file(exported_file_of(n, e)));
+  return started;
 }
 
 control_result import_data(runtime_backend& n, control_request& r) {
@@ -336,6 +296,7 @@ control_result import_data(runtime_backend& n, control_request& r) {
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
   const std::lock_guard lock{n.engines.mutex};
+  if (leaving_by(n, x)) return json::object(); // its data is still here, and `import_engine` takes it back
   HANSE_TRY(const auto e, record_for_arrival(n, x, false));
   if (part == 0) HANSE_CHECK(begin_arrival(n, *n.parts.node, e, x.key));
   HANSE_TRY(auto* stream, stream_for_part(n, n.engines.imports, e, part));
@@ -349,22 +310,20 @@ control_result import_data(runtime_backend& n, control_request& r) {
 control_result import_engine(runtime_backend& n, control_request& r) {
   const auto file = r.in.file_name("file");
   const auto given = r.in.object_text("engine");
+  const auto is_from_file = r.in.flag("from_file");
   HANSE_CHECK(r.check());
+  if (!file.empty()) return import_engine_from(own_asker(n), fs::absolute(file));
   const std::lock_guard lock{n.engines.mutex};
-  if (!file.empty()) return import_file(n, fs::absolute(file));
   HANSE_TRY(const auto x, parse_export(given));
   if (const auto e = leaving_by(n, x)) return take_back(n, *e);
   if (const auto e = n.engines.find(x.engine.id); e && e->place == engine_place::here && !x.has_data)
     return take_back(n, *e);
-  HANSE_TRY(const auto e, record_for_arrival(n, x, false));
+  HANSE_TRY(const auto e, record_for_arrival(n, x, is_from_file));
   const auto transfer = n.engines.imports.find(e.id);
-  if (!x.has_data)
-    HANSE_CHECK(begin_arrival(n, *n.parts.node, e, x.key));
-  else if (transfer != n.engines.imports.end() && transfer->second.version == e.version)
-    HANSE_CHECK(transfer->second.stream.finish());
-  else
-    return error{errc::truncated, "the data of " + e.name + " has not arrived; use `hanse engine move`"};
-  auto answer = end_arrival(n, e);
+  if (x.has_data && (transfer == n.engines.imports.end() || transfer->second.version != e.version))
+    return error{errc::truncated, "the data of " + e.name + " is incomplete; move it, or import a whole file"};
+  const auto stored = x.has_data ? transfer->second.stream.finish() : begin_arrival(n, *n.parts.node, e, x.key);
+  auto answer = stored ? end_arrival(n, e) : stored.error();
   HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
   return answer;
 }
@@ -385,6 +344,14 @@ control_result cancel_import(runtime_backend& n, control_request& r) {
   return json{{"imported", false}};
 }
 
+/// Removes the key of an engine that has left. A note takes its place if the name must not start a new engine.
+expected<unit> remove_key_of(runtime_backend& n, const engine_record& e) {
+  HANSE_CHECK(remove_file(n.engines.key_file_of(e.id)));
+  if (!n.engines.contains(e.key_file) || !n.key_of(e)) return ok();
+  if (e.is_configured || e.type.empty()) HANSE_CHECK(replace_file(moved_note_of(e.key_file), to_string(e.id), 0600));
+  return remove_file(e.key_file);
+}
+
 } // namespace
 
 runtime_commands move_commands() {
@@ -395,7 +362,8 @@ runtime_commands move_commands() {
 
 error cannot_run(const engine_record& e) {
   if (e.place != engine_place::leaving) return {errc::not_found, e.name + " is on another node; see `hanse engines`"};
-  return {errc::in_doubt, e.name + " is on its way to " + (e.to.empty() ? "another node" : "the node " + e.to) +
+  const auto to = e.to.empty() ? "another node" : (e.to == leaving_for_file ? "a " : "the node ") + e.to;
+  return {errc::in_doubt, e.name + " is on its way to " + to +
                               "; repeat that move. If the engine can never run there, use `hanse engine resume " +
                               to_string(e.id) + " --force`"};
 }
@@ -420,9 +388,8 @@ expected<unit> complete_move(runtime_backend& n, node& host, const identity& eng
   HANSE_CHECK(n.engines.save(e));
   if (e.place != engine_place::gone) return ok();
   n.engines.exports.erase(engine);
-  HANSE_CHECK(remove_file(n.engines.key_file_of(engine)));
-  HANSE_TRY(const auto has_data, has_engine_data(host, engine));
-  return has_data ? erase_engine_data(host, engine) : ok();
+  HANSE_CHECK(remove_key_of(n, e));
+  return erase_engine_data(host, engine);
 }
 
 expected<unit> adopt_earlier_moves(runtime_backend& n, node& host) {

@@ -1,8 +1,11 @@
 // The control commands drain, backup and doctor.
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/engine_copies.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
 
@@ -43,22 +46,50 @@ control_result drain(runtime_backend& n, control_request& r) {
   return json{{"unfinished", open}, {"process", ::getpid()}};
 }
 
-/// Copies the node's keys, configuration and database, but not the content of domains, which other members have.
-control_result backup(runtime_backend& n, control_request& r) {
-  const fs::path directory = absolute_path(r.in, "directory", true);
-  HANSE_CHECK(r.check());
+/// Adds the pieces for a file, or for all files below a folder.
+expected<unit> add_backup_files(const fs::path& name, const fs::path& place, std::vector<json>& pieces) {
   std::error_code failed;
-  if (fs::exists(directory, failed)) return error{errc::already_exists, directory.string()};
-  HANSE_CHECK(make_private_directory(directory));
-  const auto& core = *n.parts.node->core();
-  const std::lock_guard lock{n.engines.mutex}; // so that the engines' records fit their data
-  for (const auto& [name, place] : files_to_back_up(n.config)) {
-    if (name == "node.db")
-      HANSE_CHECK(internal::ask<unit>(core, core.store, back_up_atom_v, (directory / name).string()));
-    else if (fs::copy(place, directory / name, fs::copy_options::recursive, failed); failed)
-      return error{errc::io_error, place.string() + ": " + failed.message()};
+  if (!fs::is_directory(place, failed)) {
+    HANSE_TRY(const auto file, open_file(place));
+    HANSE_TRY(const auto content, read_rest(file.get(), control_line_max / 2 - 4096, place));
+    pieces.push_back(backup_piece(name, as_byte_view(content)));
+    return ok();
   }
-  HANSE_CHECK(sync_tree(directory));
+  for (fs::directory_iterator i{place, failed}, end; !failed && i != end; i.increment(failed))
+    HANSE_CHECK(add_backup_files(name / i->path().filename(), i->path(), pieces));
+  if (failed) return io_failure(place, failed.value());
+  return ok();
+}
+
+/// Reads the node's keys, configuration and database as they are at one moment, while the node goes on.
+expected<unit> read_backup(runtime_backend& n, const std::function<expected<unit>(const json&)>& take) {
+  const auto& core = *n.parts.node->core();
+  std::unique_lock lock{n.engines.mutex}; // until the database's snapshot has begun, so that the files fit it
+  std::vector<json> files;
+  for (const auto& [name, place] : files_to_back_up(n.config))
+    if (name != "node.db") HANSE_CHECK(add_backup_files(name, place, files));
+  HANSE_CHECK(core.durable->write_and_wait(core, {}));
+  HANSE_TRY(const auto disk, core.durable->disk());
+  HANSE_CHECK(disk.lock()->read_all([&](const std::vector<record>& batch) -> expected<unit> {
+    if (lock) lock.unlock();
+    if (n.ending) return error{errc::cancelled, "the node is stopping"};
+    return take(backup_piece(batch));
+  }));
+  for (const auto& file : files) HANSE_CHECK(take(file));
+  return ok();
+}
+
+/// Writes a backup to `directory`, or sends its pieces to the client. It lacks the content of domains, which other
+/// members have.
+control_result backup(runtime_backend& n, control_request& r) {
+  const fs::path directory = absolute_path(r.in, "directory");
+  const auto is_sent = r.in.flag("send");
+  if (is_sent != directory.empty()) r.in.problem("directory", "expected either \"directory\" or \"send\"");
+  HANSE_CHECK(r.check());
+  if (is_sent)
+    HANSE_CHECK(read_backup(n, [&r](const json& piece) { return r.progress(piece) ? ok() : errc::cancelled; }));
+  else
+    HANSE_CHECK(write_backup(directory, [&n](const auto& take) { return read_backup(n, take); }));
   return json{{"directory", directory.string()}};
 }
 
@@ -128,10 +159,19 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
                              "Upgrade them; they work together with this node, but don't tell it the time."));
 }
 
+void examine_copies(runtime_backend& n, json& findings) {
+  const std::lock_guard lock{n.engines.mutex};
+  for (const auto& [id, e] : n.engines.all())
+    if (e.place == engine_place::here && !n.is_running(id))
+      if (const auto copy = copy_of(*n.parts.node, id); copy && copy->stopped != errc::none)
+        findings.push_back(finding("engine", false, copy->stopped.detail, "See docs/guide/copies.md."));
+}
+
 control_result doctor(runtime_backend& n) {
   HANSE_TRY(const auto peers, n.parts.node->peers());
   json findings{examine_clock(n, peers), examine_disk(n), examine_descriptors(n), examine_reachability(n, peers)};
   examine_peers(peers, findings);
+  examine_copies(n, findings);
   return json{{"findings", findings}};
 }
 

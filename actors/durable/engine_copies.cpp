@@ -1,0 +1,124 @@
+// See ../engine_copies.hpp. A move raises the generation to the next hundred, and a restore raises it by one. So a
+// restored copy replaces the earlier lives on its own node, but not a copy that has moved away since the backup.
+#include "hanse/actors/engine_copies.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/durable/internal/copies.hpp"
+#include "hanse/actors/durable/internal/durable_engines.hpp"
+#include "hanse/actors/durable/internal/engine_rows.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/transport/router/router.hpp"
+
+namespace hanse {
+namespace {
+
+constexpr std::uint32_t generations_per_move = 100;
+
+struct copy_row {
+  std::uint32_t generation = generations_per_move;
+  bytes restore;        ///< the node's last restore that the generation has counted
+  bytes stopped;        ///< the text of the error
+  bool is_saved = true; ///< not stored
+};
+
+std::uint32_t after_move(std::uint32_t generation) {
+  return (generation / generations_per_move + 1) * generations_per_move;
+}
+
+expected<copy_row> decode_copy_row(byte_view value) {
+  copy_row row;
+  if (value.empty()) return row;
+  msgpack_reader in{value};
+  internal::read_array(in, row.generation, internal::field(row.restore, codec_size_max),
+                       internal::field(row.stopped, codec_size_max));
+  HANSE_CHECK(in.finish());
+  return row;
+}
+
+record copy_record(const identity& engine, const copy_row& row) {
+  return internal::engine_rows{{}, engine}.record_of(internal::row_key(internal::row_kind::generation),
+                                                     internal::encode_array(row.generation, row.restore, row.stopped));
+}
+
+/// Returns a value that changes each time the node starts from a backup. It is empty if the node never has.
+expected<bytes> last_restore(const node_core& core) {
+  HANSE_TRY(const auto weak, core.durable->disk());
+  const auto disk = weak.lock();
+  if (!disk) return error{errc::cancelled, "the node has stopped"};
+  const auto mark = copy_mark();
+  auto end = mark.key;
+  end.emplace_back();
+  HANSE_TRY(const auto found, disk->scan(mark.table, mark.key, end, 1));
+  return found.empty() ? bytes{} : found.front().value;
+}
+
+expected<copy_row> read_copy_row(const node_core& core, const identity& engine) {
+  HANSE_TRY(auto disk, core.durable->disk());
+  HANSE_TRY(const auto value,
+            internal::engine_rows(std::move(disk), engine).get(internal::row_key(internal::row_kind::generation)));
+  HANSE_TRY(auto row, decode_copy_row(value));
+  HANSE_TRY(auto restore, last_restore(core));
+  if (restore != row.restore) return copy_row{row.generation + 1, std::move(restore), std::move(row.stopped), false};
+  return row;
+}
+
+/// Returns the generation in the last advert that the node has of an engine, or 0.
+expected<std::uint32_t> advertised_generation(const node_core& core, const identity& engine) {
+  HANSE_TRY(const auto stored,
+            internal::ask<std::vector<record>>(core, core.store, load_atom_v, std::string{advert_table}));
+  advert_store adverts;
+  for (const auto& r : stored)
+    if (as_text(r.key).ends_with(as_text(engine.wire()))) HANSE_CHECK(adverts.restore(r.key, r.value));
+  const auto* advert = adverts.engine(engine);
+  return advert ? generation_of(advert->value) : 0;
+}
+
+engine_copy copy_in(const copy_row& row) {
+  return {row.generation, row.stopped.empty() ? error{} : error{errc::stale, std::string{as_text(row.stopped)}}};
+}
+
+} // namespace
+
+void internal::describe_copy(const node_core& core, engine_entry& entry) {
+  if (!core.durable->has_disk()) return;
+  const auto row = read_copy_row(core, entry.id);
+  entry.copy = row ? copy_in(*row) : engine_copy{0, row.error()};
+  // A crash before this commit is harmless: the next start counts the restore again, with the same result.
+  if (row && !row->is_saved) core.durable->write(core, {copy_record(entry.id, *row)}, [](const error&) {});
+  entry.halt = [weak = core.weak_from_this(), id = entry.id, row](const error& why) {
+    const auto alive = weak.lock();
+    if (!alive) return;
+    if (const auto engine = alive->durable->find(id)) engine->close();
+    alive->services->log(log_level::error, "engine_halted", {{"engine", to_string(id)}, {"reason", to_string(why)}});
+    if (!row) return;
+    const copy_row stopped{row->generation, row->restore, to_bytes(why.detail)};
+    alive->durable->write(*alive, {copy_record(id, stopped)}, [](const error&) {});
+  };
+}
+
+expected<record> internal::record_of_arrival(const node_core& core, const identity& engine, byte_view row) {
+  HANSE_TRY(const auto brought, decode_copy_row(row));
+  HANSE_TRY(auto restore, last_restore(core));
+  return copy_record(engine, {after_move(brought.generation), std::move(restore), brought.stopped});
+}
+
+expected<engine_copy> copy_of(node& n, const identity& engine) {
+  HANSE_CHECK(n.core()->durable->write_and_wait(*n.core(), {}));
+  HANSE_TRY(const auto row, read_copy_row(*n.core(), engine));
+  return copy_in(row);
+}
+
+expected<std::uint32_t> take_over(node& n, const identity& engine) {
+  const auto& core = *n.core();
+  if (core.durable->is_open(engine))
+    return error{errc::permission_denied, "the engine " + to_short_string(engine) + " runs here; stop it first"};
+  HANSE_TRY(const auto ours, copy_of(n, engine));
+  HANSE_TRY(const auto advertised, advertised_generation(core, engine));
+  const auto highest = std::max(advertised, after_move(ours.generation)); // a copy that has left may run unheard
+  HANSE_TRY(auto restore, last_restore(core));
+  const copy_row row{after_move(highest), std::move(restore), {}};
+  HANSE_CHECK(core.durable->write_and_wait(core, {copy_record(engine, row)}));
+  return row.generation;
+}
+
+} // namespace hanse

@@ -1,0 +1,16 @@
+// The row in which a durable engine's data has its generation. See ../../engine_copies.hpp.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/store/record_store.hpp"
+
+namespace hanse::internal {
+
+/// Sets `copy` and `halt` in the entry of a durable engine that is about to be hosted.
+void describe_copy(const node_core& core, engine_entry& entry);
+
+/// Returns the record that gives an engine which arrives here its next generation. `row` is the copy row that it has
+/// brought, or empty. Errors: `io_error`, `bad_checksum`, those of msgpack_reader.
+expected<record> record_of_arrival(const node_core& core, const identity& engine, byte_view row);
+
+} // namespace hanse::internal

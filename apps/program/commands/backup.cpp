@@ -1,0 +1,235 @@
+#include "hanse/program/commands/backup.hpp"
+
+#include "hanse/actors/blocks/block_check.hpp"
+#include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/program/base/text_file.hpp"
+#include "hanse/program/config/node_config.hpp"
+#include "hanse/program/control/json_document.hpp"
+#include "hanse/transport/router/router.hpp"
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+
+constexpr const char* backup_contents = "contents.json";
+constexpr std::size_t stored_json_size_max = 64 << 20;
+
+/// Returns the paths of all files below `folder`, relative to it.
+expected<std::vector<fs::path>> files_below(const fs::path& folder) {
+  std::vector<fs::path> files;
+  std::error_code failed;
+  for (fs::recursive_directory_iterator i{folder, failed}, end; !failed && i != end; i.increment(failed))
+    if (i->is_regular_file(failed)) files.push_back(i->path().lexically_relative(folder));
+  if (failed) return io_failure(folder, failed.value());
+  std::ranges::sort(files);
+  return files;
+}
+
+expected<unit> write_backup_piece(const fs::path& folder, database& db, const json& piece) try {
+  if (piece.contains("records")) {
+    std::vector<record> records;
+    for (const auto& r : piece.at("records")) {
+      HANSE_TRY(auto key, from_hex(r.at(1).get<std::string>()));
+      HANSE_TRY(auto value, from_hex(r.at(2).get<std::string>()));
+      records.push_back({r.at(0).get<std::string>(), std::move(key), std::move(value)});
+    }
+    return db.write(records);
+  }
+  const fs::path name = piece.at("file").get<std::string>();
+  auto place = folder;
+  for (const auto& part : name) {
+    if (part == ".." || part.is_absolute()) return error{errc::bad_value, "the node names the file " + name.string()};
+    HANSE_CHECK(make_private_directory(place));
+    place /= part;
+  }
+  HANSE_TRY(const auto content, from_hex(piece.at("hex").get<std::string>()));
+  return write_new_file(place, as_text(content));
+} catch (const json::exception& x) {
+  return error{errc::bad_value, x.what()};
+}
+
+expected<unit> fill_backup(const fs::path& folder, const backup_source& source) {
+  {
+    HANSE_TRY(auto db, database::open(folder / "node.db"));
+    HANSE_CHECK(source([&](const json& piece) { return write_backup_piece(folder, db, piece); }));
+    HANSE_CHECK(db.write({copy_mark()})); // a node that starts with the mark knows that it may have missed something
+  }
+  if (std::error_code ignored; fs::exists(folder / "node.db-wal", ignored)) // closing could not empty it
+    return io_failure(folder / "node.db", ENOSPC);
+  auto hashes = json::object();
+  HANSE_TRY(const auto files, files_below(folder));
+  for (const auto& name : files) {
+    HANSE_TRY(const auto digest, hash_file(folder / name));
+    hashes[name.string()] = to_hex(digest.hash.view());
+  }
+  HANSE_CHECK(write_new_file(folder / backup_contents, to_line({{"blake2b-256", hashes}}, 2) + '\n'));
+  return sync_tree(folder);
+}
+
+/// Returns the object in a file, or an empty one.
+json read_stored_object(const fs::path& file) {
+  const auto text = read_text_file(file, stored_json_size_max);
+  const auto object = text ? json::parse(*text, nullptr, false) : json{};
+  return object.is_object() ? object : json::object();
+}
+
+std::string text_member(const json& object, const char* key) {
+  return object.contains(key) && object.at(key).is_string() ? object.at(key).get<std::string>() : "";
+}
+
+class folder_check {
+public:
+  explicit folder_check(fs::path folder) : folder_(std::move(folder)) {}
+
+  check_result run(bool is_backup) && {
+    check_engines();
+    check_database(is_backup);
+    if (has("blocks.db")) check_blocks();
+    if (has("puts.db")) passes(sqlite_file::inspect(folder_ / "puts.db", "PRAGMA integrity_check(1)"));
+    if (has(backup_contents)) check_hashes();
+    return std::move(result_);
+  }
+
+private:
+  bool has(const std::string& name) const {
+    std::error_code ignored;
+    return fs::exists(folder_ / name, ignored) || fs::exists(folder_ / (name + "-created"), ignored);
+  }
+
+  template <class T>
+  bool passes(const expected<T>& outcome) {
+    if (!outcome) result_.problems.push_back(outcome.error().detail);
+    return outcome.has_value();
+  }
+
+  void report(const fs::path& file, const std::string& what) { result_.problems.push_back(file.string() + what); }
+
+  /// An encrypted key can only be checked as far as its passphrase is not needed.
+  void check_key(const fs::path& file) {
+    const auto key = load_key_file(file);
+    if (!key && key.code() != errc::wrong_passphrase && key.code() != errc::bad_permissions)
+      report(file, " is no usable key: " + to_string(key.error()));
+  }
+
+  void check_engines() {
+    if (has("node.key")) check_key(folder_ / "node.key");
+    const auto engines = folder_ / "engines";
+    if (!has("engines")) return;
+    const auto files = files_below(engines);
+    if (!passes(files)) return;
+    for (const auto& name : *files) {
+      if (name.extension() != ".json" || !identity::parse(name.stem().string())) continue;
+      const auto engine = read_stored_object(engines / name);
+      if (text_member(engine, "id") != name.stem().string()) report(engines / name, " is damaged");
+      if (text_member(engine, "place") != "here") continue;
+      names_["the engine " + name.stem().string()] = text_member(engine, "name");
+      if (const auto key = text_member(engine, "key_file"); !key.empty()) check_key(engines / key);
+    }
+  }
+
+  void check_database(bool is_backup) {
+    const auto file = folder_ / "node.db";
+    const auto mark = copy_mark();
+    bool is_marked = false;
+    const auto damaged = database::inspect(file, [&](const std::vector<record>& batch) {
+      result_.records += batch.size();
+      for (const auto& r : batch) is_marked = is_marked || (r.table == mark.table && r.key == mark.key);
+      return ok();
+    });
+    if (!passes(damaged)) return;
+    if (is_backup && !is_marked) report(file, " is not that of a complete backup");
+    std::map<std::string, std::size_t> by_owner;
+    for (const auto& r : *damaged) ++by_owner[database::owner_of(r)];
+    for (const auto& [owner, count] : by_owner)
+      report(file, " has " + (count == 1 ? "a damaged row" : std::to_string(count) + " damaged rows") + " of " + owner +
+                       (names_.contains(owner) ? " (" + names_.at(owner) + ')' : ""));
+  }
+
+  void check_blocks() {
+    const auto damaged = count_damaged_blocks(folder_ / "blocks.db");
+    if (passes(damaged) && *damaged > 0)
+      report(folder_ / "blocks.db", " has " + std::to_string(*damaged) +
+                                        " damaged blocks; `hanse block verify` lets the node fetch them again");
+  }
+
+  void check_hashes() {
+    const auto hashes = read_stored_object(folder_ / backup_contents).value("blake2b-256", json::object());
+    if (!hashes.is_object() || hashes.empty()) return report(folder_ / backup_contents, " is damaged");
+    for (const auto& [name, hash] : hashes.items())
+      if (const auto found = hash_file(folder_ / name); passes(found) && hash != to_hex(found->hash.view()))
+        report(folder_ / name, " has changed since the backup was made");
+  }
+
+  fs::path folder_;
+  std::map<std::string, std::string> names_; ///< by database::owner_of
+  check_result result_;
+};
+
+expected<unit> copy_from_backup(const fs::path& from, const fs::path& to) {
+  std::error_code failed;
+  fs::copy(from, to, fs::copy_options::recursive, failed);
+  if (failed) return error{errc::io_error, to.string() + ": " + failed.message()};
+  return sync_tree(to);
+}
+
+} // namespace
+
+json backup_piece(const fs::path& name, byte_view content) {
+  return {{"file", name.string()}, {"hex", to_hex(content)}};
+}
+
+json backup_piece(const std::vector<record>& records) {
+  auto list = json::array();
+  for (const auto& r : records) list.push_back(json::array({r.table, to_hex(r.key), to_hex(r.value)}));
+  return {{"records", std::move(list)}};
+}
+
+expected<unit> write_backup(const fs::path& folder, const backup_source& source) {
+  const auto place = folder.has_filename() ? folder : folder.parent_path();
+  std::error_code failed;
+  if (fs::exists(fs::symlink_status(place, failed))) return error{errc::already_exists, folder.string()};
+  if (::access(place.parent_path().c_str(), W_OK) != 0) return io_failure(folder, errno);
+  const auto temporary = temporary_name_beside(place);
+  HANSE_CHECK(make_private_directory(temporary));
+  auto done = fill_backup(temporary, source);
+  if (done && ::rename(temporary.c_str(), place.c_str()) != 0) done = io_failure(folder, errno);
+  if (done) return sync_tree(place);
+  fs::remove_all(temporary, failed);
+  return done;
+}
+
+check_result check_stored_data(const fs::path& folder) {
+  std::error_code ignored;
+  const auto has = [&](const char* name) { return fs::exists(folder / name, ignored); };
+  if (has("node.db") || has(backup_contents) || !has("config.json")) return folder_check{folder}.run(false);
+  const auto config = load_node_config(folder / "config.json");
+  if (!config) return {0, {config.error().detail}};
+  return folder_check{config->data_path()}.run(false);
+}
+
+expected<unit> restore_backup(const fs::path& backup, const fs::path& directory) {
+  HANSE_TRY(const auto text, read_text_file(backup / "config.json", json_file_size_max));
+  HANSE_TRY(const auto config, parse_node_config(text, directory / "config.json"));
+  auto files = files_to_back_up(config);
+  std::error_code failed;
+  for (const auto& [name, place] : files)
+    if (fs::exists(place, failed))
+      return error{errc::already_exists, place.string() + " already exists; restore into a new directory"};
+  if (const auto checked = folder_check{backup}.run(true); !checked.problems.empty())
+    return error{errc::bad_value, checked.problems.front() + ". This backup is of no use; take another one"};
+  HANSE_CHECK(make_private_directory(directory));
+  HANSE_CHECK(make_private_directory(config.data_dir));
+  std::ranges::reverse(files); // a node cannot start before its configuration is there
+  for (const auto& [name, place] : files) {
+    auto copied =
+        name == "engines" && !fs::exists(backup / name, failed) ? ok() : copy_from_backup(backup / name, place);
+    if (copied) continue;
+    for (const auto& written : files) fs::remove_all(written.second, failed);
+    return copied;
+  }
+  return ok();
+}
+
+} // namespace hanse::app

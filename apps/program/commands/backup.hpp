@@ -1,0 +1,38 @@
+// Writes, checks and restores backups. A backup is a folder with a node's configuration, keys and database, and with
+// contents.json, which has the hashes of the other files.
+#pragma once
+
+#include "hanse/actors/store/database.hpp"
+#include "hanse/program/control/control_backend.hpp"
+
+namespace hanse::app {
+
+/// What an operator is told who lets an engine go on from an earlier copy of its data.
+inline constexpr const char* what_may_repeat =
+    "What an engine has done since then is forgotten, also if it has answered. Its timers fire again, and its unsent "
+    "messages are sent again. A message that it handles again may pay or send a second time.";
+
+/// The pieces in which a node sends a backup: a whole file, or some records of its database.
+nlohmann::json backup_piece(const std::filesystem::path& name, byte_view content);
+nlohmann::json backup_piece(const std::vector<record>& records);
+
+/// Calls `take` for each piece of a backup, until that fails.
+using backup_source = std::function<expected<unit>(const std::function<expected<unit>(const nlohmann::json&)>& take)>;
+
+/// Writes a backup to a new folder, which gets its name when it is complete and durable. Errors: `already_exists`,
+/// `io_error`, those of `source`.
+expected<unit> write_backup(const std::filesystem::path& folder, const backup_source& source);
+
+struct check_result {
+  std::uint64_t records = 0; ///< that were read from the node's database
+  std::vector<std::string> problems;
+};
+
+/// Reads all of a backup, or of the directory or data directory of a node that does not run.
+check_result check_stored_data(const std::filesystem::path& folder);
+
+/// Restores a node from a backup, after checking it. Never replaces a file, which may be newer than the backup or
+/// another node's only key. Errors: `already_exists`, `bad_value` (the backup is damaged), `io_error`.
+expected<unit> restore_backup(const std::filesystem::path& backup, const std::filesystem::path& directory);
+
+} // namespace hanse::app

@@ -1,0 +1,143 @@
+// Several copies of one durable engine: which of them runs.
+#include "durable/scripted.hpp"
+
+#include "hanse/actors/engine_copies.hpp"
+#include "hanse/test/disk.hpp"
+#include "hanse/transport/router/router.hpp"
+
+namespace durable_test {
+namespace {
+
+/// The nodes "client", "a", "b" and "c". The engine "e" begins at "a", and has noted "1".
+struct copies_world {
+  copies_world() {
+    for (const auto* name : {"client", "a", "b", "c"}) w.start(name);
+    REQUIRE(spawn("a"));
+    w.run_for(2000);
+    REQUIRE(note("1") == "1");
+  }
+
+  expected<unit> spawn(const std::string& place) {
+    w.work_for(place);
+    const auto made =
+        w[place].spawn_engine<scripted_actor, scripted>({.key = key, .advert_version = version}, only_note);
+    return made ? ok() : made.error();
+  }
+
+  std::vector<key_value_write> leave(const std::string& place) {
+    version = w[place].release(id, true)->advert_version;
+    auto rows = *read_engine_data(w[place], id, {}, 1 << 20);
+    REQUIRE(erase_engine_data(w[place], id));
+    return rows;
+  }
+
+  expected<unit> arrive(const std::string& place, const std::vector<key_value_write>& rows) {
+    REQUIRE(write_engine_data(w[place], id, rows));
+    return spawn(place);
+  }
+
+  /// Starts "a" from a backup of its tables.
+  void restore(const decltype(test::disk::tables)& backup) {
+    w.crash("a");
+    w.disk_of("a").tables = backup;
+    REQUIRE(w.disk_of("a").write({copy_mark()}));
+    w.restart("a");
+  }
+
+  std::string note(const std::string& word) { return run(w, "e", word, reliably); }
+
+  /// Returns the nodes at which the engine runs, after they have had time to hear of each other.
+  std::string places() {
+    w.run_for(90'000);
+    std::string found;
+    for (const auto* name : {"a", "b", "c"})
+      if (const auto engines = w[name].local_engines(); !engines->empty()) found += name;
+    return found;
+  }
+
+  world w{1};
+  const key_pair key = w.key("engine e");
+  const identity id = key.identity();
+  std::uint64_t version = 0;
+};
+
+} // namespace
+
+TEST_CASE("a node that knows where an engine runs refuses a second import of it") {
+  copies_world t;
+  const auto file = t.leave("a");
+  REQUIRE(t.arrive("b", file));
+  REQUIRE(t.places() == "b");
+  const auto again = t.arrive("c", file);
+  REQUIRE(again.code() == errc::stale);
+  CHECK(mentions(again.error().detail, "has a twin at the node " + to_string(t.w["b"].id())));
+  CHECK(t.places() == "b");
+  CHECK(t.note("2") == "12");
+}
+
+TEST_CASE("twins both stop when they meet, and stay stopped until one takes over") {
+  copies_world t;
+  const auto file = t.leave("a");
+  t.w.cut_off("c");
+  REQUIRE(t.arrive("b", file));
+  REQUIRE(t.arrive("c", file));
+  REQUIRE(t.places() == "bc");
+  REQUIRE(t.note("2") == "12");
+  t.w.heal();
+  CHECK(t.places().empty());
+  for (const auto* name : {"b", "c"}) {
+    reboot(t.w, name);
+    CHECK(t.spawn(name).code() == errc::stale);
+  }
+  t.w.run_for(5000);
+  const auto waiting =
+      t.w.call<std::string>(t.w["client"].remote<scripted_actor>(t.id, reliably), run_atom_v, std::string{"3"});
+  t.w.run_for(1000);
+  REQUIRE(take_over(t.w["b"], t.id));
+  REQUIRE(t.spawn("b"));
+  CHECK(t.places() == "b");
+  CHECK(t.note("") == "123");
+}
+
+TEST_CASE("a backup from before a move is stale, although its advert is the later one") {
+  copies_world t;
+  const auto backup = t.w.disk_of("a").tables;
+  REQUIRE(t.arrive("b", t.leave("a")));
+  REQUIRE(t.note("2") == "12");
+  t.restore(backup);
+  REQUIRE(t.spawn("a")); // it cannot know yet
+  CHECK(t.places() == "b");
+  CHECK(t.note("3") == "123");
+  const auto copy = copy_of(t.w["a"], t.id);
+  CHECK(copy->generation == 101);
+  CHECK(mentions(copy->stopped.detail, "is out of date: generation 200"));
+
+  SUBCASE("and peers tell it so while the newer copy is down") {
+    t.w.crash("b");
+    t.restore(backup);
+    REQUIRE(t.spawn("a"));
+    t.w.run_for(90'000);
+    CHECK(t.w["a"].local_engines()->empty());
+  }
+  SUBCASE("until it takes over, which stops the newer copy") {
+    CHECK(*take_over(t.w["a"], t.id) > 200);
+    REQUIRE(t.spawn("a"));
+    CHECK(t.places() == "a");
+    CHECK(t.note("4") == "14");
+  }
+}
+
+TEST_CASE("a restored engine that has not moved goes on, and only a restore raises its generation") {
+  copies_world t;
+  for (const std::uint32_t generation : {101U, 102U}) {
+    t.restore(decltype(test::disk::tables){t.w.disk_of("a").tables});
+    REQUIRE(t.spawn("a"));
+    REQUIRE(t.places() == "a");
+    reboot(t.w, "a");
+    REQUIRE(t.spawn("a"));
+    CHECK(copy_of(t.w["a"], t.id)->generation == generation);
+  }
+  CHECK(t.note("2") == "12");
+}
+
+} // namespace durable_test
