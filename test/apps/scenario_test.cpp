@@ -1,5 +1,6 @@
 // Scenario files: variables, what is refused and how it is told.
 #include "apps/captured_run.hpp"
+#include "hanse/lab/platforms/emulated_links.hpp"
 #include "hanse/lab/steps/steps.hpp"
 #include "kit/temporary_directory.hpp"
 

@@ -123,6 +123,7 @@ class Pictures(Case):
         trace = self.trace()
         moments = trace["moments"]
         self.assertEqual((moments[-1]["what"], moments[-1]["text"]), ("violation", trace["problem"]))
+        self.assertRegex(trace["explanation"], r"contradict each other:\n(  client.*\n){2,4}$")
         self.assertIn(f"answered at {moments[-1]['at_us']})", trace["problem"])
         self.assertLessEqual({"sent", "received", "commit", "call", "answer", "fault", "recovery"}, {m["what"] for m in moments})
         (sent, _) = [m for m in moments if m["what"] == "sent" and "</script><b>" in m["text"]]

@@ -55,10 +55,7 @@ class Maelstrom(Case):
         scenario = json.loads((ROOT / "apps/scenarios/maelstrom_broadcast.json").read_text())
         scenario["set"].update(command=subprocess.list2cmdline(NODE), n=2, seconds=1, settle_s=4)
         scenario["faults"] = [{"do": "partition", "at_ms": [0], "length_ms": 1000}]
-        report = self.run_scenario("cluster", scenario, status=None)
-        if report["network"]["kind"] != "namespaces":
-            self.skipTest("partitions need root and iproute2")
-        self.assertRegex(report["said"], r"node\d/m lacks \d+ values")
+        self.assertRegex(self.run_scenario("cluster", scenario, status=1)["said"], r"node\d/m lacks \d+ values")
 
     def test_lin_kv(self):
         self.assertIn("linearizable: 80 calls", self.workload("lin_kv", n=2, rate=40)["said"])
@@ -66,7 +63,7 @@ class Maelstrom(Case):
     def test_a_single_store_that_refuses_all_writes_is_inconclusive(self):
         report = self.workload("lin_kv", "read_only", 1, n=1, partitions=6)
         self.assertTrue(report["inconclusive"])
-        self.assertIn("no answer shows the effect of a write", report["said"])
+        self.assertIn("no write has succeeded", report["said"])
 
     def test_the_code_of_an_error_says_whether_the_call_had_an_effect_and_values_arrive_unchanged(self):
         call = {"do": "call", "from": "a", "to": "a/m", "protocol": "maelstrom/1.0", "no_effect": ["definite error"]}

@@ -1,4 +1,5 @@
 // The checker of linearizability, against public verdicts and against a search through all orders.
+#include "hanse/lab/checks/contradiction.hpp"
 #include "hanse/sim/checks/jepsen.hpp"
 #include "hanse/sim/checks/linearizability.hpp"
 
@@ -114,6 +115,10 @@ TEST_CASE("a stale read is named in a long history with many unknown outcomes") 
   REQUIRE(report);
   CHECK(report->verdict == linearizable::no);
   CHECK(report->culprit == stale);
+  history.erase(history.begin() + 4, history.end() - 30);
+  const auto calls = contradicting_calls(history, map_model(), history.size() - 5);
+  CHECK(calls.size() == 3); // two answers put the old value before the new one, and the third has the old one
+  CHECK(history[calls.back()].result == "997");
 }
 
 TEST_CASE("a counter adds each number once") {

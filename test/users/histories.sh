@@ -32,7 +32,7 @@ says 2 --initial get.jsonl --model counter --initial 1.5
 echo '{"at_us": 0, "body": ["read"]}' >>get.jsonl
 says 1 'line 2: a call needs at_us and took_us' get.jsonl --model counter
 head -2 history.jsonl >writes.jsonl
-says 1 'inconclusive: no answer shows the effect of a write' writes.jsonl --model map
+says 1 'inconclusive: no read was answered' writes.jsonl --model map
 printf '%s\n' '{"at_us": 0, "took_us": 1, "body": ["write", {"x": "0xAB"}], "reply": []}' \
   '{"at_us": 2, "took_us": 1, "body": ["read"], "reply": [[["x", "0xab"]]]}' >object.jsonl
 says 0 linearizable object.jsonl --model register

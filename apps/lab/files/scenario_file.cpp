@@ -1,5 +1,5 @@
 // Reads a scenario: first the variables, then the part for both runners, then nodes and steps for processes. Also
-// writes scenarios, to replay failures. sim/scenario_keys.hpp has the keys of the common part, cluster/steps the steps.
+// writes scenarios, to replay failures. scenario_keys.hpp has the keys of the common part, and steps/ the steps.
 #include "hanse/lab/files/scenario_file.hpp"
 
 #include "hanse/lab/files/engine_program.hpp"

@@ -60,10 +60,10 @@ public:
                              step_scope& scope) = 0;
   virtual node_state state_of(const std::string& node) = 0;
 
-  /// Returns whether `shape` and `block` may be called. If not, the note in `network` says why.
+  /// Returns whether `block` may be called. If not, the note in `network` says why.
   virtual bool controls_network() const = 0;
 
-  /// Shapes what arrives at a node from now on. Error: `io_error`.
+  /// Shapes what arrives at a node from now on. Precondition: `network` has no note. Error: `io_error`.
   virtual expected<unit> shape(const std::string& node, const sim_path& path) = 0;
 
   /// Drops all packets on `paths`, and on no others. On those in `losing`, the unreliable messages of engines are lost,

@@ -23,6 +23,16 @@ constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are un
 /// Runs the arguments after $2 in the directory $1, or in $2 on a host that lacks $1. All output goes to the log.
 constexpr const char* engine_script = R"(cd "$1" 2>/dev/null || cd "$2"; shift 2; exec "$@" >&2)";
 
+/// Returns whether all engines are programs for Maelstrom, whose partitions need no network of their own.
+bool has_only_maelstrom(const scenario_file& plan) {
+  const auto has_only_programs = [](const scenario_node& n) {
+    const auto engines = n.config.value("engines", json::array());
+    return !engines.empty() && std::ranges::all_of(engines, [](const json& e) { return e.contains("maelstrom"); });
+  };
+  return std::ranges::all_of(plan.nodes, has_only_programs) &&
+         std::ranges::count(plan.scenario.faults, sim::fault_kind::clog, &sim::fault_rule::what) == 0;
+}
+
 } // namespace
 
 local_processes::local_processes(const scenario_file& plan, fs::path program, fs::path directory, bool keep)
@@ -35,6 +45,8 @@ expected<unit> local_processes::make_network() {
   auto made = cluster_network::make(plan_, keep_);
   if (!made && plan_.network == network_kind::automatic) {
     network.note = "loopback, as no network namespaces can be made: " + made.error().detail;
+    cuts_only_programs_ = has_only_maelstrom(plan_);
+    if (cuts_only_programs_) network.note += "; partitions lose the messages between the programs all the same";
     return ok();
   }
   if (!made)
@@ -228,7 +240,7 @@ expected<unit> local_processes::block(const node_paths& paths, const node_paths&
     if (!losing.contains({from, to})) fs::remove(partition_mark(directory_ / from, to), missing);
   for (const auto& [from, to] : losing)
     HANSE_CHECK(open_file(partition_mark(directory_ / from, to), O_WRONLY | O_CREAT));
-  return namespaces_->block(paths);
+  return namespaces_ ? namespaces_->block(paths) : ok();
 }
 
 expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scope) {

@@ -19,7 +19,7 @@ public:
   control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
                      step_scope& scope) override;
   node_state state_of(const std::string& name) override;
-  bool controls_network() const override { return namespaces_ != nullptr; }
+  bool controls_network() const override { return namespaces_ || cuts_only_programs_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
   expected<unit> block(const node_paths& paths, const node_paths& losing) override;
   expected<unit> check_alive(milliseconds grace, step_scope& scope) override;
@@ -59,6 +59,7 @@ private:
   std::unique_ptr<cluster_network> namespaces_; ///< fixed after `prepare`
   std::map<std::string, node> nodes_;           ///< has all from the start
   node_paths losing_;
+  bool cuts_only_programs_ = false; ///< there are no namespaces, but partitions work
 };
 
 /// Spreads the nodes over machines that `ssh` or `srun` reaches.

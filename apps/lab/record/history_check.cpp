@@ -1,7 +1,9 @@
 #include "hanse/lab/record/history_check.hpp"
 
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/lab/checks/contradiction.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/base/text_table.hpp"
 #include "hanse/program/control/json_document.hpp"
 #include "hanse/program/control/json_field.hpp"
 
@@ -27,8 +29,31 @@ nlohmann::json as_returned(nlohmann::json value) {
   return value;
 }
 
+sim::call_history comparable_calls(sim::call_history history) {
+  for (auto& call : history) {
+    for (auto& argument : call.arguments) argument = comparable(argument);
+    call.result = comparable(call.result);
+  }
+  return history;
+}
+
 error inconclusive(const std::string& why) {
   return {errc::not_found, "inconclusive: " + why + ", so there is nothing to check"};
+}
+
+/// Refuses a linearizable history with writes, unless one of them has succeeded and some answer could have shown that.
+expected<unit> check_evidence(const sim::call_history& history, const sim::object_model& model) {
+  bool has_tried = false, has_written = false, has_looked = false;
+  for (const auto& call : history) {
+    has_tried = has_tried || call.operation != "read";
+    if (call.outcome != sim::call_outcome::ok) continue;
+    const auto after = model.step(model.initial, call); // nothing if the answer shows that the value has changed
+    has_written = has_written || call.operation == "write" || after != model.initial;
+    has_looked = has_looked || call.operation == "read" || !after || !model.step(*after, call);
+  }
+  if (has_tried && !has_written) return inconclusive("no write has succeeded in " + outcomes_in_words(history));
+  if (!has_looked) return inconclusive("no read was answered in " + outcomes_in_words(history));
+  return ok();
 }
 
 } // namespace
@@ -101,26 +126,24 @@ expected<unit> history_check::prepare(sim::call_history& history) const {
   return jepsen.empty() ? ok() : replace_file(jepsen, sim::write_jepsen(history, keys()));
 }
 
-expected<sim::linearizability_report> history_check::judge(sim::call_history history,
+expected<sim::linearizability_report> history_check::judge(const sim::call_history& recorded,
                                                            const std::function<bool()>& is_cancelled) const {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{seconds};
   const auto stop = [&] { return std::chrono::steady_clock::now() >= deadline || (is_cancelled && is_cancelled()); };
-  for (auto& call : history) {
-    for (auto& argument : call.arguments) argument = comparable(argument);
-    call.result = comparable(call.result);
-  }
+  const auto history = comparable_calls(recorded);
   const auto object = *chosen_model();
   HANSE_TRY(const auto report, sim::check_linearizable(history, object, {.stop = stop}));
-  const auto is_read = [](const sim::recorded_call& call) { return call.operation == "read"; };
-  const auto shows_change = [&](const sim::recorded_call& call) {
-    if (call.outcome != sim::call_outcome::ok) return false;
-    const auto after = object.step(object.initial, call);
-    return !after || (*after != object.initial && !object.step(*after, call)); // its answer depends on the state
-  };
-  if (report.verdict == sim::linearizable::yes && !std::ranges::all_of(history, is_read) &&
-      std::ranges::none_of(history, shows_change))
-    return inconclusive("no answer shows the effect of a write in " + outcomes_in_words(history));
+  if (report.verdict == sim::linearizable::yes) HANSE_CHECK(check_evidence(history, object));
   return report;
+}
+
+std::string history_check::contradiction(const sim::call_history& history, std::size_t culprit) const {
+  constexpr std::size_t shown_max = 12; // more do not fit on a screen
+  const auto calls = sim::contradicting_calls(comparable_calls(history), *chosen_model(), culprit);
+  if (calls.size() < 2 || calls.size() > shown_max) return {};
+  std::string text = "These answers contradict each other:\n";
+  for (const auto i : calls) text += "  " + printable(call_in_words(history[i]), 200) + '\n';
+  return text;
 }
 
 } // namespace hanse::app

@@ -43,9 +43,13 @@ struct history_check {
   expected<unit> prepare(sim::call_history& history) const;
 
   /// Searches until the time is up or `is_cancelled` returns true. Precondition: `chosen_model` returns a model.
-  /// Errors: `not_found` if an object that ignores all writes would pass, too; those of check_linearizable.
-  expected<sim::linearizability_report> judge(sim::call_history history,
+  /// Errors: `not_found` if the history is inconclusive; those of check_linearizable.
+  expected<sim::linearizability_report> judge(const sim::call_history& recorded,
                                               const std::function<bool()>& is_cancelled = {}) const;
+
+  /// Returns lines with the few calls that contradict each other, after `judge` has named `culprit`. Returns nothing if
+  /// that call is wrong by itself, or if there are too many.
+  std::string contradiction(const sim::call_history& history, std::size_t culprit) const;
 };
 
 } // namespace hanse::app

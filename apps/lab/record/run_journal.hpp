@@ -45,9 +45,10 @@ struct trace_moment {
   std::string what; ///< sent, received, lost, refused, commit, event, call, answer, fault, recovery or violation
   std::string node;
   std::string text = {};
-  std::string peer = {}; ///< the other end of a message
-  std::string key = {};  ///< is the same for a message and its arrival, and for a fault and its end
-  bool is_own = false;   ///< a message of Hanse's own protocols
+  std::string peer = {};        ///< the other end of a message
+  std::string key = {};         ///< is the same for a message and its arrival, and for a fault and its end
+  bool is_own = false;          ///< a message of Hanse's own protocols
+  std::string explanation = {}; ///< of a violation, on several lines
 };
 
 struct run_history {

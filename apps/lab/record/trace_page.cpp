@@ -23,6 +23,7 @@ std::string trace_page(const std::string& title, const std::vector<std::string>&
   nlohmann::json data{{"title", title},
                       {"nodes", nodes},
                       {"problem", violation == moments.end() ? "" : (*violation)->text},
+                      {"explanation", violation == moments.end() ? "" : (*violation)->explanation},
                       {"dropped", history.moments_dropped + static_cast<std::size_t>(left_out)},
                       {"moments", nlohmann::json::array()}};
   for (auto i = moments.begin() + left_out; i != end; ++i) {

@@ -18,7 +18,12 @@ expected<std::string> judge_order(const history_check& check, const sim::call_hi
   if (report.verdict == sim::linearizable::no) {
     const auto& culprit = history[report.culprit];
     const auto text = "not linearizable: no order explains the call by " + call_in_words(culprit);
-    w.nodes.journal.add(trace_moment{culprit.answered_us, "violation", "", text});
+    if (auto& journal = w.nodes.journal; journal.is_traced)
+      journal.add(trace_moment{.at_us = culprit.answered_us,
+                               .what = "violation",
+                               .node = "",
+                               .text = text,
+                               .explanation = check.contradiction(history, report.culprit)});
     return error{errc::bad_value, text};
   }
   if (report.verdict == sim::linearizable::unknown)

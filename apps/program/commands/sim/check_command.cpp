@@ -41,7 +41,8 @@ expected<sim::call_history> read_call_history(const check_arguments& a) {
   return is_json ? read_call_lines(text) : sim::read_jepsen(text, a.keys());
 }
 
-void print_verdict(command_context& c, const sim::call_history& history, const sim::linearizability_report& report) {
+void print_verdict(command_context& c, const sim::call_history& history, const sim::linearizability_report& report,
+                   const history_check& check) {
   const bool holds = report.verdict == sim::linearizable::yes, broken = report.verdict == sim::linearizable::no;
   const std::string verdict = holds ? "linearizable" : broken ? "not linearizable" : "unknown";
   nlohmann::json result{{"verdict", verdict},
@@ -53,7 +54,8 @@ void print_verdict(command_context& c, const sim::call_history& history, const s
     c.out << verdict << ": " << outcomes_in_words(history) << "\n";
     if (broken)
       c.out << "No order explains call " << report.culprit + 1 << ", by "
-            << printable(call_in_words(history[report.culprit])) << "\n";
+            << printable(call_in_words(history[report.culprit])) << "\n"
+            << check.contradiction(history, report.culprit);
     else if (!holds)
       c.out << "The search ran out of time or memory. Give it more --seconds, or record fewer calls at once.\n";
   });
@@ -72,7 +74,7 @@ void check_history_file(command_context& c, check_arguments a) {
   const auto prepared = a.prepare(*history);
   const auto report = prepared ? a.judge(*history) : prepared.error();
   if (!report) return c.fail("check " + a.file, report.error());
-  print_verdict(c, *history, *report);
+  print_verdict(c, *history, *report, a);
 }
 
 } // namespace

@@ -38,9 +38,10 @@ struct trial {
   sim::counts faults, checked, events;
   time_ms work_ms = 0;               ///< from the first load to the end
   json event_faults = json::array(); ///< what the rules that follow events have done, as a schedule
+
+  NLOHMANN_DEFINE_TYPE_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, work_ms,
+                                 event_faults)
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, work_ms,
-                                   event_faults)
 
 json schedule_as_json(const sim::scenario& s, std::vector<sim::action> schedule) {
   return to_json(scenario_file{s, {}, std::move(schedule)})["schedule"];
