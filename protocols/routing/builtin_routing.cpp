@@ -2,6 +2,8 @@
 // between. routing.cpp applies preferences and ranks the candidates of all protocols.
 #include "hanse/protocols/routing/internal/builtin_routing.hpp"
 
+#include "hanse/protocols/routing/key_rank.hpp"
+
 namespace hanse::internal {
 
 namespace {
@@ -26,7 +28,7 @@ expected<candidate_set> group_members(const identity& destination, const route_r
 constexpr std::size_t domain_walk_max = 4096;
 
 /// Domains: anycast to a member or, from outside, to an introducer. If there are more than composite_leaves_max nodes,
-/// those with a link come first, and `tie` says where the search begins.
+/// those with a link come first, and `tie` says where the search begins. With a key, they are the first by its rank.
 expected<candidate_set> domain_nodes(const identity& destination, const route_request& request,
                                      const routing_view& view) {
   const auto* d = view.domain(destination);
@@ -37,6 +39,13 @@ expected<candidate_set> domain_nodes(const identity& destination, const route_re
   set.pattern = delivery::anycast;
   if (nodes.size() <= composite_leaves_max) {
     for (const auto& n : nodes) set.candidates.push_back({n, n, 1});
+    return set;
+  }
+  if (const auto key = request.routing.key; key != 0) {
+    std::vector<std::pair<std::uint64_t, const identity*>> ranked;
+    for (const auto& n : nodes) ranked.emplace_back(key_rank(key, n), &n);
+    std::partial_sort(ranked.begin(), ranked.begin() + composite_leaves_max, ranked.end());
+    for (const auto& [rank, n] : std::span{ranked}.first(composite_leaves_max)) set.candidates.push_back({*n, *n, 1});
     return set;
   }
   const auto first = static_cast<std::size_t>((request.tie * 0x9e3779b97f4a7c15u >> 16) % nodes.size());

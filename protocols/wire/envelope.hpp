@@ -42,6 +42,7 @@ struct routing_preferences {
   identity domain;              ///< only with scope_kind::domain
   std::uint8_t trust_min = 0;   ///< 0..255; nodes with less trust are excluded
   std::uint32_t rtt_max_ms = 0; ///< 0: no limit
+  std::uint64_t key = 0; ///< messages to a domain with the same key go to the same member; 0: none; not on the wire
   friend bool operator==(const routing_preferences&, const routing_preferences&) = default;
 };
 

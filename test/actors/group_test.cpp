@@ -326,7 +326,7 @@ TEST_CASE("a reliable message also stays in its domain") {
   p.reliable = true;
   auto refused = c.first->send(std::move(p)).get();
   REQUIRE(refused.fault);
-  CHECK(refused.fault->code == errc::constraint);
+  CHECK(refused.fault->code == errc::engine_down); // no member serves the domain
 }
 
 TEST_CASE("a stopping node answers the open messages to groups") {

@@ -100,6 +100,7 @@ public:
   expected<route> decide(route_request request);
   expected<route> route_of(const envelope& message); ///< cached until something changes, if possible
   route_explanation explain(route_request request) const;
+  bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   identity host_of(const identity& engine) const { return store_.node_of(engine); }
 
   /// Returns the account that is charged for everything that this node stores for `node`. The account is established if
@@ -147,7 +148,8 @@ public:
 
   void set_connected(const identity& node, bool up);
   bool connected(const identity& node) const override { return connected_.contains(node); }
-  std::vector<identity> linked() const; ///< all that are connected
+  bool undialable(const identity& node) const override; ///< the last attempt to connect has failed, not long ago
+  std::vector<identity> linked() const;                 ///< all that are connected
   void measured(const identity& node, const link_metrics& metrics, const link_load& load);
   void note(const identity& node, reputation_event event);
   void not_dialled(const identity& node, const error& why); ///< no address answered, or the node has banned us
@@ -179,7 +181,6 @@ private:
   const identity& self() const override { return scope_.self; }
   bool is_local_engine(const identity& engine) const override { return local_.contains(engine); }
   expected<way> way_to(const identity& node, const route_request& request) const override;
-  bool undialable(const identity& node) const override;
   std::vector<identity> neighbours_through(const identity& relay) const override;
   bool has_datagram_link(const identity& node) const override { return datagram_links_.contains(node); }
   bool datagrams_failed(const identity& node) const override;

@@ -18,14 +18,27 @@ std::optional<reputation_event> reputation_of(const answer& a) {
   }
 }
 
+/// The outcome of a reliable message whose copy may have been handled, and has failed.
+answer outcome_after_delivery(answer a) {
+  if (!a.from || a.fault->code == errc::engine_down) // the engine has not said what became of it
+    a.fault = fault_of({errc::in_doubt, a.fault->detail + "; it may have been handled"});
+  return a;
+}
+
+/// A one-way message that went as a request learns only whether its handler has failed.
+void drop_results(answer& a) {
+  const auto header = decode_call_header(split_call(a.body.view()).header);
+  if (header && header->kind == call_kind::failure)
+    a.fault = fault_of({errc::engine_error, "the handler has returned an error"});
+  a.body = {};
+}
+
 } // namespace
 
 expected<unit> group_table::start(const post& p) {
   const auto& e = p.message;
   if (e.kind != message_kind::tell && e.kind != message_kind::ask)
     return error{errc::bad_value, "an answer goes to the one who asked"};
-  if (p.reliable && directory_.domain(e.destination))
-    return error{errc::constraint, "reliable delivery is to engines and groups of them, not to any of a domain"};
   if (e.kind == message_kind::ask && e.in_reply_to != 0)
     return error{errc::constraint, "an idempotency key is for one engine: a repetition may go to another member"};
   if (entries_.size() >= groups_max)
@@ -38,8 +51,7 @@ expected<unit> group_table::start(const post& p) {
   return ok();
 }
 
-/// Finds the members, best first. Every message does this again, so that equally good members share the load. Members
-/// without an advert may get one soon, so the message waits for a while.
+/// Finds the members, best first. Members without an advert may get one soon, so the message waits for a while.
 void group_table::find_members(message_id id) {
   auto& g = entries_.at(id);
   const auto& e = g.original.message;
@@ -59,6 +71,8 @@ void group_table::find_members(message_id id) {
     only.members.push_back(std::move(*decided));
     decided = std::move(only);
   }
+  g.is_to_domain = directory_.domain(e.destination) != nullptr;
+  if (g.is_to_domain && !directory_.has_domain_policy()) load_.order(e, decided->members);
   g.machine.emplace(*decided, e.expires_ms());
   group_effects effects;
   g.machine->start(now, effects);
@@ -69,7 +83,8 @@ void group_table::perform(message_id id, group_effects effects) {
   auto& g = entries_.at(id);
   for (auto& effect : effects) {
     if (const auto* copy = std::get_if<group_copy>(&effect)) {
-      g.nodes[copy->member] = copy->node;
+      g.last[copy->member] = {copy->node, scope_.now_us};
+      if (g.is_to_domain) load_.sent(g.original.message, copy->node);
       copies_.push_back(copy_of(g, id, *copy));
       continue;
     }
@@ -83,19 +98,27 @@ void group_table::perform(message_id id, group_effects effects) {
     a.trace = g.original.message.trace;
     return end(id, std::move(a));
   }
-  set_timer(id, g, g.machine->next_timer());
+  const auto is_open = [](const auto& member) { return member.second.is_open; };
+  const bool waits_for_copy = g.is_for_one_member() && std::ranges::any_of(g.last, is_open); // which has its own timer
+  set_timer(id, g, waits_for_copy ? std::nullopt : g.machine->next_timer());
 }
 
 post group_table::copy_of(const entry& e, message_id id, const group_copy& copy) const {
   post p;
   p.message = e.original.message;
   p.message.id = 0;
-  p.reliable = e.original.reliable;
+  p.message.routing.key = 0;
+  p.reliable = e.original.reliable && !e.is_to_domain;
+  if (e.is_for_one_member()) {
+    p.is_patient = e.original.is_patient || p.message.kind == message_kind::tell;
+    p.delays_stop = e.original.delays_stop;
+    p.message.kind = message_kind::ask;
+  }
   p.group = id;
   p.member = copy.member;
   const auto now = scope_.now(), expires = p.message.expires_ms();
   p.message.ttl_ms = expires > now ? static_cast<std::uint32_t>(expires - now) : 1;
-  if (directory_.domain(p.message.destination))
+  if (e.is_to_domain)
     p.next_hop = copy.node;
   else
     p.message.destination = copy.destination;
@@ -118,12 +141,26 @@ bool group_table::sent(message_id group, std::size_t member, message_id copy) {
   return true;
 }
 
-void group_table::ended(message_id group, std::size_t member, answer a) {
+void group_table::ended(message_id group, std::size_t member, answer a, bool has_left) {
   const auto i = entries_.find(group);
   if (i == entries_.end()) return;
   auto& g = i->second;
   g.copies.erase(member);
-  if (const auto event = reputation_of(a); event && g.nodes[member]) directory_.note(g.nodes[member], *event);
+  auto& copy = g.last[member];
+  if (const auto event = reputation_of(a); event && copy.node) directory_.note(copy.node, *event);
+  const bool is_from_node = a.from == (copy.node ? copy.node : scope_.self);
+  if (g.is_to_domain && std::exchange(copy.is_open, false)) {
+    if (a.fault && (is_from_node || !a.from))
+      load_.refused(g.original.message, copy.node);
+    else if (!a.fault && a.from)
+      load_.answered(g.original.message, copy.node, copy.at_us);
+    else
+      load_.abandoned(g.original.message, copy.node);
+  }
+  if (g.is_for_one_member()) {
+    if (!a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
+    if (a.fault && has_left && !is_from_node) return end(group, outcome_after_delivery(std::move(a)));
+  }
   group_effects effects;
   if (a.fault)
     g.machine->failed(member, std::move(*a.fault), scope_.now(), effects);
@@ -134,7 +171,7 @@ void group_table::ended(message_id group, std::size_t member, answer a) {
 
 void group_table::unlinked(message_id group, std::size_t member) {
   const auto i = entries_.find(group);
-  if (i == entries_.end() || !i->second.machine) return;
+  if (i == entries_.end() || !i->second.machine || i->second.is_for_one_member()) return;
   i->second.machine->unlinked(member, scope_.now());
   set_timer(group, i->second, i->second.machine->next_timer());
 }
@@ -142,9 +179,12 @@ void group_table::unlinked(message_id group, std::size_t member) {
 std::vector<message_id> group_table::copies_at(const identity& node) const {
   std::vector<message_id> lost;
   for (const auto& [id, g] : entries_)
-    if (!g.original.reliable)
-      for (const auto& [member, copy] : g.copies)
-        if (const auto* r = requests_.find(copy); r && r->handed_to == node) lost.push_back(copy);
+    for (const auto& [member, copy] : g.copies) {
+      const auto* r = requests_.find(copy);
+      // The only copy of a message stays while it waits for a link, because the next link would send it.
+      if (r && r->handed_to == node && !r->reliable && (r->may_be_handled || !g.is_for_one_member()))
+        lost.push_back(copy);
+    }
   std::ranges::sort(lost);
   return lost;
 }
@@ -155,8 +195,10 @@ void group_table::end(message_id id, answer a) {
   for (const auto& [member, copy] : g.copies) { // nobody waits for these answers any more
     const auto r = requests_.take(copy);
     const bool is_unheard = a.fault && (a.fault->code == errc::timed_out || a.fault->code == errc::cancelled);
-    if (is_unheard && r && r->reliable && r->may_be_handled) a.fault->code = errc::in_doubt;
+    if (is_unheard && r && g.original.reliable && r->may_be_handled) a.fault->code = errc::in_doubt;
   }
+  for (const auto& [member, copy] : g.last)
+    if (g.is_to_domain && copy.is_open) load_.abandoned(g.original.message, copy.node);
   a.token = g.original.token;
   a.id = id;
   scope_.trace(g.original.message, a.fault ? "fault" : "reply",

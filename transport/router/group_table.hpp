@@ -1,10 +1,14 @@
 // Messages to several receivers that are under way: to groups (composite identities) and to domains. For each of them,
 // a group_send machine decides which members get a copy. Copies are posted like any message, and their outcome is
 // reported here. A copy for a domain stays addressed to the domain, and its next hop is the member. Part of router.hpp.
+//
+// A reliable message to a domain needs no stream. It has one copy at a time, which is a request. The next member gets
+// one only if that copy has not left this node, or if the member's node has refused it.
 #pragma once
 
 #include "hanse/protocols/routing/group_send.hpp"
 #include "hanse/transport/router/directory.hpp"
+#include "hanse/transport/router/member_load.hpp"
 #include "hanse/transport/router/request_table.hpp"
 
 namespace hanse {
@@ -16,7 +20,7 @@ class group_table {
 public:
   /// All three must outlive the table.
   group_table(router_scope& scope, directory& known, request_table& requests)
-      : scope_(scope), directory_(known), requests_(requests) {}
+      : scope_(scope), directory_(known), requests_(requests), load_(scope, known) {}
 
   /// Starts a message that has its id. Errors: `bad_value`, `constraint`, `queue_full`.
   expected<unit> start(const post& p);
@@ -27,8 +31,8 @@ public:
   /// Reports that a copy was sent with the id `copy`. Returns false if the message has ended meanwhile.
   bool sent(message_id group, std::size_t member, message_id copy);
 
-  /// Reports that a copy was answered, acknowledged or failed.
-  void ended(message_id group, std::size_t member, answer a);
+  /// Reports that a copy was answered, acknowledged or failed. `has_left`: it may have reached the member.
+  void ended(message_id group, std::size_t member, answer a, bool has_left = false);
 
   /// The link that the route was based on has gone, so the copy waits in the pool for another one.
   void unlinked(message_id group, std::size_t member);
@@ -42,13 +46,21 @@ public:
   void stop(const error& why);
 
 private:
+  struct sent_copy {
+    identity node; ///< none: this node, or unknown
+    time_us at_us = 0;
+    bool is_open = true;
+  };
   struct entry {
     post original;
     std::optional<group_send> machine;        ///< none until the members are known
     std::map<std::size_t, message_id> copies; ///< under way, by member
-    std::map<std::size_t, identity> nodes;    ///< of the members that were sent copies; none: this node, or unknown
+    std::map<std::size_t, sent_copy> last;    ///< of each member that was sent a copy
+    bool is_to_domain = false;
     time_ms since_ms = 0;
     time_ms timer_ms = 0; ///< 0: not set
+
+    bool is_for_one_member() const { return is_to_domain && original.reliable; }
   };
 
   void find_members(message_id id);
@@ -60,6 +72,7 @@ private:
   router_scope& scope_;
   directory& directory_;
   request_table& requests_;
+  member_load load_;
   std::unordered_map<message_id, entry> entries_;
   std::set<std::pair<time_ms, message_id>> timers_;
   std::deque<post> copies_;

@@ -88,7 +88,8 @@ void router::admit(post&& p) {
     return fail_post(p, fine.error());
   }
   const bool spreads = e.destination.kind() == identity_kind::composite || directory_.domain(e.destination);
-  if (!p.group && spreads && !is_here(e)) return start_group(std::move(p));
+  if (!p.group && spreads && (!is_here(e) || e.routing.key != 0)) return start_group(std::move(p));
+  e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
   if (p.reply_to || p.group) {
     if (requests_.is_full()) {
@@ -135,7 +136,16 @@ bool router::is_handed_over(const envelope& e) {
 
 void router::start_group(post p) {
   scope_.trace(p.message, "post");
-  auto started = remove_call_header(p.message); // members must give equal answers, whichever version they run
+  const bool is_to_domain = directory_.domain(p.message.destination) != nullptr;
+  const auto* sender = engines_.find(p.message.source);
+  // The members of a group must give equal answers, whichever version they run. The one member of a domain gets the
+  // header, but must not depend on it: the pieces of a large message would go to different members.
+  auto body = p.message.body;
+  auto started = remove_call_header(p.message);
+  if (is_to_domain) p.message.body = std::move(body);
+  if (is_to_domain && p.reliable && sender && sender->is_durable)
+    started = error{errc::constraint, "a durable engine repeats its reliable messages after a crash, so it must send "
+                                      "them to one engine, not to a domain"};
   if (started) started = groups_.start(p);
   if (!started) {
     scope_.observer.dropped(&p.message, started.error());
@@ -336,7 +346,7 @@ void router::settle(message_id id, answer a) {
   a.token = r->token;
   a.id = id;
   if (!r->group) return scope_.answer_to(r->reply_to, std::move(a));
-  groups_.ended(r->group, r->member, std::move(a));
+  groups_.ended(r->group, r->member, std::move(a), r->may_be_handled);
   send_copies();
 }
 

@@ -188,6 +188,7 @@ void add_send(CLI::App& program, command_context& context) {
   s.add("--protocol", "protocol", "NAME/VERSION")->required();
   s.add_body();
   s.add("--from", "from", "A local engine to send from; by default the node itself");
+  s.add("--key", "key", "Messages to a domain with the same key go to the same member");
   auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
   s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
   add_way_options(s);

@@ -5,6 +5,7 @@
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/program/runtime/paged_list.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/protocols/routing/key_rank.hpp"
 #include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
 #include "hanse/transport/router/router.hpp"
@@ -62,6 +63,7 @@ route_constraints read_constraints(object_reader& in) {
   if (local) w.routing.scope = scope_kind::local;
   w.routing.trust_min = static_cast<std::uint8_t>(in.count("trust_min", 0, 255, 0));
   w.routing.rtt_max_ms = in.count("rtt_max_ms", 0, timeout_max_ms, 0);
+  if (const auto key = in.text("key"); !key.empty()) w.routing.key = routing_key(key);
   w.transport.ordered = in.flag("ordered");
   w.transport.datagrams = unordered && unreliable;
   if (in.flag("any_security")) w.transport.security = security_kind::any;

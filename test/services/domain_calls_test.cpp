@@ -1,0 +1,202 @@
+// Calls to a domain: how they are shared among its members, and what happens to them when a member fails.
+#include "services/jobs.hpp"
+
+#include "hanse/test/world.hpp"
+
+#include <caf/typed_response_promise.hpp>
+#include <doctest/doctest.h>
+
+namespace domain_calls_test {
+
+using namespace hanse;
+using journal = std::vector<std::string>;
+
+/// Notes each job at once, and answers with its own name after `work_ms`.
+template <class Interface, class Job, class Receipt>
+struct timed_worker {
+  timed_worker(typename Interface::pointer self, std::string name, journal* done, const time_ms* work_ms)
+      : self(self), name(std::move(name)), done(done), work_ms(work_ms) {}
+
+  typename Interface::behavior_type make_behavior() {
+    const auto work = [this](const Job& j) -> caf::result<Receipt> {
+      done->push_back(j.text);
+      auto promise = self->template make_response_promise<Receipt>();
+      self->run_delayed(std::chrono::milliseconds{*work_ms},
+                        [this, promise]() mutable { promise.deliver(Receipt{name}); });
+      return promise;
+    };
+    if constexpr (std::is_same_v<Job, first::job>)
+      return {work};
+    else
+      return {work, [](const second::complaint&) {}};
+  }
+
+  typename Interface::pointer self;
+  std::string name;
+  journal* done;
+  const time_ms* work_ms;
+};
+
+/// Three workers, a member that only calls, and one that does nothing.
+struct job_service {
+  job_service() {
+    for (const auto* name : {"front", "idle"}) w.start(name);
+    for (const auto& name : workers) {
+      work_ms[name] = 10;
+      w.start(name, [this, name](node& n) { spawn(n, name); });
+    }
+    w.domain("lab", {"front", "idle", "a", "b", "c"});
+    w.run_for(5000);
+  }
+
+  void spawn(node& n, const std::string& name) {
+    const engine_options options{.key = w.key(name), .serves = {lab}};
+    using older = timed_worker<first::worker_actor, first::job, first::receipt>;
+    using newer = timed_worker<second::worker_actor, second::job, second::receipt>;
+    if (upgraded.contains(name))
+      REQUIRE(n.spawn_engine<second::worker_actor, newer>(options, name, &done[name], &work_ms[name]));
+    else
+      REQUIRE(n.spawn_engine<first::worker_actor, older>(options, name, &done[name], &work_ms[name]));
+  }
+
+  test::reply<first::receipt> call(const remote_options& options = {}, const std::string& from = "front") {
+    return w.call<first::receipt>(w[from].remote<first::worker_actor>(lab, options),
+                                  first::job{std::to_string(++jobs)});
+  }
+
+  /// Returns the name of the worker that answers.
+  std::string ask(const remote_options& options = {}, const std::string& from = "front") {
+    const auto answer = call(options, from);
+    REQUIRE(w.run_until([&] { return answer->has_value(); }));
+    REQUIRE_MESSAGE(**answer, to_string((*answer)->error()));
+    return (**answer)->text;
+  }
+
+  std::size_t times_handled(int job) const {
+    std::size_t times = 0;
+    for (const auto& [name, all] : done)
+      times += static_cast<std::size_t>(std::ranges::count(all, std::to_string(job)));
+    return times;
+  }
+
+  const std::vector<std::string> workers{"a", "b", "c"};
+  std::map<std::string, journal> done;
+  std::map<std::string, time_ms> work_ms;
+  std::set<std::string> upgraded;
+  int jobs = 0;
+  test::world w{1, {.latency_min = 1, .latency_max = 3}};
+  const identity lab = w.key("domain lab").identity();
+};
+
+TEST_CASE("equal members share the calls to their domain, and a slow one gets few until it has recovered") {
+  job_service s;
+  for (int i = 0; i < 90; ++i) s.ask();
+  for (const auto& name : s.workers) CHECK(s.done[name].size() == 30);
+
+  s.work_ms["c"] = 100;
+  for (int i = 0; i < 15; ++i) s.ask();
+  s.done["c"].clear();
+  for (int i = 0; i < 256; ++i) s.ask();
+  CHECK(s.done["c"].size() == 2);
+
+  s.work_ms["c"] = 10;
+  for (int i = 0; i < 128; ++i) s.ask();
+  s.done["c"].clear();
+  for (int i = 0; i < 30; ++i) s.ask();
+  CHECK(s.done["c"].size() == 10);
+}
+
+TEST_CASE("a more trusted member gets all calls") {
+  job_service s;
+  REQUIRE(s.w["front"].set_trust(s.w["b"].id(), 200));
+  for (int i = 0; i < 6; ++i) CHECK(s.ask() == "b");
+}
+
+TEST_CASE("calls with one key reach one member from all callers, and only the keys of a dead member move") {
+  job_service s;
+  std::map<std::uint64_t, std::string> homes;
+  for (std::uint64_t key = 1; key <= 12; ++key) {
+    homes[key] = s.ask({.routing = {.key = key}});
+    CHECK(s.ask({.reliable = true, .routing = {.key = key}}, "idle") == homes[key]);
+    CHECK(s.ask({.routing = {.key = key}}, "a") == homes[key]);
+  }
+  for (const auto& name : s.workers) CHECK_FALSE(s.done[name].empty());
+  s.w.crash("b");
+  for (const auto& [key, home] : homes) CHECK((s.ask({.routing = {.key = key}}) == home) == (home != "b"));
+}
+
+TEST_CASE("when a member dies, only the reliable calls that it has are in doubt, and none is handled twice") {
+  job_service s;
+  std::vector<test::reply<first::receipt>> answers;
+  for (int i = 0; i < 90; ++i) {
+    answers.push_back(s.call({.reliable = true}));
+    s.w.run_for(2);
+    if (i == 45) s.w.crash("b");
+  }
+  s.w.run_for(40'000);
+  int in_doubt = 0;
+  for (int job = 1; const auto& answer : answers) {
+    REQUIRE(answer->has_value());
+    if (!**answer) CHECK((*answer)->error() == errc::in_doubt);
+    in_doubt += **answer ? 0 : 1;
+    const auto times = s.times_handled(job++);
+    CHECK((times == 1 || (times == 0 && !**answer)));
+  }
+  CHECK(in_doubt >= 1);
+  CHECK(in_doubt <= 5);
+}
+
+TEST_CASE("a reliable call that takes long is not given to a second member") {
+  job_service s;
+  for (const auto& name : s.workers) s.work_ms[name] = 8000;
+  s.ask({.reliable = true, .ttl_ms = 10'000});
+  CHECK(s.times_handled(1) == 1);
+}
+
+TEST_CASE("a reliable message passes members whose engine does not serve the domain, and is handled once") {
+  job_service s;
+  REQUIRE(s.w["idle"].spawn_engine<first::worker_actor, first::worker>({}, &s.done["idle"]));
+  s.w.run_for(1000);
+  const auto service = s.w["front"].remote<first::worker_actor>(s.lab, {.reliable = true});
+  for (int job = 1; job <= 8; ++job) compat::anon_send(service, first::job{std::to_string(job)});
+  s.w.run_for(1000);
+  for (int job = 1; job <= 8; ++job) CHECK(s.times_handled(job) == 1);
+  CHECK(s.done["idle"].empty());
+}
+
+TEST_CASE("a service is upgraded node by node under load, and no call of either release fails") {
+  job_service s;
+  std::vector<test::reply<first::receipt>> of_old;
+  std::vector<test::reply<second::receipt>> of_new;
+  const auto load = [&] {
+    for (int i = 0; i < 10; ++i) {
+      of_old.push_back(s.call());
+      of_new.push_back(s.w.call<second::receipt>(s.w["idle"].remote<second::worker_actor>(s.lab), second::job{"", 9}));
+      s.w.run_for(5);
+    }
+  };
+  for (const auto& name : s.workers) {
+    load();
+    s.w.crash(name);
+    load();
+    s.upgraded.insert(name);
+    s.w.restart(name);
+    load();
+    s.w.run_for(3000);
+  }
+  s.w.run_for(30'000);
+  for (const auto& answer : of_old) CHECK((*answer && **answer));
+  for (const auto& answer : of_new) CHECK((*answer && **answer));
+}
+
+TEST_CASE("a call that no member serves does not wait for a member that is gone") {
+  job_service s;
+  s.w.crash("idle");
+  s.w.run_for(30'000);
+  const auto began = s.w.now_ms();
+  const auto other = s.w["front"].remote<first::worker_actor>(s.lab, {.protocol = protocol_id{"other", 1, 0}});
+  CHECK_FALSE(s.w.ask<first::receipt>(other, first::job{}));
+  CHECK(s.w.now_ms() - began < 1000);
+}
+
+} // namespace domain_calls_test
