@@ -1,7 +1,8 @@
 // Message bodies of typed actors: a canonical msgpack array of the handler's arguments, with atoms as their short name
 // ("add" for add_atom). Every type with an `inspect` for CAF can be sent. Objects, tuples and sequences are arrays,
 // maps are arrays of pairs, bytes are binary, absent optionals are nil, and variants are [type name, value]. The guide
-// docs/guide/engines.md has the whole format.
+// docs/guide/engines.md has the whole format. A struct may gain optional fields at its end: a reader takes missing ones
+// as absent, and skips those that it does not know.
 #pragma once
 
 #include "hanse/actors/base/type_ids.hpp"
@@ -44,12 +45,13 @@ namespace internal {
 msgpack_writer* writer_of(caf::serializer& f) noexcept;
 msgpack_reader* reader_of(caf::deserializer& f) noexcept;
 
+/// If `f` only asks for the shape of a type (internal/description.hpp), tells it that a value of this kind comes next.
+bool note_shape(caf::deserializer& f, std::string_view kind);
+
 expected<bytes> write_body(std::size_t arguments, const std::function<bool(caf::serializer&)>& write,
                            bytes buffer = {});
-/// `is_stored`: an earlier version of the engine may have written it, without the last optional fields of a struct.
 expected<unit> read_body(byte_view body, std::size_t arguments,
-                         const std::function<bool(caf::deserializer&, std::size_t& read)>& read,
-                         bool is_stored = false);
+                         const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool = false);
 
 /// Reads the 33 bytes of an identity, or its text, which people write in JSON.
 bool read_identity(msgpack_reader& in, identity& x);
@@ -93,6 +95,7 @@ bool inspect(Inspector& f, identity& x) {
     if (auto* out = internal::writer_of(f)) return out->blob(x.wire()), true;
   } else if constexpr (std::is_same_v<Inspector, caf::deserializer>) {
     if (auto* in = internal::reader_of(f)) return internal::read_identity(*in, x);
+    if (internal::note_shape(f, "identity")) return true;
   }
   auto get = [&x] { return x.is_none() ? std::string{} : to_string(x); };
   auto set = [&x](const std::string& text) {
@@ -122,6 +125,7 @@ requires(hanse::internal::is_byte_v<Byte>) struct caf::inspector_access<std::vec
         xs.assign(first, first + data.size());
         return in->good();
       }
+      if (hanse::internal::note_shape(f, "bytes")) return true;
     }
     return f.list(xs);
   }

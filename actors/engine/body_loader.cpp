@@ -3,6 +3,7 @@
 
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/inspected_object.hpp"
+#include "hanse/actors/engine/internal/plain_locale.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 
 #include <caf/detail/message_data.hpp>
@@ -220,6 +221,7 @@ public:
       return is_read;
     }
     const std::string text{in().text(64)};
+    const internal::plain_locale in_c;
     char* end = nullptr;
     x = std::strtold(text.c_str(), &end);
     if (text.empty() || end != text.c_str() + text.size()) in().fail(errc::bad_value);

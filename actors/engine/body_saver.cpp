@@ -2,6 +2,7 @@
 // not for every interface.
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/inspected_object.hpp"
+#include "hanse/actors/engine/internal/plain_locale.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 
 #include <caf/detail/message_data.hpp>
@@ -127,6 +128,7 @@ public:
   bool value(double x) override { return out.real(x), true; }
   bool value(long double x) override {
     std::array<char, 64> text{};
+    const internal::plain_locale in_c;
     const auto size = std::snprintf(text.data(), text.size(), "%La", x); // exact
     out.text({text.data(), static_cast<std::size_t>(size)});
     return true;

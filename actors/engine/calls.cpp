@@ -3,11 +3,12 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/engine/internal/body_loader.hpp"
+#include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 
 #include <algorithm>
-#include <cctype>
+#include <locale>
 
 namespace hanse {
 namespace {
@@ -28,21 +29,6 @@ bool is_number_type(std::string_view name) {
   if (name.starts_with('u')) name.remove_prefix(1);
   constexpr std::array<std::string_view, 6> numbers{"int8_t", "int16_t", "int32_t", "int64_t", "float", "double"};
   return std::ranges::find(numbers, name) != numbers.end();
-}
-
-/// The same names without namespaces, and with '#' for each type of numbers.
-std::string loosened(std::string_view names) {
-  std::string loose;
-  while (!names.empty()) {
-    const auto end = std::ranges::find_if(names, [](unsigned char c) { return !std::isalnum(c) && c != '_'; });
-    const auto word = names.substr(0, std::max<std::size_t>(1, end - names.begin()));
-    names.remove_prefix(word.size());
-    if (names.starts_with("::"))
-      names.remove_prefix(2);
-    else if (word != ":")
-      loose += is_number_type(word) ? "#" : word;
-  }
-  return loose;
 }
 
 expected<bytes> encode_default(const caf::detail::meta_object& type) {
@@ -115,6 +101,7 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
   constexpr std::string_view none_fits = "no handler of the engine takes this body";
   std::string closest; // why the handler that took most of the arguments refused the rest
   std::optional<std::size_t> most;
+  const handler_types* closest_handler = nullptr;
   std::optional<decoded_call> found;
   bool is_exact = false;
   std::string fitting_handlers;
@@ -132,6 +119,7 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
       list_handler(fitting_handlers, h);
     } else if (!content && !content.error().detail.empty() && (!most || fit.arguments > *most)) {
       most = fit.arguments;
+      closest_handler = &h;
       closest = ": " + content.error().detail;
     }
   }
@@ -139,8 +127,11 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
     return error{errc::schema_mismatch, "the body fits several handlers; choose one with --handler in the shell, or "
                                         "handler= in Python: " +
                                             fitting_handlers};
-  if (!found) return error{errc::schema_mismatch, std::string{none_fits} + closest};
-  return std::move(*found);
+  if (found) return std::move(*found);
+  if (!closest_handler && handlers.size() == 1) closest_handler = &handlers.front();
+  if (closest_handler)
+    closest += "; expected " + internal::describe_types(closest_handler->arguments, internal::scoped_node::system());
+  return error{errc::schema_mismatch, std::string{none_fits} + closest};
 }
 
 expected<decoded_call> decode_for_name(std::span<const handler_types> handlers, byte_view body, std::uint64_t name) {
@@ -173,6 +164,21 @@ void name_if_taken_by_another(bytes& body, const handler_types& handler, std::sp
 }
 
 } // namespace
+
+std::string internal::loosened(std::string_view names) {
+  std::string loose;
+  while (!names.empty()) {
+    const auto end =
+        std::ranges::find_if(names, [](char c) { return !std::isalnum(c, std::locale::classic()) && c != '_'; });
+    const auto word = names.substr(0, std::max<std::size_t>(1, end - names.begin()));
+    names.remove_prefix(word.size());
+    if (names.starts_with("::"))
+      names.remove_prefix(2);
+    else if (word != ":")
+      loose += is_number_type(word) ? "#" : word;
+  }
+  return loose;
+}
 
 std::uint64_t internal::handler_name(std::string_view type_names) {
   std::string names;

@@ -36,6 +36,7 @@ public:
   /// If `State` has a type `parameters`, the constructor takes that instead of the text; see read_parameters.
   template <class Interface, class State>
   expected<unit> add(std::string type) {
+    if (!factories_.contains(type)) interfaces_.emplace(type, interface_of<Interface>());
     return add(std::move(type),
                [](node& n, engine_options options, const std::string& parameters) -> expected<identity> {
                  if constexpr (requires { State::check(parameters); }) HANSE_CHECK(State::check(parameters));
@@ -57,6 +58,9 @@ public:
   /// The registered types, ascending.
   std::vector<std::string> types() const;
 
+  /// The interface of each type that was added with one.
+  const std::map<std::string, engine_interface>& interfaces() const noexcept { return interfaces_; }
+
 private:
   template <class Interface, class State, class Parameters>
   static constexpr bool takes = internal::takes_v<Interface, State, engine_context, Parameters> ||
@@ -75,6 +79,7 @@ private:
   }
 
   std::map<std::string, factory> factories_;
+  std::map<std::string, engine_interface> interfaces_;
 };
 
 } // namespace hanse

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/caf_compat.hpp"
 #include "hanse/actors/engine/body.hpp"
+#include "hanse/protocols/wire/protocol_id.hpp"
 
 #include <caf/is_error_code_enum.hpp>
 
@@ -165,6 +166,25 @@ namespace internal {
 bool write_handle(caf::serializer& f, const caf::strong_actor_ptr& x, const engine_interface* interface);
 bool read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const engine_interface* interface);
 
+/// Returns the protocol of an interface, then those of the interfaces that it extends, as far as this program has a
+/// HANSE_PROTOCOL for them.
+std::vector<protocol_id> protocols_of(const engine_interface& interface);
+
+void add_known_interface(std::string_view protocol, std::span<const handler_types> handlers);
+
+template <template <class...> class List, class... Signatures>
+void add_known_interface(std::string_view protocol, List<Signatures...>) {
+  const std::array<handler_types, sizeof...(Signatures)> handlers{types_of(static_cast<Signatures*>(nullptr))...};
+  add_known_interface(protocol, std::span<const handler_types>{handlers});
+}
+
+/// Runs before `main`, so it must not need CAF's table of types.
+template <class Interface>
+bool make_known(std::string_view protocol) {
+  if constexpr (is_typed_actor_v<Interface>) add_known_interface(protocol, typename Interface::signatures{});
+  return true;
+}
+
 template <class Handle>
 const engine_interface* interface_if_known() {
   if constexpr (has_protocol_v<Handle>) {
@@ -216,6 +236,7 @@ struct caf::inspector_access<caf::typed_actor<Signatures...>>
                 "a protocol is named like \"my-protocol/1.0\": lower-case letters, digits, . _ -, and a version");     \
   template <>                                                                                                          \
   struct hanse::protocol_of<interface> {                                                                               \
+    static inline const bool is_known = hanse::internal::make_known<interface>(text);                                  \
     static constexpr std::string_view value = text;                                                                    \
     static std::span<const hanse::error_type> errors() { return hanse::internal::errors_of<__VA_ARGS__>(); }           \
   };

@@ -11,6 +11,9 @@ namespace hanse::internal {
 /// finds the handler for a caller that has its own copy of the interface.
 std::uint64_t handler_name(std::string_view type_names);
 
+/// Returns the same names without namespaces, and with '#' for each type of numbers.
+std::string loosened(std::string_view names);
+
 struct decoded_call {
   caf::message content;
   const handler_types* handler = nullptr;

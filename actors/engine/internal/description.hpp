@@ -1,0 +1,18 @@
+// An engine's description of its handlers, with the names and types of their fields. docs/reference/values.md has the
+// format.
+#pragma once
+
+#include "hanse/actors/engine/body.hpp"
+
+namespace hanse::internal {
+
+/// Whether a call asks an engine for its description: it is for the handler "?", and has no arguments.
+bool asks_for_description(byte_view body);
+
+/// Returns a JSON object with the member "handlers". Without `system`, it cannot see past a handle in a struct.
+std::string describe_handlers(std::span<const handler_types> handlers, caf::actor_system* system);
+
+/// Returns these types for people: ("add", job{text: text, priority?: int32}).
+std::string describe_types(caf::type_id_list types, caf::actor_system* system);
+
+} // namespace hanse::internal
