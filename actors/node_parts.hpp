@@ -11,6 +11,10 @@ struct part_options {
   domain_options domains = {};
   topic_options topics = {};
   block_options blocks = {};
+  std::vector<enrolment> entered = {}; ///< domains that the node enters before any engine can ask for them
+  /// The node will never start again, so it leaves its domains when it stops. That is always so for a node without a
+  /// key and a data directory. It stays where it is an introducer or has published events.
+  bool is_temporary = false;
 };
 
 /// A node and its parts. They are valid as long as the node.

@@ -106,11 +106,14 @@ void enter_and_open(const operation& op, const signed_domain_advert& advert, con
     return op.fail({errc::bad_proof, "the domain asks for a pre-shared key: give it as `psk`"});
   }
   auto adverts = introducer_adverts(wanted, op.core().services->self);
+  const auto open = [=] {
+    op.ask<void>(op.core().store, std::tuple{write_atom_v, std::vector<record>{}}, // waits until the entry is durable
+                 [=] { open_when_ready(op, wanted.advert.value.domain, options.timeout_ms, done); });
+  };
+  auto entering = op; // if another operation has begun to join meanwhile, this one waits for the same admission
+  entering.fail = [op, open](const error& why) { why == errc::already_exists ? open() : op.fail(why); };
   op.ask<std::uint64_t>(op.core().router, std::tuple{learn_atom_v, identity{}, std::move(adverts)}, [=](auto) {
-    op.ask<void>(op.actors().domains, std::tuple{enter_atom_v, wanted}, [=] {
-      op.ask<void>(op.core().store, std::tuple{write_atom_v, std::vector<record>{}}, // waits until that is durable
-                   [=] { open_when_ready(op, wanted.advert.value.domain, options.timeout_ms, done); });
-    });
+    entering.ask<void>(op.actors().domains, std::tuple{enter_atom_v, wanted}, open);
   });
 }
 

@@ -6,6 +6,10 @@
 #include "hanse/crypto/keys/private_file.hpp"
 
 #include <algorithm>
+#include <cerrno>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 namespace hanse::internal {
 
@@ -27,6 +31,19 @@ expected<unit> make_data_dir(const std::filesystem::path& directory) {
   return sync_folder(place);
 }
 
+/// SQLite would only say that it cannot open its file.
+expected<unit> check_writable(const std::filesystem::path& directory) {
+  if (::faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return ok();
+  const bool is_mounted_so = errno == EROFS;
+  struct stat info {};
+  const bool is_foreign = ::stat(directory.c_str(), &info) == 0 && info.st_uid != ::geteuid();
+  return error{errc::io_error, "the data directory " + directory.string() +
+                                   (is_mounted_so ? " is on a read-only file system"
+                                    : is_foreign  ? " belongs to another user"
+                                                  : " is read-only") +
+                                   "; a node must be able to write there"};
+}
+
 void add_protocols(std::vector<protocol_id>& speaks, const std::vector<protocol_id>& more) {
   for (const auto& p : more)
     if (std::ranges::find(speaks, p) == speaks.end()) speaks.push_back(p);
@@ -42,6 +59,7 @@ void end_part(const node_core& core, const Part& part) {
 expected<unit> open_data_dir(node_options& options, const node_tuning& tuning) {
   if (options.data_dir.empty() || tuning.store) return ok();
   HANSE_CHECK(make_data_dir(options.data_dir));
+  HANSE_CHECK(check_writable(options.data_dir));
   if (options.key) return ok();
   const auto file = std::filesystem::path{options.data_dir} / "node.key";
   auto key = load_key_file(file);
@@ -69,6 +87,7 @@ expected<std::shared_ptr<part_owner>> part_owner::make(std::shared_ptr<node_core
   core->parts = owner;
   owner->core_ = std::move(core);
   owner->options_ = options;
+  owner->is_temporary_ = (!options.key && options.data_dir.empty()) || (options.parts && options.parts->is_temporary);
   const auto spools = options.listen_at("spool");
   if (spools.size() > 1) return error{errc::bad_config, "a node has one spool:// directory, but \"listen\" has more"};
   if (!spools.empty()) add_protocols(options.speaks, spool_node_protocols());
@@ -155,6 +174,10 @@ expected<unit> part_owner::start_parts() {
   HANSE_TRY(std::shared_ptr<node_blocks> blocks, node_blocks::start(*node_, *domains_, std::move(o.blocks)));
   if (!o.topics.blocks) o.topics.blocks = blocks.get();
   HANSE_TRY(topics_, node_topics::start(*node_, *domains_, std::move(o.topics)));
+  for (const auto& wanted : o.entered)
+    if (const auto entered = domains_->enter(wanted); !entered && entered.code() != errc::already_exists)
+      return error{errc::bad_config,
+                   "domain " + to_string(wanted.advert.value.domain) + ": " + to_string(entered.error())};
   if (!options_.parts)
     HANSE_CHECK(ask<unit>(*core_, core_->store, write_atom_v,
                           std::vector<record>{{parts_table, to_bytes("domains"), {std::byte{1}}}}));
@@ -203,7 +226,25 @@ void part_owner::stop_topics() {
     std::lock_guard starting{start_mutex_};
     has_stopped_ = true;
   }
+  const auto left = is_temporary_ && topics_ ? domains_to_leave() : std::set<identity>{};
   end_part(*core_, topics_);
+  if (!left || left->empty()) return;
+  for (const auto& domain : *left) (void)domains_->leave(domain);
+  // The domains tell the other members once it is durable. That must reach the router before it stops.
+  (void)ask<unit>(*core_, core_->store, write_atom_v, std::vector<record>{});
+  (void)domains_->summaries();
+}
+
+/// Members refuse the events of a node that has left, also as history. So a publisher stays.
+expected<std::set<identity>> part_owner::domains_to_leave() {
+  HANSE_TRY(const auto domains, domains_->summaries());
+  HANSE_TRY(const auto topics, topics_->reports());
+  std::set<identity> left;
+  for (const auto& d : domains)
+    if (d.role == domain_role::member && d.level > level_introducer) left.insert(d.domain);
+  for (const auto& t : topics)
+    if (t.info.multicast.published > 0) left.erase(t.info.advert.value.domain);
+  return left;
 }
 
 void part_owner::stop_others() {

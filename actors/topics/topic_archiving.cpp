@@ -128,11 +128,25 @@ std::optional<time_ms> topic_shell::next_archive_timer() const {
   return next;
 }
 
-/// Stops the actor as soon as the archives are durable.
+/// Stops the actor as soon as another node has the events that were published here, and the archives are durable.
 void topic_shell::stop() {
   flush();
   subscriptions_.clear();
   replays_.clear();
+  hand_over(now() + topic_hand_over_ms);
+}
+
+void topic_shell::hand_over(time_ms until) {
+  flush();
+  std::uint64_t events = publishing_.waiting();
+  run([&](auto& out) { events += machine().hand_over(now(), out); });
+  if (events > 0 && now() < until) {
+    self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
+    return;
+  }
+  if (events > 0)
+    core_->services->log(log_level::warning, "events_not_handed_over",
+                         {{"events", std::to_string(events)}, {"reason", "no other node has confirmed them"}});
   stopping_ = true;
   for (auto& [topic, a] : archives_) {
     archive_effects out;

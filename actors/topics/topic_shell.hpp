@@ -42,7 +42,9 @@ inline constexpr std::uint32_t topic_put_wait_ms = 30'000;        ///< how long 
 inline constexpr std::uint32_t topic_archive_get_ms = 20'000;     ///< how long fetching a segment or a body may take
 inline constexpr std::size_t topic_archive_losses_max = 3;        ///< missing segments before the rest is given up
 inline constexpr std::uint32_t topic_archive_wait_ms = 2000;      ///< how long to wait for answers about archives
-inline constexpr std::uint32_t topic_fetch_idle_ms = 60'000; ///< a subscription that is not fetched for this long ends
+inline constexpr std::uint32_t topic_fetch_idle_ms = 60'000;  ///< a subscription that is not fetched for this long ends
+inline constexpr std::uint32_t topic_hand_over_ms = 2000;     ///< how long a stop waits for others to have its events
+inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two questions to them
 
 /// The machine, and what it needs.
 struct topic_machine {
@@ -120,6 +122,7 @@ private:
     explicit publishing(topic_shell& shell) : shell_(shell) {}
     void take_message(inbound& in);
     void publish(const identity& topic, publication p);
+    std::size_t waiting() const noexcept { return std::max(held_count_, held_.size()); } ///< for a key or for storage
 
   private:
     using publisher_key = std::pair<identity, identity>; ///< topic, publisher
@@ -233,6 +236,7 @@ private:
   void tick_archives();
   std::optional<time_ms> next_archive_timer() const;
   void stop();
+  void hand_over(time_ms until);
   void quit_if_settled();
 
   // topic_history.cpp

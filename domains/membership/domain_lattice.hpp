@@ -12,8 +12,8 @@ struct lattice_config {
   lace_sync_config sync;
   /// How long this node waits after a start for members to report its newest block, before it writes without their
   /// answers. Larger: a node that was restored from an old backup forks less often. Smaller: an introducer admits nodes
-  /// sooner while most members are away.
-  std::uint32_t confirm_ms = 30'000;
+  /// sooner while most members are away. It must stay well below the 20 s for which a newcomer waits by default.
+  std::uint32_t confirm_ms = 10'000;
   std::uint32_t archive_ms = 30'000;           ///< an archive that has not arrived after this time is given up
   std::size_t archive_step_bytes = 128 * 1024; ///< bytes of an archive that one tick processes
 };

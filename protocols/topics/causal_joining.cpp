@@ -103,6 +103,7 @@ void impl::on(const identity& from, const multicast_join& j, time_ms now, multic
 }
 
 void impl::on(const identity& from, const multicast_welcome& w, time_ms now, multicast_effects& out) {
+  note_confirmed(w.marks);
   if (!joining_.started || joined_) return;
   if (w.settled) {
     joining_.settled.insert_or_assign(from, w); // only from members
@@ -161,7 +162,11 @@ void impl::settle(const std::vector<chain_mark>& marks, time_ms now, multicast_e
   news(now);
   // Deliver the history first. A later event can depend on the history indirectly, through events that the history does
   // not contain.
+  const auto history_begin = out.size();
   drain_all(now, out, true);
+  std::uint32_t age = 0;
+  for (auto i = out.size(); i > history_begin; --i)
+    if (auto* old = std::get_if<multicast_deliver>(&out[i - 1])) old->age = ++age;
   drain_all(now, out);
   for (auto& [key, c] : chains_)
     if (c.known > c.delivered && !forked_.contains(key.publisher)) need(c, now);

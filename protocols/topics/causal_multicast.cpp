@@ -126,6 +126,32 @@ void causal_multicast::flush(time_ms now, multicast_effects& out) {
   }
 }
 
+void causal_multicast::impl::note_confirmed(const std::vector<chain_mark>& marks) {
+  for (const auto& mark : marks)
+    if (const auto p = publishers_.find(mark.chain.publisher); p != publishers_.end() && p->second.key == mark.chain)
+      p->second.confirmed = std::max(p->second.confirmed, mark.seq);
+}
+
+// A digest makes a node fetch what it lacks. Only a join makes it say how far it is.
+std::uint64_t causal_multicast::hand_over(multicast_effects& out) {
+  auto& m = *impl_;
+  std::uint64_t events = 0;
+  multicast_digest own;
+  for (const auto& [publisher, p] : m.publishers_) {
+    const auto* c = m.find(p.key);
+    if (!c || c->delivered <= p.confirmed) continue;
+    events += c->delivered - p.confirmed;
+    if (own.marks.size() < digest_marks_max) own.marks.push_back({p.key, c->delivered});
+  }
+  const auto& asked = m.near_.empty() ? m.members_ : m.near_;
+  for (std::size_t i = 0; events > 0 && i < std::min(m.config_.digest_fanout, asked.size()); ++i) {
+    const auto& node = asked[m.digests_.turn++ % asked.size()];
+    m.send(node, own, out);
+    m.send(node, multicast_join{0}, out);
+  }
+  return events;
+}
+
 bool causal_multicast::impl::is_member(const identity& node) const {
   return std::ranges::binary_search(members_, node);
 }

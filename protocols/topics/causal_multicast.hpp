@@ -63,6 +63,7 @@ struct multicast_deliver {
   topic_event event;
   digest id;
   parcel_place where = {};
+  std::uint32_t age = 0; ///< of an event from before the join: 1 for the latest, 2 for the one before it
 };
 
 /// A join event took its place in that order. Subscribers do not get it, but an archive of the topic needs it.
@@ -150,6 +151,10 @@ public:
 
   /// Ends a burst: signs the queued events in as few parcels as possible.
   void flush(time_ms now, multicast_effects& out);
+
+  /// For a node that is about to stop: offers the events that were published here to a few other nodes, and asks how
+  /// far they are. Returns how many events no other node is known to have. Call it again until that is 0.
+  std::uint64_t hand_over(multicast_effects& out);
 
   // --- from the network ---
 

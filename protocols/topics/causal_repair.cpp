@@ -230,6 +230,7 @@ bool impl::spend(const identity& peer, std::uint64_t bytes, time_ms now) {
 }
 
 void impl::on(const identity& from, const multicast_digest& d, time_ms now, multicast_effects& out) {
+  note_confirmed(d.marks);
   multicast_digest ahead;
   for (const auto& mark : d.marks) {
     if (forked_.contains(mark.chain.publisher)) { // the peer has not received the proof

@@ -12,6 +12,19 @@ namespace hanse {
 using internal::topics_channel;
 using internal::topics_kind;
 
+namespace {
+
+/// Returns the subscribers that have asked for an event of this age.
+std::shared_ptr<const std::vector<subscriber_token>> subscribers_for(const internal::topic_instance& i,
+                                                                     std::uint32_t age) {
+  if (age == 0 || !i.has_all_history) return i.subscribers;
+  auto some = *i.subscribers;
+  std::erase_if(some, [&](auto token) { return !i.wishes.contains(token) || i.wishes.at(token) < age; });
+  return std::make_shared<const std::vector<subscriber_token>>(std::move(some));
+}
+
+} // namespace
+
 bool topics::impl::may_publish(const identity& topic, const identity& publisher) const {
   const auto advert = adverts_.find(topic);
   if (advert == adverts_.end()) return false;
@@ -116,9 +129,9 @@ void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
   if (effects.size() > out.capacity()) out.reserve(out.size() + effects.size() + i.spread_effects.size() + 1);
   for (auto& effect : effects) {
     if (auto* delivery = std::get_if<multicast_deliver>(&effect)) {
-      if (!i.subscribers->empty())
+      if (auto to = subscribers_for(i, delivery->age); !to->empty())
         out.emplace_back(
-            topic_deliver{std::move(delivery->event), delivery->id, i.subscribers, std::move(delivery->where)});
+            topic_deliver{std::move(delivery->event), delivery->id, std::move(to), std::move(delivery->where)});
     } else if (auto* pass = std::get_if<multicast_pass>(&effect)) {
       if (!i.subscribers->empty()) out.emplace_back(topic_pass{std::move(pass->event), std::move(pass->where)});
     } else if (const auto* parcel = std::get_if<multicast_broadcast>(&effect)) {
@@ -136,6 +149,7 @@ void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
       out.emplace_back(*fault);
     }
   }
+  if (i.multicast.joined()) i.wishes.clear();
   effects.clear();
   if (i.effects.empty()) i.effects = std::move(effects); // keeps the allocated memory
   for (auto& effect : i.spread_effects) {
@@ -166,7 +180,8 @@ expected<unit> topics::impl::subscribe(const identity& topic, subscriber_token t
   list.insert(std::ranges::lower_bound(list, token), token);
   i->subscribers = std::make_shared<const std::vector<subscriber_token>>(std::move(list));
   if (!i->started) i->history = std::max(i->history, history);
-  if (!is_new && i->started && history > 0) {
+  if (i->has_all_history && !i->multicast.joined()) i->wishes[token] = history;
+  if (!is_new && history > 0) {
     const auto alone = std::make_shared<const std::vector<subscriber_token>>(1, token);
     for (auto& event : i->multicast.history(history))
       out.emplace_back(topic_deliver{std::move(event.event), event.id, alone, std::move(event.where)});
@@ -332,7 +347,9 @@ expected<unit> topics::add_publisher(const identity& topic, std::shared_ptr<even
                                      time_ms now, topics_effects& out) {
   if (!find(topic)) return error{errc::not_found, "no advert of the topic"};
   if (!impl_->may_publish(topic, signer->publisher())) return errc::permission_denied;
-  HANSE_TRY(auto* i, impl_->open(topic, 0, now, out));
+  const bool is_new = !impl_->instances_.contains(topic);
+  HANSE_TRY(auto* i, impl_->open(topic, join_history_max, now, out));
+  i->has_all_history |= is_new;
   const auto publisher = signer->publisher();
   HANSE_CHECK(i->multicast.add_publisher(std::move(signer), epoch));
   i->publishers.insert(publisher);
@@ -345,7 +362,24 @@ expected<unit> topics::publish(const identity& topic, const identity& publisher,
   const auto it = impl_->instances_.find(topic);
   if (it == impl_->instances_.end()) return error{errc::not_found, "no publisher of the topic here"};
   impl_->touched_.insert(topic);
+  it->second->published_ms = now;
   return it->second->multicast.publish(publisher, std::move(body), mode, now);
+}
+
+std::uint64_t topics::hand_over(time_ms now, topics_effects& out) {
+  std::uint64_t events = 0;
+  for (const auto& [topic, i] : impl_->instances_) {
+    // A link that was down before the last event may only have been idle.
+    const auto may_take_it = [&instance = *i](const auto& member) {
+      const auto& m = member.second;
+      return m.topics.contains(instance.topic) && !m.is_away && (!m.down_ms || *m.down_ms < instance.published_ms);
+    };
+    if (i->publishers.empty()) continue;
+    if (i->started && std::ranges::none_of(impl_->domains_.at(i->domain).members, may_take_it)) continue;
+    events += i->multicast.hand_over(i->effects);
+    impl_->perform(*i, now, out);
+  }
+  return events;
 }
 
 expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out) {
@@ -370,10 +404,12 @@ expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader&
 }
 
 void topics::peer_up(const identity& peer, time_ms now, topics_effects& out) {
-  for (auto& [domain, d] : impl_->domains_)
-    if (const auto m = d.members.find(peer);
-        m != d.members.end() && m->second.acked != d.version && !m->second.is_distant)
-      impl_->tell_roster(d, m->second, now);
+  for (auto& [domain, d] : impl_->domains_) {
+    const auto m = d.members.find(peer);
+    if (m == d.members.end()) continue;
+    m->second.down_ms.reset();
+    if (m->second.acked != d.version && !m->second.is_distant) impl_->tell_roster(d, m->second, now);
+  }
   for (auto& [topic, i] : impl_->instances_) {
     i->spread->peer_up(peer, now, i->spread_effects);
     i->multicast.peer_up(peer, now, i->effects);
@@ -382,6 +418,8 @@ void topics::peer_up(const identity& peer, time_ms now, topics_effects& out) {
 }
 
 void topics::peer_down(const identity& peer, time_ms now, topics_effects& out) {
+  for (auto& [domain, d] : impl_->domains_)
+    if (const auto m = d.members.find(peer); m != d.members.end()) m->second.down_ms = now;
   for (auto& [topic, i] : impl_->instances_) {
     i->spread->peer_down(peer, now, i->spread_effects);
     impl_->perform(*i, now, out);

@@ -178,6 +178,9 @@ public:
   expected<unit> publish(const identity& topic, const identity& publisher, shared_bytes body, event_mode mode,
                          time_ms now);
 
+  /// Like causal_multicast::hand_over, for all topics in which another node may still take part.
+  std::uint64_t hand_over(time_ms now, topics_effects& out);
+
   // --- network ---
 
   /// Handles a body of `topics_protocol_name` from another node. Errors: those of msgpack_reader and of the parts,

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <set>
 
 namespace hanse::internal {
 
@@ -68,12 +69,13 @@ private:
   friend std::shared_ptr<part_owner> parts_of(const node_core& core);
   expected<unit> start_carriers();
   expected<unit> start_parts();
+  expected<std::set<identity>> domains_to_leave();
 
   std::shared_ptr<const node_core> core_;
   node_options options_;
   node* node_ = nullptr;
   std::unique_ptr<datagram_sockets> sockets_; ///< until the node listens
-  bool has_relay_ = false;
+  bool has_relay_ = false, is_temporary_ = false;
   std::atomic<bool> has_stopped_ = false, has_domains_ = false;
 
   std::mutex start_mutex_; ///< held while the parts start

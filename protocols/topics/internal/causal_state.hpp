@@ -67,6 +67,7 @@ public:
     chain_key key;
     std::uint64_t loose_seq = 0;
     std::vector<std::pair<shared_bytes, event_mode>> queue;
+    std::uint64_t confirmed = 0; ///< another node has said that it has the events up to here
   };
 
   // causal_multicast.cpp
@@ -77,6 +78,7 @@ public:
   void seal(local_publisher& p, std::vector<bytes>& wires, std::vector<topic_event>& events, std::vector<digest>& ids,
             time_ms now, multicast_effects& out);
   void take_past(topic_event& e);
+  void note_confirmed(const std::vector<chain_mark>& marks);
 
   // causal_delivery.cpp
   payload_verdict offer(const identity& from, const shared_bytes& wire, bool is_repair, time_ms now,

@@ -32,6 +32,10 @@ struct topic_instance final : payload_sink {
   bool is_on_rings = false;   ///< all its nodes follow the domain's overlay
   std::vector<identity> near; ///< the neighbours that `multicast` knows of
   std::uint32_t history = 0;
+  /// A publisher has opened it, and has asked for all history, because a later subscriber cannot ask any more.
+  bool has_all_history = false;
+  std::map<subscriber_token, std::uint32_t> wishes; ///< how much of that each subscriber gets; empty after the join
+  time_ms published_ms = 0;                         ///< of the last event from here
   time_ms start_by = 0;
   time_ms due = 0;           ///< its place in `timers_`
   multicast_effects effects; ///< collected during a call
@@ -43,6 +47,7 @@ struct roster_entry {
   std::optional<std::uint64_t> version; ///< of its roster; none: not received yet
   std::set<identity> topics;
   time_ms heard_ms = 0;
+  std::optional<time_ms> down_ms;  ///< since when its link is gone
   std::optional<digest> catalogue; ///< hash of the adverts that it knows, while they differ from ours
   bool is_distant = false;         ///< the domain's overlay carries its roster and ours
   bool is_away = false;            ///< the overlay does not reach it
