@@ -27,6 +27,8 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
     if (options.limits.*limit != defaults.limits.*limit) setting = factor * (options.limits.*limit);
   };
   copy(&limit_settings::handshakes, tuning.pool.handshakes_max);
+  if (options.limits.handshakes != defaults.limits.handshakes) // neither direction may starve the other
+    tuning.pool.handshakes_max_each_way = options.limits.handshakes - options.limits.handshakes / 4;
   copy(&limit_settings::handshake_timeout_ms, tuning.link.handshake_ms);
   copy(&limit_settings::links, tuning.pool.links_max);
   copy(&limit_settings::idle_close_ms, tuning.pool.idle_ms);

@@ -12,7 +12,7 @@ case $port$seen in *[!0-9]*) fail "a port is a number, unlike \"$port\" or \"$se
 if [ ! -e "$config" ]; then
   hanse node init "$dir" --no-passphrase --name "$host" --listen "tls://0.0.0.0:$port"
   sed -i -e "s#\"listen\":#\"advertise\": [\"tls://$host:$seen\"],\n  \"listen\":#" \
-    -e 's/"allow_private": false/"allow_private": true/' -- "$config"
+    -e 's/"allow_private": "auto"/"allow_private": true/' -- "$config"
 else
   # Only the name of the previous start is replaced, so that a name or an address that the operator chose stays.
   before=$(cat -- "$dir/hostname" 2>/dev/null || sed -n 's/^  "name": "\([A-Za-z0-9._-]*\)",$/\1/p' -- "$config")

@@ -41,7 +41,7 @@ TEST_CASE("the default configuration is valid and has the documented defaults") 
   CHECK(config->control.socket == "/etc/hanse/data/control.sock");
   CHECK(config->listen == std::vector<std::string>{"tls://0.0.0.0:7480"});
   CHECK(config->schemes == std::vector<std::string>{"tls", "unix", "relay", "spool"});
-  CHECK(config->allow_private == false);
+  CHECK(!config->allow_private.has_value()); // the node's own addresses decide
   CHECK(!config->control.testing);
   REQUIRE(config->engines.size() == 1);
   CHECK(config->engines[0].parameters == "{}");

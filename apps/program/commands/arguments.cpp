@@ -2,6 +2,7 @@
 
 #include "hanse/crypto/bech32m.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/program/control/units.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cerrno>
@@ -30,6 +31,21 @@ std::string check_finite_number(const std::string& text) {
   return text.empty() || !std::isfinite(std::strtod(text.c_str(), nullptr)) ? "expected a number, found " + text : "";
 }
 
+/// Returns what the help text of an option says that it counts.
+number_unit unit_of_option(const CLI::Option& option) {
+  const auto& help = option.get_description();
+  if (help.starts_with("Milliseconds") || help.ends_with("in milliseconds")) return number_unit::milliseconds;
+  if (help.starts_with("Seconds") || option.check_lname("seconds")) return number_unit::seconds;
+  return help.starts_with("Bytes") ? number_unit::bytes : number_unit::none;
+}
+
+/// Replaces a time or a size by its number of `unit`. An option that takes fractions of a second also takes "500ms".
+std::string without_unit(std::string text, number_unit unit, bool takes_fractions) {
+  if (const auto whole = parse_quantity(text, unit)) return std::to_string(*whole);
+  const auto ms = parse_quantity(text, number_unit::milliseconds);
+  return ms && takes_fractions && unit == number_unit::seconds ? std::to_string(*ms) + "e-3" : text;
+}
+
 } // namespace
 
 void read_numbers_as_written(CLI::App& command) {
@@ -41,6 +57,10 @@ void read_numbers_as_written(CLI::App& command) {
       option->transform(
           CLI::Validator{[is_signed](std::string& text) { return as_decimal_integer(text, is_signed); }, ""});
     if (type.starts_with("FLOAT")) option->check(check_finite_number);
+    if (const auto unit = unit_of_option(*option); unit != number_unit::none) // the last transform runs first
+      option->transform([unit, takes_fractions = type.starts_with("FLOAT")](std::string text) {
+        return without_unit(std::move(text), unit, takes_fractions);
+      });
   }
   for (auto* below : command.get_subcommands([](CLI::App*) { return true; })) read_numbers_as_written(*below);
 }

@@ -74,26 +74,29 @@ void read_schemes(object_reader& in, node_config& config) {
   }
 }
 
-/// Reads the list of identities at `key`. With `nodes_only`, groups are refused.
-std::vector<identity> read_identities(object_reader& in, const std::string& key, const char* what, bool nodes_only) {
+/// A mistyped identity is no name.
+bool is_domain_name(std::string_view text) {
+  return !text.empty() && !text.starts_with("hk1") && !text.starts_with("hg1") && !identity::parse(text);
+}
+
+/// Reads the list of nodes at `key`.
+std::vector<identity> read_nodes(object_reader& in, const std::string& key) {
   std::vector<identity> list;
   const auto texts = in.texts(key);
   for (std::size_t i = 0; i < texts.size(); ++i)
-    if (auto id = identity::parse(texts[i]); id && (!nodes_only || id->kind() == identity_kind::individual))
+    if (auto id = identity::parse(texts[i]); id && id->kind() == identity_kind::individual)
       list.push_back(*id);
     else
-      in.problem(bracket(key, i), std::string{"expected the identity of a "} + what + ", found \"" + texts[i] + "\"");
+      in.problem(bracket(key, i), "expected the identity of a node (hk1…), found \"" + texts[i] + "\"");
   return list;
 }
 
-/// Reads an object with identities as keys and numbers as values.
-template <class Number>
-void read_by_identity(object_reader& in, const std::string& key, std::uint64_t max, std::map<identity, Number>& into) {
-  in.object(key, [&](object_reader& o) {
+void read_trust(object_reader& in, std::map<identity, std::uint8_t>& trust) {
+  in.object("trust", [&](object_reader& o) {
     for (const auto& who : o.keys()) {
-      const auto value = o.number(who, 0, max, 0);
+      const auto value = o.number(who, 0, UINT8_MAX, 0);
       if (const auto id = identity::parse(who))
-        into[*id] = static_cast<Number>(value);
+        trust[*id] = static_cast<std::uint8_t>(value);
       else
         o.problem(who, "expected an identity (hk1… or hg1…) as the key: " + to_string(id.error()));
     }
@@ -118,7 +121,14 @@ std::vector<engine_config> read_engines(object_reader& in, const fs::path& base)
     engine_config engine;
     read_engine_settings(e, engine);
     engine.key_file = resolve(e.text("key_file"), base);
-    engine.serves = read_identities(e, "serves", "domain (hg1… or hk1…)", false);
+    const auto serves = e.texts("serves");
+    for (std::size_t i = 0; i < serves.size(); ++i)
+      if (is_domain_name(serves[i]))
+        engine.serves_named.push_back(serves[i]);
+      else if (const auto id = identity::parse(serves[i]))
+        engine.serves.push_back(*id);
+      else
+        e.problem(bracket("serves", i), "expected the name or the identity of a domain, found \"" + serves[i] + '"');
     if (!names.insert(engine.name).second)
       e.problem("name", "another engine is called \"" + engine.name + "\" already");
     engines.push_back(std::move(engine));
@@ -148,7 +158,7 @@ void read_peers(object_reader& in, node_config& config) {
       in.problem(bracket("peers", i),
                  "expected a ticket as `hanse node status` prints it: " + to_string(advert.error()));
   }
-  config.permanent_links = read_identities(in, "permanent_links", "node (hk1…)", true);
+  config.permanent_links = read_nodes(in, "permanent_links");
 }
 
 void read_relay(object_reader& in, relay_settings& relay) {
@@ -157,7 +167,7 @@ void read_relay(object_reader& in, relay_settings& relay) {
     relay.bytes_per_minute = r.number("bytes_per_minute", 1, relay_bytes_max, relay.bytes_per_minute);
     relay.bytes_per_minute_in_all =
         r.number("bytes_per_minute_in_all", 1, relay_bytes_max, relay.bytes_per_minute_in_all);
-    relay.through = read_identities(r, "through", "node (hk1…)", true);
+    relay.through = read_nodes(r, "through");
     if (relay.through.size() > advert_addresses_max)
       r.problem("through", "expected at most " + std::to_string(advert_addresses_max) + " relays");
   });
@@ -199,11 +209,22 @@ void read_limits(object_reader& in, limit_settings& limits) {
   });
 }
 
-void read_blocks(object_reader& in, content_settings& blocks) {
+void read_blocks(object_reader& in, node_config& config) {
+  auto& blocks = config.blocks;
   constexpr std::uint64_t quota_max = 1ull << 50; // 1 PiB
   in.object("blocks", [&](object_reader& b) {
     blocks.quota_bytes = b.number("quota_bytes", 0, quota_max, blocks.quota_bytes);
-    read_by_identity(b, "quotas", quota_max, blocks.quotas);
+    b.object("quotas", [&](object_reader& q) {
+      for (const auto& domain : q.keys()) {
+        const auto size = q.number(domain, 0, quota_max, 0, number_unit::bytes);
+        if (is_domain_name(domain))
+          config.quotas_by_name[domain] = size;
+        else if (const auto id = identity::parse(domain))
+          blocks.quotas[*id] = size;
+        else
+          q.problem(domain, "expected the name or the identity of a domain as the key: " + to_string(id.error()));
+      }
+    });
   });
 }
 
@@ -229,7 +250,8 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   config.file = file;
   // Released files rely on these two values, and released C++ programs on those of node_options.
   config.log = log_level::info;
-  config.allow_private = in.flag("allow_private", false);
+  if (const auto* given = in.find("allow_private"); !given || *given != "auto")
+    config.allow_private = in.flag("allow_private", false);
   config.name = in.required_text("name");
   if (config.name.size() > name_size_max) in.problem("name", "expected at most 64 bytes");
   read_paths(in, config, base);
@@ -241,18 +263,19 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   check_addresses(in, "advertise", config.advertise, config);
   read_peers(in, config);
   config.lan = in.text("lan");
+  config.is_temporary = in.flag("temporary");
   config.control.testing = in.flag("testing");
   config.control.clock_ahead_s = in.number("clock_ahead_s", 0, 86'400, 0);
-  read_by_identity(in, "trust", 255, config.trust);
+  read_trust(in, config.trust);
   config.engines = read_engines(in, base);
   config.domains = read_domains(in, base);
   read_log_and_metrics(in, config, base);
-  config.control.operators = read_identities(in, "operators", "node (hk1…)", true);
+  config.control.operators = read_nodes(in, "operators");
   read_relay(in, config.relay);
   read_routing(in, config.routing);
   read_spool(in, config);
   read_limits(in, config.limits);
-  read_blocks(in, config.blocks);
+  read_blocks(in, config);
   in.finish();
   if (!problems.empty()) return problems.to_error();
   return config;
@@ -271,7 +294,7 @@ std::string default_node_config(std::string_view name, std::string_view listen) 
   config["data_dir"] = "data";
   config["listen"] = json::array({listen});
   config["peers"] = json::array();
-  config["allow_private"] = false;
+  config["allow_private"] = "auto";
   config["engines"] = json::array({json::object({{"name", "echo"}, {"type", "echo"}})});
   config["log"] = {{"level", "info"}};
   config["metrics"] = {{"port", 0}};

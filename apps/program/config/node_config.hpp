@@ -15,6 +15,7 @@ struct engine_config {
   std::string type;                      ///< as registered: "echo", "calculator", …
   std::filesystem::path key_file;        ///< empty: `<data_dir>/engines/<name>.key`, made on the first start
   std::vector<identity> serves;          ///< messages to these domains may reach this engine
+  std::vector<std::string> serves_named; ///< the same by their names, which the node looks up at its start
   std::string parameters = "{}";         ///< the text of a JSON object, given to the engine type's factory
   std::map<std::string, identity> peers; ///< other engines, by name
   std::uint64_t store_quota_bytes = 0;   ///< 0: that of engine_options
@@ -61,6 +62,8 @@ struct node_config : node_options {
   std::vector<domain_entry_config> domains;
   std::string lan; ///< the address of a network interface on which nodes find each other; empty: they don't
   metrics_config metrics;
+  bool is_temporary = false;                           ///< see part_options
+  std::map<std::string, std::uint64_t> quotas_by_name; ///< like `blocks.quotas`, for domains in `domains`
 
   std::filesystem::path data_path() const { return data_dir; }
 };

@@ -143,6 +143,13 @@ bool nests_deeper_than(std::string_view text, std::size_t depth_max) {
   return false;
 }
 
+/// Returns the size of the comment at the beginning of `text`. One without an end is left for the parser to refuse.
+std::size_t comment_size(std::string_view text) {
+  if (text.starts_with("//")) return std::min(text.find_first_of("\r\n"), text.size());
+  const auto end = text.starts_with("/*") ? text.find("*/", 2) : text.npos;
+  return end == text.npos ? 0 : end + 2;
+}
+
 /// Says what is wrong with a text that nlohmann's parser has refused.
 std::string explain_json_error(const json::exception& e) {
   // nlohmann's text reads "[json.exception.parse_error.101] parse error at line 3, column 5: what it is".
@@ -186,7 +193,7 @@ expected<json_document> json_document::parse(std::string_view text, const std::f
   const auto scan = [&](std::string_view plain) { return scanner.emplace(plain).parse(); };
   json_document document;
   try {
-    document.root_ = std::make_shared<const json>(file.empty() ? parse_with_bytes(text, scan) : scan(text));
+    document.root_ = std::make_shared<const json>(file.empty() ? parse_with_bytes(text, scan) : scan(plain_json(text)));
   } catch (const json::exception& e) {
     return error{errc::bad_config, place(file, scanner->line()) + explain_json_error(e)};
   } catch (const std::runtime_error& e) {
@@ -252,6 +259,30 @@ expected<json> parse_json(std::string_view text, std::size_t depth_max) {
   }
 }
 
+std::string plain_json(std::string_view text) {
+  std::string plain{text};
+  if (text.starts_with("\xef\xbb\xbf")) plain.replace(0, 3, 3, ' ');
+  auto comma = plain.npos; // that follows an item and may be the last one
+  char previous = ',';
+  for (std::size_t at = 0; at < plain.size(); ++at) {
+    if (const auto size = comment_size(text.substr(at)); size > 0) {
+      for (const auto end = at + size; at < end; ++at)
+        if (plain[at] != '\n') plain[at] = ' ';
+      --at;
+      continue;
+    }
+    const char c = plain[at];
+    if (c == ' ' || c == '\t' || c == '\r' || c == '\n') continue;
+    if ((c == ']' || c == '}') && comma != plain.npos) plain[comma] = ' ';
+    comma = c == ',' && previous != ',' && previous != '[' && previous != '{' ? at : plain.npos;
+    previous = c;
+    if (c != '"') continue;
+    for (++at; at < plain.size() && plain[at] != '"'; ++at)
+      if (plain[at] == '\\') ++at;
+  }
+  return plain;
+}
+
 bool has_only_utf8(const json& value) {
   if (value.is_string()) return is_utf8(value.get_ref<const std::string&>());
   if (!value.is_structured()) return true;
@@ -261,8 +292,9 @@ bool has_only_utf8(const json& value) {
 }
 
 bool looks_like_object(std::string_view text) {
-  const auto first = text.find_first_not_of(" \t\r\n");
-  return first != text.npos && text[first] == '{';
+  const auto plain = plain_json(text);
+  const auto first = plain.find_first_not_of(" \t\r\n");
+  return first != plain.npos && plain[first] == '{';
 }
 
 std::string describe(const json& value) {

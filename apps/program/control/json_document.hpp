@@ -21,7 +21,7 @@ class json_document {
 public:
   /// Parses `text`. `file` is for messages; it is empty if the text comes from elsewhere. Errors: `bad_config` with
   /// "FILE:LINE: …" for text that is not JSON, a duplicate key, and too deep nesting. Only text from elsewhere may
-  /// have the bytes that to_line() escapes.
+  /// have the bytes that to_line() escapes, and only a file may have what plain_json() removes.
   static expected<json_document> parse(std::string_view text, const std::filesystem::path& file,
                                        std::size_t size_max = json_file_size_max);
 
@@ -65,6 +65,9 @@ std::string to_line(const nlohmann::json& value, int indent = -1);
 
 /// Parses JSON, including what to_line() writes. Errors: `too_deep`, `bad_value`.
 expected<nlohmann::json> parse_json(std::string_view text, std::size_t depth_max = json_depth_max);
+
+/// Replaces comments, commas after a last item, and a byte order mark by spaces. Every line keeps its number.
+std::string plain_json(std::string_view text);
 
 /// Whether all texts and keys in `value` are UTF-8.
 bool has_only_utf8(const nlohmann::json& value);

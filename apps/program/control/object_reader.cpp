@@ -18,6 +18,7 @@ std::string join(const std::vector<std::string>& words) {
 }
 
 constexpr const char* variable_pattern = R"(^\$\{.+\}$)";
+constexpr const char* quantity_pattern = R"(^(\$\{.+\}|([0-9.]+ ?[A-Za-z]+ ?)+)$)";
 
 } // namespace
 
@@ -159,13 +160,20 @@ std::string object_reader::protocol(const std::string& key, const std::string& f
 }
 
 std::uint64_t object_reader::number(const std::string& key, std::uint64_t min, std::uint64_t max,
-                                    std::uint64_t fallback) {
-  const auto* value =
-      take(key, {{"type", "integer"}, {"minimum", min}, {"maximum", max}, {"default", fallback}},
-           "a whole number from " + std::to_string(min) + " to " + std::to_string(max), [&](const json& v) {
-             return v.is_number_unsigned() && v.get<std::uint64_t>() >= min && v.get<std::uint64_t>() <= max;
-           });
-  return value ? value->get<std::uint64_t>() : fallback;
+                                    std::uint64_t fallback, std::optional<number_unit> unit) {
+  if (!unit) unit = unit_of_key(key);
+  json form{{"type", "integer"}, {"minimum", min}, {"maximum", max}, {"default", fallback}};
+  if (unit != number_unit::none)
+    form.update({{"type", json::array({"integer", "string"})}, {"pattern", quantity_pattern}});
+  const auto* value = find(key);
+  note_schema(key, form);
+  if (!value) return fallback;
+  auto number = value->is_string() ? parse_quantity(value->get_ref<const std::string&>(), *unit) : std::nullopt;
+  if (value->is_number_unsigned()) number = value->get<std::uint64_t>();
+  if (number && *number >= min && *number <= max) return *number;
+  problem(key, "expected a whole number from " + std::to_string(min) + " to " + std::to_string(max) + ", found " +
+                   describe(*value) + std::string{value->is_string() && !number ? unit_example(*unit) : ""});
+  return fallback;
 }
 
 std::uint32_t object_reader::count(const std::string& key, std::uint32_t min, std::uint32_t max,

@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/identity.hpp"
 #include "hanse/program/control/json_document.hpp"
+#include "hanse/program/control/units.hpp"
 
 #include <functional>
 #include <optional>
@@ -42,7 +43,9 @@ public:
   std::string name(const std::string& key);
   /// A protocol, "NAME/VERSION"; without a fallback it is required.
   std::string protocol(const std::string& key, const std::string& fallback = {});
-  std::uint64_t number(const std::string& key, std::uint64_t min, std::uint64_t max, std::uint64_t fallback);
+  /// A whole number. A time or a size may also be a text with a unit. Without `unit`, the key's name tells which it is.
+  std::uint64_t number(const std::string& key, std::uint64_t min, std::uint64_t max, std::uint64_t fallback,
+                       std::optional<number_unit> unit = {});
   /// The same for 32 bits.
   std::uint32_t count(const std::string& key, std::uint32_t min, std::uint32_t max, std::uint32_t fallback);
   /// A decimal number from 0 to `max`; 0 if the key is missing.

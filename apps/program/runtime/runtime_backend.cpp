@@ -19,11 +19,50 @@ namespace {
 /// The top-level keys in which two configurations differ.
 std::set<std::string> changed_keys(const std::string& before, const std::string& after) {
   std::set<std::string> keys;
-  for (const auto& change : json::diff(json::parse(before), json::parse(after))) {
+  for (const auto& change : json::diff(json::parse(plain_json(before)), json::parse(plain_json(after)))) {
     const auto path = change.at("path").get<std::string>().substr(1);
     keys.insert(path.substr(0, path.find('/')));
   }
   return keys;
+}
+
+expected<std::vector<enrolment>> configured_domains(const node_config& config) {
+  std::vector<enrolment> all;
+  for (const auto& d : config.domains) {
+    const auto advert = read_domain_advert(d.advert);
+    if (!advert)
+      return error{errc::bad_config, "domains: " + d.advert.substr(0, 64) + ": " + to_string(advert.error())};
+    all.push_back({*advert, {}, d.psk_file.string(), d.instance});
+  }
+  return all;
+}
+
+expected<unit> add_named_quotas(const node_config& config, const std::vector<enrolment>& domains,
+                                content_settings& blocks) {
+  for (const auto& [name, size] : config.quotas_by_name) {
+    const auto is_named = [&wanted = name](const enrolment& e) { return e.advert.value.name == wanted; };
+    if (std::ranges::count_if(domains, is_named) != 1)
+      return error{errc::bad_config, "blocks.quotas: \"domains\" must have exactly one domain called " + name +
+                                         "; add it there, or give its identity"};
+    blocks.quotas[std::ranges::find_if(domains, is_named)->advert.value.domain] = size;
+  }
+  return ok();
+}
+
+/// Adds the domains that engines serve by name. The node's domains then start before its engines.
+expected<unit> add_named_domains(node& n, std::vector<engine_config>& engines) {
+  for (auto& e : engines)
+    for (const auto& name : e.serves_named) {
+      HANSE_TRY(const auto parts, n.parts());
+      HANSE_TRY(const auto all, parts.domains->summaries());
+      std::vector<std::pair<std::string, identity>> known;
+      for (const auto& d : all)
+        if (d.role != domain_role::outside) known.emplace_back(d.name, d.domain);
+      const auto found = find_by_name(name, known, "domain", "hanse domain status");
+      if (!found) return error{errc::bad_config, "engine " + e.name + ": serves: " + found.error().detail};
+      e.serves.push_back(*found);
+    }
+  return ok();
 }
 
 control_result shut_down(runtime_backend& n) {
@@ -119,7 +158,6 @@ expected<unit> runtime_backend::start() {
   HANSE_TRY(auto wanted, options());
   HANSE_TRY(own_node, node::start(system, std::move(wanted)));
   HANSE_TRY(parts, own_node->parts());
-  HANSE_CHECK(enter_domains());
   if (simulate) return ok(); // the rest needs sockets
   HANSE_CHECK(serve_operators(*this));
   auto server = control_server::start(config.data_path() / "client.sock", *this, true);
@@ -141,8 +179,15 @@ expected<node_options> runtime_backend::options() {
   o.key = secrets.key;
   if (!config.lan.empty()) o.allow_private = true; // a local network has private addresses
   o.on_fatal = on_end;
-  o.parts = std::make_shared<part_options>(); // a node without domains also helps others to find theirs
-  o.on_start = [this](node& n) { return start_engines(n); };
+  auto with_parts = std::make_shared<part_options>(); // a node without domains also helps others to find theirs
+  HANSE_TRY(with_parts->entered, configured_domains(config));
+  HANSE_CHECK(add_named_quotas(config, with_parts->entered, o.blocks));
+  with_parts->is_temporary = config.is_temporary;
+  o.parts = std::move(with_parts);
+  o.on_start = [this](node& n) -> expected<unit> {
+    HANSE_CHECK(add_named_domains(n, config.engines));
+    return start_engines(n);
+  };
   auto tuning = std::make_shared<node_tuning>();
   if (config.control.clock_ahead_s > 0) {
     const auto begin_ms = wall_clock_ms() + 1000 * config.control.clock_ahead_s;
@@ -158,18 +203,6 @@ expected<node_options> runtime_backend::options() {
   }
   if (simulate) simulate(o);
   return o;
-}
-
-expected<unit> runtime_backend::enter_domains() {
-  for (const auto& d : config.domains) {
-    const auto advert = read_domain_advert(d.advert);
-    if (!advert)
-      return error{errc::bad_config, "domains: " + d.advert.substr(0, 64) + ": " + to_string(advert.error())};
-    const auto entered = parts.domains->enter({*advert, {}, d.psk_file.string(), d.instance});
-    if (!entered && entered.code() != errc::already_exists)
-      return error{errc::bad_config, "domain " + to_string(advert->value.domain) + ": " + to_string(entered.error())};
-  }
-  return ok();
 }
 
 void runtime_backend::stop() {

@@ -72,7 +72,6 @@ struct runtime_backend final : control_backend {
   std::filesystem::path engines_dir() const { return config.data_path() / "engines"; }
 
   expected<node_options> options();
-  expected<unit> enter_domains();
 
   node_config config;
   std::string config_text;         ///< the text that is in effect, for `reload`
