@@ -2,6 +2,7 @@
 client's name. The argument names a bug to plant. Not a test."""
 import json
 import sys
+import time
 from datetime import datetime, timezone
 
 bug = sys.argv[1] if len(sys.argv) > 1 else ""
@@ -32,7 +33,16 @@ for line in open("/dev/stdin", encoding="utf-8"):  # which a socket would not al
     if body["type"] == "init":
         me = body["node_id"]
     elif body["type"] == "topology":
-        neighbours = body["topology"][me]
+        if bug == "late":  # no bug: n1 starts late, and each node learns of its neighbours from their greetings
+            time.sleep(3 if me == "n1" else 0)
+            for neighbour in body["topology"][me]:
+                send(neighbour, {"type": "greeting"})
+        else:
+            neighbours = body["topology"][me]
+    elif body["type"] == "greeting":
+        neighbours.append(message["src"])
+        for value in seen:
+            send(message["src"], {"type": "broadcast", "message": value})
     elif bug == "service":
         send("seq-kv", {"type": "read", "key": 1})
     elif body["type"] == "echo":

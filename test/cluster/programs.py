@@ -48,7 +48,7 @@ class Maelstrom(Case):
         self.assertIn('sends to "seq-kv"', self.workload("echo", "service", 1)["said"])
 
     def test_broadcast(self):
-        self.assertIn("3 engines have all", self.workload("broadcast", n=3)["said"])
+        self.assertIn("3 engines have all", self.workload("broadcast", "late", n=3)["said"])
         self.assertRegex(self.workload("broadcast", "mute", 1, n=2, settle_s=5)["said"], r"node1/m lacks \d+ values")
 
     def test_a_broadcast_that_never_repeats_fails_under_a_partition(self):

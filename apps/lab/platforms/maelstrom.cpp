@@ -12,7 +12,6 @@
 
 #include <algorithm>
 #include <array>
-#include <atomic>
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
@@ -24,8 +23,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::uint32_t maelstrom_lifetime_ms = 5000;          // longer: more messages wait for a node that is down
-constexpr std::uint32_t maelstrom_start_lifetime_ms = 120'000; // before any call, while other programs may be starting
+constexpr std::uint32_t maelstrom_lifetime_ms = 5000; // longer: more messages wait for a node that is down
 constexpr std::string_view definite_mark = "definite error ", uncertain_mark = "uncertain error "; // the code follows
 constexpr std::size_t maelstrom_requests_max = 16384; // beyond this, the oldest request gets no answer
 constexpr std::size_t maelstrom_depth_max = 256;      // of a message's JSON
@@ -202,11 +200,24 @@ private:
     if (text.size() + 64 > body_size_max)
       return error{errc::too_long, "the program sends a message of " + size_text(text.size()) + "; the limit is " +
                                        size_text(body_size_max)};
-    const json call{{"to", peers_[peer]},
-                    {"protocol", maelstrom_protocol},
-                    {"body", json::array({"message", text})},
-                    {"timeout_ms", has_work_ ? maelstrom_lifetime_ms : maelstrom_start_lifetime_ms}};
+    json call{{"to", peers_[peer]},
+              {"protocol", maelstrom_protocol},
+              {"body", json::array({"message", text})},
+              {"timeout_ms", maelstrom_lifetime_ms}};
+    if (std::lock_guard lock{requests_mutex_}; !has_work_ && first_messages_.size() < maelstrom_requests_max) {
+      call["id"] = ++last_message_;
+      first_messages_.emplace(last_message_, message);
+    }
     return to_node({{"calls", json::array({call})}});
+  }
+
+  /// Sends a message again whose receiver is not known yet. In Maelstrom, all nodes exist from the start.
+  expected<unit> take_outcome(const json& outcome) {
+    std::unique_lock lock{requests_mutex_};
+    const auto sent = first_messages_.extract(outcome.value("id", std::uint64_t{0}));
+    lock.unlock();
+    const bool is_unknown = field(outcome.value("error", json::object()), "code") == to_string(errc::no_route);
+    return sent && is_unknown ? pass_on(sent.mapped()) : ok();
   }
 
   expected<unit> answer(const json& reply) {
@@ -221,6 +232,7 @@ private:
     HANSE_TRY(const auto text, node_.read_line(steady_time::max()));
     if (const auto last = decode_reply(text)) return *last ? error{errc::cancelled} : last->error();
     HANSE_TRY(const auto line, parse_json(text, maelstrom_depth_max));
+    for (const auto& outcome : line.value("answers", json::array())) HANSE_CHECK(take_outcome(outcome));
     for (auto& call : line.value("calls", json::array())) {
       spell_out_body(call, "body");
       HANSE_CHECK(take_call(call));
@@ -234,6 +246,7 @@ private:
     if (type == "message" && body.size() == 2 && body[1].is_string() &&
         std::ranges::count(peers_, field(call, "from")) > 0) {
       HANSE_TRY(const auto message, parse_message(body[1].get<std::string>()));
+      HANSE_CHECK(settle(id, result_for_node(json::array())));
       if (message.to == id_) return input_.write_line(message.text, steady_time::max());
       return message.to == client_ ? answer(message.body) : ok(); // else for the client before a restart
     }
@@ -248,8 +261,8 @@ private:
       std::lock_guard lock{requests_mutex_};
       if (requests_.size() == maelstrom_requests_max) requests_.erase(requests_.begin());
       requests_[last_request_] = {&*kind, id};
+      has_work_ = true;
     }
-    has_work_ = true;
     return ask_program(request);
   }
 
@@ -282,9 +295,11 @@ private:
   stop_event ended_;
   line_channel node_, input_, output_;
   std::mutex node_mutex_, requests_mutex_;
-  std::map<std::uint64_t, open_request> requests_; ///< by msg_id; guarded by requests_mutex_
+  std::map<std::uint64_t, open_request> requests_;            ///< by msg_id; guarded by requests_mutex_
+  std::map<std::uint64_t, maelstrom_message> first_messages_; ///< sent before the first call; the same
+  std::uint64_t last_message_ = 0;                            ///< the same
+  bool has_work_ = false;                                     ///< the same
   std::uint64_t last_request_ = 0;
-  std::atomic<bool> has_work_ = false;
 };
 
 } // namespace
