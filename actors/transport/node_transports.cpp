@@ -33,8 +33,8 @@ public:
     return transport_listener{std::move(actual), std::move(socket)};
   }
 
-  expected<socket_fd> dial(const transport_address& address, const dial_limits& limits) override {
-    return connect_tcp(address.host, address.port, limits.timeout_ms, limits.cancelled, limits.private_allowed);
+  expected<socket_fd> dial(const transport_address& address, const dial_options& options) override {
+    return connect_tcp(address.host, address.port, options.timeout_ms, options.cancelled, options.private_allowed);
   }
 
 private:
@@ -55,7 +55,7 @@ public:
     for (const auto& path : std::exchange(paths_, {})) ::unlink(path.c_str());
   }
 
-  expected<socket_fd> dial(const transport_address& address, const dial_limits&) override {
+  expected<socket_fd> dial(const transport_address& address, const dial_options&) override {
     return connect_unix(address.host);
   }
 

@@ -32,7 +32,8 @@ public:
   virtual void stop_listening() {}
 };
 
-struct dial_limits {
+struct dial_options {
+  identity peer; ///< the node that is expected at the address; the link checks that
   int timeout_ms = 10'000;
   std::function<bool()> cancelled; ///< true when the node has stopped; call it only in the thread that dials
   bool private_allowed = false;    ///< whether a host name may lead to a private address; see connect_tcp
@@ -52,7 +53,7 @@ public:
   virtual expected<std::optional<incoming_stream>> accept(const socket_fd& ready);
 
   /// Opens a stream. Runs in a thread of its own.
-  virtual expected<socket_fd> dial(const transport_address& address, const dial_limits& limits) = 0;
+  virtual expected<socket_fd> dial(const transport_address& address, const dial_options& options) = 0;
 };
 
 /// Carries messages that the node has signed and sealed to their receiver. It may lose, repeat and reorder them.
@@ -61,7 +62,7 @@ public:
   /// Returns the next message that waits at a listener, or nothing.
   virtual expected<std::optional<bytes>> receive(const socket_fd& ready) = 0;
 
-  /// Sends a message of at most `payload_max` bytes. `private_allowed`: as in dial_limits. The senders get the error.
+  /// Sends a message of at most `payload_max` bytes. `private_allowed`: as in dial_options. The senders get the error.
   virtual expected<unit> send(const transport_address& address, byte_view message, bool private_allowed) = 0;
 };
 

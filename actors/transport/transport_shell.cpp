@@ -37,15 +37,16 @@ constexpr std::size_t refused_max = 128; ///< further ones are closed at once, b
 
 /// Connects in a thread of its own, because name lookup and connect block. Gives up when the transport ends, so that a
 /// stopping node need not wait for unreachable peers.
-void dial_in_background(caf::blocking_actor* self, transport_actor transport, link_id id,
-                        const std::shared_ptr<stream_transport>& by, const transport_address& address, int timeout_ms,
-                        bool private_allowed) {
-  auto fd = by->dial(address, {timeout_ms, watch_owner(self, transport), private_allowed});
+void dial_in_background(caf::blocking_actor* self, transport_actor transport,
+                        const std::shared_ptr<stream_transport>& by, const pool_effects::dial_request& request,
+                        int timeout_ms) {
+  auto fd =
+      by->dial(request.address, {request.peer, timeout_ms, watch_owner(self, transport), request.private_allowed});
   self->demonitor(transport);
   if (fd)
-    compat::anon_send(transport, dialled_atom_v, id, fd->release(), error{});
+    compat::anon_send(transport, dialled_atom_v, request.link, fd->release(), error{});
   else
-    compat::anon_send(transport, dialled_atom_v, id, -1, fd.error());
+    compat::anon_send(transport, dialled_atom_v, request.link, -1, fd.error());
 }
 
 } // namespace
@@ -181,8 +182,8 @@ void transport_shell::dial(const pool_effects::dial_request& request) {
   services_->log(log_level::debug, "dial",
                  {{"peer", to_short_string(request.peer)}, {"address", to_string(request.address)}});
   if (auto by = options_.transports.find<stream_transport>(request.address.scheme)) {
-    self_->home_system().spawn(dial_in_background, transport_actor{self_}, request.link, std::move(by), request.address,
-                               options_.dial_timeout_ms, request.private_allowed);
+    self_->home_system().spawn(dial_in_background, transport_actor{self_}, std::move(by), request,
+                               options_.dial_timeout_ms);
     return;
   }
   const auto here = mem_names_.empty() ? std::string{} : mem_names_.front(), there = request.address.host;

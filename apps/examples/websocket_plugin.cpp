@@ -114,15 +114,15 @@ public:
   }
   // [transport]
 
-  expected<socket_fd> dial(const hanse::transport_address& address, const hanse::dial_limits& limits) override {
-    HANSE_TRY(auto network, hanse::connect_tcp(address.host, address.port, limits.timeout_ms, limits.cancelled,
-                                               limits.private_allowed));
+  expected<socket_fd> dial(const hanse::transport_address& address, const hanse::dial_options& options) override {
+    HANSE_TRY(auto network, hanse::connect_tcp(address.host, address.port, options.timeout_ms, options.cancelled,
+                                               options.private_allowed));
     const auto host = to_string(address).substr(std::string_view{"ws://"}.size());
     const auto outcome = std::make_shared<std::promise<error_code>>();
     auto handshake = outcome->get_future();
     HANSE_TRY(auto stream, add_bridge(std::move(network), [host, outcome](bridge& b) { b.connect(host, outcome); }));
     while (handshake.wait_for(std::chrono::milliseconds{50}) != std::future_status::ready)
-      if (limits.cancelled()) return errc::cancelled;
+      if (options.cancelled()) return errc::cancelled;
     if (const auto failed = handshake.get()) return hanse::error{errc::unreachable, host + ": " + failed.message()};
     return stream;
   }

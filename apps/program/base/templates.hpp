@@ -15,6 +15,7 @@ struct template_file {
 std::vector<template_file> engine_templates();
 std::vector<template_file> python_templates();
 std::vector<template_file> durable_templates(); ///< they replace those above of the same name
+std::vector<template_file> plugin_templates();  ///< with a KIND.cpp and a KIND.json for each kind
 
 /// The scripts that complete command lines: bash, zsh and fish. They ask the program (manual.cpp).
 std::vector<template_file> completion_scripts();

@@ -1,4 +1,4 @@
-// hanse new engine: writes a project with an engine and its test from apps/templates.
+// hanse new: writes a project with an engine or a plug-in, and its test, from apps/templates.
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/crypto/hash.hpp"
 #include "hanse/program/base/quoting.hpp"
@@ -12,14 +12,14 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t engine_name_size_max = 40;
+constexpr std::size_t plugin_name_size_max = 16; ///< it may become the scheme of a transport
 
 /// Whether `name` is valid as a name in C++ and as an engine type in a configuration.
 bool fits(const std::string& name) {
   auto lower = [](char c) { return c >= 'a' && c <= 'z'; };
-  return !name.empty() && name.size() <= engine_name_size_max && lower(name[0]) &&
-         std::all_of(name.begin(), name.end(),
-                     [&](char c) { return lower(c) || (c >= '0' && c <= '9') || c == '_'; }) &&
-         name.find("__") == name.npos;
+  return !name.empty() && lower(name[0]) && std::all_of(name.begin(), name.end(), [&](char c) {
+    return lower(c) || (c >= '0' && c <= '9') || c == '_';
+  }) && name.find("__") == name.npos;
 }
 
 /// Names that Python takes for something else than a module of the project: its keywords, its standard library, and
@@ -69,11 +69,26 @@ std::string replaced(std::string_view text, const std::vector<std::pair<std::str
 
 struct project_options {
   std::string name, out;
+  std::string kind; ///< of a plug-in; empty for an engine
   bool in_python = false, is_durable = false;
 };
 
+std::vector<template_file> plugin_files(const std::string& kind) {
+  std::vector<template_file> files;
+  for (const auto& [name, text] : plugin_templates()) {
+    if (name == kind + ".cpp")
+      files.push_back({"plugin.cpp", text});
+    else if (name == kind + ".json")
+      files.push_back({"conformance.json", text});
+    else if (!name.ends_with(".cpp") && !name.ends_with(".json"))
+      files.push_back({name, text});
+  }
+  return files;
+}
+
 /// Returns the files of a project. A durable one has another engine and another test.
 std::vector<template_file> project_files(const project_options& o) {
+  if (!o.kind.empty()) return plugin_files(o.kind);
   auto files = o.in_python ? python_templates() : engine_templates();
   if (!o.is_durable) return files;
   for (const auto& durable : durable_templates())
@@ -95,6 +110,9 @@ expected<unit> write_project(const project_options& o, const fs::path& directory
     auto text = replaced(file.text, {{"@NAME@", name},
                                      {"@MODULE@", module},
                                      {"@TYPE@", type},
+                                     {"@KIND@", o.kind},
+                                     {"@WORD@", replaced(name, {{"_", "-"}})},
+                                     {"@RUNNER@", o.kind == "transport" ? "cluster" : "sim"},
                                      {"@OFFSET@", std::to_string(type_id_offset(name))},
                                      {"@VERSION@", HANSE_VERSION}});
     HANSE_CHECK(write_new_file(path, text, 0644));
@@ -102,18 +120,20 @@ expected<unit> write_project(const project_options& o, const fs::path& directory
   return ok();
 }
 
-void new_engine(command_context& c, const project_options& o) {
+void new_project(command_context& c, const project_options& o) {
   const auto& name = o.name;
   const auto in_python = o.in_python;
-  if (!fits(name))
-    return c.usage_error("an engine's name has 1 to " + std::to_string(engine_name_size_max) +
+  const std::string what = o.kind.empty() ? "an engine" : "a plug-in";
+  const auto size_max = o.kind.empty() ? engine_name_size_max : plugin_name_size_max;
+  if (!fits(name) || name.size() > size_max)
+    return c.usage_error(what + "'s name has 1 to " + std::to_string(size_max) +
                          " of a-z, 0-9 and \"_\" and begins with a letter; found \"" + name + "\"");
   if (name == "hanse" || name.starts_with("hk1") || name.starts_with("hg1"))
     return c.usage_error("\"hanse\" is the library's name, and hk1 and hg1 begin identities; choose another name");
   const auto directory = fs::path{o.out.empty() ? name : o.out};
   if (auto done = write_project(o, directory); !done) return c.fail("make the project", done.error());
   c.print({{"name", name}, {"directory", directory.string()}}, [&] {
-    c.out << "made   " << (directory / "").string() << " with an engine and its test\n"
+    c.out << "made   " << (directory / "").string() << " with " << what << " and its test\n"
           << "next   cd " << shell_word(directory.string())
           << (in_python ? ", and see README.md\n"
                         : " && cmake -B build && cmake --build build && ctest --test-dir build\n");
@@ -126,13 +146,23 @@ void add_new_commands(CLI::App& program, command_context& context) {
   auto& n = add_group(program, "new", "Create a project", "hanse new engine greeter");
   auto [e, o] =
       add_command(n, context, "engine",
-                  "Create a project with an engine: interface, state, test, plug-in, configuration", new_engine,
+                  "Create a project with an engine: interface, state, test, plug-in, configuration", new_project,
                   "The project builds and passes its test wherever CMake finds Hanse and CAF.\n\n"
                   "Example:\n  hanse new engine greeter");
   e.add_option("NAME", o.name, "The engine's name: a-z, 0-9 and \"_\"")->required();
   e.add_option("--out", o.out, "The directory to make; by default ./NAME")->type_name("DIR");
   e.add_flag("--python", o.in_python, "Write the engine in Python instead of C++");
   e.add_flag("--durable", o.is_durable, "Write an engine whose state survives a crash, and a test that crashes it");
+  auto [p, plugin] = add_command(
+      n, context, "plugin",
+      "Create a project with a transport, a routing policy or a protocol, and its conformance test", new_project,
+      "The project builds and passes its test wherever CMake finds Hanse and CAF.\n\n"
+      "Example:\n  hanse new plugin dissemination ring");
+  p.add_option("KIND", plugin.kind, "What the plug-in brings")
+      ->required()
+      ->check(CLI::IsMember({"transport", "policy", "dissemination", "storage"}));
+  p.add_option("NAME", plugin.name, "Its name: a-z, 0-9 and \"_\"")->required();
+  p.add_option("--out", plugin.out, "The directory to make; by default ./NAME")->type_name("DIR");
 }
 
 } // namespace hanse::app

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# `hanse new plugin` writes a project of each kind that builds and passes its conformance test. Usage: new_plugin.sh PREFIX WORK CAF CXX
+set -euo pipefail
+prefix=$1 work=$2 caf=$3 cxx=$4
+rm -rf "$work" && mkdir -p "$work" && cd "$work"
+for kind in transport policy dissemination storage; do
+  "$prefix/bin/hanse" new plugin $kind my_own --out $kind
+  if grep -rn '@[A-Z]*@' $kind; then echo "a place was left open"; exit 1; fi
+  cmake -S $kind -B $kind/build -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-O0 -Wall -Wextra -Werror" \
+    -DCMAKE_PREFIX_PATH="$prefix;$caf" >/dev/null
+  cmake --build $kind/build
+  ctest --test-dir $kind/build --output-on-failure --no-tests=error
+done
