@@ -9,6 +9,7 @@ simulate() { "$hanse" sim run "$root/apps/scenarios/$1.json" "${@:2}"; }
 first=$(simulate partition --seed 1 --set events=5) || fail "$first"
 [ "$first" = "$(simulate partition --seed 1 --set events=5)" ] || fail "one seed gave two different runs"
 says 'same hash' simulate demo --set "file=$root/README.md" --set mebibytes=2
+says 'same hash' simulate instances
 
 first=$(simulate outages --seed 1) || fail "$first"
 [ "$first" != "$(simulate outages --seed 2)" ] || fail "two seeds gave the same run"

@@ -40,6 +40,15 @@ step_action domain_create(step_reader& r) {
     if (auto done = set_protocol(stack, p); !done) r.in.problem("protocols", to_string(done.error()));
   for (const auto& p : r.in.texts("parameters"))
     if (auto done = set_parameter(stack, p); !done) r.in.problem("parameters", to_string(done.error()));
+  std::map<std::string, protocol_stack> own_stacks; // by instance
+  r.in.object("instance_protocols", [&](object_reader& i) {
+    for (const auto& instance : i.keys()) {
+      if (instance.empty() || !instances.contains(instance)) i.problem(instance, "expected a key of \"instances\"");
+      auto& own = own_stacks[instance] = stack;
+      for (const auto& p : i.texts(instance))
+        if (auto done = set_protocol(own, p); !done) i.problem(instance, to_string(done.error()));
+    }
+  });
   if (instances.empty()) r.in.problem("", "one of the keys \"introducers\" and \"instances\" is missing");
   r.names.domains.push_back(name);
   return [=](step_work& w) -> step_result {
@@ -55,6 +64,7 @@ step_action domain_create(step_reader& r) {
     config.version = ++d.version;
     config.name = name;
     config.stack = stack;
+    config.own_stacks = !own_stacks.empty();
     config.auth = psk ? auth_mechanism::psk : auth_mechanism::none;
     std::size_t count = 0;
     for (const auto& [instance, nodes] : instances) {
@@ -70,6 +80,7 @@ step_action domain_create(step_reader& r) {
         config.introducers = std::move(list);
       else
         config.instances.push_back({instance, {}, std::move(list)}); // sorted, because the map is
+      if (own_stacks.contains(instance)) config.instances.back().stack = own_stacks.at(instance);
     }
     HANSE_CHECK(check(config));
     d.identity = to_string(config.domain);
