@@ -184,7 +184,8 @@ def read_payload(data: bytes) -> list[Envelope]:
             message = read_envelope(envelope)
             verify(message.source, sha256(envelope), proof)
             return [message]
-        case [3, 7, bytes(signer), bytes(signature), bytes(seed), list(bursts)] if len(seed) == 32 and bursts:
+        case [3, 7, bytes(signer), bytes(signature), bytes(seed), list(bursts)]:
+            require(len(seed) == 32 and bursts, "no batch")
             verify(signer, sha256(b"hanse-whole-v1\7" + sha256(pack(seed) + pack(bursts))), b"\1" + signature)
             messages = [read_envelope(envelope) for envelope in envelopes_in(bursts)]
             require(all(m.source == signer for m in messages), "a message of another source", WRONG_SIGNER)
@@ -196,9 +197,9 @@ def envelopes_in(bursts: list[Any]) -> Iterator[bytes]:
     head, count = b"", 0
     for i in range(0, len(bursts), 4):
         match bursts[i:i + 4]:
-            case [None | bytes() as new_head, bytes(fields), int(first), [_, *_] as bodies] if 0 < first < 2**63:
+            case [None | bytes() as new_head, bytes(fields), int(first), list(bodies)]:
                 head, count = new_head or head, count + len(bodies)
-                require(count <= 1024, "too many messages")
+                require(bodies and count <= 1024 and 0 < first < 2**63, "the ids or the number of messages")
                 yield from (head + fields + pack(first + n) + pack(body) for n, body in enumerate(bodies))
             case _:
                 raise Refused(BAD_VALUE, "no burst")
@@ -486,15 +487,19 @@ class Peer:
     def _take_control(self, m: Envelope) -> None:
         out = self._out.get((m.destination, m.source))
         match unpack(m.body):
-            case [1, int(epoch), int(settled), bytes(later), bytes(), list(errors), bool()] if out and epoch == out.epoch:
+            case [1, int(epoch), int(settled), bytes(later), bytes(), list(errors), bool()]:
+                if not out or epoch != out.epoch:
+                    return
                 failed, bits = dict(errors), int.from_bytes(later, "little")
                 for seq in list(out.repeat_at):
                     if seq in out.open and (seq in failed or seq <= settled or bits >> (seq - settled - 1) & 1):
                         self._settle(out, seq, failed.get(seq, 0))
                 if settled + 1 < (floor := next(iter(out.open), out.count + 1)):
                     self._post(Envelope(m.destination, m.source, UNICAST, body=pack([SKIP, epoch, floor])))
-            case [2, int(epoch), int(floor)] if (stream := self._stream_from(m, epoch)).epoch == epoch:
-                stream.settled, stream.has_begun = max(stream.settled, floor - 1), True
+            case [2, int(epoch), int(floor)]:
+                stream = self._stream_from(m, epoch)
+                if stream.epoch == epoch:
+                    stream.settled, stream.has_begun = max(stream.settled, floor - 1), True
                 self._acknowledge(m, stream)
 
 
