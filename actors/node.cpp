@@ -4,6 +4,7 @@
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/carriers/internal/carried.hpp"
+#include "hanse/actors/carriers/internal/circuits.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/durable/internal/durable_engines.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
@@ -155,6 +156,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
   HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
+  const auto start_circuits = internal::add_circuits(options, tuning);
   HANSE_TRY(const auto transports, internal::node_transports::make(options, tuning.schemes));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
   HANSE_TRY(auto parts, internal::part_owner::make(core, options, tuning));
@@ -230,6 +232,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   result->parts_ = std::move(parts);
   for (const auto& [scheme, carrier] : carriers) HANSE_CHECK(result->register_carrier(scheme, carrier));
   HANSE_CHECK(internal::start_handles(*core));
+  if (start_circuits) HANSE_CHECK(start_circuits(*result));
 
   node_advert advert{
       self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), actors_protocol()}, options.name};

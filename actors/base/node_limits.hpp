@@ -25,7 +25,8 @@ inline constexpr std::array<limit_range, 7> limit_ranges{{
     {"queue_bytes", &limit_settings::queue_bytes, 1 << 20, 1 << 30},
 }};
 
-inline constexpr std::array<std::string_view, 6> known_schemes{"tls", "unix", "mem", "relay", "spool", "dtls"};
+inline constexpr std::array<std::string_view, 7> known_schemes{"tls",   "unix", "mem",    "relay",
+                                                               "spool", "dtls", "circuit"};
 
 /// Returns the configuration of the connection pool for the default limit_settings.
 pool_config default_node_limits();

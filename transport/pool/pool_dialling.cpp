@@ -62,7 +62,7 @@ address_selection pool::select(const identity& id, const peer_entry& p, time_ms 
     return select_addresses(id, list, origin, any_message, config_.addresses, failures_, now);
   };
   auto out = judge(p.configured, address_origin::configured);
-  auto more = judge(p.advertised, address_origin::advertised);
+  auto more = judge(with_detours(p.advertised, config_.addresses), address_origin::advertised);
   for (auto& c : more.candidates) {
     const auto same = [&](const address_candidate& known) { return known.text == c.text; };
     if (std::none_of(out.candidates.begin(), out.candidates.end(), same)) out.candidates.push_back(std::move(c));

@@ -95,6 +95,11 @@ address_selection select_addresses(const identity& peer, std::span<const weighte
   return out;
 }
 
+std::vector<weighted_address> with_detours(std::vector<weighted_address> addresses, const address_policy& policy) {
+  for (const auto& detour : policy.detours) addresses.push_back({detour, 0});
+  return addresses;
+}
+
 expected<unit> check_resolved(std::string_view ip, bool private_allowed) {
   HANSE_TRY(const auto range, classify_ip(ip));
   if (range == address_range::unusable) return error{errc::bad_value, "no host can have this address"};

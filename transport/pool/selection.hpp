@@ -20,6 +20,8 @@ struct address_policy {
   /// Whether to dial private, loopback, link-local and local-machine addresses that a remote node advertised.
   bool private_ranges = false;
   std::vector<transport_traits> transports = builtin_transports(); ///< all that this node has, also outside `schemes`
+  /// Addresses of this node's own relays, which may lead to any node. They are tried after that node's addresses.
+  std::vector<std::string> detours = {};
 };
 
 inline constexpr std::uint32_t failure_penalty = 1;         ///< a dial that failed
@@ -74,6 +76,9 @@ struct address_selection {
 address_selection select_addresses(const identity& peer, std::span<const weighted_address> addresses,
                                    address_origin origin, const transport_preferences& wanted,
                                    const address_policy& policy, const failure_book& history, time_ms now);
+
+/// Returns `addresses` and the detours of `policy`.
+std::vector<weighted_address> with_detours(std::vector<weighted_address> addresses, const address_policy& policy);
 
 /// Whether a node may dial the IP address that a DNS name was resolved to. `private_allowed`: see
 /// pool_effects::dial_request. Errors: `bad_value` (unusable), `permission_denied` (private).

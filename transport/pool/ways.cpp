@@ -13,7 +13,8 @@ constexpr transport_preferences by_link{}; // for the relay messages themselves
 
 address_selection addresses(const identity& node, const transport_preferences& wanted, const way_view& view,
                             const address_policy& policy) {
-  return select_addresses(node, view.addresses_of(node), view.origin_of(node), wanted, policy, failure_book{}, 0);
+  return select_addresses(node, with_detours(view.addresses_of(node), policy), view.origin_of(node), wanted, policy,
+                          failure_book{}, 0);
 }
 
 /// Precondition: `candidate` comes from `addresses`, which only returns known schemes.
