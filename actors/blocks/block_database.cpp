@@ -51,6 +51,7 @@ enum : std::size_t {
   usage_all,
   add_holder,
   all_holders,
+  unused_bytes,
   statement_count
 };
 
@@ -73,6 +74,7 @@ const std::vector<const char*> block_statements{
     "SELECT domain, count(*), sum(size) FROM lease JOIN block ON block.name = lease.block GROUP BY domain",
     "INSERT INTO domain(name) VALUES(?1)",
     "SELECT id, name FROM domain",
+    "SELECT freelist_count * page_size FROM pragma_freelist_count, pragma_page_size",
 };
 
 /// Reads a domain, and the member behind it if there is one.
@@ -104,6 +106,7 @@ expected<std::unique_ptr<block_database>> block_database::open(const std::filesy
                              .is_missed = true};
   HANSE_TRY(auto file, sqlite_file::open(path, format, vfs));
   std::unique_ptr<block_database> db{new block_database{std::move(file)}};
+  db->path_ = path;
   query q{db->file_, all_holders};
   for (;;) {
     HANSE_TRY(const auto more, q.step());
@@ -258,6 +261,17 @@ expected<std::map<lease_holder, domain_usage>> block_database::usage() {
     if (holder == holder_names_.end()) return file_.fail("damaged: lease");
     result[holder->second] = {q.number_at(1), q.number_at(2)};
   }
+}
+
+/// The file does not shrink, so the pages of removed blocks count as free.
+expected<std::uint64_t> block_database::free_bytes() {
+  std::error_code unknown;
+  const auto disk = std::filesystem::space(path_, unknown);
+  if (unknown || disk.capacity == 0) return UINT64_MAX; // some file systems do not tell
+  HANSE_CHECK(file_.check());
+  query q{file_, unused_bytes};
+  HANSE_CHECK(q.step());
+  return disk.available + q.number_at(0);
 }
 
 } // namespace hanse

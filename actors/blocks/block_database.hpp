@@ -24,6 +24,7 @@ public:
   expected<std::vector<block_lease>> leases_of(const digest& name) override;
   expected<std::vector<block_lease>> leases_until(time_ms until, std::size_t count) override;
   expected<std::map<lease_holder, domain_usage>> usage() override;
+  expected<std::uint64_t> free_bytes() override;
 
 private:
   explicit block_database(sqlite_file file);
@@ -33,6 +34,7 @@ private:
   expected<std::vector<block_lease>> read_leases(sqlite_file::query& q);
 
   sqlite_file file_;
+  std::filesystem::path path_;
   std::map<lease_holder, std::int64_t> holders_; ///< at most one per member of a domain
   std::map<std::int64_t, lease_holder> holder_names_;
 };

@@ -55,6 +55,20 @@ expected<unit> block_store::check_room(const lease_holder& holder, std::size_t s
   return ok();
 }
 
+expected<unit> block_store::check_disk(std::size_t size) {
+  constexpr std::uint64_t between_looks = 1 << 20; // others may fill the disk meanwhile
+  if (unchecked_bytes_ < size) {
+    HANSE_TRY(const auto free, table_->free_bytes());
+    if (free < config_.reserve_bytes + written_bytes_ + between_looks)
+      return error{errc::table_full, "the disk is full: content must leave " +
+                                         std::to_string(config_.reserve_bytes >> 20) +
+                                         " MiB for the node's other data; make room on it, or remove content"};
+    unchecked_bytes_ = between_looks;
+  }
+  unchecked_bytes_ -= size;
+  return ok();
+}
+
 void block_store::wrote(std::size_t bytes) noexcept {
   dirty_ = true;
   written_bytes_ += bytes;
@@ -92,6 +106,7 @@ expected<time_ms> block_store::put(const lease_holder& holder, const digest& nam
     if (data.size() > stored_block_size_max) return error{errc::too_long, "block"};
     if (check == block_check::hash && blake2b_256(data) != name) return error{errc::bad_checksum, "block"};
     HANSE_TRY(const auto found, table_->find(name));
+    if (!found) HANSE_CHECK(check_disk(data.size()));
     HANSE_TRY(const auto end, hold(holder, name, data.size(), found.has_value(), until, now));
     if (found && !found->bad) {
       ++stats_.known;

@@ -32,6 +32,9 @@ struct block_store_config {
   std::size_t scrub_step_max = 32;                 ///< blocks read per step: 1 MiB/s, so 32 GiB in nine hours
   std::uint32_t scrub_pass_ms = 3600 * 1000;       ///< shortest time between the starts of two passes
   digest scrub_start{}; ///< where the scrub begins. Use a random name, or frequent restarts check only the same blocks
+  /// New blocks are refused when the disk has less room than this. The node's other data needs it, and the node stops
+  /// when a write fails.
+  std::uint64_t reserve_bytes = 32ull << 20;
 };
 
 /// A lease without an end, for blocks that this node itself wants to keep.
@@ -59,7 +62,7 @@ public:
 
   /// Keeps a block for `holder`, at least until `until`. An existing lease that is longer stays. Returns the end of the
   /// lease. Errors, with nothing kept: `bad_checksum` (not the block of this name), `too_long`, `expired` (`until` has
-  /// passed), `table_full` (the quota, the member's share of it, or domains_max), `io_error`.
+  /// passed), `table_full` (the quota, the member's share of it, domains_max, or the disk), `io_error`.
   expected<time_ms> put(const lease_holder& holder, const digest& name, byte_view data, time_ms until, time_ms now,
                         block_check check = block_check::hash);
 
@@ -118,6 +121,7 @@ private:
   expected<time_ms> hold(const lease_holder& holder, const digest& name, std::size_t size, bool is_here, time_ms until,
                          time_ms now);
   expected<unit> check_room(const lease_holder& holder, std::size_t size) const;
+  expected<unit> check_disk(std::size_t size);
   std::uint64_t quota_of(const identity& domain) const;
   expected<unit> end_lease(const block_lease& l);
   expected<std::size_t> end_some_leases(time_ms now);
@@ -134,6 +138,7 @@ private:
   block_store_stats stats_;
   std::uint64_t batch_ = 1;
   std::size_t written_bytes_ = 0, awaited_ = 0;
+  std::uint64_t unchecked_bytes_ = 0; ///< that may be written before the next look at the disk
   bool dirty_ = false;
   time_ms awaited_since_ = 0;
   time_ms gc_at_ = 0, scrub_at_ = 0;

@@ -65,6 +65,9 @@ public:
   /// The leases that end at or before `until`, earliest first.
   virtual expected<std::vector<block_lease>> leases_until(time_ms until, std::size_t count) = 0;
   virtual expected<std::map<lease_holder, domain_usage>> usage() = 0;
+
+  /// How many more bytes the medium can take, not counting writes that wait for their commit.
+  virtual expected<std::uint64_t> free_bytes() { return UINT64_MAX; }
 };
 
 /// Keeps everything in memory and never fails. For nodes without a database, tests and the simulator.
