@@ -130,7 +130,7 @@ expected<decoded_call> decode_only_fit(std::span<const handler_types> handlers, 
   if (found) return std::move(*found);
   if (!closest_handler && handlers.size() == 1) closest_handler = &handlers.front();
   if (closest_handler)
-    closest += "; expected " + internal::describe_types(closest_handler->arguments, internal::scoped_node::system());
+    closest += ", expected " + internal::describe_types(closest_handler->arguments, internal::scoped_node::system());
   return error{errc::schema_mismatch, std::string{none_fits} + closest};
 }
 

@@ -12,12 +12,14 @@ hanse_test(apps_test LABEL unit USES fake_node nlohmann_json::nlohmann_json
     control_test.cpp
     domain_command_test.cpp
     json_document_test.cpp
+    interface_fit_test.cpp
     junit_report_test.cpp
     lace_picture_test.cpp
     node_config_test.cpp
     program_test.cpp
     scenario_test.cpp
     sim_scenario_test.cpp
+    units_test.cpp
     watch_test.cpp)
 
 hanse_test(apps_cluster_test LABEL cluster USES fake_node httplib::httplib nlohmann_json::nlohmann_json

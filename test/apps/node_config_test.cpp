@@ -124,7 +124,7 @@ TEST_CASE("invalid values are refused") {
   CHECK(has(refusal(with("\"peers\": [\"hticket1xyz\"]")), "peers[0]: expected a ticket"));
   CHECK(has(refusal(with("\"trust\": {\"bob\": 3}")), "trust.bob: expected an identity"));
   CHECK(has(refusal(with("\"trust\": {\"" + to_string(some_key(1).identity()) + "\": 256}")), "from 0 to 255"));
-  CHECK(has(refusal(with("\"blocks\": {\"quotas\": {\"bob\": 3}}")), "blocks.quotas.bob: expected an identity"));
+  CHECK(has(refusal(with("\"blocks\": {\"quotas\": {\"hk1bob\": 3}}")), "blocks.quotas.hk1bob: expected the name"));
   CHECK(has(refusal(with("\"blocks\": {\"quota_bytes\": -1}")), "blocks.quota_bytes: expected a whole number"));
   CHECK(has(refusal(with("\"permanent_links\": [\"x\"]")), "permanent_links[0]"));
   CHECK(has(refusal(with("\"engines\": [{\"name\": \"A B\", \"type\": \"echo\"}]")),

@@ -24,3 +24,8 @@ endforeach()
 set_tests_properties(users_limits PROPERTIES ENVIRONMENT HANSE_OPTIMISED=$<CONFIG:Release>)
 add_test(NAME users_apidoc COMMAND ${PROJECT_SOURCE_DIR}/scripts/apidoc)
 set_tests_properties(users_apidoc PROPERTIES LABELS tidy SKIP_RETURN_CODE 77)
+if(PYTHON_PROGRAM)
+  add_test(NAME users_services COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/services.py
+    $<TARGET_FILE:hanse_program> $<TARGET_FILE:bank_plugin>)
+  set_tests_properties(users_services PROPERTIES LABELS cluster TIMEOUT 300)
+endif()

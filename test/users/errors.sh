@@ -66,7 +66,7 @@ new_node c
 mistake "no configuration" "$hanse" node run nowhere/config.json
 config c <<<'{"name": "c", "key_file": "node.key", "listn": []}'
 mistake "a key that does not exist" "$hanse" node run c/config.json
-config c <<<'{"name": "c", "key_file": "node.key",}'
+config c <<<'{"name": "c", "key_file": }'
 mistake "broken JSON" "$hanse" node run c/config.json
 config c <<<$'{"name": "caf\xe9", "key_file": "node.key"}'
 mistake "a file in a Windows code page" "$hanse" node run c/config.json

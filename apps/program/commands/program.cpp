@@ -3,6 +3,7 @@
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/commands/arguments.hpp"
 #include "hanse/program/commands/command.hpp"
+#include "hanse/program/commands/interface_command.hpp"
 #include "hanse/program/control/json_document.hpp"
 
 #include <CLI/CLI.hpp>
@@ -121,6 +122,7 @@ int run_program(int argc, const char* const* argv, std::ostream& out, std::ostre
         add_domain_commands, add_topic_commands, add_top_command, add_dashboard_command, add_content_commands,
         add_block_commands, add_cluster_commands, add_sim_commands, add_new_commands, add_manual_commands})
     add(program, context);
+  add_interface_commands(*program.get_subcommand("engine"), context);
   if (std::getenv("HANSE_COMPLETE")) { // set by the scripts of `hanse completion`
     complete(program, {argv + 1, argv + argc}, out);
     return exit_ok;
