@@ -52,6 +52,13 @@ class EngineData(unittest.TestCase):
             node.kill()
             node.start()
 
+    def await_that(self, holds):
+        for _ in range(600):
+            if holds():
+                return
+            time.sleep(0.1)
+        self.fail("it has not happened within a minute")
+
     def open_account(self, node):
         """Ann's payee does not run, so she keeps an unsent message for each payment."""
         self.bob = node.ask("spawn_engine", name="bob", type="account")["identity"]
@@ -284,6 +291,23 @@ class EngineData(unittest.TestCase):
                     self.assertGreater(syncs, 3)
                     break
         self.assert_bob_gets_all(a)
+
+    def test_a_copied_file_runs_only_if_it_takes_over(self):
+        a, b = self.node("a"), self.node("b")
+        b.ask("add", ticket=a.ticket)
+        self.open_account(a)
+        self.ok(a, "engine", "export", "ann", "--out", self.file)
+        copy = shutil.copy(self.file, self.folder / "copy")
+        self.ok(a, "engine", "import", self.file)
+        a.ask("send", destination=self.ann, protocol="account/1.0", body=["transfer", 0, "bob", 5], reliable=True, expect_reply=True)
+        self.await_that(lambda: a.ask("engines")["engines"][0]["version"] in [e["version"] for e in b.ask("engines")["engines"]])
+        self.refused(f"has a twin at the node {a.identity}", b, "engine", "import", copy)
+        self.assertEqual(b.ask("import_engine", file=str(copy), take_over=True)["generation"], 400)
+        self.await_that(lambda: a.state_of("ann") == "stale")
+        self.restart(a)
+        self.refused("is out of date", a, "engine", "resume", "ann")
+        self.assertIn("is out of date", self.ok(a, "node", "doctor"))
+        self.pay(b)  # it knows nothing of the payment at a
 
     def test_a_key_is_only_where_its_engine_is(self):
         a, b = self.node("a", engines=[{"name": "sums", "type": "calculator"}]), self.node("b")

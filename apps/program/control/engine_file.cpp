@@ -69,8 +69,8 @@ control_result finish_export_to(const node_asker& node, const json& engine, cons
   return json{{"name", engine.at("name")}, {"identity", engine.at("identity")}, {"file", file.string()}};
 }
 
-expected<unit> send_engine_data(const node_asker& node, const json& engine, std::istream& in) {
-  auto request = request_about(engine, "import_data");
+expected<unit> send_engine_data(const node_asker& node, json request, std::istream& in) {
+  request["command"] = "import_data";
   std::string data(move_part_bytes, '\0');
   for (std::uint64_t part = 0; in.read(data.data(), move_part_bytes).gcount() > 0; ++part) {
     request["part"] = part;
@@ -103,11 +103,12 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
   return node(request_about(exported, "import_engine")) ? written.error() : interrupted_export(written.error());
 }
 
-control_result import_engine_from(const node_asker& node, const fs::path& file) {
+control_result import_engine_from(const node_asker& node, const fs::path& file, bool takes_over) {
   std::ifstream in{file, std::ios::binary};
   HANSE_TRY(const auto engine, read_engine_head(file, in));
-  if (has_data(engine)) HANSE_CHECK(send_engine_data(node, engine, in));
   auto request = request_about(engine, "import_engine");
+  if (takes_over) request["take_over"] = true;
+  if (has_data(engine)) HANSE_CHECK(send_engine_data(node, request, in));
   auto answer = node(request);
   if (!answer && answer.error() == errc::stale && !has_data(engine)) {
     request["from_file"] = true; // nodes of release 0.3 do not know this argument

@@ -16,6 +16,7 @@ inline constexpr std::string_view leaving_for_file = "file"; ///< stands for the
 control_result export_engine_to(const node_asker& node, const std::string& engine, const std::filesystem::path& file);
 
 /// Starts the engine in a file, and removes the file. Returns the node's answer, and whether the file was `removed`.
-control_result import_engine_from(const node_asker& node, const std::filesystem::path& file);
+/// With `takes_over`, this copy wins against all others.
+control_result import_engine_from(const node_asker& node, const std::filesystem::path& file, bool takes_over = false);
 
 } // namespace hanse::app

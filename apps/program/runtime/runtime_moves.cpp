@@ -238,18 +238,19 @@ control_result resume_engine(runtime_backend& n, control_request& r) {
 // --- to this node ---
 
 /// Returns the record with which `x` arrives. Refuses a copy from before the engine's last move that this node knows.
-/// A file without data can be used again, because it has nothing that could be out of date.
-expected<engine_record> record_for_arrival(runtime_backend& n, const exported_engine& x, bool is_file) {
+/// A file without data can be used again, because it has nothing that could be out of date. A copy that takes over is
+/// refused only if its data would replace that of an engine which is leaving.
+expected<engine_record> record_for_arrival(runtime_backend& n, const exported_engine& x, bool is_file,
+                                           bool takes_over = false) {
   auto e = n.engines.find(x.engine.id).value_or(engine_record{});
   const auto version = x.engine.version;
   if (e.id && e.place == engine_place::here)
     return error{errc::already_exists, e.name + " is on this node already; see `hanse engine list`"};
   const bool is_leaving = e.place == engine_place::leaving;
   const bool is_old = e.id && (version < e.version + is_leaving || version <= std::max(e.imported, e.refused));
-  if (is_old && (x.has_data || !is_file || is_leaving))
-    return error{errc::stale, "this copy of " + e.name +
-                                  " is out of date; import the latest one, or first run `hanse engine delete " +
-                                  to_string(e.id) + '`'};
+  if (is_old && (is_leaving || !(takes_over || (is_file && !x.has_data))))
+    return error{errc::stale,
+                 "this copy of " + e.name + " is out of date; import the latest one, or see docs/guide/copies.md"};
   if (!e.is_configured) {
     static_cast<engine_config&>(e) = x.engine;
     // A program finds its engine's key by the name.
@@ -277,13 +278,20 @@ expected<unit> begin_arrival(runtime_backend& n, node& host, const engine_record
 }
 
 /// Records that an engine is here, and starts it. If it does not start, it is `arriving` again.
-control_result end_arrival(runtime_backend& n, const engine_record& arriving) {
+control_result end_arrival(runtime_backend& n, const engine_record& arriving, bool takes_over) {
+  HANSE_TRY(const auto generation, takes_over ? take_over(*n.parts.node, arriving.id) : std::uint32_t{0});
   auto e = arriving;
   e.place = engine_place::here;
-  e.imported = e.version;
+  e.imported = std::max(e.imported, e.version);
   HANSE_CHECK(n.engines.save(e));
   auto started = run_here(n, e);
   if (!started) HANSE_CHECK(n.engines.save(arriving));
+  if (!started && started.error() == errc::stale) { // the data goes again, so there is nothing to resume
+    const auto why = started.error().detail;
+    return error{errc::stale,
+                 why.substr(0, why.find(". ")) + ". If that one is lost, import this one with --take-over"};
+  }
+  if (started && takes_over) (*started)["generation"] = generation;
   if (started && is_noted_as_exported(n, e)) HANSE_CHECK(remove_file(exported_file_of(n, e)));
   return started;
 }
@@ -291,13 +299,14 @@ control_result end_arrival(runtime_backend& n, const engine_record& arriving) {
 control_result import_data(runtime_backend& n, control_request& r) {
   const auto given = r.in.object_text("engine");
   const auto part = r.in.number("part", 0, INT64_MAX, 0);
+  const auto takes_over = r.in.flag("take_over");
   const auto data = from_hex(r.in.required_text("data"));
   if (!data) r.in.problem("data", "expected hexadecimal digits");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
   const std::lock_guard lock{n.engines.mutex};
   if (leaving_by(n, x)) return json::object(); // its data is still here, and `import_engine` takes it back
-  HANSE_TRY(const auto e, record_for_arrival(n, x, false));
+  HANSE_TRY(const auto e, record_for_arrival(n, x, false, takes_over));
   if (part == 0) HANSE_CHECK(begin_arrival(n, *n.parts.node, e, x.key));
   HANSE_TRY(auto* stream, stream_for_part(n, n.engines.imports, e, part));
   const auto added = stream->add(*data);
@@ -310,20 +319,20 @@ control_result import_data(runtime_backend& n, control_request& r) {
 control_result import_engine(runtime_backend& n, control_request& r) {
   const auto file = r.in.file_name("file");
   const auto given = r.in.object_text("engine");
-  const auto is_from_file = r.in.flag("from_file");
+  const auto is_from_file = r.in.flag("from_file"), takes_over = r.in.flag("take_over");
   HANSE_CHECK(r.check());
-  if (!file.empty()) return import_engine_from(own_asker(n), fs::absolute(file));
+  if (!file.empty()) return import_engine_from(own_asker(n), fs::absolute(file), takes_over);
   const std::lock_guard lock{n.engines.mutex};
   HANSE_TRY(const auto x, parse_export(given));
   if (const auto e = leaving_by(n, x)) return take_back(n, *e);
   if (const auto e = n.engines.find(x.engine.id); e && e->place == engine_place::here && !x.has_data)
     return take_back(n, *e);
-  HANSE_TRY(const auto e, record_for_arrival(n, x, is_from_file));
+  HANSE_TRY(const auto e, record_for_arrival(n, x, is_from_file, takes_over));
   const auto transfer = n.engines.imports.find(e.id);
   if (x.has_data && (transfer == n.engines.imports.end() || transfer->second.version != e.version))
     return error{errc::truncated, "the data of " + e.name + " is incomplete; move it, or import a whole file"};
   const auto stored = x.has_data ? transfer->second.stream.finish() : begin_arrival(n, *n.parts.node, e, x.key);
-  auto answer = stored ? end_arrival(n, e) : stored.error();
+  auto answer = stored ? end_arrival(n, e, takes_over) : stored.error();
   HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
   return answer;
 }
