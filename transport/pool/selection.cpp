@@ -76,6 +76,7 @@ address_selection select_addresses(const identity& peer, std::span<const weighte
       out.excluded.push_back({text, error{errc::too_long, "too many addresses"}});
       continue;
     }
+    if (!policy.detours.empty() && text.ends_with(to_string(peer))) continue; // a relay is no detour to itself
     auto address = judge(text, origin, wanted, policy);
     if (!address) {
       out.excluded.push_back({text, address.error()});

@@ -30,7 +30,7 @@ expected<node_config> simulated_config(const std::string& text, const std::files
   if (real)
     return error{errc::bad_config,
                  directory.filename().string() + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
-  std::erase(config.schemes, "dtls");
+  for (const auto* with_sockets : {"dtls", "circuit"}) std::erase(config.schemes, with_sockets);
   config.advertise.clear();
   config.log_file = directory / "node.log";
   for (auto& e : config.engines) { // a process would run in the node's directory
