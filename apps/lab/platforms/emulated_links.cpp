@@ -77,7 +77,7 @@ void emulated_links::shape(std::size_t link, const sim_path& path) {
 /// This thread is the network of all nodes. With no more than a fair share of the processors, it would hold packets
 /// back for seconds while many nodes are busy, and their links would time out.
 void emulated_links::work() {
-  ::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), carrier_niceness); // needs CAP_SYS_NICE; else it stays
+  ::setpriority(PRIO_PROCESS, 0, carrier_niceness); // on Linux, of this thread only; needs CAP_SYS_NICE, else it stays
   std::vector<char> buffer(frame_max);
   std::vector<pollfd> polled;
   while (!stopping_.is_set()) {
