@@ -1,11 +1,25 @@
 // What a node gives each of its engines: peers, clock, randomness, and a way to report events.
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/durable/durable_engine.hpp"
+#include "hanse/protocols/wire/codec.hpp"
 
 #include <caf/telemetry/metric_registry.hpp>
 
 namespace hanse {
 namespace {
+
+/// Returns `text` as the value of a label in Prometheus's text format, which CAF's exporter copies unchanged.
+/// Prometheus drops a whole scrape for one stray quotation mark or byte.
+std::string label_value(std::string_view text) {
+  const bool is_text = is_utf8(text);
+  std::string value;
+  for (const char c : text) {
+    if (c == '"' || c == '\\' || c == '\n') value += '\\';
+    const bool is_stray = c == '\0' || (!is_text && static_cast<unsigned char>(c) >= 0x80);
+    value += c == '\n' ? 'n' : is_stray ? '?' : c;
+  }
+  return value;
+}
 
 void report_event(const node_core& core, const identity& engine, const std::string& engine_name,
                   const std::string& event, const std::vector<event_field>& fields) {
@@ -23,7 +37,7 @@ void report_event(const node_core& core, const identity& engine, const std::stri
   const auto node = to_short_string(services.self);
   core.system.metrics()
       .counter_family("hanse", "engine-events", {"node", "engine", "name"}, "Events that engines reported.", "1", true)
-      ->get_or_add({{"node", node}, {"engine", engine_name}, {"name", event}})
+      ->get_or_add({{"node", node}, {"engine", label_value(engine_name)}, {"name", label_value(event)}})
       ->inc();
 
   envelope step; // the events of an engine are one trace
