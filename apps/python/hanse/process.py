@@ -18,6 +18,7 @@ from typing import Any
 
 from .errors import Error
 from .node import Node
+from .program import find_program
 
 STOP_SECONDS = 30.0  # a node that has not stopped by then is killed
 
@@ -93,7 +94,7 @@ class OwnNode(Node):
         return owned
 
     async def _launch(self) -> None:
-        program = os.fspath(self._program or _find_program())
+        program = os.fspath(self._program or find_program())
         _running.add(self)
         if self._directory is None:
             self._temporary = tempfile.mkdtemp(prefix="hanse-")
@@ -125,14 +126,6 @@ def _read_config(path: Path) -> dict[str, Any]:
     for ignored in (r"//[^\n]*|/\*.*?\*/", r",(?=\s*[]}])"):
         text = re.sub(rf'("(?:\\.|[^"\\])*")|{ignored}', lambda match: match[1] or " ", text, flags=re.DOTALL)
     return dict(json.loads(text))
-
-
-def _find_program() -> str:
-    installed = Path(__file__).parent / "../../../../bin/hanse"  # from lib/python3/dist-packages/hanse
-    found = os.environ.get("HANSE_PROGRAM") or shutil.which(str(installed)) or shutil.which("hanse")
-    if not found:
-        raise Error("not_found", "the program hanse is not in PATH; install Hanse, or name the program in HANSE_PROGRAM")
-    return found
 
 
 async def _run(*command: str) -> None:
