@@ -6,6 +6,7 @@
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/runtime/client_lines.hpp"
 #include "hanse/program/runtime/json_body.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/transport/router/local_messages.hpp"
 
 #include <caf/sec.hpp>
@@ -24,6 +25,12 @@ constexpr std::string_view event_protocol = "event";  ///< a call with it is for
 /// Whether only nodes may speak `p`.
 bool is_node_protocol(const protocol_id& p) {
   return p.name.starts_with("hanse.");
+}
+
+/// Whether `m` asks a C++ engine to describe itself. Engines of programs refuse its protocol.
+bool asks_for_description(const envelope& m) {
+  return m.protocol == actors_protocol() &&
+         as_text(m.body.view()) == "\x92\xc4\x03h:?\x90"; // the handler "?", no values
 }
 
 /// Receives calls and answers from the router.
@@ -109,7 +116,8 @@ private:
   }
 
   void add_answer(const answer& a) {
-    if (auto asked = asked_.extract(a.token); asked && a.fault) {
+    auto asked = asked_.extract(a.token);
+    if (asked && a.fault) {
       auto& body = asked.mapped().message.body;
       if (auto older = body_for_older_engine(body.view(), error_of(*a.fault))) {
         body = shared_bytes{*std::move(older)};
@@ -120,6 +128,7 @@ private:
     }
     json result = json::object();
     if (a.token != 0) result["id"] = a.token;
+    if (as_msgpack_ && asked && a.from && a.from != asked.mapped().message.destination) result["from"] = a.from;
     written_ += a.body.size();
     const auto body = a.fault ? expected<unit>{error_of(*a.fault)} : add_checked_body(result, a.body.view());
     if (!body) result["error"] = to_json(body.error());
@@ -311,10 +320,10 @@ expected<post> post_of_program(const identity& source, const json& call) {
   m.source = source;
   HANSE_TRY(m.destination, identity::parse(call.at("to").get<std::string>()));
   HANSE_TRY(m.protocol, parse_protocol_id(call.at("protocol").get<std::string>()));
-  if (is_node_protocol(m.protocol))
-    return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
   HANSE_TRY(auto body, body_in(call, m.protocol.name == event_protocol ? event_content_max : body_size_max));
   m.body = shared_bytes{std::move(body)};
+  if (is_node_protocol(m.protocol) && !asks_for_description(m))
+    return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
   m.ttl_ms = std::clamp<std::uint32_t>(call.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
   p.reliable = call.value("reliable", false);
   return p;
@@ -346,6 +355,7 @@ control_result host_engine(runtime_backend& n, control_request& r) {
     else
       e.protocols.push_back(*std::move(p));
   }
+  const auto domains = r.in.texts("serves");
   const auto as_msgpack = r.in.flag("msgpack");
   const auto is_durable = r.in.flag("durable");
   if (is_durable && (e.name.empty() || !as_msgpack))
@@ -355,6 +365,9 @@ control_result host_engine(runtime_backend& n, control_request& r) {
     r.in.problem("seed", "expected 64 hexadecimal digits, for an engine without a name");
   if (!r.input) r.in.problem("command", "an engine needs a connection that lasts; use the client socket, client.sock");
   HANSE_CHECK(r.check());
+  for (const auto& domain : domains) {
+    HANSE_TRY(e.serves.emplace_back(), n.resolve_domain(domain));
+  }
   std::unique_lock one_at_a_time{n.programs_mutex};
   HANSE_TRY(e.key, program_key(n, e.name, *seed));
   e.id = e.key->identity();

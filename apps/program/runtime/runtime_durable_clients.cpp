@@ -24,10 +24,10 @@ using program_turns_actor =
 /// Thread-safe: one thread reads the program's lines, and another one runs the engine's actor.
 class program_turns {
 public:
-  program_turns(node& host, engine_options options, std::shared_ptr<durable_engine> engine,
+  program_turns(runtime_backend& n, engine_options options, std::shared_ptr<durable_engine> engine,
                 const control_request& program)
-      : host_(host), options_(std::move(options)), id_(options_.key->identity()), engine_(std::move(engine)),
-        program_(program) {}
+      : backend_(n), host_(*n.parts.node), options_(std::move(options)), id_(options_.key->identity()),
+        engine_(std::move(engine)), program_(program) {}
 
   /// Starts the engine's actor, which has a thread of its own. It must end before this object does.
   program_turns_actor spawn() {
@@ -65,6 +65,7 @@ public:
   /// set aside in the end. Returns false if the node has stopped the engine already.
   bool end(bool counts_as_try) {
     const std::lock_guard lock{mutex_};
+    for (const auto& [topic, subscription] : subscriptions_) backend_.parts.topics->unsubscribe(subscription);
     if (std::exchange(has_ended_, true)) return false;
     engine_->pause();
     if (turn_ == turn::message && counts_as_try)
@@ -96,7 +97,10 @@ private:
         continue;
       }
       turn_ = turn::message;
-      program_.progress({{"turn", {{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}}}});
+      json line{{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}};
+      if (m.destination != id_) line["to"] = m.destination;
+      if (m.kind != message_kind::ask) line["one_way"] = true;
+      program_.progress({{"turn", std::move(line)}});
     }
   }
 
@@ -189,8 +193,42 @@ private:
       HANSE_CHECK(check_keys(step, {"do", "number"}));
       return engine_->take_given_up(step.at("number").get<std::uint64_t>(), kind == "send_again");
     }
+    if (kind == "subscribe") return subscribe(step);
+    if (kind == "unsubscribe") {
+      HANSE_CHECK(check_keys(step, {"do", "topic"}));
+      HANSE_TRY(const auto topic, backend_.resolve_topic(text("topic")));
+      stop_listening(topic); // if the turn is undone, the next one subscribes again
+      return engine_->unsubscribe(topic);
+    }
     if (kind == "event") return report_event(step);
     return error{errc::bad_value, "unknown step \"" + kind + '"'};
+  }
+
+  expected<unit> subscribe(const json& step) {
+    HANSE_CHECK(check_keys(step, {"do", "topic", "history"}));
+    HANSE_TRY(const auto topic, backend_.resolve_topic(step.at("topic").get<std::string>()));
+    const auto history = step.value("history", std::int64_t{0});
+    if (history < 0 || history > std::int64_t{topic_history_max})
+      return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
+    HANSE_TRY(const auto is_resumed, engine_->subscribe(topic, history > 0 ? 0 : host_.services().now_ms()));
+    if (is_resumed && subscriptions_.contains(topic)) return ok(); // the state is constructed again
+    stop_listening(topic);
+    subscribe_request request{.topic = topic, .history = static_cast<std::uint32_t>(history)};
+    if (is_resumed) request.history = topic_history_max;
+    const auto take_events = [engine = engine_, services = host_.core()->services,
+                              name = options_.name](caf::message& content) {
+      if (!content.match_elements<std::vector<topic_delivery>>()) return;
+      if (const auto missed = engine->push(content.get_as<std::vector<topic_delivery>>(0)))
+        services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(missed)}});
+    };
+    request.listener = internal::make_sink(host_.system(), take_events);
+    HANSE_TRY(const auto subscription, backend_.parts.topics->open(std::move(request)));
+    subscriptions_.emplace(topic, subscription);
+    return ok();
+  }
+
+  void stop_listening(const identity& topic) {
+    if (const auto ended = subscriptions_.extract(topic)) backend_.parts.topics->unsubscribe(ended.mapped());
   }
 
   expected<unit> report_event(const json& step) {
@@ -233,6 +271,7 @@ private:
     return ok();
   }
 
+  runtime_backend& backend_;
   node& host_;
   const engine_options options_;
   const identity id_;
@@ -241,12 +280,16 @@ private:
   std::mutex mutex_; ///< for what follows, and for writing to the program
   turn turn_ = turn::none;
   inbound message_; ///< of the open turn
+  std::map<identity, topic_subscription> subscriptions_;
   bool is_started_ = false, has_ended_ = false;
 };
 
-/// Lets the operator find the engine's data by its name while its program does not run.
-expected<unit> record_program_engine(runtime_backend& n, const engine_entry& entry) {
-  engine_record e;
+/// Lets the operator find the engine's data by its name while its program does not run. Refuses an engine that has
+/// left.
+expected<unit> record_program_engine(runtime_backend& n, engine_entry& entry) {
+  auto e = n.engines.find(entry.id).value_or(engine_record{});
+  if (e.place != engine_place::here) return cannot_run(e);
+  entry.advert_version = e.version;
   e.id = entry.id;
   e.name = entry.name;
   e.key_file = n.engines_dir() / "clients" / (e.name + ".key");
@@ -264,7 +307,7 @@ control_result host_durable_engine(runtime_backend& n, control_request& program,
   HANSE_CHECK(record_program_engine(n, entry));
   const engine_options options{.name = entry.name, .key = entry.key};
   HANSE_TRY(const auto engine, durable_engine::open(host.core(), options));
-  program_turns turns{host, options, engine, program};
+  program_turns turns{n, options, engine, program};
   const auto actor = turns.spawn();
   entry.gateway = entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
   engine->describe(entry);

@@ -13,14 +13,16 @@
 
 from .declared import convert
 from .domains import Domain
-from .durable import Context, Store
+from .durable import Context, GivenUp, Store
 from .engines import Engine
 from .errors import Error
 from .node import Node, connect
 from .process import OwnNode, start
 from .remotes import Remote
+from .signed import Collector, Group, Key, Signed
+from .structs import Struct
 from .topics import Event, Events, Topic
 from .values import Identity
 
-__all__ = ["Context", "Domain", "Engine", "Error", "Event", "Events", "Identity", "Node", "OwnNode", "Remote", "Store", "Topic",
-           "connect", "convert", "start"]
+__all__ = ["Collector", "Context", "Domain", "Engine", "Error", "Event", "Events", "GivenUp", "Group", "Identity", "Key", "Node",
+           "OwnNode", "Remote", "Signed", "Store", "Struct", "Topic", "connect", "convert", "start"]

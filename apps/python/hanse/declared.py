@@ -12,6 +12,8 @@ from collections.abc import Callable
 from typing import Any
 
 from .errors import BadValue
+from .signed import Signed
+from .structs import Struct
 from .values import Identity, dict_of
 
 Reader = Callable[[Any], Any]  # raises ValueError or TypeError if the value does not fit
@@ -58,6 +60,8 @@ def _reader_for(declared: Any) -> Reader:
     kind, inner = typing.get_origin(declared) or declared, typing.get_args(declared)
     if kind is bytes:
         return _as_bytes
+    if kind is Signed:
+        return lambda value: Signed(_as_bytes(value))
     if kind is str:
         return _as_text
     if kind is list and inner:
@@ -95,10 +99,10 @@ def _field_readers(kind: Any) -> dict[str, Reader]:
 def _as_dataclass(kind: Any, value: Any) -> Any:
     """Types may grow: fields that the class lacks are ignored, and those that the value lacks take their defaults."""
     readers = _field_readers(kind)
-    if isinstance(value, kind):
-        return value
     if not isinstance(value, (list, dict)):
         raise TypeError(f"expected {kind.__name__} with the fields {', '.join(readers)}, found {type(value).__name__}")
+    if isinstance(value, Struct):
+        value = value._asdict()
     given = value if isinstance(value, dict) else dict(zip(readers, value))
     fields = {name: read(given[name]) for name, read in readers.items() if name in given}
     later = {field.name: fields.pop(field.name) for field in dataclasses.fields(kind) if not field.init and field.name in fields}

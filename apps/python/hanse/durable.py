@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import dataclasses
 import math
+import operator
 import queue
 import threading
 from collections.abc import Callable, Iterator, Sequence
@@ -19,6 +21,7 @@ from .values import Identity, pack, pack_results, unpack
 
 if TYPE_CHECKING:
     from .remotes import Receiver, Remote
+    from .topics import Topic
 
 VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
 
@@ -47,6 +50,9 @@ class _Turn:
             self._loop.call_soon_threadsafe(self.session.connection.write, line)
 
     def read(self, step: Line) -> list[tuple[str, Any]]:
+        return [(item["key"], unpack(bytes.fromhex(item["msgpack"]))) for item in self.ask(step)]
+
+    def ask(self, step: Line) -> list[Line]:
         self.add(step)
         self.flush()
         reply = self.replies.get()
@@ -54,7 +60,7 @@ class _Turn:
             self.replies.put(reply)  # for the next read
         if "error" in reply:
             raise error_in(reply)
-        return [(item["key"], unpack(bytes.fromhex(item["msgpack"]))) for item in reply["values"]]
+        return list(reply["values"])
 
 
 def _text(value: object, what: str) -> str:
@@ -102,12 +108,25 @@ class Store:
             start = page[-1][0] + "\0"
 
 
+@dataclasses.dataclass(frozen=True)
+class GivenUp:
+    """A reliable message that the engine has stopped repeating."""
+
+    number: int
+    receiver: str
+    protocol: str
+    body: list[Any]
+    reason: str
+    in_doubt: bool  # the receiver may have handled it
+
+
 class Context:
     """The argument of a durable engine's constructor. Use it in the constructor and in handlers only."""
 
     def __init__(self) -> None:
         self._local = threading.local()
         self.identity = ""  # the engine's, which is also the caller of its timers
+        self.destination = ""  # of the present message: the engine, a domain that it serves, or a topic
         self.store = Store(self._turn)
 
     def set_timer(self, name: str, seconds: float, *message: Any) -> None:
@@ -125,6 +144,33 @@ class Context:
         """Sends a reliable one-way message to the engine with this identity, when the turn has committed."""
         self._turn().add({"do": "send", "to": str(engine), "protocol": _text(protocol, "a protocol"), "reliable": True,
                           "msgpack": pack(message, handler).hex()})
+
+    def given_up(self) -> Iterator[GivenUp]:
+        """Yields the messages that were refused for good, or not confirmed for seven days."""
+        after = 0
+        while page := self._turn().ask({"do": "given_up", "after": after}):
+            for m in page:
+                yield GivenUp(m["number"], m["receiver"], m["protocol"], unpack(bytes.fromhex(m["msgpack"])), m["reason"], m["in_doubt"])
+            after = page[-1]["number"]
+
+    def on_given_up(self, *message: Any) -> None:
+        """Sends the engine this message whenever it has given up another one. Call it in the constructor."""
+        self._turn().add({"do": "on_given_up", "msgpack": pack(message).hex()})
+
+    def send_again(self, number: int) -> None:
+        self._turn().add({"do": "send_again", "number": operator.index(number)})
+
+    def drop_given_up(self, number: int) -> None:
+        self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
+
+    def subscribe(self, topic: str | Topic, history: int = 0) -> None:
+        """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
+        `history` earlier events; later it continues after the last one that it has committed."""
+        self._turn().add({"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history)})
+
+    def unsubscribe(self, topic: str | Topic) -> None:
+        """Ends a subscription, and forgets which events the engine has had."""
+        self._turn().add({"do": "unsubscribe", "topic": str(getattr(topic, "identity", topic))})
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, when the turn has committed."""
@@ -181,13 +227,14 @@ class DurableEngine(Engine):
             try:
                 turn.add({"do": "commit", "msgpack": pack_answer(self._perform(message)).hex()})
             except BaseException as e:  # the node waits for the end of each turn
-                log_failure(e, self.name, message, message.get("from") != self._context.identity)
+                log_failure(e, self.name, message, not message.get("one_way"))
                 turn.add({"do": "abort", **why_of(e)})
             self._context._local.turn = None
             turn.flush()
 
     def _perform(self, message: Line) -> Any:
         if "start" not in message:
+            self._context.destination = message.get("to", self._context.identity)
             return self._handlers.run(message)
         self._context.identity = message["identity"]
         self._handlers = Handlers(self._make(self._context))

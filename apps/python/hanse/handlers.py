@@ -26,7 +26,7 @@ class _Handler:
         try:
             values[: len(self._readers)] = [read(value) for read, value in zip(self._readers, values)]
         except (TypeError, ValueError) as e:
-            raise Error("schema_mismatch", str(e)) from None
+            raise Error(e.code, e.detail) if isinstance(e, Error) else Error("schema_mismatch", str(e)) from None
         try:
             return self.method(caller, *values)
         except TypeError as e:

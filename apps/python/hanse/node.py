@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import inspect
 import os
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from . import content as transfers
-from .connection import RETRY_SECONDS, Link
+from .connection import RETRY_SECONDS, Line, Link
 from .domains import Domain
 from .durable import Context, DurableEngine
 from .engines import Engine
@@ -20,6 +20,7 @@ from .topics import Event, Subscription
 
 if TYPE_CHECKING:
     from .remotes import Receiver
+    from .signed import Key
 
 
 def connect(socket: str | os.PathLike[str] | None = None, *, reconnect: float = 30.0) -> Node:
@@ -106,25 +107,32 @@ class Node:
         """All engines that the node knows, its own first."""
         return await self._link.list_all("engines", "engines")
 
-    def engine(self, *protocols: str, name: str = "") -> Callable[[Any], Engine]:
+    def engine(self, *protocols: str, name: str = "", key: Key | None = None, serves: Iterable[Domain | str] = (),
+               callers: Any = None, handler_callers: Any = None) -> Callable[[Any], Engine]:
         """Makes an engine of a class, as a decorator, or of an object. Its public methods answer calls and get the caller's
-        identity first. `await` the engine until other nodes can reach it. With a `name`, it keeps its identity, and
-        replaces the engine that this program has made here under that name."""
+        identity first. `await` the engine until other nodes can reach it.
+
+        With a `name`, it keeps its identity, and replaces the engine that this program has made here under that name. An
+        engine without a name may have the identity of a `key`. It also takes calls to the domains that it `serves`.
+        `callers` and `handler_callers` say who may call it, as in a node's configuration."""
+        options = _options(serves, callers=callers, handler_callers=handler_callers, seed=key.seed.hex() if key else None)
 
         def host(handlers: Any) -> Engine:
             state = handlers() if inspect.isclass(handlers) else handlers
-            return self._client.add(Engine(self._link, state, protocols, name, {}, self._named))
+            return self._client.add(Engine(self._link, state, protocols, name, options, self._named))
 
         return host
 
-    def durable_engine(self, *protocols: str, name: str) -> Callable[[Callable[[Context], Any]], Engine]:
+    def durable_engine(self, *protocols: str, name: str, serves: Iterable[Domain | str] = (), callers: Any = None,
+                       handler_callers: Any = None) -> Callable[[Callable[[Context], Any]], Engine]:
         """Like `engine`, for a class whose constructor takes a `Context`. All that a handler stores and sends commits
         together with its answer. If it raises, that is undone, and the class is constructed again."""
-        return lambda make: self._client.add(DurableEngine(self._link, make, protocols, name, {}, self._named))
+        options = _options(serves, callers=callers, handler_callers=handler_callers)
+        return lambda make: self._client.add(DurableEngine(self._link, make, protocols, name, options, self._named))
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
         """Returns an engine on any node, by identity, name or address. `protocol` is by default the first one that it
-        advertises."""
+        advertises. With a `Domain` and a protocol, each call goes to one of the engines that serve the domain."""
         return Remote(self._caller, engine, protocol, timeout, reliable)
 
     async def create_domain(self, name: str, *, psk: str | None = None) -> Domain:
@@ -180,13 +188,22 @@ class Node:
             await asyncio.sleep(every)
 
 
+def _options(serves: Iterable[Domain | str], **others: Any) -> Line:
+    """Returns only the options that are set, because older nodes refuse those that they do not know."""
+    domains = [serves] if isinstance(serves, (str, Domain)) else serves
+    options = {"serves": [str(getattr(domain, "identity", domain)) for domain in domains] or None, **others}
+    return {name: value for name, value in options.items() if value is not None}
+
+
 async def _topic_identity(link: Link, topic: str) -> str:
     if is_identity(topic):
         return topic
     deadline = link.loop.time() + ADVERT_SECONDS
     while link.loop.time() < deadline:
-        for known in await link.list_all("topic_list", "topics"):
-            if known["name"] == topic:
-                return str(known["topic"])
+        found = [str(known["topic"]) for known in await link.list_all("topic_list", "topics") if known["name"] == topic]
+        if len(found) > 1:
+            raise Error("bad_value", f"several topics are called {topic}; name one by its identity: {', '.join(found)}")
+        if found:
+            return found[0]
         await asyncio.sleep(RETRY_SECONDS)
     raise Error("not_found", f"no topic called {topic} is known here; see `hanse topic list`")

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import functools
+import json
 import weakref
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from .connection import Line, Link
 from .errors import BadValue, Error
+from .structs import Interface
 from .values import EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
 
 if TYPE_CHECKING:
@@ -24,6 +26,11 @@ EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one fo
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
+DESCRIPTION_WAIT_SECONDS = 5.0  # after that, a result arrives without the names of its fields
+DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
+
+# Only C++ engines accept this protocol, so the question never runs a program's `__call__`.
+_QUESTION = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?").hex()}
 
 
 class Remote:
@@ -61,6 +68,9 @@ class Remote:
             route.is_doubtful |= e.code in MAY_BE_GONE
             raise
         results = unpack(bytes.fromhex(answer["msgpack"]))
+        if not route.engine and any(isinstance(result, list) for result in results):
+            interface = await caller._routes.interface_of(answer.get("from", route.identity), route.session, timeout)
+            results = interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
 
 
@@ -95,6 +105,28 @@ class Routes:
         self._link = link
         self._named = named
         self._searches: weakref.WeakKeyDictionary[Remote, _Search] = weakref.WeakKeyDictionary()
+        self._interfaces: dict[str, asyncio.Task[Interface]] = {}
+
+    async def interface_of(self, engine: str, session: Session, timeout: float) -> Interface:
+        """Returns the handlers of a C++ engine, or none if the engine does not describe them in time."""
+        if engine not in self._interfaces:
+            self._interfaces[engine] = self._link.loop.create_task(self._describe(engine, session))
+        asking = self._interfaces[engine]
+        if not asking.done():
+            await asyncio.wait([asking], timeout=min(timeout, DESCRIPTION_WAIT_SECONDS))
+        return asking.result() if asking.done() and not asking.cancelled() else Interface([])
+
+    async def _describe(self, engine: str, session: Session) -> Interface:
+        keep_seconds = DESCRIPTION_KEEP_SECONDS
+        try:
+            [text] = unpack(bytes.fromhex((await session.call({**_QUESTION, "to": engine}))["msgpack"]))
+            return Interface(json.loads(text)["handlers"])
+        except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
+            if isinstance(e, Error) and e.code in (*MAY_BE_GONE, "link_closed", "queue_full"):
+                keep_seconds = 0
+            return Interface([])
+        finally:
+            self._link.loop.call_later(keep_seconds, self._interfaces.pop, engine)
 
     async def to(self, remote: Remote, caller: Engine) -> _Route:
         """Waits for the caller's node if it is away, and finds the engine."""
@@ -138,12 +170,10 @@ class Routes:
         return latest if latest and latest._link is self._link and latest.protocols and not latest._failure else None
 
     async def _listed(self, wanted: str, protocol: str, before: str) -> Line:
-        """Of several engines with a name, prefers one that runs, then the one called before, a local one, and the newest."""
         deadline = self._link.loop.time() + ADVERT_SECONDS
         while True:
             listed = [e for e in await self._link.list_all("engines", "engines") if wanted in (e["identity"], e["name"])]
-            best = max(listed, default=None, key=lambda e: (bool(e["protocols"]), e.get("present", True),
-                                                            e["identity"] == before, e["local"], e.get("version", 0)))
+            best = _best_of(listed, before) if listed else None
             is_late = self._link.loop.time() > deadline
             if best and (best["protocols"] or protocol and is_late):  # an engine without protocols has ended, or only calls
                 return best
@@ -151,6 +181,20 @@ class Routes:
                 advice = ", or name a protocol" if is_identity(wanted) else ""
                 raise Error("not_found", f"no engine {wanted} is known here; see `hanse engines`{advice}")
             await asyncio.sleep(0.05)
+
+
+def _best_of(namesakes: list[Line], before: str) -> Line:
+    """Of engines with one name, prefers those of the closest nodes, then one that runs, the one called before, and the newest."""
+
+    def rank(e: Line) -> tuple[int, bool, bool, bool]:
+        return -e.get("standing", 0 if e["local"] else 1), bool(e["protocols"]), e.get("present", True), e["identity"] == before
+
+    best = max(namesakes, key=lambda e: (rank(e), e.get("version", 0)))
+    rivals = [e for e in namesakes if rank(e) == rank(best) and e["node"] != best["node"]]
+    if rivals and "standing" in best and best["present"]:
+        raise Error("bad_value", f"several engines are called {best['name']}; name one by its identity: "
+                                 + ", ".join(e["identity"] for e in [best, *rivals]))
+    return best
 
 
 def is_identity(text: str) -> bool:

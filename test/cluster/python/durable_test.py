@@ -2,11 +2,14 @@
 
 import asyncio
 import os
+import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import unittest
+import urllib.request
 
 import hanse
 from kit import NodeTest
@@ -61,6 +64,40 @@ class Counter:
         for key, value in values.items():
             self.store[key] = value
         return list(self.store.scan("k"))
+
+
+# [tally]
+class Tally:
+    def __init__(self, context: hanse.Context):
+        self.store = context.store
+        context.subscribe("sales", history=100)
+
+    def sold(self, publisher: str, amount: int) -> None:  # the event ["sold", amount]
+        self.store["total"] = self.total(publisher) + amount
+
+    def total(self, caller: str) -> int:
+        return self.store.get("total", 0)
+# [tally]
+
+
+class Reporter(Counter):
+    def __init__(self, context):
+        super().__init__(context)
+        context.on_given_up("review")
+
+    def report(self, caller, name):
+        self.context.event(name)
+
+    def doom(self, caller):
+        self.context.set_timer("doomed", 0, "add", "no number")
+
+    def review(self, caller):
+        for message in self.context.given_up():
+            self.store["lost"] = message.body
+            self.context.drop_given_up(message.number)
+
+    def lost(self, caller):
+        return self.store.get("lost"), len(list(self.context.given_up()))
 
 
 class Durable(NodeTest):
@@ -140,6 +177,73 @@ class Durable(NodeTest):
         await a.stop()
         await self.start()
         self.assertEqual(await asyncio.gather(*calls), list(range(1, 201)))
+
+    async def test_a_subscriber_counts_each_event_once_across_stops_and_a_move(self):
+        a, b = await self.start(), await self.start("b")
+        lab = await a.create_domain("lab")
+        sales = await lab.topic("sales")
+        await (await b.join(lab.ticket)).topic("sales")
+        await self.shell("topic", "keep", "sales")
+        await sales.publish("sold", 1)
+        engine = await a.durable_engine("tally/1.0", name="tally")(Tally)
+        tally = b.remote(engine.identity, "tally/1.0", reliable=True, timeout=120)
+        await sales.publish("sold", 2)
+        await self.until(tally.total, 3)
+        await engine.stop()
+        await sales.publish("sold", 4)
+        engine = await a.durable_engine("tally/1.0", name="tally")(Tally)
+        await self.until(tally.total, 7)
+
+        serving = asyncio.create_task(self.error_of(engine.serve()))
+        await self.shell("engine", "move", "tally", "--to", self.folder / "b/data/control.sock")
+        await serving
+        self.assertIn("another node", (await self.error_of(a.durable_engine("tally/1.0", name="tally")(Tally))).detail)
+        await sales.publish("sold", 8)
+        self.assertEqual((await b.durable_engine("tally/1.0", name="tally")(Tally)).identity, engine.identity)
+        await self.until(tally.total, 15)
+        await sales.publish("sold", 16)
+        await self.until(a.remote(engine.identity, "tally/1.0", reliable=True, timeout=120).total, 31)
+
+    async def test_an_engine_that_unsubscribes_gets_no_more_events(self):
+        class Leaves(Tally):
+            def __init__(self, context):
+                super().__init__(context)
+                context.subscribe("other")
+                self.context = context
+
+            def __call__(self, publisher):
+                self.context.unsubscribe(self.context.destination)
+                self.sold(publisher, 1)
+
+        a = await self.start()
+        self.assertEqual((await self.error_of(a.durable_engine("tally/1.0", name="tally")(Leaves))).code, "not_found")
+        lab = await a.create_domain("lab")
+        sales, other = await lab.topic("sales"), await lab.topic("other")
+        tally = a.remote(await a.durable_engine("tally/1.0", name="tally")(Leaves))
+        await other.publish()
+        await self.until(tally.total, 1)
+        await other.publish("sold", 100)
+        await sales.publish("sold", 2)
+        await self.until(tally.total, 3)
+
+    async def test_an_engine_hears_of_a_message_that_it_has_given_up(self):
+        a = await self.start()
+        reporter = a.remote(await a.durable_engine("counter/1.0", name="reporter")(Reporter))
+        await reporter.doom()
+        await self.until(reporter.lost, (["add", "no number"], 0))
+
+    async def test_no_name_of_an_event_breaks_the_metrics(self):
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            port = free.getsockname()[1]
+        a = await self.start(metrics={"port": port})
+        reporter = a.remote(await a.durable_engine("counter/1.0", name="reporter")(Reporter))
+        await reporter.report('"größe"\\\n\0')
+
+        async def labels():
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics") as page:
+                return re.findall(r'^hanse_engine_events_total.*name="((?:[^"\\]|\\.)*)"', page.read().decode(), re.MULTILINE)
+
+        await self.until(labels, [r'\"größe\"\\\n?'])
 
     async def test_a_new_project_passes_its_test_which_kills_its_program(self):
         await self.start()

@@ -9,7 +9,7 @@ import typing
 import unittest
 
 import hanse
-from kit import NodeTest
+from kit import NodeTest, wait_for
 
 if typing.TYPE_CHECKING:
     import decimal
@@ -113,8 +113,7 @@ class Engines(NodeTest):
         await self.node.engine("v/1.0", name="v")(version(1))
         with self.assertLogs("hanse") as logged:
             (await self.connect()).engine("v/1.0", name="v")(version(2))
-            while not logged.output:
-                await asyncio.sleep(0.01)
+            await wait_for(lambda: logged.output)
         self.assertIn("an engine called v runs on this node", logged.output[0])
 
     async def test_a_name_leads_to_the_engine_that_runs(self):
@@ -132,6 +131,31 @@ class Engines(NodeTest):
                 self.assertEqual(await kept.version(), number)
                 kept._timeout = 1
 
+    async def test_plain_and_durable_engines_serve_a_domain(self):
+        lab = await self.node.create_domain("lab")
+        there = await self.start("b")
+        service = there.remote(await there.join(lab.ticket), "v/1.0", timeout=60)
+        program = await self.connect()
+        await program.engine("v/1.0", serves=[lab])(version(1))
+        await program.durable_engine("v/1.0", name="v", serves=["lab"])(version(2))
+        self.assertEqual({await service.version() for _ in range(10)}, {1, 2})
+        self.assertEqual((await self.error_of(program.engine("v/1.0", serves=["other"])(version(3)))).code, "not_found")
+
+    async def test_an_engine_signs_as_itself_and_gets_only_signed_values_that_verify(self):
+        try:
+            key = hanse.Key()
+        except ImportError as missing:
+            self.skipTest(str(missing))
+
+        class Notary:
+            def signer(self, caller, vote: hanse.Signed):
+                return vote.signer
+
+        engine = await self.node.engine("notary/1.0", key=key)(Notary)
+        vote, notary = key.sign(1, type="vote", context="test"), self.node.remote(engine)
+        self.assertEqual(await notary.signer(vote), engine.identity)
+        self.assertEqual((await self.error_of(notary.signer(vote[:-1] + bytes([vote[-1] ^ 1])))).code, "bad_signature")
+
     async def test_exceptions_are_logged_with_their_traceback_and_refusals_are_not(self):
         for host in (self.node.engine, self.node.durable_engine):
             remote = self.node.remote(await host("shop/1.0", name="shop")(Faulty), timeout=60)
@@ -140,8 +164,7 @@ class Engines(NodeTest):
                 await self.error_of(remote.order("tea"))
                 await self.error_of(remote.unsendable())
                 await self.shell("send", "shop", "--protocol", "shop/1.0", "--body", '["order", "one way"]')
-                while len(logged.output) < 3:
-                    await asyncio.sleep(0.01)
+                await wait_for(lambda: len(logged.output) >= 3)
             for text, says in zip(logged.output, ("in look_up", "set cannot be sent", "KeyError: 'one way'")):
                 self.assertIn(says, text)
 

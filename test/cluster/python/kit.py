@@ -12,6 +12,19 @@ import hanse
 PROGRAM = os.environ["HANSE_PROGRAM"]
 
 
+def has_ended(pid):
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+async def wait_for(condition):
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.02)
+
+
 class NodeTest(unittest.IsolatedAsyncioTestCase):
     """Fails, too, if the event loop reports an exception that nobody has seen."""
 

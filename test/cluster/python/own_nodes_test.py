@@ -6,13 +6,12 @@ import io
 import os
 import pathlib
 import secrets
-import select
 import subprocess
 import sys
 import unittest
 
 import hanse
-from kit import NodeTest
+from kit import NodeTest, has_ended, wait_for
 
 
 # [three]
@@ -95,11 +94,10 @@ class OwnNodes(NodeTest):
                   "asyncio.run(main())")
         with subprocess.Popen([sys.executable, "-c", script, self.folder / "n"], stdout=subprocess.PIPE) as program:
             try:
-                node = os.pidfd_open(int(program.stdout.readline()))
+                node = int(program.stdout.readline())
             finally:
                 program.kill()
-        self.addCleanup(os.close, node)
-        self.assertEqual((await asyncio.to_thread(select.select, [node], [], [], 60))[0], [node])
+        await wait_for(lambda: has_ended(node))
 
 
 if __name__ == "__main__":

@@ -4,7 +4,6 @@ import asyncio
 import concurrent.futures
 import multiprocessing
 import os
-import select
 import signal
 import subprocess
 import sys
@@ -12,7 +11,7 @@ import textwrap
 import unittest
 
 import hanse
-from kit import NodeTest
+from kit import NodeTest, has_ended, wait_for
 
 
 class Worker:
@@ -82,7 +81,7 @@ class Processes(NodeTest):
                 await asyncio.sleep(0.05)
 
     def program(self, rest):
-        """Starts a program with a node of its own, which then runs `rest`. Returns the program and a pidfd of the node."""
+        """Starts a program with a node of its own, which then runs `rest`. Returns the program and the node's process id."""
         script = textwrap.dedent("""
             import asyncio, hanse, os, sys, time
             node = hanse.start()
@@ -95,15 +94,14 @@ class Processes(NodeTest):
         program = self.enterContext(subprocess.Popen([sys.executable, "-c", script], env={**os.environ, "TMPDIR": str(self.folder)},
                                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
         self.addCleanup(program.kill)
-        node = os.pidfd_open(int(program.stdout.readline()))
-        self.addCleanup(os.close, node)
+        node = int(program.stdout.readline())
         program.stdin.write(b"\n")
         return program, node
 
     async def test_a_program_that_forgets_its_node_leaves_nothing(self):
         program, node = self.program("")
         self.assertEqual(program.wait(), 0)
-        self.assertEqual(select.select([node], [], [], 0)[0], [node])
+        self.assertTrue(has_ended(node))
         self.assertEqual(os.listdir(self.folder), [])
 
     async def test_a_killed_program_leaves_nothing_although_its_forked_child_lives(self):
@@ -115,9 +113,7 @@ class Processes(NodeTest):
             time.sleep(600)""")
         program.stdout.readline()
         program.send_signal(signal.SIGKILL)
-        self.assertEqual(select.select([node], [], [], 60)[0], [node])
-        while os.listdir(self.folder):
-            await asyncio.sleep(0.05)
+        await wait_for(lambda: has_ended(node) and not os.listdir(self.folder))
 
     async def test_a_forked_child_that_stops_and_exits_leaves_the_node_to_its_parent(self):
         program, _ = self.program("""
