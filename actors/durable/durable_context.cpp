@@ -118,7 +118,8 @@ expected<hosted<caf::strong_actor_ptr>> internal::host_durable(const std::shared
   auto again = [weak = std::weak_ptr{core}, options, engine, handlers = interface.handlers, restarts,
                 make = std::move(make)]() mutable -> caf::strong_actor_ptr {
     const auto alive = weak.lock();
-    if (!alive || restarts-- == 0 || engine->state().is_hopeless) return nullptr;
+    const auto state = engine->state();
+    if (!alive || state.is_hopeless || (!state.has_lacked_room && restarts-- == 0)) return nullptr;
     auto next = spawn_in_turn(alive, options, engine, handlers, make);
     return next ? *std::move(next) : nullptr;
   };

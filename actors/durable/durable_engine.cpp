@@ -196,7 +196,8 @@ receiver durable_engine::gateway() {
 durable_engine::status durable_engine::state() {
   const std::lock_guard guard{mutex_};
   const auto& m = *machine_;
-  return {m.may_work(), m.has_committed() && !is_performing_, m.is_closed(), m.is_hopeless(), m.failure()};
+  return {m.may_work(),       m.has_committed() && !is_performing_, m.is_closed(), m.is_hopeless(), m.failure(),
+          m.has_lacked_room()};
 }
 
 bool durable_engine::await_idle() {

@@ -133,8 +133,9 @@ public:
     bool may_begin = false; ///< it is started, and the disk keeps up
     bool is_idle = false;   ///< all finished turns are durable, and their messages have left
     bool is_closed = false;
-    bool is_hopeless = false; ///< it keeps failing without a message that could be set aside
-    error failure = {};       ///< why it was halted
+    bool is_hopeless = false;     ///< it keeps failing without a message that could be set aside
+    error failure = {};           ///< why it was halted
+    bool has_lacked_room = false; ///< the last undone turn failed only because too much waits for a receiver
   };
   status state();
   bool await_idle(); ///< returns `is_idle`; if it is false, `wake` follows when that changes

@@ -95,7 +95,7 @@ expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effe
   stats_.queued += 1;
   stats_.sent += 1;
   s.expiry_at = s.expiry_at == 0 ? m.expires_ms : std::min(s.expiry_at, m.expires_ms);
-  s.own_changes += e.past.add({key.source, key.destination, s.epoch, seq, m.expires_ms}) ? 1 : 0;
+  if (!s.is_silent) s.own_changes += e.past.add({key.source, key.destination, s.epoch, seq, m.expires_ms}) ? 1 : 0;
   s.own_changes += e.past.prune(key.source, key.destination, s.epoch, s.acked) ? 1 : 0;
   s.messages.push_back(std::move(m));
   pump(s, now, out);

@@ -137,6 +137,7 @@ void reliable_sender::receive_ack(const stream_key& key, const unicast_ack& rece
     return renew(s, std::min(received.epoch + 1, wire_number_max), now, out);
   if (received.epoch != s.epoch) return;
   s.is_accepted = true;
+  s.is_silent = false;
   ++stats_.acks_received;
   auto ack = received;
   if (ack.settled >= s.next_tx) ack = unicast_ack{ack.epoch, s.next_tx - 1, {}, {}, std::move(ack.errors), false};
@@ -216,6 +217,10 @@ void reliable_sender::expire(out_stream& s, time_ms now, unicast_effects& out) {
 void reliable_sender::go_on(out_stream& s, time_ms now, unicast_effects& out) {
   pop_front(s);
   lower_own_dep(s);
+  if (pasts_.is_durable(s.key.source)) { // it will send them again and again, and nothing else shall depend on that
+    s.is_silent = true;
+    if (pasts_.get(s.key.source).past.prune(s.key.source, s.key.destination, s.epoch, s.end() - 1)) ++s.own_changes;
+  }
   if (s.skip_due) send_skip(s, now, out);
   pump(s, now, out);
   arm_retry(s, now);

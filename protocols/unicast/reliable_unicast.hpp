@@ -34,6 +34,8 @@
 // them along when it moves. So its messages are delivered without a commit, are delivered again unless they were
 // handled, and are never in doubt. It repeats its own messages for days, so it does not let them wait for dead
 // destinations: if one has had too many deps for two seconds, the engine begins a new causal history, as after a crash.
+// Once one of its messages has been given up, those to that destination stay out of its past until the destination
+// answers.
 #pragma once
 
 #include "hanse/crypto/random.hpp"

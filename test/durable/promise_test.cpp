@@ -179,9 +179,33 @@ TEST_CASE("a hundred dead receivers delay a message to a healthy one by seconds,
     CHECK(run(w, "healthy", "") == wanted);
     w.run_for(26'000);
   }
+  for (int second = 0; second < 40; ++second) { // the repetitions delay nothing
+    const auto before = w.now_ms();
+    run(w, "a", "", reliably);
+    CHECK(w.now_ms() - before < 1000);
+    w.run_for(1000);
+  }
   w.restart("dead");
   w.run_for(40'000);
   CHECK(run(w, "99", "") == "x");
+}
+
+TEST_CASE("a full outbox uses up no restart of a supervised engine, and does not keep it from starting") {
+  world w{1};
+  w.start("client");
+  w.start("a");
+  const script fill = [&w](scripted& e, const std::string& size) {
+    if (!size.empty()) tell_reliably(e, id_of(w, "away"), std::string(std::stoul(size), 'x'));
+    return "sent";
+  };
+  const std::function<void(scripted&)> greet = [&w](scripted& e) {
+    tell_reliably(e, id_of(w, "away"), std::string(900'000, 'x'));
+  };
+  REQUIRE(w["a"].supervise_engine<scripted_actor, scripted>(0, {.key = w.key("engine a")}, fill, greet));
+  auto said = run(w, "a", "");
+  for (int i = 0; i < 100 && said == "sent"; ++i) said = run(w, "a", "900000");
+  CHECK(mentions(said, "table_full"));
+  CHECK(run(w, "a", "") == "sent");
 }
 
 TEST_CASE("an idempotency key moves with its engine, and an undone turn does not use it up") {

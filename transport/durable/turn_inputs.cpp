@@ -67,6 +67,10 @@ expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) 
 
 expected<unit> turn_inputs::add_notice(inbound pattern, const shared_bytes& body, std::uint64_t last_number) {
   const auto cursor = row_key(row_kind::told);
+  if (const auto queued = std::ranges::find(queue_, cursor, &turn_input::cursor); queued != queue_.end()) {
+    queued->seq = last_number;
+    return ok();
+  }
   HANSE_TRY(const auto stored, rows_.get(cursor));
   HANSE_TRY(const auto told, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
   const auto given_up = row_key(row_kind::given_up);

@@ -162,6 +162,7 @@ time_ms turn_machine::next_timer() const {
 bool turn_machine::begin() {
   if (turn_ || life_ != life::open) return false;
   turn_ = open_turn{};
+  turn_->is_start = !is_actor_ || !is_started_;
   return true;
 }
 
@@ -354,6 +355,7 @@ expected<unit> turn_machine::commit() {
 
 /// The sender whose share of the outbox's reserve the open turn may use.
 identity turn_machine::payer() const {
+  if (turn_->is_start) return config_.engine; // or a dead receiver could keep the engine from starting
   const auto& input = turn_->input;
   return input && (input->position.number != 0 || !input->cursor.empty()) ? input->in.message.source : identity{};
 }
@@ -417,6 +419,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
   if (!survives(ok())) return;
   if (is_actor_) is_started_ = false; // until its next actor is hosted
   ready_.effects.emplace_back(turn_report{"turn_undone", why});
+  has_lacked_room_ = undone.lacks_room;
   if (undone.has_new_key) keys_.undo(undone.input->in.message);
   keys_.engine_removed(config_.engine);
   outbox_.give_up_requests();

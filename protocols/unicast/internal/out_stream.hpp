@@ -65,6 +65,7 @@ struct out_stream : timed {
   time_ms idle_at = 0;   ///< when to close the stream if nothing is under way
   time_ms skip_sent_ms = 0;
   bool is_accepted = false; ///< the destination has acknowledged something of this epoch
+  bool is_silent = false;   ///< of a durable engine: it has given up a message, and no ack has come since
   bool skip_due = false;    ///< the destination may not know that messages below `base` will not come
 
   std::uint64_t own_changes = 0;    ///< changes of the stream's own entry in the context

@@ -98,7 +98,8 @@ struct rig {
     std::size_t count = 0;
     for (const std::size_t size : {900'000, 30'000, 1})
       for (;; ++count) {
-        REQUIRE(machine->begin());
+        machine->push({inbound{note_to(to, id, files, {}).message}});
+        REQUIRE(machine->begin_next());
         send(to, size);
         if (!end_turn()) break;
       }

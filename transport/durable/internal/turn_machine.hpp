@@ -92,6 +92,7 @@ public:
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
   bool is_closed() const noexcept { return life_ == life::closed; }
   bool is_hopeless() const noexcept { return failures_ >= turn_tries_max; }
+  bool has_lacked_room() const noexcept { return has_lacked_room_; }
   const error& failure() const noexcept { return failure_; } ///< why it was halted
 
 private:
@@ -106,6 +107,7 @@ private:
     errc result = errc::none;
     error spoiled;
     std::optional<fault_body> given_up; ///< why its timer is kept as a given-up message
+    bool is_start = false;              ///< it constructs the engine
     bool has_new_key = false;           ///< its request is the first with its idempotency key
     bool lacks_room = false;            ///< in the outbox
   };
@@ -161,7 +163,8 @@ private:
   bool is_actor_ = true; ///< it reads call headers, and is constructed again after an undone turn
   bool is_started_ = false;
   std::optional<open_turn> turn_;
-  std::uint32_t failures_ = 0; ///< of turns without an input, since the last input that was handled
+  bool has_lacked_room_ = false; ///< the last undone turn did
+  std::uint32_t failures_ = 0;   ///< of turns without an input, since the last input that was handled
 
   inbound own_message_;                ///< from the engine to itself, for timers, events and notices
   std::optional<shared_bytes> notice_; ///< the body that tells the engine of given-up messages
