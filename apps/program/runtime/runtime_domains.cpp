@@ -260,14 +260,6 @@ json domain_done(control_request& r, const identity& domain) {
   return {{"domain", domain}, {"done", r.in.text("command").substr(std::strlen("domain_"))}};
 }
 
-expected<identity> runtime_backend::resolve_domain(const std::string& text) {
-  if (is_identity_text(text)) return identity::parse(text);
-  HANSE_TRY(const auto all, parts.domains->summaries());
-  std::vector<std::pair<std::string, identity>> known;
-  for (const auto& r : all) known.emplace_back(r.name, r.domain);
-  return find_by_name(text, known, "domain", "hanse domain status");
-}
-
 runtime_commands domain_commands() {
   return {{"domain_create", domain_create},
           {"domain_join", domain_join},

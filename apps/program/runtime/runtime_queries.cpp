@@ -3,6 +3,7 @@
 #include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/paged_list.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
 #include "hanse/protocols/routing/key_rank.hpp"
@@ -140,11 +141,13 @@ control_result engines(runtime_backend& n, control_request& r) {
   std::map<identity, std::string> types, node_names{{n.parts.node->id(), n.config.name}};
   for (const auto& e : local) types.emplace(e.id, e.type);
   for (const auto& p : peers) node_names.emplace(p.id, p.name);
+  HANSE_TRY(const auto ranks, standings_of(n, peers));
   const auto key_of = [](const engine_info& e) { return (e.local ? "0" : "1") + to_hex(e.id.wire()); };
   return paged_list("engines", known, after, key_of, [&](const engine_info& e) {
     const auto type = types.find(e.id);
     const auto is_here = type != types.end();
     auto j = HANSE_MEMBERS(e, name, node, protocols, version);
+    j["standing"] = static_cast<int>(standing_of(e, ranks));
     j.update({{"identity", e.id},
               {"type", is_here ? json(type->second) : json(nullptr)},
               {"node_name", node_names[e.node]},
@@ -180,7 +183,7 @@ control_result trust(runtime_backend& n, control_request& r) {
   const auto who = r.in.required_text("who");
   const auto trust = static_cast<std::uint8_t>(r.in.count("trust", 0, 255, 128));
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto id, n.resolve(who));
+  HANSE_TRY(const auto id, resolve_node(n, who));
   HANSE_CHECK(n.parts.node->set_trust(id, trust));
   return json{{"identity", id}, {"trust", trust}};
 }
@@ -430,25 +433,6 @@ expected<identity> find_by_name(const std::string& name, const std::vector<std::
     return error{errc::bad_value, "several " + kind + "s are called " + name + "; name one by its identity:" + all};
   }
   return error{errc::not_found, "no " + kind + " called " + name + " is known here; see `" + see + "`"};
-}
-
-expected<identity> runtime_backend::resolve(const std::string& text) {
-  if (is_identity_text(text)) return identity::parse(text);
-  HANSE_TRY(auto engines, parts.node->engines());
-  // The newest first, as an older engine of the same name may have stopped.
-  std::ranges::sort(engines, std::greater{}, [](const engine_info& e) { return std::pair{e.local, e.version}; });
-  const auto slash = text.find('/');
-  const auto name = slash == text.npos ? text : text.substr(slash + 1);
-  for (auto& e : engines)
-    if (e.name == name && (slash == text.npos || name_of(e.node) == text.substr(0, slash))) return e.id;
-  if (text == config.name) return parts.node->id();
-  HANSE_TRY(auto peers, parts.node->peers());
-  for (auto& p : peers)
-    if (p.name == text) return p.id;
-  for (const auto& found : {resolve_domain(text), resolve_topic(text)})
-    if (found || found.code() != errc::not_found) return found; // says that several have this name
-  return error{errc::not_found, "no engine, node, domain or topic called " + text +
-                                    " is known here; see `hanse engines` and `hanse peers`"};
 }
 
 expected<engine_entry> runtime_backend::local_engine(const std::string& text) {

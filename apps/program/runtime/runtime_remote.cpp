@@ -3,7 +3,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/program/control/control_client.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/names.hpp"
 
 namespace hanse::app {
 
@@ -77,7 +77,7 @@ control_result ask_remote(runtime_backend& n, control_request& r) {
   const auto who = r.in.required_text("node"), request = r.in.object_text("request");
   const milliseconds timeout{r.in.number("timeout_ms", 1, ttl_max_ms, 10'000)};
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto node, n.resolve(who));
+  HANSE_TRY(const auto node, resolve_node(n, who));
   HANSE_TRY(auto body, encode_body(request));
   auto p = note_to(n.parts.node->id(), node, remote_protocol, shared_bytes{std::move(body)});
   p.message.kind = message_kind::ask;

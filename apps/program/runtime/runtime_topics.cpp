@@ -131,14 +131,6 @@ control_result topic_unsubscribe(runtime_backend& n, control_request& r) {
 
 } // namespace
 
-expected<identity> runtime_backend::resolve_topic(const std::string& text) {
-  if (is_identity_text(text)) return identity::parse(text);
-  HANSE_TRY(const auto all, parts.topics->reports());
-  std::vector<std::pair<std::string, identity>> known;
-  for (const auto& r : all) known.emplace_back(r.info.advert.value.name, r.info.advert.value.topic);
-  return find_by_name(text, known, "topic", "hanse topic list");
-}
-
 runtime_commands topic_commands() {
   return {
       {"topic_create", topic_create},       {"topic_add", topic_add},       {"topic_list", topic_list},

@@ -1,0 +1,138 @@
+#include "hanse/program/runtime/names.hpp"
+
+#include "hanse/actors/base/node_core.hpp"
+
+#include <algorithm>
+
+namespace hanse::app {
+namespace {
+
+/// Something that has the wanted name.
+struct namesake {
+  std::string_view kind;
+  identity id;
+  standing rank = standing::stranger;
+  identity node = {};        ///< that hosts an engine, or the node itself
+  std::uint64_t version = 0; ///< of an engine's advert
+  bool has_ended = false;
+};
+using namesakes = std::vector<namesake>;
+
+/// Whether `winner` is clearly meant rather than `other`. `preferred` is "node" or "engine".
+bool outranks(const namesake& winner, const namesake& other, std::string_view preferred) {
+  if (winner.rank < other.rank && (winner.kind == other.kind || other.rank == standing::stranger)) return true;
+  if (winner.rank <= other.rank && winner.has_ended != other.has_ended) return other.has_ended;
+  if (winner.rank != other.rank || !winner.node || winner.node != other.node) return false;
+  // One node chose both names. It has started the engine again with a new key, or named it after itself.
+  return winner.kind == other.kind ? winner.version > other.version : winner.kind == preferred;
+}
+
+/// Errors: `bad_value` with the candidates, and `not_found` with `kinds` and `see` in its text.
+expected<identity> choose_namesake(const namesakes& all, const std::string& name, const std::string& kinds,
+                                   const std::string& see, std::string_view preferred = "engine") {
+  std::map<identity, std::string> left;
+  for (const auto& one : all)
+    if (std::ranges::none_of(all, [&](const namesake& other) { return outranks(other, one, preferred); }))
+      left[one.id] = std::string{one.kind} + (one.kind == "engine" ? " on " + to_short_string(one.node) : "");
+  if (left.size() == 1) return left.begin()->first;
+  if (all.empty()) return error{errc::not_found, "no " + kinds + " called " + name + " is known here; see " + see};
+  const bool is_one_kind = std::ranges::all_of(all, [&all](const auto& one) { return one.kind == all.front().kind; });
+  auto text = "several " + std::string{is_one_kind ? all.front().kind : "thing"} + "s are called " + name +
+              "; name one by its identity:";
+  for (const auto& [id, what] : left) text += "\n  " + to_string(id) + "  " + what;
+  return error{errc::bad_value, std::move(text)};
+}
+
+expected<unit> add_domains_called(runtime_backend& n, const std::string& name, namesakes& found) {
+  HANSE_TRY(const auto all, n.parts.domains->summaries());
+  for (const auto& r : all)
+    if (r.name == name)
+      found.push_back({"domain", r.domain, r.role == domain_role::outside ? standing::stranger : standing::own});
+  return ok();
+}
+
+expected<unit> add_topics_called(runtime_backend& n, const std::string& name, namesakes& found) {
+  HANSE_TRY(const auto all, n.parts.topics->reports());
+  for (const auto& r : all)
+    if (const auto& topic = r.info.advert.value; topic.name == name)
+      found.push_back({"topic", topic.topic, r.in_domain ? standing::member : standing::stranger});
+  return ok();
+}
+
+expected<identity> resolve_any(runtime_backend& n, const std::string& text, std::string_view preferred) {
+  if (is_identity_text(text)) return identity::parse(text);
+  const auto& self = n.parts.node->id();
+  HANSE_TRY(const auto peers, n.parts.node->peers());
+  HANSE_TRY(const auto ranks, standings_of(n, peers));
+  HANSE_TRY(const auto engines, n.parts.node->engines());
+  const auto nodes_called = [&](const std::string& name) {
+    namesakes nodes;
+    if (name == n.config.name) nodes.push_back({"node", self, standing::own, self});
+    for (const auto& p : peers)
+      if (p.name == name) nodes.push_back({"node", p.id, ranks.at(p.id), p.id});
+    return nodes;
+  };
+
+  auto found = nodes_called(text);
+  HANSE_CHECK(add_domains_called(n, text, found));
+  HANSE_CHECK(add_topics_called(n, text, found));
+  identity host;
+  const auto slash = text.find('/');
+  if (slash != text.npos) {
+    const auto name = text.substr(0, slash);
+    const auto node = choose_namesake(nodes_called(name), name, "node", "`hanse peers`");
+    if (!node && node.code() != errc::not_found) return node.error();
+    if (node) host = *node;
+  }
+  for (const auto& e : engines) {
+    if (slash == text.npos ? e.name != text : e.node != host || e.name != text.substr(slash + 1)) continue;
+    found.push_back({"engine", e.id, standing_of(e, ranks), e.node, e.version, e.protocols.empty()});
+  }
+  return choose_namesake(found, text, "engine, node, domain or topic", "`hanse engines` and `hanse peers`", preferred);
+}
+
+} // namespace
+
+expected<std::map<identity, standing>> standings_of(runtime_backend& n, const std::vector<peer_info>& peers) {
+  HANSE_TRY(const auto domains, n.parts.domains->summaries());
+  std::map<identity, standing> ranks{{n.parts.node->id(), standing::own}};
+  for (const auto& p : peers) {
+    const auto has_peer = [&](const domain_report& r) {
+      return r.role == domain_role::member && n.parts.node->core()->level_of(r.domain, p.id) != level_none;
+    };
+    const auto rank = p.pinned ? standing::added : standing::stranger;
+    ranks.emplace(p.id, std::ranges::any_of(domains, has_peer) ? standing::member : rank);
+  }
+  return ranks;
+}
+
+standing standing_of(const engine_info& engine, const std::map<identity, standing>& nodes) {
+  const auto node = nodes.find(engine.node);
+  if (node == nodes.end()) return standing::stranger;
+  return node->second == standing::own && !engine.local ? standing::stranger
+                                                        : node->second; // it only claims to be here
+}
+
+expected<identity> resolve_node(runtime_backend& n, const std::string& text) {
+  return resolve_any(n, text, "node");
+}
+
+expected<identity> runtime_backend::resolve(const std::string& text) {
+  return resolve_any(*this, text, "engine");
+}
+
+expected<identity> runtime_backend::resolve_domain(const std::string& text) {
+  if (is_identity_text(text)) return identity::parse(text);
+  namesakes found;
+  HANSE_CHECK(add_domains_called(*this, text, found));
+  return choose_namesake(found, text, "domain", "`hanse domain status`");
+}
+
+expected<identity> runtime_backend::resolve_topic(const std::string& text) {
+  if (is_identity_text(text)) return identity::parse(text);
+  namesakes found;
+  HANSE_CHECK(add_topics_called(*this, text, found));
+  return choose_namesake(found, text, "topic", "`hanse topic list`");
+}
+
+} // namespace hanse::app
