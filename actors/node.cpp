@@ -215,7 +215,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
 
   auto router = std::make_shared<router_actor>();
   directory_options directory;
-  directory.groups = std::move(options.groups);
+  directory.groups = core->groups = std::move(options.groups);
   directory.trust = std::move(options.trust);
   directory.share_adverts = tuning.share_adverts;
   directory.addresses = pool.addresses;
@@ -354,8 +354,7 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
                                          const std::shared_ptr<durable_engine>& durable) {
   auto& core = *shared;
   if (!options.key) options.key = new_key(core);
-  if (options.protocols.empty())
-    if (auto parsed = parse_protocol_id(interface.protocol)) options.protocols.push_back(std::move(*parsed));
+  if (options.protocols.empty()) options.protocols = internal::protocols_of(interface);
   const auto id = options.key->identity();
   engine_advert advert{id, core.services->self, 1, options.protocols, options.name};
   if (durable) advert.protocols.push_back(durable_protocol());
@@ -364,18 +363,21 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   HANSE_TRY(const auto unsafe, internal::check_types(interface.handlers));
   if (!unsafe.empty()) // the engine may have handlers that only local actors use
     core.services->log(log_level::warning, "types_cannot_travel", {{"engine", options.name}, {"types", unsafe}});
+  HANSE_TRY(const auto access,
+            access_of(core, {std::move(options.callers), std::move(options.handler_callers)}, interface.handlers));
   engine_entry e{id,
                  options.name,
                  options.type,
                  *options.key,
                  std::move(options.protocols),
                  make_gateway(core, engine, interface.handlers, id,
-                              {std::move(options.supervisors), how == hosting::leased, durable, options.key}),
+                              {std::move(options.supervisors), how == hosting::leased, durable, options.key, access}),
                  engine,
                  options.advert_version,
                  std::move(options.serves)};
   e.is_leased = how == hosting::leased;
   e.reads_call_headers = true;
+  e.access = access;
   if (durable) durable->describe(e);
   if (again)
     e.restart = [core = std::weak_ptr{shared}, id, gateway = e.gateway, again = std::move(again),

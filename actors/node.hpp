@@ -23,6 +23,7 @@
 #include "hanse/actors/node_options.hpp"
 #include "hanse/crypto/keys.hpp"
 #include "hanse/crypto/signatures/composite.hpp"
+#include "hanse/protocols/routing/caller_set.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
 #include <caf/stateful_actor.hpp>
@@ -73,6 +74,10 @@ struct engine_options {
   std::vector<identity> supervisors = {};     ///< engines or nodes that may end it, by `send_exit`, a link or an error
   std::map<std::string, identity> peers = {}; ///< other engines by name, for engine_context::peers
   std::uint64_t store_quota_bytes = 1ULL << 30; ///< of a durable engine's keys, values and timers
+  /// Who may call the engine; none: anybody. Others get `permission_denied`, and do not see its name and protocols.
+  std::optional<caller_set> callers = {};
+  /// Narrows that for single handlers. A handler is named by its first type, without namespaces and "_atom".
+  std::map<std::string, caller_set> handler_callers = {};
 };
 
 /// The answer of one member of a group. It has no signature to show to others; `certify` returns one.
@@ -113,7 +118,7 @@ struct remote_options {
 /// The sender of a message. Remote senders are identified by their signature, not by what the message says.
 struct caller_info {
   identity id;   ///< the engine that sent it, or the node; of an event: its publisher
-  identity node; ///< the node that hosts it; none for reliable messages and events
+  identity node; ///< the node that hosts it; none for events, whose publisher is usually a node
 };
 
 namespace internal {

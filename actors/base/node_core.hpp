@@ -67,6 +67,7 @@ struct node_core : std::enable_shared_from_this<node_core> {
   std::shared_ptr<internal::durable_engines> durable;
   transport_actor transport;
   signed_node_advert advert;
+  composite_table groups;                           ///< as node_options
   bool allow_private = false;                       ///< as node_options
   std::shared_ptr<internal::change_signal> changes; ///< of domains, topics and blocks, for calls that wait for a state
 

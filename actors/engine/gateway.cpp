@@ -3,6 +3,7 @@
 #include "hanse/actors/durable/durable_engine.hpp"
 #include "hanse/actors/engine/held_host.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/engine/internal/handle_scope.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/internal/remote_actor.hpp"
@@ -25,6 +26,11 @@ constexpr std::size_t bytes_on_trust_max = 16 * 1024;
 
 bool is_stream_message(std::string_view types) {
   return types.starts_with("caf::stream_") && types.ends_with("_msg") && types.find(';') == types.npos;
+}
+
+/// The name of a handler in engine_options::handler_callers.
+std::string_view rule_name_of(const handler_types& handler) {
+  return handler.arguments.empty() ? "" : internal::short_name(compat::type_name(handler.arguments[0]));
 }
 
 class engine_gateway final : public compat::proxy {
@@ -74,7 +80,8 @@ private:
     expected<call_header> header = call_header{};
     caf::strong_actor_ptr sender = {}, receiver = {};
     std::uint64_t handler = 0;
-    std::optional<std::span<const handler_types>> handlers = {}; ///< of an engine; other actors take any message
+    std::optional<std::span<const handler_types>> handlers = {};  ///< of an engine; other actors take any message
+    std::optional<std::vector<handler_types>> open_handlers = {}; ///< if some are closed to this caller
   };
 
   /// One-way messages that were delivered, and whose credit no request holds yet.
@@ -178,7 +185,18 @@ private:
       to.handlers = handlers_;
     else if (const auto info = internal::engine_info_of(to.receiver); info.is_engine()) // the end of a stream
       to.handlers = info.handlers;
+    if (options_.access && who.node) to.open_handlers = handlers_open_to(who); // an event has no node, and is no call
     return to;
+  }
+
+  /// The router has refused calls that begin with the name of a closed handler. This keeps out all others, too.
+  std::optional<std::vector<handler_types>> handlers_open_to(const caller_info& who) const {
+    const auto closed = options_.access->closed_handlers(who.id, who.node);
+    if (closed.empty()) return std::nullopt;
+    std::vector<handler_types> open;
+    for (const auto& h : handlers_)
+      if (std::ranges::count(closed, rule_name_of(h)) == 0) open.push_back(h);
+    return open;
   }
 
   /// Keeps the credit of one-way messages until the receiver has handled them.
@@ -229,6 +247,10 @@ private:
       if (is_awaited) requests.finish(as_request(), {}, host);
       return;
     }
+    if (to.handlers && internal::asks_for_description(payload)) {
+      auto description = internal::describe_handlers(*to.handlers, &home_system());
+      return requests.finish(as_request(), caf::make_message(std::move(description)), host);
+    }
     // A header could make the engine handle something else than the question that it signs.
     const bool may_sign = options_.key && in.message.kind == message_kind::ask && to.encoded.empty();
     const auto question = may_sign ? internal::question_in(payload) : std::nullopt;
@@ -272,6 +294,12 @@ private:
     const auto& h = *to.header;
     const auto names = h.types ? std::string_view{*h.types} : std::string_view{};
     const bool is_error = names == compat::type_name<caf::error>();
+    if (to.open_handlers && !is_error) {
+      auto call = internal::decode_call(*to.open_handlers, arguments, to.handler);
+      if (call) return call;
+      return error{errc::permission_denied,
+                   "some handlers are closed to this caller, and of the others: " + call.error().detail};
+    }
     if (to.handlers && !is_error && !(is_for_references() && is_stream_message(names)))
       return internal::decode_call(*to.handlers, arguments, to.handler);
     HANSE_TRY(const auto types, internal::types_named(names));
@@ -369,6 +397,21 @@ caf::strong_actor_ptr make_gateway(const node_core& core, caf::strong_actor_ptr 
                                    gateway_options options) {
   return compat::make_proxy<engine_gateway>(core.system, core.system.next_actor_id(), core, std::move(engine), handlers,
                                             id, std::move(options));
+}
+
+expected<std::shared_ptr<const engine_access>> internal::access_of(const node_core& core, access_rules rules,
+                                                                   std::span<const handler_types> handlers) {
+  for (const auto& [name, callers] : rules.handler_callers) {
+    if (handlers.empty() || std::ranges::count(handlers, name, rule_name_of) > 0) continue;
+    auto why = "handler_callers names \"" + name + "\", but the engine's handlers are:";
+    for (const auto& h : handlers) why.append(" ").append(rule_name_of(h));
+    return error{errc::bad_config, std::move(why)};
+  }
+  const auto level_of = [weak = core.weak_from_this()](const identity& domain, const identity& node) {
+    const auto alive = weak.lock();
+    return alive ? alive->level_of(domain, node) : level_none;
+  };
+  return engine_access::make(std::move(rules), core.services->self, core.groups, level_of);
 }
 
 std::size_t open_requests(const caf::strong_actor_ptr& gateway) {

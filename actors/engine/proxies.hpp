@@ -15,6 +15,7 @@ struct gateway_options {
   bool is_leased = false;                       ///< as in engine_entry
   std::shared_ptr<durable_engine> durable = {}; ///< if set, it queues the messages, and passes each back in its turn
   std::optional<key_pair> key = {};             ///< of the engine, for callers that ask for a signed answer
+  std::shared_ptr<const engine_access> access = {}; ///< null: every handler is open
 };
 
 /// Makes a gateway_actor, which takes messages from other nodes for a local engine, and returns its answers. The
@@ -32,6 +33,11 @@ caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_acto
 std::size_t open_requests(const caf::strong_actor_ptr& gateway);
 
 namespace internal {
+
+/// Prepares the rules of an engine of this node. Without `handlers`, the engine is in another program.
+/// Errors: `bad_config` (an unknown handler or group).
+expected<std::shared_ptr<const engine_access>> access_of(const node_core& core, access_rules rules,
+                                                         std::span<const handler_types> handlers = {});
 
 /// Gives a starting node its handle_table, and registers the service for actors_protocol.
 expected<unit> start_handles(node_core& core);

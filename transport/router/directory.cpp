@@ -38,7 +38,7 @@ const bytes& wire_of(const any_signed_advert& advert) {
 }
 
 directory::directory(router_scope& scope, directory_options options) : scope_(scope), options_(std::move(options)) {
-  routing_.set_policies(std::move(options_.policies));
+  routing_.set_policies(options_.policies);
 }
 
 expected<unit> directory::restore(const record& r) {
@@ -232,8 +232,9 @@ void directory::change() {
 std::size_t directory::learn(const std::vector<bytes>& wires, const identity& from) {
   std::size_t count = 0;
   for (const auto& wire : wires) {
-    if (from && is_known(wire)) continue;
-    if (const auto theirs = advert_summary::decode(wire)) {
+    if (from && is_known(wire)) {
+      learn_hidden(wire, from);
+    } else if (const auto theirs = advert_summary::decode(wire)) {
       complete(*theirs, from);
     } else if (!is_stranger(from) || shared_.take(from, scope_.now()) == 0) {
       if (!admit(wire, from)) continue;
@@ -259,6 +260,38 @@ bool directory::is_known(byte_view advert) const {
   if (!claim->is_engine) return is_there(store_.node(claim->subject));
   const auto* engine = store_.engine(claim->subject);
   return is_there(engine) && std::is_eq(compare_generations(claim->generation, generation_of(engine->value)));
+}
+
+/// Keeps a known advert if it is the whole one of a hidden engine, from that engine's node.
+void directory::learn_hidden(const bytes& wire, const identity& from) {
+  const auto engine = read_claim(wire)->subject;
+  const auto* known = store_.engine(engine);
+  if (!known || !is_hidden(known->value) || known->value.node != from || known->wire == wire) return;
+  if (is_stranger(from) && shared_.take(from, scope_.now()) != 0)
+    return scope_.drop({errc::rate_limited, "too many adverts"});
+  auto whole = decode_engine_advert(wire);
+  if (!whole) return scope_.drop(whole.error());
+  if (public_part_of(whole->value) != known->value) return;
+  shown_.insert_or_assign(engine, std::move(whole->value));
+  change();
+}
+
+void directory::show_hidden() {
+  for (auto& [engine, hidden] : hidden_) {
+    std::set<identity> hosts_of_callers;
+    for (const auto& caller : hidden.access->listed()) hosts_of_callers.insert(host_of(caller));
+    for (const auto& [node, load] : connected_) {
+      if (hidden.shown_to.contains(node) || !(hosts_of_callers.contains(node) || hidden.access->admits(node, node)))
+        continue;
+      hidden.shown_to.insert(node);
+      scope_.out.adverts.push_back({hidden.adverts, {}, node});
+    }
+  }
+}
+
+bool directory::take_change() {
+  if (changed_) show_hidden();
+  return std::exchange(changed_, false);
 }
 
 /// Verifies and stores an advert. True if it was new.
@@ -317,8 +350,20 @@ void directory::complete(const advert_summary& theirs, const identity& peer) {
   scope_.out.adverts.push_back({std::move(wires), {}, peer});
 }
 
+void directory::add_hidden(signed_engine_advert public_part, signed_engine_advert whole,
+                           std::shared_ptr<const engine_access> access) {
+  const auto engine = whole.value.engine;
+  hidden_engine hidden{{public_part.wire, std::move(whole.wire)}, std::move(access)};
+  add_own(std::move(public_part));
+  hidden_.emplace(engine, std::move(hidden));
+  shown_.insert_or_assign(engine, std::move(whole.value));
+}
+
 void directory::add_own(any_signed_advert advert) {
-  if (const auto* engine = std::get_if<signed_engine_advert>(&advert)) local_.insert(engine->value.engine);
+  if (const auto* engine = std::get_if<signed_engine_advert>(&advert)) {
+    local_.insert(engine->value.engine);
+    hidden_.erase(engine->value.engine);
+  }
   scope_.out.adverts.push_back({{wire_of(advert)}, scope_.self});
   (void)put(std::move(advert), advert_origin::own);
   change();
@@ -326,6 +371,7 @@ void directory::add_own(any_signed_advert advert) {
 
 void directory::remove_own(const identity& engine) {
   local_.erase(engine);
+  hidden_.erase(engine);
   // An engine that has moved away is known here until its next advert comes.
   if (has_ended(store_, engine)) run([&](auto& fx) { store_.remove(engine, fx); });
   change();
@@ -358,6 +404,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
         (std::is_gt(order) || version > known->value.version))
       scope_.rivals.push_back(engine.value);
     done = store_.put(std::move(engine), origin, effects, from);
+    if (done) shown_.erase(subject);
   }
   perform(std::move(effects));
   if (done) {
@@ -375,6 +422,8 @@ void directory::perform(advert_effects effects) {
           {std::string{advert_table}, std::move(write->write.key), std::move(write->write.value).value_or(bytes{})});
     } else if (const auto* moved = std::get_if<engine_moved>(&effect)) {
       if (moved->from) moves_.push_back(*moved);
+    } else if (const auto* evicted = std::get_if<advert_evicted>(&effect)) {
+      shown_.erase(evicted->subject);
     } else if (const auto* node = std::get_if<node_changed>(&effect)) {
       undialable_.erase(node->node);
       without_datagrams_.erase(node->node);
@@ -415,6 +464,7 @@ std::vector<bytes> directory::introduction() const {
 // --- reports from other parts of the node ---
 
 void directory::set_connected(const identity& node, bool up) {
+  for (auto& [engine, hidden] : hidden_) hidden.shown_to.erase(node);
   if (up) {
     connected_[node];
     undialable_.erase(node);
@@ -535,7 +585,9 @@ std::vector<peer_info> directory::peers() const {
 std::vector<engine_info> directory::engines() const {
   std::vector<engine_info> result;
   for (const auto& e : store_.engines()) {
-    const auto& a = e.advert->value;
+    const auto shown = shown_.find(e.advert->value.engine);
+    const auto& a = shown == shown_.end() ? e.advert->value : shown->second;
+    if (is_hidden(a)) continue;
     const bool is_local = local_.contains(a.engine);
     const auto is_online = [&](const auto& d) { return std::ranges::binary_search(d.second.distant_online, a.node); };
     const bool is_present =

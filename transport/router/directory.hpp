@@ -2,6 +2,7 @@
 // It decides and explains routes from this. Part of router.hpp.
 #pragma once
 
+#include "hanse/protocols/routing/engine_access.hpp"
 #include "hanse/protocols/wire/round_pace.hpp"
 #include "hanse/transport/link/link_metrics.hpp"
 #include "hanse/transport/pool/ways.hpp"
@@ -118,7 +119,7 @@ public:
   bool has_only_private_addresses(const identity& node) const;
 
   /// Whether messages that had no route may have one now. Resets the answer to false.
-  bool take_change() { return std::exchange(changed_, false); }
+  bool take_change();
   std::uint64_t changes() const noexcept { return changes_; } ///< of adverts, links and domains since the start
   std::vector<engine_moved> take_moves() { return std::exchange(moves_, {}); }
 
@@ -136,6 +137,11 @@ public:
   /// Advertises this node, or an engine on it.
   void add_own(any_signed_advert advert);
   void remove_own(const identity& engine);
+
+  /// Advertises an engine by its public part. Connected nodes that may call it get `whole`, which has the same version.
+  /// They do not pass that on, because it is not newer than what they have.
+  void add_hidden(signed_engine_advert public_part, signed_engine_advert whole,
+                  std::shared_ptr<const engine_access> access);
 
   std::vector<bytes> greeting() const; ///< for a new peer: this node's own adverts, and a summary of all
 
@@ -196,6 +202,12 @@ private:
   void note_failure(failures& table, const identity& node, const error& why);
   expected<unit> check_clock(const identity& node) const;
 
+  struct hidden_engine {
+    std::vector<bytes> adverts; ///< its public part, and the whole one
+    std::shared_ptr<const engine_access> access;
+    std::set<identity> shown_to = {}; ///< connected nodes
+  };
+
   struct route_key {
     identity destination, domain; ///< `domain`: the message must stay in it; none: it may go anywhere
     friend bool operator==(const route_key&, const route_key&) = default;
@@ -213,6 +225,8 @@ private:
   bool is_known(byte_view advert) const;
   bool admit(const bytes& wire, const identity& from);
   void check_waiting();
+  void show_hidden();
+  void learn_hidden(const bytes& wire, const identity& from);
   void pass_on(const bytes& wire, const identity& from);
   bool put(any_signed_advert advert, advert_origin origin, const identity& from = {});
   void perform(advert_effects effects);
@@ -231,6 +245,8 @@ private:
   std::unordered_map<route_key, route, route_key::hash> routes_; ///< decided since the last change
   std::map<identity, domain_members> domains_;
   std::set<identity> local_;                      ///< engines
+  std::map<identity, hidden_engine> hidden_;      ///< of this node
+  std::map<identity, engine_advert> shown_;       ///< whole adverts of hidden engines that are in the store
   std::set<identity> pinned_;                     ///< nodes whose addresses the operator gave
   std::map<identity, link_load> connected_;       ///< with the last measurement
   std::set<identity> datagram_links_;             ///< nodes with a datagram session

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/crypto/keys.hpp"
+#include "hanse/protocols/routing/engine_access.hpp"
 #include "hanse/protocols/routing/group_send.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 #include "hanse/protocols/wire/burst.hpp"
@@ -140,11 +141,11 @@ struct inbound {
   envelope message;
   credit_ptr credit = {};
   std::optional<stream_ref> delivery = {}; ///< set if reliable, except for services: pass it to `handled`
-  identity peer = {};       ///< the node that sent it and hosts its source, which may be this one; none if reliable
-  channel_ptr channel = {}; ///< for services: the link to `peer` when the message is delivered
-  bool skip_replay_check = false; ///< it came in a bundle, which has passed the checks of time and replay
-  std::size_t count = 1;          ///< above 1: a burst (protocols/wire/burst.hpp), which services never get
-  account sender_node = {};       ///< of a reliable message to a durable engine: the node that is charged for its mark
+  identity peer = {};                      ///< the node that sent it and hosts its source, which may be this one
+  channel_ptr channel = {};                ///< for services: the link to `peer` when the message is delivered
+  bool skip_replay_check = false;          ///< it came in a bundle, which has passed the checks of time and replay
+  std::size_t count = 1;                   ///< above 1: a burst (protocols/wire/burst.hpp), which services never get
+  account sender_node = {}; ///< of a reliable message to a durable engine: the node that is charged for its mark
 };
 
 /// The engine has handled (or refused) a reliable delivery.
@@ -174,7 +175,8 @@ struct engine_entry {
   bool is_leased = false;                 ///< hosted only for as long as other nodes hold its handle (watch_table.hpp)
   bool reads_call_headers = false;        ///< otherwise the router removes them (protocols/wire/call_header.hpp)
   bool is_durable = false;                ///< it commits the marks of its reliable messages itself
-  std::vector<key_value_write> streams = {}; ///< these marks, for reliable_unicast::host_durable
+  std::vector<key_value_write> streams = {};        ///< these marks, for reliable_unicast::host_durable
+  std::shared_ptr<const engine_access> access = {}; ///< null: it has not said who may call it
   engine_copy copy = {};
   std::function<void(const error&)> halt = {}; ///< lets no more turns begin, because another copy has been found
 };

@@ -246,7 +246,7 @@ void router::perform(unicast_effects effects) {
     } else if (auto* deliver = std::get_if<unicast_deliver>(&effect)) {
       auto& m = deliver->message;
       const stream_ref ref{m.source, m.destination, m.stream->epoch, m.stream->seq};
-      dispatch(inbound{std::move(m), nullptr, ref});
+      dispatch(inbound{std::move(m), nullptr, ref, deliver->node});
     } else if (const auto* confirmed = std::get_if<unicast_confirmed>(&effect)) {
       answer done;
       done.acknowledged = true;
@@ -301,14 +301,18 @@ std::uint64_t router::advertise(const engine_entry& e, std::uint64_t above) {
   last_.advert_version = next_advert_version(std::max(above, last_.advert_version), scope_.now());
   engine_advert advert{e.id, scope_.self, last_.advert_version, e.protocols, e.name};
   if (e.is_durable) advert.protocols.push_back(durable_protocol(e.copy.generation));
-  directory_.add_own(sign(advert, *e.key));
+  if (e.access && e.access->is_hidden())
+    directory_.add_hidden(sign(public_part_of(advert), *e.key), sign(advert, *e.key), e.access);
+  else
+    directory_.add_own(sign(advert, *e.key));
   return advert.version;
 }
 
 /// An advert without protocols tells all nodes that an engine has ended.
 bytes router::advertise_end(const engine_entry& e) {
   last_.advert_version = std::max(last_.advert_version + 1, scope_.now());
-  const auto advert = sign(engine_advert{e.id, scope_.self, last_.advert_version, {}, e.name}, *e.key);
+  const auto name = e.access && e.access->is_hidden() ? std::string{} : e.name;
+  const auto advert = sign(engine_advert{e.id, scope_.self, last_.advert_version, {}, name}, *e.key);
   directory_.add_own(advert);
   return advert.wire;
 }

@@ -45,6 +45,8 @@ bool router::receive_burst(inbound& in) {
   const auto* engine = engines_.find(m.destination);
   if (!engine || services_.claimant(m) || directory_.domain(m.destination) || !negotiate(engine->protocols, m.protocol))
     return false;
+  if (const auto& access = engine->access)
+    if (!access->admits(m.source, in.peer) || !access->closed_handlers(m.source, in.peer).empty()) return false;
   if (!engine->reads_call_headers && has_call_header(m, in.count)) return false;
   if (!replay_.accept_burst(m.source, m.destination, m.id, in.count, m.expires_ms(), now)) return false;
   scope_.deliver(engine->gateway, std::move(in));
@@ -147,6 +149,8 @@ void router::to_engine(inbound&& in) {
   }
   const auto* engine = engines_.find(target);
   if (!engine) return refuse_it({errc::wrong_recipient, "no such engine on this node"}, errc::engine_down);
+  if (const auto allowed = engine->access ? engine->access->check_call(m, in.peer) : ok(); !allowed)
+    return refuse_it(allowed.error(), allowed.code());
   if (!engine->reads_call_headers && !remove_header(in)) return;
   if (!engine->reads_call_headers || m.protocol.name != actors_protocol().name)
     if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
@@ -290,8 +294,7 @@ void router::reject(const inbound& in, const error& why) {
   if (e.stream ? is_temporary : e.kind != message_kind::ask) return;
   auto refusal = refusal_of(scope_.self, e, why);
   if (in.peer != scope_.self) {
-    const auto host = in.peer ? in.peer : directory_.host_of(e.source); // a reliable message has no peer
-    refusal.next_hop = host ? host : e.source;
+    refusal.next_hop = in.peer;
     refusal.dials = false;
   }
   accept(std::move(refusal));

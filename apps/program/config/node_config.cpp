@@ -3,6 +3,7 @@
 #include "hanse/actors/base/node_limits.hpp"
 #include "hanse/crypto/text.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/config/access_config.hpp"
 #include "hanse/program/control/object_reader.hpp"
 #include "hanse/program/control/old_keys.hpp"
 #include "hanse/protocols/routing/advert.hpp"
@@ -120,6 +121,7 @@ std::vector<engine_config> read_engines(object_reader& in, const fs::path& base)
   in.each("engines", [&](object_reader& e) {
     engine_config engine;
     read_engine_settings(e, engine);
+    engine.access = read_access_rules(e);
     engine.key_file = resolve(e.text("key_file"), base);
     const auto serves = e.texts("serves");
     for (std::size_t i = 0; i < serves.size(); ++i)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "hanse/actors/node_options.hpp"
+#include "hanse/protocols/routing/engine_access.hpp"
 
 #include <filesystem>
 #include <map>
@@ -19,6 +20,7 @@ struct engine_config {
   std::string parameters = "{}";         ///< the text of a JSON object, given to the engine type's factory
   std::map<std::string, identity> peers; ///< other engines, by name
   std::uint64_t store_quota_bytes = 0;   ///< 0: that of engine_options
+  access_rules access;
 };
 
 class object_reader;

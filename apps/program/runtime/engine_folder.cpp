@@ -1,6 +1,7 @@
 #include "hanse/program/runtime/engine_folder.hpp"
 
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/config/access_config.hpp"
 #include "hanse/program/control/json_document.hpp"
 #include "hanse/program/control/json_members.hpp"
 
@@ -117,11 +118,14 @@ expected<unit> engine_folder::remove(const identity& engine) {
 }
 
 json settings_of(const engine_config& engine) {
-  return HANSE_MEMBERS(engine, name, type, parameters, serves, peers, store_quota_bytes);
+  auto settings = HANSE_MEMBERS(engine, name, type, parameters, serves, peers, store_quota_bytes);
+  write_access_rules(engine.access, settings);
+  return settings;
 }
 
 expected<unit> read_settings(const json& settings, engine_config& engine) {
   settings.at("name").get_to(engine.name);
+  HANSE_TRY(engine.access, stored_access_rules(settings));
   settings.at("type").get_to(engine.type);
   settings.at("parameters").get_to(engine.parameters);
   engine.store_quota_bytes = settings.value("store_quota_bytes", std::uint64_t{0});

@@ -2,8 +2,10 @@
 // which go to the socket as lines.
 // docs/reference/clients.md describes the lines.
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/topics/event_content.hpp"
 #include "hanse/program/base/text_file.hpp"
+#include "hanse/program/config/access_config.hpp"
 #include "hanse/program/runtime/client_lines.hpp"
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
@@ -346,6 +348,7 @@ control_result dial_engine(runtime_backend& n, control_request& r) {
 control_result host_engine(runtime_backend& n, control_request& r) {
   engine_entry e;
   if (r.in.text("name") != "") e.name = r.in.name("name");
+  auto rules = read_access_rules(r.in, [&n](const std::string& domain) { return n.resolve_domain(domain); });
   for (const auto& text : r.in.texts("protocols")) {
     auto p = parse_protocol_id(text);
     if (!p)
@@ -372,6 +375,7 @@ control_result host_engine(runtime_backend& n, control_request& r) {
   HANSE_TRY(e.key, program_key(n, e.name, *seed));
   e.id = e.key->identity();
   HANSE_CHECK(check(engine_advert{e.id, n.parts.node->id(), 1, e.protocols, e.name}));
+  HANSE_TRY(e.access, internal::access_of(*n.parts.node->core(), std::move(rules)));
   if (is_durable) return host_durable_engine(n, r, std::move(e), std::move(one_at_a_time));
   const auto& core = *n.parts.node->core();
   const auto id = e.id;

@@ -5,6 +5,7 @@
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/program/config/access_config.hpp"
 #include "hanse/program/control/body_text.hpp"
 
 namespace hanse::app {
@@ -93,6 +94,7 @@ expected<engine_record> record_for_name(runtime_backend& n, const std::string& n
 control_result spawn_engine(runtime_backend& n, control_request& r) {
   engine_config wanted;
   read_engine_settings(r.in, wanted);
+  wanted.access = read_access_rules(r.in, [&n](const std::string& domain) { return n.resolve_domain(domain); });
   const auto domains = r.in.texts("serves");
   const auto has_new_key = r.in.flag("new_key");
   HANSE_CHECK(r.check());
@@ -232,6 +234,8 @@ expected<unit> run_with_key(runtime_backend& n, node& host, const engine_record&
   options.advert_version = e.version;
   options.serves = e.serves;
   options.peers = e.peers;
+  options.callers = e.access.callers;
+  options.handler_callers = e.access.handler_callers;
   if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
   HANSE_CHECK(n.registry.spawn(host, e.type, std::move(options), e.parameters));
   return ok();

@@ -167,10 +167,28 @@ void examine_copies(runtime_backend& n, json& findings) {
         findings.push_back(finding("engine", false, copy->stopped.detail, "See docs/guide/copies.md."));
 }
 
+/// Names the engines that anybody may call without having said so, if the node is in a private domain.
+expected<unit> examine_callers(runtime_backend& n, json& findings) {
+  HANSE_TRY(const auto domains, n.parts.domains->summaries());
+  const auto is_private = [](const auto& d) { return d.role == domain_role::member && d.auth == auth_mechanism::psk; };
+  if (std::ranges::none_of(domains, is_private)) return ok();
+  HANSE_TRY(const auto engines, n.parts.node->local_engines());
+  std::string open;
+  for (const auto& e : engines)
+    if (!e.access && !e.protocols.empty() && !e.is_leased)
+      open += (open.empty() ? "" : ", ") + (e.name.empty() ? to_short_string(e.id) : e.name);
+  findings.push_back(finding("callers", open.empty(),
+                             open.empty() ? "each engine says who may call it"
+                                          : "the node is in a private domain, but anybody may call " + open,
+                             "Give each engine \"callers\", such as {\"members_of\": DOMAIN} or {\"anybody\": true}."));
+  return ok();
+}
+
 control_result doctor(runtime_backend& n) {
   HANSE_TRY(const auto peers, n.parts.node->peers());
   json findings{examine_clock(n, peers), examine_disk(n), examine_descriptors(n), examine_reachability(n, peers)};
   examine_peers(peers, findings);
+  HANSE_CHECK(examine_callers(n, findings));
   examine_copies(n, findings);
   return json{{"findings", findings}};
 }

@@ -1,0 +1,28 @@
+// Who may call an engine, or one of its handlers. engine_options takes these, and engine_access.hpp enforces them.
+#pragma once
+
+#include "hanse/crypto/identity.hpp"
+
+#include <utility>
+#include <vector>
+
+namespace hanse {
+
+/// The callers that are listed, and the members of a domain. The engine's own node may always call it.
+struct caller_set {
+  /// Engines, nodes with all their engines, and groups that node_options::groups defines, with all their members.
+  std::vector<identity> identities = {};
+  identity domain = {};         ///< its member nodes may call, with all their engines
+  std::uint8_t level_max = 254; ///< members with a higher number may not
+  bool is_anybody = false;
+
+  static caller_set anybody() { return {.is_anybody = true}; }
+  static caller_set only(std::vector<identity> identities) { return {.identities = std::move(identities)}; }
+  static caller_set members_of(const identity& domain, std::uint8_t level_max = 254) {
+    return {.domain = domain, .level_max = level_max};
+  }
+
+  friend bool operator==(const caller_set&, const caller_set&) = default;
+};
+
+} // namespace hanse

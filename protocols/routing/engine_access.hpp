@@ -1,0 +1,69 @@
+// Decides whether a caller may reach an engine, and which of its handlers. The router asks before it delivers.
+#pragma once
+
+#include "hanse/crypto/signatures/composite.hpp"
+#include "hanse/protocols/routing/advert.hpp"
+#include "hanse/protocols/routing/caller_set.hpp"
+#include "hanse/protocols/wire/envelope.hpp"
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+
+namespace hanse {
+
+/// What an engine says about its callers. A handler's rule applies in addition to the engine's.
+struct access_rules {
+  std::optional<caller_set> callers = {}; ///< none: anybody
+  std::map<std::string, caller_set> handler_callers = {};
+  friend bool operator==(const access_rules&, const access_rules&) = default;
+};
+
+/// Immutable, and thread-safe if its `level_lookup` is.
+class engine_access {
+public:
+  /// Returns the level that a node has in a domain now, or 255.
+  using level_lookup = std::function<std::uint8_t(const identity& domain, const identity& node)>;
+
+  /// Returns null if there are no rules. `host` is the engine's node. Errors: `bad_config` (an unknown group).
+  static expected<std::shared_ptr<const engine_access>> make(access_rules rules, const identity& host,
+                                                             const composite_table& groups, level_lookup level_of);
+
+  /// Whether some nodes may not call the engine, and so must not see it.
+  bool is_hidden() const noexcept { return !callers_.is_anybody; }
+
+  /// The individuals that may call the engine by their identity, ascending.
+  const std::vector<identity>& listed() const noexcept { return callers_.identities; }
+
+  /// `node` is the verified host of `source`.
+  bool admits(const identity& source, const identity& node) const { return contains(callers_, source, node); }
+  std::vector<std::string_view> closed_handlers(const identity& source, const identity& node) const;
+
+  /// Checks the engine's rule, and that of the handler that the first argument names. Error: `permission_denied`.
+  expected<unit> check_call(const envelope& message, const identity& node) const;
+
+private:
+  engine_access() = default;
+  bool contains(const caller_set& set, const identity& source, const identity& node) const;
+
+  identity host_;
+  caller_set callers_;
+  std::map<std::string, caller_set> handler_callers_;
+  level_lookup level_of_;
+};
+
+/// The first protocol in the public advert of a hidden engine.
+inline const protocol_id& hidden_protocol() {
+  static const protocol_id p{"hanse.hidden", 1, 0};
+  return p;
+}
+
+inline bool is_hidden(const engine_advert& advert) {
+  return !advert.protocols.empty() && advert.protocols.front().name == hidden_protocol().name;
+}
+
+/// Returns what all nodes may know of a hidden engine: where it is, and Hanse's own protocols.
+engine_advert public_part_of(engine_advert advert);
+
+} // namespace hanse
