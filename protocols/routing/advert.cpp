@@ -84,6 +84,12 @@ std::uint32_t generation_of(const engine_advert& advert) {
   return generation_in(advert.protocols);
 }
 
+std::strong_ordering compare_copies(const engine_advert& a, const engine_advert& b) {
+  const auto generation = generation_of(a);
+  if (generation != 0 && generation == generation_of(b) && a.version == b.version) return a.node <=> b.node;
+  return compare_generations(generation, generation_of(b));
+}
+
 expected<unit> check(const node_advert& advert) {
   return node_codec.check(advert);
 }
@@ -125,7 +131,7 @@ std::optional<advert_claim> read_claim(byte_view wire) {
   claim.is_engine = fields.text(engine_codec.kind.size()) == engine_codec.kind;
   fields.unsigned_integer();
   claim.subject = internal::read_identity(fields);
-  if (claim.is_engine) internal::read_identity(fields);
+  if (claim.is_engine) claim.node = internal::read_identity(fields);
   claim.version = fields.unsigned_integer();
   std::vector<protocol_id> protocols;
   if (claim.is_engine) internal::read_values(fields, list_of(protocols, protocol_count_max));

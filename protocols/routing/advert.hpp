@@ -58,10 +58,14 @@ struct engine_advert {
 protocol_id durable_protocol(std::uint32_t generation);
 std::uint32_t generation_of(const engine_advert& advert); ///< 0 also if the engine is not durable, or has ended
 
-/// Orders two adverts of an engine by their generations. They are equal if one is unknown; then the version decides.
+/// Orders two generations. They are equal if one is unknown.
 constexpr std::strong_ordering compare_generations(std::uint32_t a, std::uint32_t b) noexcept {
   return a == 0 || b == 0 ? std::strong_ordering::equal : a <=> b;
 }
+
+/// Orders two adverts of an engine by generation. Twins may sign the same version; then their nodes decide, so that all
+/// peers keep the same advert. If the result is `equal`, the version decides.
+std::strong_ordering compare_copies(const engine_advert& a, const engine_advert& b);
 
 /// An advert with its signed bytes, which are stored and passed on.
 template <class Advert>
@@ -96,6 +100,7 @@ struct advert_claim {
   identity subject;
   std::uint64_t version = 0;
   std::uint32_t generation = 0;
+  identity node; ///< of an engine
 };
 
 /// Empty if `wire` is no advert.

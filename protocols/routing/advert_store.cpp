@@ -145,7 +145,7 @@ expected<unit> advert_store::put(signed_engine_advert advert, advert_origin orig
       rank(engine_order_, id, e, false);
       out.push_back(advert_persist{{key_of(engine_key, id), value_of(origin, e.advert.wire)}});
     }
-    const auto order = compare_generations(generation_of(advert.value), generation_of(e.advert.value));
+    const auto order = compare_copies(advert.value, e.advert.value);
     if (std::is_lt(order)) return errc::stale;
     if (std::is_eq(order)) HANSE_CHECK(check_version(advert, e.advert));
     from = e.advert.value.node;

@@ -99,6 +99,20 @@ TEST_CASE("twins both stop when they meet, and stay stopped until one takes over
   CHECK(t.note("") == "123");
 }
 
+TEST_CASE("twins stop although their adverts have the same version") {
+  for (const auto* hidden : {"b", "c"}) {
+    copies_world t;
+    const auto file = t.leave("a");
+    t.version += 20'000; // ahead of both clocks, so that both nodes take the next one
+    t.w.cut_off(hidden);
+    for (const auto* name : {"b", "c"}) REQUIRE(t.arrive(name, file));
+    REQUIRE(t.w["b"].local_engines()->at(0).advert_version == t.w["c"].local_engines()->at(0).advert_version);
+    t.w.run_for(5000);
+    t.w.heal();
+    CHECK(t.places().empty());
+  }
+}
+
 TEST_CASE("a backup from before a move is stale, although its advert is the later one") {
   copies_world t;
   const auto backup = t.w.disk_of("a").tables;

@@ -259,7 +259,9 @@ bool directory::is_known(byte_view advert) const {
   const auto is_there = [&](const auto* known) { return known && known->value.version >= claim->version; };
   if (!claim->is_engine) return is_there(store_.node(claim->subject));
   const auto* engine = store_.engine(claim->subject);
-  return is_there(engine) && std::is_eq(compare_generations(claim->generation, generation_of(engine->value)));
+  if (!is_there(engine)) return false;
+  const engine_advert claimed{claim->subject, claim->node, claim->version, {durable_protocol(claim->generation)}, {}};
+  return std::is_eq(compare_copies(claimed, engine->value));
 }
 
 /// Keeps a known advert if it is the whole one of a hidden engine, from that engine's node.
@@ -398,10 +400,10 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     subject = engine.value.engine;
     version = engine.value.version;
     const auto* known = store_.engine(subject);
-    const auto order = compare_generations(generation_of(engine.value), known ? generation_of(known->value) : 0);
+    const auto order = known ? compare_copies(engine.value, known->value) : std::strong_ordering::equal;
     if (std::is_lt(order) && from && from != scope_.self) scope_.out.adverts.push_back({{known->wire}, {}, from});
     if (origin != advert_origin::own && local_.contains(subject) && known &&
-        (std::is_gt(order) || version > known->value.version))
+        (std::is_gt(order) || version > known->value.version || (std::is_lt(order) && version == known->value.version)))
       scope_.rivals.push_back(engine.value);
     done = store_.put(std::move(engine), origin, effects, from);
     if (done) shown_.erase(subject);
