@@ -33,4 +33,15 @@ TEST_CASE("a refusal says what the handler expects") {
   CHECK_MESSAGE(refused.error().detail.ends_with("expected (first::job{text: text})"), refused.error().detail);
 }
 
+TEST_CASE("an engine is called through the handle of an interface that its own extends") {
+  test::world w{1};
+  w.start("caller");
+  const auto actor = w.actors().spawn([] {
+    return caf::behavior{[](const first::job& j) { return first::receipt{j.text}; }, [](caf::get_atom) { return 7; }};
+  });
+  const auto id = w.start("far").node->host(caf::actor_cast<first::counting_actor>(actor))->id;
+  CHECK(w.ask<first::receipt>(w["caller"].remote<first::worker_actor>(id), first::job{"a"}).value().text == "a");
+  CHECK(w.ask<std::int32_t>(w["caller"].remote<first::counting_actor>(id), caf::get_atom_v).value() == 7);
+}
+
 } // namespace description_test

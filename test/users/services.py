@@ -62,6 +62,11 @@ class Services(Lab):
             self.addCleanup(connection.close)
         self.assertEqual(select.select(silent, [], [], 1)[0], [])  # the node writes nothing first
 
+    def test_a_running_engine_describes_itself(self):
+        ok("engine", "spawn", "sums", "--type", "calculator")
+        self.assertIn('("add", int64, int64) -> (int64)', ok("engine", "describe", "sums"))
+        self.assert_refused("no engine speaks it", "engine", "fits", "sums", PLUGIN)
+
     def test_a_plugin_is_compared_with_a_saved_description(self):
         saved = answer("engine", "describe", PLUGIN)
         ok("engine", "fits", write("same.json", json.dumps(saved)), PLUGIN)
