@@ -39,10 +39,11 @@ void print_engine_keys(command_context& c, const json& answer) {
   table.print_or(c.out, "no keys");
 }
 
-void print_set_aside(command_context& c, const json& answer) {
-  text_table table{{"time", "source", "reason", "body"}};
+void print_failed_messages(command_context& c, const json& answer) {
+  text_table table{{"time", "number", "source", "receiver", "reason", "body"}};
   for (const auto& m : answer.at("messages"))
-    table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"), field(m, "source"), field(m, "reason"),
+    table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"), field(m, "number", "set aside"),
+               field(m, "source"), field(m, "receiver"), field(m, "reason"),
                field(m, "body", field(m, "bytes") + " bytes")});
   table.print_or(c.out, "no message was set aside");
 }
@@ -132,6 +133,10 @@ void add_engine_commands(CLI::App& program, command_context& context) {
       ->allow_extra_args(false);
   spawn.add_json("--peers", "peers", json::value_t::object, "a JSON object, such as '{\"bob\": \"hk1…\"}'",
                  "A JSON object with the identities of the engine's peers, by name");
+  spawn.add_json("--callers", "callers", json::value_t::object, "a JSON object with members_of, level or identities",
+                 "Who may call the engine, as a JSON object; by default anybody");
+  spawn.add_json("--handler-callers", "handler_callers", json::value_t::object, "a JSON object with callers by handler",
+                 "The same for single handlers, by their names");
   spawn.add<std::uint64_t>("--store-quota", "store_quota_bytes", "Bytes that the engine may store; by default 1 GiB");
   spawn.add_flag("--new-key", "new_key",
                  "Delete the key that an engine of this name had here, so that it gets a new identity");
@@ -168,10 +173,22 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   get.add("ENGINE", "engine", engine_help)->required();
   get.add("KEY", "key", "The value's key")->required();
 
-  request_command failed(e, context, "failed", "List the messages that an engine failed on and has set aside",
+  request_command failed(e, context, "failed", "List the messages that an engine has set aside or given up",
                          "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},
-                         print_set_aside);
+                         print_failed_messages);
   failed.add("ENGINE", "engine", engine_help)->required();
+
+  const auto* const number_help = "The message's number, as `hanse engine failed` shows it";
+  request_command retry(e, context, "retry", "Send a given-up message again; one in doubt may then be handled twice",
+                        "hanse engine retry bank 1800000000123456", "send the message again",
+                        {{"command", "engine_retry"}}, print_engine_name);
+  retry.add("ENGINE", "engine", engine_help)->required();
+  retry.add<std::uint64_t>("NUMBER", "number", number_help)->required();
+
+  request_command drop(e, context, "drop", "Erase a given-up message", "hanse engine drop bank 1800000000123456",
+                       "drop the message", {{"command", "engine_drop"}}, print_engine_name);
+  drop.add("ENGINE", "engine", engine_help)->required();
+  drop.add<std::uint64_t>("NUMBER", "number", number_help)->required();
 
   auto [move, m] = add_command(e, context, "move", "Move an engine with its data to another running node", engine_move,
                                "If the move is interrupted, run the same command again.\n\n"

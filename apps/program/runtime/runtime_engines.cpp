@@ -7,6 +7,7 @@
 #include "hanse/crypto/keys/key_file.hpp"
 #include "hanse/program/config/access_config.hpp"
 #include "hanse/program/control/body_text.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 
 namespace hanse::app {
 
@@ -16,7 +17,6 @@ namespace fs = std::filesystem;
 namespace {
 
 constexpr std::size_t engine_keys_per_page = 128; ///< their list fits a message to an operator's node
-constexpr std::size_t set_aside_shown_max = 4096; ///< bytes; of a larger body, the operator sees only the size
 
 expected<key_pair> load_engine_key(const runtime_backend& n, const fs::path& file) {
   return load_key_file(file, [&n]() -> expected<secret_bytes> {
@@ -191,19 +191,23 @@ control_result engine_get(runtime_backend& n, control_request& r) {
 
 control_result engine_set_aside(runtime_backend& n, control_request& r) {
   const auto name = r.in.required_text("engine");
+  const auto after = r.in.number("after", 0, wire_number_max, 0);
   HANSE_CHECK(r.check());
   const std::lock_guard lock{n.engines.mutex};
   HANSE_TRY(const auto e, record_of(n, name));
-  HANSE_TRY(const auto messages, set_aside_messages(*n.parts.node, e.id));
-  auto list = json::array();
-  for (const auto& m : messages) {
-    auto item = HANSE_MEMBERS(m, at_ms, source, reason);
-    item["bytes"] = m.body.size();
-    if (m.body.size() <= set_aside_shown_max) item["msgpack"] = to_hex(arguments_of(m.body));
-    spell_out_body(item, "body");
-    list.push_back(std::move(item));
-  }
-  return json{{"messages", list}};
+  return list_failed_messages(*n.parts.node, e.id, after);
+}
+
+/// `Decide` is send_again or drop_given_up.
+template <auto Decide>
+control_result decide_on_given_up(runtime_backend& n, control_request& r) {
+  const auto name = r.in.required_text("engine");
+  const auto number = r.in.number("number", 0, wire_number_max, 0);
+  HANSE_CHECK(r.check());
+  const std::lock_guard lock{n.engines.mutex};
+  HANSE_TRY(const auto e, record_of(n, name));
+  HANSE_CHECK(Decide(*n.parts.node, e.id, number));
+  return json{{"name", e.name}, {"identity", e.id}};
 }
 
 /// Gives each engine of the configuration a record that says what the configuration says.
@@ -244,10 +248,15 @@ expected<unit> run_with_key(runtime_backend& n, node& host, const engine_record&
 } // namespace
 
 runtime_commands engine_commands() {
-  return {{"spawn_engine", spawn_engine},        {"stop_engine", stop_engine},
-          {"delete_engine", delete_engine},      {"stored_engines", plain<list_stored_engines>},
-          {"engine_keys", engine_keys},          {"engine_get", engine_get},
-          {"engine_set_aside", engine_set_aside}};
+  return {{"spawn_engine", spawn_engine},
+          {"stop_engine", stop_engine},
+          {"delete_engine", delete_engine},
+          {"stored_engines", plain<list_stored_engines>},
+          {"engine_keys", engine_keys},
+          {"engine_get", engine_get},
+          {"engine_set_aside", engine_set_aside},
+          {"engine_retry", decide_on_given_up<send_again>},
+          {"engine_drop", decide_on_given_up<drop_given_up>}};
 }
 
 json describe_running(const runtime_backend& n, const engine_record& e) {

@@ -7,6 +7,7 @@
 #include "hanse/program/base/text_table.hpp"
 #include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/command.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include <sys/resource.h>
@@ -122,6 +123,15 @@ json examine_disk(const runtime_backend& n) {
                  "Make room on that disk: a node stops when it is full.");
 }
 
+void examine_given_up_messages(const runtime_backend& n, json& findings) {
+  const auto engines = engines_with_given_up_messages(*n.parts.node);
+  if (!engines)
+    return findings.push_back(finding("messages", false, to_string(engines.error()), "See the node's log."));
+  for (const auto& name : *engines)
+    findings.push_back(finding("messages", false, name + " has given up messages",
+                               "See `hanse engine failed`, then retry or drop each of them."));
+}
+
 json examine_descriptors(const runtime_backend& n) {
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);
@@ -190,6 +200,7 @@ control_result doctor(runtime_backend& n) {
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
   examine_copies(n, findings);
+  examine_given_up_messages(n, findings);
   return json{{"findings", findings}};
 }
 
