@@ -39,8 +39,9 @@ def start(name: str = "python", *, directory: str | os.PathLike[str] | None = No
           program: str | os.PathLike[str] | None = None, **settings: Any) -> OwnNode:
     """Returns a node of this program's own, which runs in `async with`, or from `await` until `stop()`.
 
-    With a `directory`, the node keeps its identity, domains and content there; otherwise they end with it. `settings` are
-    members of its configuration, such as listen=["tls://0.0.0.0:7480"]. `program` is the path of the program hanse."""
+    With a `directory`, the node keeps its identity, domains and content there; otherwise it leaves its domains when it
+    stops. `settings` are members of its configuration, such as listen=["tls://0.0.0.0:7480"]. `program` is the path of the
+    program hanse."""
     return OwnNode(name, directory, program, settings)
 
 
@@ -103,6 +104,8 @@ class OwnNode(Node):
         if not config.exists():
             await _run(program, "node", "init", str(directory), "--no-passphrase", f"--name={self._name}")
         settings = _read_config(config) | self._settings
+        if self._temporary:
+            settings.setdefault("temporary", True)
         if all(str(address).startswith("tls://127.") for address in settings.get("listen") or [""]):
             settings["allow_private"] = self._settings.get("allow_private", True)  # its peers are on loopback, too
         config = config.with_name("python.json")  # config.json stays as the user wrote it

@@ -81,6 +81,14 @@ class OwnNodes(NodeTest):
             status = await node.status()
         self.assertFalse(os.path.exists(status["data_dir"]) or os.path.exists(f"/proc/{status['pid']}"))
 
+    async def test_a_node_without_a_directory_leaves_its_domains(self):
+        lab = await (await self.start()).create_domain("lab")
+        async with hanse.start("visitor") as visitor:
+            await visitor.join(lab.ticket)
+        async with asyncio.timeout(60):
+            while len(await lab.members()) > 1:
+                await asyncio.sleep(0.05)
+
     async def test_a_node_that_cannot_start_says_why(self):
         self.assertIn('did you mean "listen"', (await self.error_of(hanse.start(lisen=[]))).detail)
         self.assertIn("nowhere", (await self.error_of(hanse.start(program="/nowhere/hanse"))).detail)
