@@ -69,7 +69,7 @@ class Remote:
             raise
         results = unpack(bytes.fromhex(answer["msgpack"]))
         if not route.engine and any(isinstance(result, list) for result in results):
-            interface = await caller._routes.interface_of(answer.get("from", route.identity), route.session, timeout)
+            interface = await caller._routes.interface_of(route, answer.get("from"), timeout)
             results = interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
 
@@ -105,28 +105,45 @@ class Routes:
         self._link = link
         self._named = named
         self._searches: weakref.WeakKeyDictionary[Remote, _Search] = weakref.WeakKeyDictionary()
-        self._interfaces: dict[str, asyncio.Task[Interface]] = {}
+        self._interfaces: dict[tuple[str, str], asyncio.Task[Interface]] = {}
 
-    async def interface_of(self, engine: str, session: Session, timeout: float) -> Interface:
-        """Returns the handlers of a C++ engine, or none if the engine does not describe them in time."""
-        if engine not in self._interfaces:
-            self._interfaces[engine] = self._link.loop.create_task(self._describe(engine, session))
-        asking = self._interfaces[engine]
+    async def interface_of(self, route: _Route, member: str | None, timeout: float) -> Interface:
+        """Returns the handlers of a C++ engine, or none if the engine does not describe them in time. `member` is the node
+        that has answered for a domain."""
+        key = member or route.identity, route.protocol
+        if key not in self._interfaces:
+            self._interfaces[key] = self._link.loop.create_task(self._describe(route, member))
+        asking = self._interfaces[key]
         if not asking.done():
             await asyncio.wait([asking], timeout=min(timeout, DESCRIPTION_WAIT_SECONDS))
         return asking.result() if asking.done() and not asking.cancelled() else Interface([])
 
-    async def _describe(self, engine: str, session: Session) -> Interface:
+    async def _describe(self, route: _Route, member: str | None) -> Interface:
         keep_seconds = DESCRIPTION_KEEP_SECONDS
         try:
-            [text] = unpack(bytes.fromhex((await session.call({**_QUESTION, "to": engine}))["msgpack"]))
-            return Interface(json.loads(text)["handlers"])
-        except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
-            if isinstance(e, Error) and e.code in (*MAY_BE_GONE, "link_closed", "queue_full"):
-                keep_seconds = 0
-            return Interface([])
+            for engine in await self._engines_at(member, route.protocol) if member else [route.identity]:
+                try:
+                    [text] = unpack(bytes.fromhex((await route.session.call({**_QUESTION, "to": engine}))["msgpack"]))
+                    return Interface(json.loads(text)["handlers"])
+                except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
+                    if isinstance(e, Error) and e.code in (*MAY_BE_GONE, "link_closed", "queue_full"):
+                        keep_seconds = 0
+        except Error:
+            keep_seconds = 0
         finally:
-            self._link.loop.call_later(keep_seconds, self._interfaces.pop, engine)
+            self._link.loop.call_later(keep_seconds, self._interfaces.pop, (member or route.identity, route.protocol))
+        return Interface([])
+
+    async def _engines_at(self, node: str, protocol: str) -> list[str]:
+        """Returns the engines of a node that speak a protocol. Their adverts may come later than an answer."""
+        major = protocol.rpartition(".")[0] + "."  # "calculator/1."
+        deadline = self._link.loop.time() + ADVERT_SECONDS
+        while True:
+            found = [e["identity"] for e in await self._link.list_all("engines", "engines")
+                     if e["node"] == node and any(spoken.startswith(major) for spoken in e["protocols"])]
+            if found or self._link.loop.time() > deadline:
+                return found
+            await asyncio.sleep(0.05)
 
     async def to(self, remote: Remote, caller: Engine) -> _Route:
         """Waits for the caller's node if it is away, and finds the engine."""

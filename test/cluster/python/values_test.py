@@ -2,9 +2,11 @@
 Usage: run.sh HANSE values_test.py MIRROR_PLUGIN. HANSE_SEED repeats a run."""
 
 import asyncio
+import dataclasses
 import json
 import math
 import os
+import pickle
 import random
 import struct
 import sys
@@ -96,6 +98,20 @@ def from_cpp(sample):
     return [*sample[:-1], dict(sample[-1])]
 
 
+@dataclasses.dataclass
+class Sample:
+    """The struct of mirror.cpp."""
+
+    text: str
+    data: bytes
+    number: int
+    count: int
+    real: float
+    flag: bool
+    words: list[str]
+    table: dict[str, float]
+
+
 class Mirror:
     """Remembers what it gets."""
 
@@ -126,6 +142,13 @@ class ValuesSurvive(NodeTest):
         self.engine = await (await self.connect()).engine("mirror/1.0", name="python")(self.mirror)
         self.python, self.cpp = self.node.remote("python", timeout=60), self.node.remote("cpp", timeout=60)
 
+    async def second_node(self):
+        there = await self.start("b", peers=[(await self.node.status())["ticket"]])
+        async with asyncio.timeout(60):
+            while "cpp" not in [e["name"] for e in await there.engines()]:
+                await asyncio.sleep(0.05)
+        return there
+
     def assert_same(self, got, sent):
         self.assertEqual(exactly(got), exactly(sent))
 
@@ -152,6 +175,28 @@ class ValuesSurvive(NodeTest):
             self.assert_same(from_cpp(self.mirror.seen), sample)
             if number < 10:
                 self.assert_same(from_cpp((await self.send("cpp", ["reflect", sample]))[0]), sample)
+
+    async def test_structs_from_cpp_have_the_names_of_their_fields_and_stay_lists(self):
+        cpp = (await self.second_node()).remote("cpp", timeout=60)
+        sent = Sample("t", b"\1", -1, 2, 0.5, True, ["w"], {"k": 1.0})
+        got = await cpp.reflect(sent)
+        self.assertEqual((got.text, got["real"], got.count, got[1]), ("t", 0.5, 2, b"\1"))
+        self.assertEqual(got, ["t", b"\1", -1, 2, 0.5, True, ["w"], [["k", 1.0]]])
+        self.assertEqual(hanse.convert(pickle.loads(pickle.dumps(got)), Sample), sent)
+        got.text = "changed"
+        self.assertEqual((await cpp.reflect(got)).text, "changed")
+
+    async def test_a_struct_has_its_names_by_an_engines_name_and_through_a_domain(self):
+        lab = await self.node.create_domain("lab")
+        await self.shell("engine", "spawn", "serving", "--type", "mirror", "--serves", "lab")
+        there = await self.second_node()
+        for receiver in (await there.join(lab.ticket), "cpp"):
+            got = await there.remote(receiver, "mirror/1.0", timeout=60).reflect(self.values.sample())
+            self.assertEqual(got.words, got[6])
+
+    async def test_asking_for_names_runs_no_handler_of_a_program(self):
+        self.assertEqual(await self.python.reflect([1]), [1])
+        self.assertEqual(self.mirror.seen, [1])
 
     async def test_as_events(self):
         news = await (await self.node.create_domain("lab")).topic("news")
