@@ -112,6 +112,27 @@ class Durable(NodeTest):
             await asyncio.sleep(0.05)
         self.assertEqual(await ask(), wanted)
 
+    async def test_an_operator_finds_a_refused_message_and_retries_or_drops_it(self):
+        a = await self.start()
+        _, ann = await self.counter(a, "ann")
+        await ann.pass_on((await open_shop(a)).identity)  # the shop speaks another protocol
+
+        async def numbers():
+            rows = (await self.shell("engine", "failed", "ann")).splitlines()[1:]
+            return [row.split()[2] for row in rows if "unsupported_protocol" in row]
+
+        async def count():
+            return len(await numbers())
+
+        await self.until(count, 1)
+        [first] = await numbers()
+        self.assertIn("ann has given up messages", await self.shell("node", "doctor"))
+        await self.shell("engine", "retry", "ann", first)
+        await self.until(count, 1)
+        self.assertIn("not_found", await self.shell("engine", "drop", "ann", first, fails=True))
+        await self.shell("engine", "drop", "ann", *await numbers())
+        self.assertEqual(await numbers(), [])
+
     async def test_a_timer_that_came_due_while_the_node_was_down_fires(self):
         a = await self.start()
         shop = a.remote(await open_shop(a), reliable=True)
