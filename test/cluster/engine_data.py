@@ -302,7 +302,7 @@ class EngineData(unittest.TestCase):
         a.ask("send", destination=self.ann, protocol="account/1.0", body=["transfer", 0, "bob", 5], reliable=True, expect_reply=True)
         self.await_that(lambda: a.ask("engines")["engines"][0]["version"] in [e["version"] for e in b.ask("engines")["engines"]])
         self.refused(f"has a twin at the node {a.identity}", b, "engine", "import", copy)
-        self.assertEqual(b.ask("import_engine", file=str(copy), take_over=True)["generation"], 400)
+        self.assertIn("has taken over as generation 400", self.shell(b, "engine", "import", copy, "--take-over").stderr)
         self.await_that(lambda: a.state_of("ann") == "stale")
         self.restart(a)
         self.refused("is out of date", a, "engine", "resume", "ann")

@@ -63,6 +63,7 @@ control_result move_from_here(command_context& c, const std::string& engine, con
 
 struct engine_move_options {
   std::string engine, to, file;
+  bool takes_over = false;
 };
 
 void print_moved(command_context& c, const char* doing, const control_result& answer) {
@@ -90,9 +91,10 @@ void engine_export(command_context& c, const engine_move_options& o) {
 void engine_import(command_context& c, const engine_move_options& o) {
   const auto node = asker_of(c.socket());
   const auto file = fs::absolute(o.file);
+  json request{{"command", "import_engine"}, {"file", file.string()}};
+  if (o.takes_over) request["take_over"] = true; // earlier releases do not know this argument
   print_moved(c, "import the engine",
-              is_asked_remotely(c) ? node({{"command", "import_engine"}, {"file", file.string()}})
-                                   : import_engine_from(node, file));
+              is_asked_remotely(c) ? node(request) : import_engine_from(node, file, o.takes_over));
 }
 
 } // namespace
@@ -208,6 +210,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   auto [in, i] = add_command(e, context, "import", "Start an exported engine here and remove the file", engine_import,
                              "Example:\n  hanse engine import calculator.engine");
   in.add_option("FILE", i.file, "What `hanse engine export` wrote")->required();
+  in.add_flag("--take-over", i.takes_over, "Make this copy the engine, although there is a newer one or a twin");
 }
 
 } // namespace hanse::app
