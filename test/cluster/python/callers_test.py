@@ -5,7 +5,6 @@ import json
 import secrets
 import unittest
 
-import hanse
 from kit import NodeTest
 
 
