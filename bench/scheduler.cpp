@@ -23,7 +23,8 @@ using steady = std::chrono::steady_clock;
 /// Computes for as many microseconds as it is asked to.
 caf::behavior busy_worker() {
   return {[](std::int32_t work_us) {
-    for (const auto end = steady::now() + std::chrono::microseconds{work_us}; steady::now() < end;) {}
+    for (const auto end = steady::now() + std::chrono::microseconds{work_us}; steady::now() < end;) {
+    }
     return work_us;
   }};
 }

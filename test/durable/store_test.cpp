@@ -72,7 +72,8 @@ TEST_CASE("a store gives what a map gives, whether the writes are in this turn, 
   CHECK(stored_values(w["a"], id_of(w, "a"), "", "", 10'000)->size() == model.size());
 }
 
-TEST_CASE("a stored struct may gain fields with a fallback, which older versions skip, and another type is an error with the key") {
+TEST_CASE("a stored struct may gain fields with a fallback, which older versions skip, and another type is an error "
+          "with the key") {
   world w{1};
   w.start("client");
   host_script(w, "a", [](scripted& e, const std::string& word) -> std::string {

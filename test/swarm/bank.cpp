@@ -1,0 +1,201 @@
+#include "swarm/bank.hpp"
+
+#include <hanse/actors/engine_copies.hpp>
+#include <hanse/actors/given_up.hpp>
+#include <hanse/transport/router/router.hpp>
+
+#include <algorithm>
+
+namespace swarm {
+namespace {
+
+constexpr hanse::time_ms meeting_ms = 10'000; ///< nodes that can reach each other have exchanged their adverts by then
+
+template <class T>
+T done(hanse::test::world& w, hanse::expected<T> result, const std::string& what) {
+  w.expect(result.has_value(), what + (result ? "" : ": " + to_string(result.error())));
+  return *std::move(result);
+}
+
+} // namespace
+
+bank::bank(hanse::test::world& world, bool has_news) : w(world) {
+  is_upgraded = false;
+  w.start("teller", [this](hanse::node&) { ++teller_life; });
+  std::string ticket;
+  if (has_news) {
+    const auto domain = done(w, w["teller"].create_domain("bank"), "the teller makes a domain");
+    done(w, domain.topic<account_actor>("news").keep(), "the teller keeps the news");
+    ticket = domain.ticket();
+  }
+  for (const auto& account : account_names) {
+    copies_[account] = {node_names.at(w.random().below(node_names.size()))};
+    logs_[account].domain_ticket = ticket;
+  }
+  for (const auto& name : node_names)
+    w.start(name, [this, name](hanse::node& node) {
+      for (const auto& account : accounts_at(name)) open(account, node);
+    });
+  w.run_for(meeting_ms);
+}
+
+bank::~bank() {
+  for (const auto& node : node_names) w.crash(node); // their accounts point to the logs
+}
+
+account_actor bank::handle(const std::string& account, std::uint64_t idempotency_key) {
+  w.work_for("teller");
+  return w["teller"].remote<account_actor>(id(account),
+                                           {.reliable = true, .ttl_ms = 60'000, .idempotency_key = idempotency_key});
+}
+
+std::uint64_t bank::pay(const std::string& payer, const std::string& payee, std::uint32_t delay_ms,
+                        std::size_t attachment_bytes) {
+  const payment p{orders.size(), id(payee), caf::byte_buffer(attachment_bytes)};
+  orders.push_back({payer, "paid/", copies_.contains(payee) ? payee : ""});
+  orders.back().answer = w.call<void>(handle(payer), pay_atom_v, p, delay_ms);
+  orders.back().teller_life = teller_life;
+  return p.number;
+}
+
+std::uint64_t bank::deposit(const std::string& account, std::size_t attachment_bytes) {
+  const std::uint64_t number = orders.size();
+  const auto to = handle(account, attachment_bytes == 0 ? number + 1 : 0);
+  orders.push_back({account, "deposited/"});
+  orders.back().answer = w.call<void>(to, deposit_atom_v, number, caf::byte_buffer(attachment_bytes));
+  orders.back().teller_life = teller_life;
+  return number;
+}
+
+std::uint64_t bank::publish() {
+  const std::uint64_t number = orders.size();
+  orders.push_back({account_names.front(), "heard/"});
+  const auto domain = done(w, w["teller"].domain("bank"), "the teller has its domain");
+  done(w, domain.topic<account_actor>("news").publish(news_atom_v, number), "the teller publishes");
+  return number;
+}
+
+hanse::node& bank::repair(const std::string& node) {
+  if (std::exchange(w.disk_of(node).on_commit, {})) w.crash(node); // a node is restarted after its disk was full
+  w.pause(node, false);
+  w.set_commit_time(node, 1, 8);
+  w.restart(node);
+  w.work_for(node);
+  return w[node];
+}
+
+void bank::repair_all() {
+  w.heal();
+  for (const auto& node : node_names) repair(node);
+}
+
+exported_account bank::export_account(const std::string& account) {
+  const auto from = home(account);
+  auto& node = repair(from);
+  advert_versions_[account] = done(w, node.release(id(account), true), "an account stops for its move").advert_version;
+  exported_account data{account, ledger_of(account), {}};
+  for (hanse::bytes after;; after = data.rows.back().key) {
+    const auto rows = done(w, hanse::read_engine_data(node, id(account), after, 1 << 22), "an account is exported");
+    if (rows.empty()) break;
+    data.rows.insert(data.rows.end(), rows.begin(), rows.end());
+  }
+  remove(account, from);
+  return data;
+}
+
+void bank::import_account(const exported_account& data, const std::string& node) {
+  done(w, hanse::write_engine_data(repair(node), id(data.name), data.rows), "an account is imported");
+  copies_[data.name].insert(node);
+  open(data.name, w[node]);
+}
+
+node_backup bank::back_up(const std::string& node) {
+  repair(node);
+  node_backup backup{node, {}, {}};
+  for (const auto& account : accounts_at(node)) backup.accounts[account] = ledger_of(account);
+  hanse::test::disk copy;
+  copy.tables = w.disk_of(node).tables;
+  done(w, copy.write({hanse::copy_mark()}), "a backup is marked");
+  backup.tables = std::move(copy.tables);
+  return backup;
+}
+
+void bank::restore(const node_backup& backup) {
+  for (const auto& account : accounts_at(backup.node)) // the backup would replace them with nothing
+    if (!backup.accounts.contains(account))
+      import_account(export_account(account), node_names.at(backup.node == node_names.front() ? 1 : 0));
+  w.crash(backup.node);
+  w.disk_of(backup.node).tables = backup.tables;
+  for (const auto& [account, entries] : backup.accounts) copies_[account].insert(backup.node);
+  for (const auto& [account, entries] : backup.accounts) settle_copies(account, entries);
+}
+
+void bank::settle_copies(const std::string& account, const ledger& common) {
+  repair_all();
+  w.run_for(meeting_ms);
+  const auto nodes = copies_.at(account);
+  std::vector<std::string> running;
+  for (const auto& node : nodes)
+    if (runs_at(account, node)) running.push_back(node);
+  w.expect(running.size() <= 1, "one copy of an account runs");
+  const auto chosen = running.empty() ? *nodes.begin() : running.front();
+  for (const auto& node : nodes)
+    if (node != chosen) remove(account, node);
+  if (running.empty()) {
+    done(w, hanse::take_over(repair(chosen), id(account)), "a copy takes over");
+    open(account, w[chosen]);
+  }
+  excuse_turns_after(account, common);
+}
+
+std::vector<std::string> bank::accounts_at(const std::string& node) const {
+  std::vector<std::string> accounts;
+  for (const auto& [account, nodes] : copies_)
+    if (nodes.contains(node)) accounts.push_back(account);
+  return accounts;
+}
+
+bool bank::runs_at(const std::string& account, const std::string& node) {
+  const auto engines = done(w, w[node].local_engines(), "a node lists its engines");
+  return std::any_of(engines.begin(), engines.end(), [&](const auto& engine) { return engine.id == id(account); });
+}
+
+ledger bank::ledger_of(const std::string& account) {
+  ledger entries;
+  for (const auto& [key, value] :
+       done(w, hanse::stored_values(w[home(account)], id(account), "", "", 10'000), "a ledger can be read"))
+    entries[key] = hanse::msgpack_reader{value}.integer();
+  return entries;
+}
+
+std::set<std::uint64_t> bank::reported_by(const std::string& account) {
+  std::set<std::uint64_t> numbers;
+  for (const auto& message :
+       done(w, hanse::given_up_messages(w[home(account)], id(account), 0, 10'000), "given-up messages are listed")) {
+    if (const auto credit = hanse::decode_body<credit_atom, payment>(message.body))
+      numbers.insert(std::get<payment>(*credit).number);
+    if (const auto timer = hanse::decode_body<due_atom, payment>(message.body))
+      numbers.insert(std::get<payment>(*timer).number);
+  }
+  return numbers;
+}
+
+/// A copy that must not run is refused here. The judge notices if no other one runs.
+void bank::open(const std::string& account, hanse::node& node) {
+  const auto opened = node.spawn_engine<account_actor, swarm::account>(
+      {.name = account, .key = w.key("account " + account), .advert_version = advert_versions_[account]},
+      &logs_[account]);
+  if (!opened) w.note(account + " does not start: " + to_string(opened.error()));
+}
+
+void bank::remove(const std::string& account, const std::string& node) {
+  done(w, hanse::erase_engine_data(w[node], id(account)), "a copy is deleted");
+  copies_[account].erase(node);
+}
+
+void bank::excuse_turns_after(const std::string& account, const ledger& kept) {
+  for (const auto& [key, number] : logs_[account].tried)
+    if (!kept.contains(key)) orders.at(number).is_excused = true;
+}
+
+} // namespace swarm

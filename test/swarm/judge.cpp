@@ -1,0 +1,90 @@
+#include "swarm/judge.hpp"
+
+namespace swarm {
+namespace {
+
+constexpr hanse::time_ms settling_ms = 300'000; ///< several times the longest backoff and the teller's time to live
+constexpr hanse::time_ms prompt_ms = 5'000;     ///< for a payment between healthy accounts
+
+struct books {
+  explicit books(bank& b) {
+    for (const auto& account : account_names) {
+      ledgers[account] = b.ledger_of(account);
+      reported.merge(b.reported_by(account));
+    }
+  }
+
+  std::int64_t count(const std::string& account, const char* column, std::uint64_t number) const {
+    const auto& entries = ledgers.at(account);
+    const auto found = entries.find(hanse::numbered_key(column, number));
+    return found == entries.end() ? 0 : found->second;
+  }
+
+  std::map<std::string, ledger> ledgers;
+  std::set<std::uint64_t> reported;
+};
+
+/// Returns the promise that an order breaks, or nothing.
+std::string broken_by(const order& o, std::uint64_t number, const books& now) {
+  if (o.is_excused) return {};
+  for (const auto& account : account_names)
+    for (const char* column : {"paid/", "sent/", "received/", "receipt/", "deposited/", "heard/"})
+      if (now.count(account, column, number) > 1) return std::string{"nothing is booked twice as "} + column;
+  const auto booked = now.count(o.account, o.column, number);
+  if (o.answer && *o.answer && **o.answer && booked == 0) return "a confirmed order is booked";
+  if (o.payee.empty()) return {};
+  const auto received = now.count(o.payee, "received/", number);
+  if (received > booked) return "no money is made";
+  if (received < booked && !now.reported.contains(number)) return "a payment arrives or is reported";
+  return {};
+}
+
+void check_orders(bank& b, hanse::time_ms patience_ms) {
+  for (hanse::time_ms waited_ms = 0, pause_ms = 1'000;; waited_ms += pause_ms, pause_ms *= 2) {
+    b.w.run_for(pause_ms);
+    const books now{b};
+    std::string broken;
+    std::uint64_t number = 0;
+    for (; number < b.orders.size() && broken.empty(); ++number) {
+      const auto& o = b.orders[number];
+      broken = broken_by(o, number, now);
+      if (broken.empty() && o.answer && !*o.answer && o.teller_life == b.teller_life) broken = "a call has an outcome";
+    }
+    if (broken.empty()) return;
+    b.w.note("order " + std::to_string(number - 1) + " to " + b.orders[number - 1].account + " breaks: " + broken);
+    b.w.expect(waited_ms < patience_ms, broken);
+  }
+}
+
+void check_progress(bank& b, bool has_news) {
+  std::vector<std::uint64_t> payments;
+  for (const auto& payer : account_names)
+    for (const auto& payee : account_names) payments.push_back(b.pay(payer, payee));
+  const auto event = has_news ? b.publish() : 0;
+  b.w.run_for(prompt_ms);
+  const books now{b};
+  for (const auto number : payments) {
+    const auto& o = b.orders[number];
+    b.w.expect(now.count(o.payee, "received/", number) == 1, "a payment between healthy accounts arrives promptly");
+  }
+  for (const auto& account : account_names)
+    b.w.expect(!has_news || now.count(account, "heard/", event) == 1, "a subscriber hears the news");
+}
+
+} // namespace
+
+void judge(bank& b, bool has_news) {
+  b.repair_all();
+  check_orders(b, settling_ms);
+  b.w.run_for(70'000); // a duplicate would come by now, and every link is back
+  for (const auto& account : account_names) b.w.expect(b.runs_at(account, b.home(account)), "every account runs");
+  for (const auto& node : node_names) {
+    const auto engines = b.w[node].local_engines();
+    b.w.expect(engines.has_value(), "a node lists its engines");
+    for (const auto& engine : *engines) b.w.expect(!engine.name.starts_with("child"), "an undone turn leaves no child");
+  }
+  check_progress(b, has_news);
+  check_orders(b, 0);
+}
+
+} // namespace swarm

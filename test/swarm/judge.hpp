@@ -1,0 +1,11 @@
+// The judge of the swarm test. It knows the promises of durable engines, and nothing of what has happened.
+#pragma once
+
+#include "swarm/bank.hpp"
+
+namespace swarm {
+
+/// Ends all faults, waits for the messages that are under way, and fails the test if a promise is broken.
+void judge(bank& b, bool has_news);
+
+} // namespace swarm
