@@ -66,7 +66,7 @@ TEST_CASE("a process that is bound to one core gets two workers") {
 TEST_CASE("the user's command line and configuration file win over the chosen settings") {
   hanse::system_config<> config;
   CHECK(caf::get_or(config, "caf.scheduler.policy", "") == "sharing");
-  std::istringstream file{"caf { scheduler { policy = stealing } }"};
+  std::istringstream file{R"(caf { scheduler { policy = "stealing" } })"};
   REQUIRE_FALSE(config.parse({"--caf.scheduler.max-threads=5"}, file));
   CHECK(caf::get_or(config, "caf.scheduler.max-threads", 0) == 5);
   CHECK(caf::get_or(config, "caf.scheduler.policy", "") == "stealing");

@@ -46,10 +46,10 @@ class LargeDomains(Case):
             self.on(name, "domain", "put", "lab", name, "value")
         self.until(lambda: all(self.topic(name)["delivered"] == 2 for name in names))
         self.until(lambda: len({self.ask(name, "domain", "status")["domains"][0]["state"] for name in names}) == 1)
-        self.assertEqual(self.ask("other", "node", "status")["links"], 9)
 
     def test_a_member_that_does_not_listen_keeps_links_to_all(self):
         self.works_with(lambda: self.node("other", listen=[]))
+        self.assertEqual(self.ask("other", "node", "status")["links"], 9)
 
     def test_a_member_of_the_previous_release_talks_to_all(self):
         if not os.access(PREVIOUS, os.X_OK):

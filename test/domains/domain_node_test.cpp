@@ -359,7 +359,7 @@ TEST_CASE("an introducer that restarts admits nodes, even if the other introduce
   w.link(11, 12);
   w.restart(11, good);
   REQUIRE(w.enter(12, two_instances(), good));
-  w.advance(20'000);
+  w.advance(8'000);
   CHECK_FALSE(w.report(11).may_write); // 14 may know of newer blocks
   w.advance(60'000);
   CHECK(w.report(11).may_write);
