@@ -25,6 +25,7 @@ make_caf() { # make_caf FOLDER VERSION
   mkdir -p "$1"/libcaf_{core,io} "$1/caf/detail"
   touch "$1"/caf/{action,disposable,default_attachable,detail/actor_system_access}.hpp
   echo 'namespace caf { using type_id_t = unsigned short; }' >"$1/caf/fwd.hpp"
+  # shellcheck disable=SC2016 # CMake expands it
   printf '%s\n' 'if(NOT TARGET CAF::core)' 'add_library(CAF::core INTERFACE IMPORTED)' 'endif()' "set(CAF_VERSION $2)" \
     'target_include_directories(CAF::core INTERFACE ${CMAKE_CURRENT_LIST_DIR})' >"$1/CAFConfig.cmake"
   printf '%s\n' 'cmake_minimum_required(VERSION 3.25)' 'project(CAF NONE)' 'install(DIRECTORY caf DESTINATION lib/cmake/CAF)' \
