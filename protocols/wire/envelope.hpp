@@ -39,7 +39,7 @@ enum class scope_kind : std::uint8_t { any = 0, local = 1, domain = 2 };
 
 struct routing_preferences {
   scope_kind scope = scope_kind::any;
-  identity domain;              ///< only with scope_kind::domain
+  identity domain = {};         ///< only with scope_kind::domain
   std::uint8_t trust_min = 0;   ///< 0..255; nodes with less trust are excluded
   std::uint32_t rtt_max_ms = 0; ///< 0: no limit
   std::uint64_t key = 0; ///< messages to a domain with the same key go to the same member; 0: none; not on the wire
