@@ -2,7 +2,9 @@
 // the durable one.
 #pragma once
 
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/actors/base/node_core.hpp"
+
+#include <nlohmann/json_fwd.hpp>
 
 namespace hanse::app {
 
@@ -11,6 +13,12 @@ inline constexpr std::chrono::seconds client_poll_interval{1};
 
 /// Refuses keys that are not in `known`, so that a misspelt one is not ignored. Error: `bad_value`.
 expected<unit> check_keys(const nlohmann::json& object, std::initializer_list<std::string_view> known);
+
+/// Whether only nodes may speak `p`.
+bool is_node_protocol(const protocol_id& p);
+
+/// Returns the question of a call that asks for a signed answer.
+std::optional<byte_view> question_to_sign(const envelope& call);
 
 /// Makes a one-way message of the program's call. Errors: `permission_denied`, `bad_value`, and those of body_in.
 expected<post> post_of_program(const identity& source, const nlohmann::json& call);
@@ -23,9 +31,5 @@ expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, 
 
 /// The line that tells a program that other nodes can reach its engine.
 nlohmann::json announcement_of(const node& n, const identity& engine);
-
-/// Hosts a durable engine until its program disconnects or it is stopped. Unlocks `name_lock` when the router has it.
-control_result host_durable_engine(runtime_backend& n, control_request& program, engine_entry entry,
-                                   std::unique_lock<std::mutex> name_lock);
 
 } // namespace hanse::app

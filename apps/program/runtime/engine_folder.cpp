@@ -2,6 +2,7 @@
 
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/config/access_config.hpp"
+#include "hanse/program/control/engine_file.hpp"
 #include "hanse/program/control/json_document.hpp"
 #include "hanse/program/control/json_members.hpp"
 
@@ -46,19 +47,18 @@ expected<unit> sync_name_of(const fs::path& file) {
 
 } // namespace
 
-expected<unit> engine_folder::open(const fs::path& directory) {
-  directory_ = directory;
+expected<unit> engine_folder::open() {
   std::error_code failed;
-  fs::create_directories(directory, failed);
-  fs::permissions(directory, fs::perms::owner_all, failed);
-  if (failed) return io_failure(directory, failed.value());
-  for (const auto& entry : fs::directory_iterator{directory}) {
+  fs::create_directories(directory_, failed);
+  fs::permissions(directory_, fs::perms::owner_all, failed);
+  if (failed) return io_failure(directory_, failed.value());
+  for (const auto& entry : fs::directory_iterator{directory_}) {
     const auto& file = entry.path();
     if (file.extension() != ".json" || !identity::parse(file.stem().string())) continue;
     HANSE_TRY(const auto text, read_text_file(file, engine_record_size_max));
     auto e = parse_engine_record(text);
     if (!e) return error{e.code(), file.string() + " is damaged: " + e.error().detail + "; take it from a backup"};
-    if (!e->key_file.empty()) e->key_file = directory / e->key_file;
+    if (!e->key_file.empty()) e->key_file = directory_ / e->key_file;
     keep(*e);
   }
   return ok();
@@ -117,6 +117,14 @@ expected<unit> engine_folder::remove(const identity& engine) {
   return ok();
 }
 
+error cannot_run(const engine_record& e) {
+  if (e.place != engine_place::leaving) return {errc::not_found, e.name + " is on another node; see `hanse engines`"};
+  const auto to = e.to.empty() ? "another node" : (e.to == leaving_for_file ? "a " : "the node ") + e.to;
+  return {errc::in_doubt, e.name + " is on its way to " + to +
+                              "; repeat that move. If the engine can never run there, use `hanse engine resume " +
+                              to_string(e.id) + " --force`"};
+}
+
 json settings_of(const engine_config& engine) {
   auto settings = HANSE_MEMBERS(engine, name, type, parameters, serves, peers, store_quota_bytes);
   write_access_rules(engine.access, settings);
@@ -136,12 +144,6 @@ expected<unit> read_settings(const json& settings, engine_config& engine) {
     HANSE_TRY(engine.peers[name], identity::parse(peer));
   }
   return ok();
-}
-
-identity moved_engine_of(const fs::path& key_file) {
-  const auto text = read_text_file(moved_note_of(key_file), 1024);
-  const auto engine = text ? identity::parse(*text) : text.error();
-  return engine ? *engine : identity{};
 }
 
 expected<unit> remove_file(const fs::path& file) {

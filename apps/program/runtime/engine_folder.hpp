@@ -1,10 +1,8 @@
-// The folder `engines` of a node: the keys of its engines, and a file IDENTITY.json for each engine that says whether
-// it may run here. What the engines store is in the node's database.
+// The records in the folder `engines` of a node: a file IDENTITY.json for each engine that says whether it may run
+// here. What the engines store is in the node's database.
 #pragma once
 
 #include "hanse/program/config/node_config.hpp"
-#include "hanse/program/control/tasks.hpp"
-#include "hanse/program/runtime/engine_data_stream.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -35,19 +33,14 @@ struct engine_record : engine_config {
   bool is_configured = false; ///< not stored
 };
 
-/// The data of a move under way, which passes the control socket in numbered parts.
-template <class Stream>
-struct engine_transfer {
-  Stream stream;
-  std::uint64_t version = 0, next_part = 0;
-};
-
-/// The caller holds `mutex`.
 class engine_folder {
 public:
-  /// Creates the folder if necessary, and reads its records. Errors: `io_error`, `bad_value` (a record is damaged).
-  expected<unit> open(const std::filesystem::path& directory);
+  explicit engine_folder(std::filesystem::path directory) : directory_(std::move(directory)) {}
 
+  /// Creates the folder if necessary, and reads its records. Errors: `io_error`, `bad_value` (a record is damaged).
+  expected<unit> open();
+
+  const std::filesystem::path& directory() const noexcept { return directory_; }
   const std::map<identity, engine_record>& all() const noexcept { return records_; }
   std::optional<engine_record> find(const identity& engine) const;
 
@@ -59,15 +52,8 @@ public:
   expected<unit> save(const engine_record& engine);
   expected<unit> remove(const identity& engine);
 
-  /// The key file of an engine that has moved here.
-  std::filesystem::path key_file_of(const identity& engine) const { return directory_ / (to_string(engine) + ".key"); }
-
   /// Whether a file is in this folder. Key files elsewhere belong to the user, and are never removed.
   bool contains(const std::filesystem::path& file) const;
-
-  task_mutex mutex;
-  std::map<identity, engine_transfer<engine_data_reader>> exports;
-  std::map<identity, engine_transfer<engine_data_writer>> imports;
 
 private:
   std::string text_of(const engine_record& engine) const;
@@ -78,20 +64,14 @@ private:
   std::set<std::pair<std::string, identity>> names_; ///< of the records that are not gone
 };
 
+/// Says why an engine that is not `here` does not run, and what to do.
+error cannot_run(const engine_record& engine);
+
 /// Returns the settings that move with an engine: all but its key file.
 nlohmann::json settings_of(const engine_config& engine);
 
 /// Reads them, also from an earlier release. Errors: those of identity::parse. Throws nlohmann::json::exception.
 expected<unit> read_settings(const nlohmann::json& settings, engine_config& engine);
-
-/// The file that replaces a key which is found by a name, while its engine is elsewhere. It has the engine's identity,
-/// and keeps the node from making a new engine under that name.
-inline std::filesystem::path moved_note_of(const std::filesystem::path& key_file) {
-  return key_file.string() + ".moved";
-}
-
-/// Returns the identity in that file, or none.
-identity moved_engine_of(const std::filesystem::path& key_file);
 
 /// Removes a file durably. It is no error if there is none. Error: `io_error`.
 expected<unit> remove_file(const std::filesystem::path& file);

@@ -1,11 +1,9 @@
-// Lets the nodes of a local network find each other. Each node sends its ticket to a multicast group, and opens a link
-// to the nodes whose tickets it receives. This grants no trust: a ticket is signed by its node and only says where that
-// node listens.
+#include "hanse/program/runtime/lan_beacon.hpp"
+
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/engine/body.hpp"
 #include "hanse/program/base/text_file.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
-#include "hanse/transport/router/router.hpp"
+#include "hanse/program/control/line_channel.hpp"
+#include "hanse/program/runtime/own_messages.hpp"
 
 #include <arpa/inet.h>
 #include <charconv>

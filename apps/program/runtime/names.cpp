@@ -3,6 +3,7 @@
 #include "hanse/actors/base/node_core.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace hanse::app {
 namespace {
@@ -43,31 +44,31 @@ expected<identity> choose_namesake(const namesakes& all, const std::string& name
   return error{errc::bad_value, std::move(text)};
 }
 
-expected<unit> add_domains_called(runtime_backend& n, const std::string& name, namesakes& found) {
-  HANSE_TRY(const auto all, n.parts.domains->summaries());
+expected<unit> add_domains_called(const node_parts& n, const std::string& name, namesakes& found) {
+  HANSE_TRY(const auto all, n.domains->summaries());
   for (const auto& r : all)
     if (r.name == name)
       found.push_back({"domain", r.domain, r.role == domain_role::outside ? standing::stranger : standing::own});
   return ok();
 }
 
-expected<unit> add_topics_called(runtime_backend& n, const std::string& name, namesakes& found) {
-  HANSE_TRY(const auto all, n.parts.topics->reports());
+expected<unit> add_topics_called(const node_parts& n, const std::string& name, namesakes& found) {
+  HANSE_TRY(const auto all, n.topics->reports());
   for (const auto& r : all)
     if (const auto& topic = r.info.advert.value; topic.name == name)
       found.push_back({"topic", topic.topic, r.in_domain ? standing::member : standing::stranger});
   return ok();
 }
 
-expected<identity> resolve_any(runtime_backend& n, const std::string& text, std::string_view preferred) {
+expected<identity> resolve_any(const node_parts& n, const std::string& text, std::string_view preferred) {
   if (is_identity_text(text)) return identity::parse(text);
-  const auto& self = n.parts.node->id();
-  HANSE_TRY(const auto peers, n.parts.node->peers());
+  const auto& self = n.node->id();
+  HANSE_TRY(const auto peers, n.node->peers());
   HANSE_TRY(const auto ranks, standings_of(n, peers));
-  HANSE_TRY(const auto engines, n.parts.node->engines());
+  HANSE_TRY(const auto engines, n.node->engines());
   const auto nodes_called = [&](const std::string& name) {
     namesakes nodes;
-    if (name == n.config.name) nodes.push_back({"node", self, standing::own, self});
+    if (name == n.node->advert().name) nodes.push_back({"node", self, standing::own, self});
     for (const auto& p : peers)
       if (p.name == name) nodes.push_back({"node", p.id, ranks.at(p.id), p.id});
     return nodes;
@@ -93,12 +94,12 @@ expected<identity> resolve_any(runtime_backend& n, const std::string& text, std:
 
 } // namespace
 
-expected<std::map<identity, standing>> standings_of(runtime_backend& n, const std::vector<peer_info>& peers) {
-  HANSE_TRY(const auto domains, n.parts.domains->summaries());
-  std::map<identity, standing> ranks{{n.parts.node->id(), standing::own}};
+expected<std::map<identity, standing>> standings_of(const node_parts& n, const std::vector<peer_info>& peers) {
+  HANSE_TRY(const auto domains, n.domains->summaries());
+  std::map<identity, standing> ranks{{n.node->id(), standing::own}};
   for (const auto& p : peers) {
     const auto has_peer = [&](const domain_report& r) {
-      return r.role == domain_role::member && n.parts.node->core()->level_of(r.domain, p.id) != level_none;
+      return r.role == domain_role::member && n.node->core()->level_of(r.domain, p.id) != level_none;
     };
     const auto rank = p.pinned ? standing::added : standing::stranger;
     ranks.emplace(p.id, std::ranges::any_of(domains, has_peer) ? standing::member : rank);
@@ -113,26 +114,59 @@ standing standing_of(const engine_info& engine, const std::map<identity, standin
                                                         : node->second; // it only claims to be here
 }
 
-expected<identity> resolve_node(runtime_backend& n, const std::string& text) {
+expected<identity> resolve_node(const node_parts& n, const std::string& text) {
   return resolve_any(n, text, "node");
 }
 
-expected<identity> runtime_backend::resolve(const std::string& text) {
-  return resolve_any(*this, text, "engine");
+expected<identity> resolve(const node_parts& n, const std::string& text) {
+  return resolve_any(n, text, "engine");
 }
 
-expected<identity> runtime_backend::resolve_domain(const std::string& text) {
+expected<identity> resolve_domain(const node_parts& n, const std::string& text) {
   if (is_identity_text(text)) return identity::parse(text);
   namesakes found;
-  HANSE_CHECK(add_domains_called(*this, text, found));
+  HANSE_CHECK(add_domains_called(n, text, found));
   return choose_namesake(found, text, "domain", "`hanse domain status`");
 }
 
-expected<identity> runtime_backend::resolve_topic(const std::string& text) {
+expected<identity> resolve_topic(const node_parts& n, const std::string& text) {
   if (is_identity_text(text)) return identity::parse(text);
   namesakes found;
-  HANSE_CHECK(add_topics_called(*this, text, found));
+  HANSE_CHECK(add_topics_called(n, text, found));
   return choose_namesake(found, text, "topic", "`hanse topic list`");
+}
+
+expected<engine_entry> local_engine(node& n, const std::string& text) {
+  HANSE_TRY(auto all, n.local_engines());
+  for (auto& e : all)
+    if (e.name == text || to_string(e.id) == text) return std::move(e);
+  return error{errc::not_found, "no engine " + text + " runs on this node; see `hanse engines`"};
+}
+
+std::string name_of(const node_parts& n, const identity& id) {
+  if (id == n.node->id()) return n.node->advert().name;
+  if (auto peers = n.node->peers())
+    for (auto& p : *peers)
+      if (p.id == id) return p.name;
+  return {};
+}
+
+bool is_identity_text(std::string_view text) {
+  return text.starts_with("hk1") || text.starts_with("hg1") || identity::parse(text).has_value();
+}
+
+expected<identity> find_by_name(const std::string& name, const std::vector<std::pair<std::string, identity>>& known,
+                                const std::string& kind, const std::string& see) {
+  std::set<identity> found;
+  for (const auto& [called, id] : known)
+    if (called == name) found.insert(id);
+  if (found.size() == 1) return *found.begin();
+  if (!found.empty()) {
+    std::string all;
+    for (const auto& id : found) all += "\n  " + to_string(id);
+    return error{errc::bad_value, "several " + kind + "s are called " + name + "; name one by its identity:" + all};
+  }
+  return error{errc::not_found, "no " + kind + " called " + name + " is known here; see `" + see + "`"};
 }
 
 } // namespace hanse::app

@@ -1,7 +1,7 @@
 // What a name in a command means. Anybody can take any name, so a name decides only if the choice is clear.
 #pragma once
 
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/actors/node_parts.hpp"
 
 namespace hanse::app {
 
@@ -14,10 +14,29 @@ enum class standing : std::uint8_t {
 };
 
 /// Returns the standing of this node and of all that it knows.
-expected<std::map<identity, standing>> standings_of(runtime_backend& n, const std::vector<peer_info>& peers);
+expected<std::map<identity, standing>> standings_of(const node_parts& n, const std::vector<peer_info>& peers);
 standing standing_of(const engine_info& engine, const std::map<identity, standing>& nodes);
 
-/// Like runtime_backend::resolve, but a node and its engine of the same name mean the node.
-expected<identity> resolve_node(runtime_backend& n, const std::string& text);
+/// Finds an identity by its text, NODE/ENGINE, or the name of an engine (local ones first), node, domain or topic.
+expected<identity> resolve(const node_parts& n, const std::string& text);
+
+/// Like `resolve`, but a node and its engine of the same name mean the node.
+expected<identity> resolve_node(const node_parts& n, const std::string& text);
+expected<identity> resolve_domain(const node_parts& n, const std::string& text);
+expected<identity> resolve_topic(const node_parts& n, const std::string& text);
+
+/// Finds an engine that runs on this node, by its name or identity. Error: `not_found`.
+expected<engine_entry> local_engine(node& n, const std::string& text);
+
+/// Returns the name of this node or of a peer, or "".
+std::string name_of(const node_parts& n, const identity& id);
+
+/// Whether `text` is an identity and not a name.
+bool is_identity_text(std::string_view text);
+
+/// Finds the identity called `name` in `known`. Errors mention `kind`, such as "topic", and `see`, the command that
+/// lists them. Errors: `not_found`, `bad_value` (several have this name).
+expected<identity> find_by_name(const std::string& name, const std::vector<std::pair<std::string, identity>>& known,
+                                const std::string& kind, const std::string& see);
 
 } // namespace hanse::app

@@ -5,8 +5,10 @@
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/commands/content/part_stream.hpp"
+#include "hanse/program/control/line_channel.hpp"
 #include "hanse/program/runtime/await_domain.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 
 #include <cerrno>
 #include <limits.h>
@@ -25,9 +27,9 @@ constexpr std::size_t file_write_max = 1024 * 1024;
 
 /// Returns a function that reports progress to the client, but not too often. It returns false when the client has left
 /// or the node stops.
-auto make_teller(const control_request& request, const std::atomic<bool>& ending) {
-  return [&request, &ending, next = steady_time{}](auto line) mutable {
-    if (ending) return false;
+auto make_teller(const control_request& request, const node_life& life) {
+  return [&request, &life, next = steady_time{}](auto line) mutable {
+    if (life.is_ending()) return false;
     if (steady_now() < next) return true;
     next = steady_now() + progress_interval;
     return request.progress(line());
@@ -83,9 +85,9 @@ json until_json(std::uint64_t ms) {
 }
 
 /// The domain that `text` names. If `text` is empty, the only domain that this node is in.
-expected<identity> own_domain(runtime_backend& n, const std::string& text) {
-  if (!text.empty()) return n.resolve_domain(text);
-  HANSE_TRY(const auto all, n.parts.domains->reports());
+expected<identity> own_domain(const node_parts& n, const std::string& text) {
+  if (!text.empty()) return resolve_domain(n, text);
+  HANSE_TRY(const auto all, n.domains->reports());
   std::vector<const domain_report*> in;
   for (const auto& r : all)
     if (r.role == domain_role::member) in.push_back(&r);
@@ -97,17 +99,17 @@ expected<identity> own_domain(runtime_backend& n, const std::string& text) {
 }
 
 /// Reads the domain of a transfer, and checks all arguments.
-expected<identity> read_transfer(runtime_backend& n, control_request& r) {
+expected<identity> read_transfer(const node_parts& n, control_request& r) {
   const auto domain = r.in.text("domain");
   if (r.file < 0) r.in.problem("command", "this command needs an open file, sent with SCM_RIGHTS");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto own, own_domain(n, domain));
-  await_domain(n.parts, own); // if the node is no member, the transfer says so
+  await_domain(n, own); // if the node is no member, the transfer says so
   return own;
 }
 
 /// Stores the rest of the client's file.
-control_result content_put(runtime_backend& n, control_request& r) {
+control_result content_put(const node_parts& n, const node_life& life, control_request& r) {
   constexpr std::uint64_t lease_max_ms = 400ull * 24 * 3600 * 1000; // block_store_config
   put_request wish;
   wish.is_private = r.in.flag("private");
@@ -115,7 +117,7 @@ control_result content_put(runtime_backend& n, control_request& r) {
   wish.replicas = r.in.count("replicas", 0, 64, 0);
   const auto has_parts = r.in.flag("parts");
   HANSE_TRY(wish.domain, read_transfer(n, r));
-  auto tell = make_teller(r, n.ending);
+  auto tell = make_teller(r, life);
   put_progress latest;
   const auto watch = [&](const put_progress& p) {
     latest = p;
@@ -132,11 +134,11 @@ control_result content_put(runtime_backend& n, control_request& r) {
         read, [&](byte_view answer) { return write_file(r.file, answer, PIPE_BUF, waiting); }, add);
   };
   HANSE_TRY(const auto kept,
-            has_parts ? n.parts.blocks->put_parts(wish, read_parts, watch) : n.parts.blocks->put(wish, read, watch));
+            has_parts ? n.blocks->put_parts(wish, read_parts, watch) : n.blocks->put(wish, read, watch));
   auto replicas = json::array();
   for (const auto& replica : kept.replicas)
     replicas.push_back({{"node", replica.node},
-                        {"name", n.name_of(replica.node)},
+                        {"name", name_of(n, replica.node)},
                         {"until_ms", replica.root ? json(replica.root->until) : json{}},
                         {"receipt", replica.root ? json(to_hex(encode(*replica.root))) : json{}}});
   return json{{"content", to_urn(kept.content)},    {"domain", wish.domain}, {"bytes", kept.bytes},
@@ -151,18 +153,18 @@ eris_capability read_capability(control_request& r) {
   return {};
 }
 
-control_result content_remove(runtime_backend& n, control_request& r) {
+control_result content_remove(const node_parts& n, control_request& r) {
   const auto content = read_capability(r);
   const auto name = r.in.text("domain");
   const auto force = r.in.flag("force");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto domain, own_domain(n, name));
-  HANSE_TRY(const auto blocks, n.parts.blocks->remove(domain, content, force));
+  HANSE_TRY(const auto blocks, n.blocks->remove(domain, content, force));
   return json{{"domain", domain}, {"blocks", blocks}};
 }
 
 /// Writes content to the client's file.
-control_result content_get(runtime_backend& n, control_request& r) {
+control_result content_get(const node_parts& n, const node_life& life, control_request& r) {
   constexpr std::uint64_t size_max = 1ull << 40;
   get_request wish;
   wish.content = read_capability(r);
@@ -171,7 +173,7 @@ control_result content_get(runtime_backend& n, control_request& r) {
   struct stat kind {};
   const auto regular = ::fstat(r.file, &kind) == 0 && S_ISREG(kind.st_mode);
   const std::size_t step = regular ? file_write_max : PIPE_BUF;
-  auto tell = make_teller(r, n.ending);
+  auto tell = make_teller(r, life);
   content_progress latest;
   std::uint64_t written = 0;
   bool is_directory = false;
@@ -184,33 +186,33 @@ control_result content_get(runtime_backend& n, control_request& r) {
     written += part.size();
     return ok();
   };
-  HANSE_TRY(const auto done, n.parts.blocks->get(wish, sink, [&](const content_progress& p) {
+  HANSE_TRY(const auto done, n.blocks->get(wish, sink, [&](const content_progress& p) {
     latest = p;
     return tell(say);
   }));
   auto sources = json::array();
   for (const auto& [node, blocks] : done.sources)
-    if (node != n.parts.node->id()) sources.push_back({{"node", node}, {"name", n.name_of(node)}, {"blocks", blocks}});
+    if (node != n.node->id()) sources.push_back({{"node", node}, {"name", name_of(n, node)}, {"blocks", blocks}});
   auto answer = HANSE_MEMBERS(done, bytes, blocks_local, blocks_fetched);
   answer.update(
       {{"content", to_urn(wish.content)}, {"domain", wish.domain}, {"sources", sources}, {"directory", is_directory}});
   return answer;
 }
 
-control_result block_stat(runtime_backend& n) {
-  HANSE_TRY(const auto report, n.parts.blocks->report());
+control_result block_stat(const node_parts& n) {
+  HANSE_TRY(const auto report, n.blocks->report());
   auto answer = HANSE_MEMBERS(report.store, puts, gets, corrupt, scrubbed, scrub_passes, expired, removed, commits);
   answer["gets_under_way"] = report.gets;
   answer["puts_under_way"] = report.spreads;
   answer["domains"] = json::array();
   for (const auto& d : report.domains) {
-    const auto known = n.parts.domains->report(d.domain);
+    const auto known = n.domains->report(d.domain);
     answer["domains"].push_back(json_of(d, known ? known->name : ""));
   }
   return answer;
 }
 
-control_result block_list(runtime_backend& n, control_request& r) {
+control_result block_list(const node_parts& n, control_request& r) {
   const auto name = from_hex(r.in.text("after"));
   const auto count = r.in.count("count", 1, 1024, 256);
   digest after; // zeros: from the first
@@ -219,7 +221,7 @@ control_result block_list(runtime_backend& n, control_request& r) {
   else
     std::ranges::copy(*name, after.bytes.begin());
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto entries, n.parts.blocks->list(after, count));
+  HANSE_TRY(const auto entries, n.blocks->list(after, count));
   auto list = json::array();
   for (const auto& e : entries) {
     auto leases = json::array();
@@ -233,26 +235,27 @@ control_result block_list(runtime_backend& n, control_request& r) {
   return json{{"blocks", list}};
 }
 
-control_result block_gc(runtime_backend& n) {
-  HANSE_TRY(const auto ended, n.parts.blocks->collect());
+control_result block_gc(const node_parts& n) {
+  HANSE_TRY(const auto ended, n.blocks->collect());
   return json{{"ended", ended}};
 }
 
-control_result block_verify(runtime_backend& n, control_request& r) {
+control_result block_verify(const node_parts& n, const node_life& life, control_request& r) {
   HANSE_CHECK(r.check());
-  auto tell = make_teller(r, n.ending);
+  auto tell = make_teller(r, life);
   const auto say = [](const verify_result& v) { return HANSE_MEMBERS(v, checked, corrupt); };
   HANSE_TRY(const auto result,
-            n.parts.blocks->verify([&](const verify_result& so_far) { return tell([&] { return say(so_far); }); }));
+            n.blocks->verify([&](const verify_result& so_far) { return tell([&] { return say(so_far); }); }));
   return say(result);
 }
 
 } // namespace
 
-runtime_commands block_commands() {
-  return {{"content_put", content_put},      {"content_get", content_get}, {"content_remove", content_remove},
-          {"block_stat", plain<block_stat>}, {"block_list", block_list},   {"block_gc", plain<block_gc>},
-          {"block_verify", block_verify}};
+command_table block_commands(const node_parts& n, const node_life& life) {
+  return {{"content_put", command_of(content_put, n, life)},  {"content_get", command_of(content_get, n, life)},
+          {"content_remove", command_of(content_remove, n)},  {"block_stat", command_of(block_stat, n)},
+          {"block_list", command_of(block_list, n)},          {"block_gc", command_of(block_gc, n)},
+          {"block_verify", command_of(block_verify, n, life)}};
 }
 
 } // namespace hanse::app

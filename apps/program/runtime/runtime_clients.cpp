@@ -1,15 +1,15 @@
-// Engines that live in programs at the client socket, written in any language. An actor receives the engine's messages,
-// which go to the socket as lines.
-// docs/reference/clients.md describes the lines.
+#include "hanse/program/runtime/runtime_clients.hpp"
+
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/proxies.hpp"
-#include "hanse/actors/engine/signed_bodies.hpp"
-#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/config/access_config.hpp"
+#include "hanse/program/control/json_members.hpp"
 #include "hanse/program/runtime/client_lines.hpp"
 #include "hanse/program/runtime/json_body.hpp"
-#include "hanse/protocols/wire/call_header.hpp"
+#include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/own_messages.hpp"
+#include "hanse/program/runtime/runtime_durable_clients.hpp"
 #include "hanse/transport/router/local_messages.hpp"
 
 #include <caf/sec.hpp>
@@ -23,23 +23,6 @@ namespace {
 
 constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls in each direction; more are refused
 constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
-constexpr std::string_view event_protocol = "event";  ///< a call with it is for a topic, and may be larger
-
-/// Whether only nodes may speak `p`.
-bool is_node_protocol(const protocol_id& p) {
-  return p.name.starts_with("hanse.");
-}
-
-/// Whether `m` asks a C++ engine to describe itself. Engines of programs refuse its protocol.
-bool asks_for_description(const envelope& m) {
-  return m.protocol == actors_protocol() &&
-         as_text(m.body.view()) == "\x92\xc4\x03h:?\x90"; // the handler "?", no values
-}
-
-/// Returns the question of a call that asks for a signed answer.
-std::optional<byte_view> question_to_sign(const envelope& call) {
-  return call.kind == message_kind::ask ? internal::question_in(call.body.view()) : std::nullopt;
-}
 
 /// Receives calls and answers from the router.
 using client_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(std::vector<answer>),
@@ -295,13 +278,20 @@ private:
   std::vector<handled> handled_;
 };
 
-/// Returns the key of a program's engine, which is always the same for a name or a seed. Keys of names are apart from
-/// those of the node's own engines, so no program can take the identity of one.
-expected<key_pair> program_key(runtime_backend& n, const std::string& name, byte_view seed) {
+} // namespace
+
+control_result dial_engine(const node_parts& n, control_request& r) {
+  const auto address = r.in.required_text("address");
+  HANSE_CHECK(r.check());
+  HANSE_TRY(const auto engine, internal::dial_engine(*n.node->core(), address));
+  return json{{"identity", to_string(engine)}};
+}
+
+expected<key_pair> program_engines::key_for(const std::string& name, byte_view seed) const {
   if (!seed.empty()) {
     auto key = key_pair::from_seed(seed.first<32>());
-    const auto& core = *n.parts.node->core();
-    if (key.identity() == n.parts.node->id() ||
+    const auto& core = *parts_.node->core();
+    if (key.identity() == parts_.node->id() ||
         internal::ask<engine_entry>(core, core.router, get_engine_atom_v, key.identity()))
       return error{errc::already_exists, "an engine with this seed runs on this node"};
     return key;
@@ -310,65 +300,17 @@ expected<key_pair> program_key(runtime_backend& n, const std::string& name, byte
     system_random random;
     return key_pair::generate(random);
   }
-  if (n.local_engine(name)) return error{errc::already_exists, "an engine called " + name + " runs on this node"};
-  const auto keys = n.engines_dir() / "clients";
-  HANSE_CHECK(make_private_directory(keys));
-  return n.engine_key(*n.parts.node, keys / (name + ".key"));
+  if (local_engine(*parts_.node, name))
+    return error{errc::already_exists, "an engine called " + name + " runs on this node"};
+  const auto file = keys_.of_program(name);
+  HANSE_CHECK(make_private_directory(file.parent_path()));
+  return keys_.load_or_create(file, parts_.node->services().random());
 }
 
-} // namespace
-
-expected<unit> check_keys(const json& object, std::initializer_list<std::string_view> known) {
-  for (const auto& [key, value] : object.items())
-    if (std::ranges::find(known, key) == known.end()) return error{errc::bad_value, "unknown key \"" + key + "\""};
-  return ok();
-}
-
-expected<post> post_of_program(const identity& source, const json& call) {
-  post p;
-  auto& m = p.message;
-  m.source = source;
-  HANSE_TRY(m.destination, identity::parse(call.at("to").get<std::string>()));
-  HANSE_TRY(m.protocol, parse_protocol_id(call.at("protocol").get<std::string>()));
-  HANSE_TRY(auto body, body_in(call, m.protocol.name == event_protocol ? event_content_max : body_size_max));
-  m.body = shared_bytes{std::move(body)};
-  if (is_node_protocol(m.protocol) && !asks_for_description(m))
-    return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
-  m.ttl_ms = std::clamp<std::uint32_t>(call.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
-  p.reliable = call.value("reliable", false);
-  return p;
-}
-
-byte_view arguments_for_program(const envelope& call) {
-  return arguments_of(question_to_sign(call).value_or(call.body.view()));
-}
-
-expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results) {
-  const auto question = question_to_sign(call);
-  if (!question) return results;
-  HANSE_TRY(auto body, internal::sign_answer(engine, call.protocol, *question, results));
-  HANSE_CHECK(check_body(body, body_size_max));
-  return body;
-}
-
-json announcement_of(const node& n, const identity& engine) {
-  json line{{"identity", to_string(engine)}};
-  if (const auto address = n.address_of(engine)) line["address"] = *address;
-  return line;
-}
-
-/// Connects to the node of an engine, which is given as "hengine1…".
-control_result dial_engine(runtime_backend& n, control_request& r) {
-  const auto address = r.in.required_text("address");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto engine, internal::dial_engine(*n.parts.node->core(), address));
-  return json{{"identity", to_string(engine)}};
-}
-
-control_result host_engine(runtime_backend& n, control_request& r) {
+control_result program_engines::host(control_request& r) {
   engine_entry e;
   if (r.in.text("name") != "") e.name = r.in.name("name");
-  auto rules = read_access_rules(r.in, [&n](const std::string& domain) { return n.resolve_domain(domain); });
+  auto rules = read_access_rules(r.in, [this](const std::string& domain) { return resolve_domain(parts_, domain); });
   for (const auto& text : r.in.texts("protocols")) {
     auto p = parse_protocol_id(text);
     if (!p)
@@ -389,22 +331,22 @@ control_result host_engine(runtime_backend& n, control_request& r) {
   if (!r.input) r.in.problem("command", "an engine needs a connection that lasts; use the client socket, client.sock");
   HANSE_CHECK(r.check());
   for (const auto& domain : domains) {
-    HANSE_TRY(e.serves.emplace_back(), n.resolve_domain(domain));
+    HANSE_TRY(e.serves.emplace_back(), resolve_domain(parts_, domain));
   }
-  std::unique_lock one_at_a_time{n.programs_mutex};
-  HANSE_TRY(e.key, program_key(n, e.name, *seed));
+  std::unique_lock one_at_a_time{names_mutex_};
+  HANSE_TRY(e.key, key_for(e.name, *seed));
   e.id = e.key->identity();
-  HANSE_CHECK(check(engine_advert{e.id, n.parts.node->id(), 1, e.protocols, e.name}));
-  HANSE_TRY(e.access, internal::access_of(*n.parts.node->core(), std::move(rules)));
-  if (is_durable) return host_durable_engine(n, r, std::move(e), std::move(one_at_a_time));
-  const auto& core = *n.parts.node->core();
+  HANSE_CHECK(check(engine_advert{e.id, parts_.node->id(), 1, e.protocols, e.name}));
+  HANSE_TRY(e.access, internal::access_of(*parts_.node->core(), std::move(rules)));
+  if (is_durable) return host_durable_engine(parts_, life_, engines_, r, std::move(e), std::move(one_at_a_time));
+  const auto& core = *parts_.node->core();
   const auto id = e.id;
-  client_engine engine{core, *n.parts.topics, *e.key, r, as_msgpack};
+  client_engine engine{core, *parts_.topics, *e.key, r, as_msgpack};
   const auto actor = engine.spawn();
   e.gateway = e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
   const auto done = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(e));
   one_at_a_time.unlock();
-  if (done) engine.announce(announcement_of(*n.parts.node, id));
+  if (done) engine.announce(announcement_of(*parts_.node, id));
   const auto why = done ? engine.pass_lines() : done.error();
   caf::scoped_actor self{core.system};
   compat::send(self.ptr(), actor, stop_atom_v, caf::error{});

@@ -1,10 +1,9 @@
 // The control commands behind `hanse domain …`.
 #include "hanse/actors/domain_handle.hpp"
 #include "hanse/program/config/domain_file.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/program/watch/lace_picture.hpp"
-
-#include <cstring>
 
 namespace hanse::app {
 
@@ -41,12 +40,12 @@ json json_of(const domain_report& r) {
 
 /// The member that `text` names: an identity, or a name that exactly one member has. Any stranger can take a member's
 /// name, so only members count: by the name that they joined with and by the one that they have now.
-expected<identity> resolve_member(runtime_backend& n, const identity& domain, const std::string& text) {
+expected<identity> resolve_member(const node_parts& n, const identity& domain, const std::string& text) {
   if (is_identity_text(text)) return identity::parse(text);
-  HANSE_TRY(const auto members, n.parts.domains->members(domain));
+  HANSE_TRY(const auto members, n.domains->members(domain));
   std::vector<std::pair<std::string, identity>> known;
   for (const auto& m : members) {
-    known.emplace_back(n.name_of(m.view.member), m.view.member);
+    known.emplace_back(name_of(n, m.view.member), m.view.member);
     if (const auto joined = decode_node_advert(m.view.value)) known.emplace_back(joined->value.name, m.view.member);
   }
   auto found = find_by_name(text, known, "member", "hanse domain members");
@@ -63,34 +62,34 @@ expected<enrolment> read_enrolment(control_request& r, const std::string& instan
   return enrolment{std::move(read), {}, key_file, instance};
 }
 
-control_result domain_status_of(runtime_backend& n, const identity& domain) {
-  HANSE_TRY(const auto report, n.parts.domains->report(domain));
+control_result domain_status_of(const node_parts& n, const identity& domain) {
+  HANSE_TRY(const auto report, n.domains->report(domain));
   return json_of(report);
 }
 
-control_result domain_enter(runtime_backend& n, control_request& r) {
+control_result domain_enter(const node_parts& n, control_request& r) {
   HANSE_TRY(auto wanted, read_enrolment(r, r.in.text("instance")));
   const auto domain = wanted.advert.value.domain;
-  HANSE_CHECK(n.parts.domains->enter(std::move(wanted)));
+  HANSE_CHECK(n.domains->enter(std::move(wanted)));
   return domain_status_of(n, domain);
 }
 
-control_result status_with_ticket(runtime_backend& n, const domain_handle& domain) {
+control_result status_with_ticket(const node_parts& n, const domain_handle& domain) {
   HANSE_TRY(auto status, domain_status_of(n, domain.id()));
   status["ticket"] = domain.ticket();
   return status;
 }
 
-control_result domain_create(runtime_backend& n, control_request& r) {
+control_result domain_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name"), psk = r.in.text("psk");
   const auto remove_silent_s = r.in.count("remove_silent_s", 0, UINT32_MAX, 0);
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, n.parts.node->create_domain(name, {psk, remove_silent_s}));
+  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s}));
   return status_with_ticket(n, domain);
 }
 
 /// Waits in short rounds, because a node that stops waits for its commands.
-control_result domain_join(runtime_backend& n, control_request& r) {
+control_result domain_join(const node_parts& n, const node_life& life, control_request& r) {
   const auto ticket = r.in.required_text("ticket");
   join_options options{r.in.text("psk"), r.in.text("instance")};
   auto left_ms = r.in.count("timeout_ms", 1, 3'600'000, operation_timeout_ms);
@@ -98,20 +97,20 @@ control_result domain_join(runtime_backend& n, control_request& r) {
   for (;;) {
     options.timeout_ms = std::min<std::uint32_t>(left_ms, 1000);
     left_ms -= options.timeout_ms;
-    const auto domain = n.parts.node->join(ticket, options);
+    const auto domain = n.node->join(ticket, options);
     if (domain) return status_with_ticket(n, *domain);
-    if (domain.code() != errc::timed_out || left_ms == 0 || n.ending) return domain.error();
+    if (domain.code() != errc::timed_out || left_ms == 0 || life.is_ending()) return domain.error();
   }
 }
 
 /// Publishes a domain's advert. A member writes it to the domain, an introducer that is no member founds an instance,
 /// and other nodes keep it to answer questions about the domain.
-control_result domain_publish(runtime_backend& n, control_request& r) {
+control_result domain_publish(const node_parts& n, control_request& r) {
   HANSE_TRY(auto wanted, read_enrolment(r));
-  auto& domains = *n.parts.domains;
+  auto& domains = *n.domains;
   const auto advert = wanted.advert;
   const auto introducers = introducers_of(advert.value);
-  const bool introduces = std::ranges::find(introducers, n.parts.node->id(), &introducer::node) != introducers.end();
+  const bool introduces = std::ranges::find(introducers, n.node->id(), &introducer::node) != introducers.end();
   const auto known = domains.report(advert.value.domain);
   const bool founds = introduces && !(known && known->role == domain_role::member);
   if (founds || !wanted.key_file.empty()) HANSE_CHECK(domains.enter(std::move(wanted)));
@@ -123,55 +122,55 @@ control_result domain_publish(runtime_backend& n, control_request& r) {
   return domain_status_of(n, advert.value.domain);
 }
 
-control_result domain_status(runtime_backend& n, control_request& r) {
+control_result domain_status(const node_parts& n, control_request& r) {
   const auto name = r.in.text("domain");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto all, n.parts.domains->reports());
-  HANSE_TRY(const auto one, name.empty() ? identity{} : n.resolve_domain(name));
+  HANSE_TRY(const auto all, n.domains->reports());
+  HANSE_TRY(const auto one, name.empty() ? identity{} : resolve_domain(n, name));
   auto list = json::array();
   for (const auto& report : all)
     if (!one || report.domain == one) list.push_back(json_of(report));
   if (one && !list.empty())
-    if (const auto advert = n.parts.domains->advert(one)) list.front()["ticket"] = to_ticket(*advert);
+    if (const auto advert = n.domains->advert(one)) list.front()["ticket"] = to_ticket(*advert);
   if (one && list.empty())
     return error{errc::not_found, "that domain is not known here; `hanse domain find` asks other nodes"};
   return json{{"domains", list}};
 }
 
-control_result domain_members_of(runtime_backend& n, const identity& domain) {
-  HANSE_TRY(const auto members, n.parts.domains->members(domain));
+control_result domain_members_of(const node_parts& n, const identity& domain) {
+  HANSE_TRY(const auto members, n.domains->members(domain));
   auto list = json::array();
   for (const auto& m : members)
     list.push_back({{"identity", m.view.member},
-                    {"name", n.name_of(m.view.member)},
+                    {"name", name_of(n, m.view.member)},
                     {"level", m.view.level},
                     {"since_ms", m.view.since_ms},
                     {"online", m.online},
                     {"last_seen_ms", m.last_seen_ms ? json(*m.last_seen_ms) : json(nullptr)},
                     {"forked", m.has_forked}});
   if (list.empty()) return error{errc::not_found, "this node is not in that domain; enter it with `hanse domain join`"};
-  return json{{"domain", domain}, {"now_ms", n.parts.node->services().now_ms()}, {"members", list}};
+  return json{{"domain", domain}, {"now_ms", n.node->services().now_ms()}, {"members", list}};
 }
 
-control_result domain_members(runtime_backend& n, control_request& r) {
+control_result domain_members(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto domain, read_domain(n, r));
   return domain_members_of(n, domain);
 }
 
-control_result domain_graph(runtime_backend& n, control_request& r) {
+control_result domain_graph(const node_parts& n, control_request& r) {
   const auto blocks = r.in.count("blocks", 1, 2000, 500);
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_TRY(const auto drawing, n.parts.domains->drawing(domain, blocks));
+  HANSE_TRY(const auto drawing, n.domains->drawing(domain, blocks));
   HANSE_TRY(const auto members, domain_members_of(n, domain));
-  HANSE_TRY(const auto report, n.parts.domains->report(domain));
-  auto lace = app::json_of(drawing, [&n](const identity& id) { return n.name_of(id); });
+  HANSE_TRY(const auto report, n.domains->report(domain));
+  auto lace = app::json_of(drawing, [&n](const identity& id) { return name_of(n, id); });
   lace.update({{"domain", domain}, {"name", report.name}, {"members", members.at("members")}});
   return lace;
 }
 
-control_result domain_find(runtime_backend& n, control_request& r) {
+control_result domain_find(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_TRY(const auto advert, n.parts.domains->find(domain));
+  HANSE_TRY(const auto advert, n.domains->find(domain));
   return json{{"domain", domain},
               {"name", advert.value.name},
               {"version", advert.value.version},
@@ -180,51 +179,51 @@ control_result domain_find(runtime_backend& n, control_request& r) {
 
 /// A command that does something to a domain and has no other arguments.
 template <expected<unit> (node_domains::*Change)(const identity&)>
-control_result change_domain(runtime_backend& n, control_request& r) {
+control_result change_domain(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_CHECK((n.parts.domains->*Change)(domain));
+  HANSE_CHECK((n.domains->*Change)(domain));
   return domain_done(r, domain);
 }
 
-control_result domain_expel(runtime_backend& n, control_request& r) {
+control_result domain_expel(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("member");
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
-  HANSE_CHECK(n.parts.domains->expel(domain, member));
+  HANSE_CHECK(n.domains->expel(domain, member));
   return domain_done(r, domain);
 }
 
-control_result domain_promote(runtime_backend& n, control_request& r) {
+control_result domain_promote(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("member");
   const auto level = static_cast<member_level>(r.in.count("level", 1, 254, 10));
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
-  HANSE_CHECK(n.parts.domains->promote(domain, member, level));
+  HANSE_CHECK(n.domains->promote(domain, member, level));
   return domain_done(r, domain);
 }
 
 /// Gives the place of a member to another identity, because its key was lost or stolen.
-control_result domain_replace(runtime_backend& n, control_request& r) {
+control_result domain_replace(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("member"), successor = r.in.required_text("successor");
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
   HANSE_TRY(const auto next, identity::parse(successor));
-  HANSE_TRY(const auto members, n.parts.domains->members(domain));
+  HANSE_TRY(const auto members, n.domains->members(domain));
   const auto old = std::ranges::find(members, member, [](const auto& m) { return m.view.member; });
   if (old == members.end()) return error{errc::not_found, "no member: " + to_string(member)};
-  HANSE_CHECK(n.parts.domains->promote(domain, next, std::max(old->view.level, member_level{level_introducer + 1})));
-  HANSE_CHECK(n.parts.domains->expel(domain, member));
+  HANSE_CHECK(n.domains->promote(domain, next, std::max(old->view.level, member_level{level_introducer + 1})));
+  HANSE_CHECK(n.domains->expel(domain, member));
   return domain_done(r, domain);
 }
 
 /// Without a request, returns the one that the owner has to sign and stores its archive here. With a signed request,
 /// writes the checkpoint.
-control_result domain_checkpoint(runtime_backend& n, control_request& r) {
+control_result domain_checkpoint(const node_parts& n, control_request& r) {
   const auto request = r.in.text("request");
   const auto signature = request.empty() ? r.in.text("signature") : r.in.required_text("signature");
   const auto replicas = r.in.count("replicas", 0, 64, 3);
   HANSE_TRY(const auto domain, read_domain(n, r));
-  auto& domains = *n.parts.domains;
+  auto& domains = *n.domains;
   if (!request.empty()) {
     HANSE_TRY(const auto wire, from_hex(request));
     HANSE_TRY(const auto signed_request, decode_checkpoint_request(wire));
@@ -238,7 +237,7 @@ control_result domain_checkpoint(runtime_backend& n, control_request& r) {
   json no_archive = "the history is over " + std::to_string(archive_bytes_max >> 20) + " MiB";
   if (!proposal.archive.empty()) {
     // Kept for ever: new members need the dropped payloads until the next checkpoint, and no other copy exists.
-    const auto kept = n.parts.blocks->put({.domain = domain}, proposal.archive);
+    const auto kept = n.blocks->put({.domain = domain}, proposal.archive);
     no_archive = kept ? json(nullptr) : json(to_string(kept.error()));
     if (kept) proposal.request.archive = encode(kept->content);
   }
@@ -251,31 +250,21 @@ control_result domain_checkpoint(runtime_backend& n, control_request& r) {
 
 } // namespace
 
-expected<identity> read_domain(runtime_backend& n, control_request& r) {
-  const auto name = r.in.required_text("domain");
-  HANSE_CHECK(r.check());
-  return n.resolve_domain(name);
-}
-
-json domain_done(control_request& r, const identity& domain) {
-  return {{"domain", domain}, {"done", r.in.text("command").substr(std::strlen("domain_"))}};
-}
-
-runtime_commands domain_commands() {
-  return {{"domain_create", domain_create},
-          {"domain_join", domain_join},
-          {"domain_enter", domain_enter},
-          {"domain_publish", domain_publish},
-          {"domain_status", domain_status},
-          {"domain_members", domain_members},
-          {"domain_graph", domain_graph},
-          {"domain_find", domain_find},
-          {"domain_leave", change_domain<&node_domains::leave>},
-          {"domain_assume_current", change_domain<&node_domains::assume_current>},
-          {"domain_expel", domain_expel},
-          {"domain_promote", domain_promote},
-          {"domain_replace", domain_replace},
-          {"domain_checkpoint", domain_checkpoint}};
+command_table domain_commands(const node_parts& n, const node_life& life) {
+  return {{"domain_create", command_of(domain_create, n)},
+          {"domain_join", command_of(domain_join, n, life)},
+          {"domain_enter", command_of(domain_enter, n)},
+          {"domain_publish", command_of(domain_publish, n)},
+          {"domain_status", command_of(domain_status, n)},
+          {"domain_members", command_of(domain_members, n)},
+          {"domain_graph", command_of(domain_graph, n)},
+          {"domain_find", command_of(domain_find, n)},
+          {"domain_leave", command_of(change_domain<&node_domains::leave>, n)},
+          {"domain_assume_current", command_of(change_domain<&node_domains::assume_current>, n)},
+          {"domain_expel", command_of(domain_expel, n)},
+          {"domain_promote", command_of(domain_promote, n)},
+          {"domain_replace", command_of(domain_replace, n)},
+          {"domain_checkpoint", command_of(domain_checkpoint, n)}};
 }
 
 } // namespace hanse::app

@@ -1,13 +1,15 @@
-// Durable engines that live in programs at the client socket. The node gives the program one turn at a time, and the
-// program sends the steps of that turn. docs/reference/clients.md describes the lines.
+#include "hanse/program/runtime/runtime_durable_clients.hpp"
+
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/program/control/json_members.hpp"
 #include "hanse/program/runtime/client_lines.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/names.hpp"
 
 namespace hanse::app {
 
@@ -25,9 +27,9 @@ using program_turns_actor =
 /// Thread-safe: one thread reads the program's lines, and another one runs the engine's actor.
 class program_turns {
 public:
-  program_turns(runtime_backend& n, engine_options options, std::shared_ptr<durable_engine> engine,
+  program_turns(const node_parts& n, engine_options options, std::shared_ptr<durable_engine> engine,
                 const control_request& program)
-      : backend_(n), host_(*n.parts.node), options_(std::move(options)), id_(options_.key->identity()),
+      : parts_(n), host_(*n.node), options_(std::move(options)), id_(options_.key->identity()),
         engine_(std::move(engine)), program_(program) {}
 
   /// Starts the engine's actor, which has a thread of its own. It must end before this object does.
@@ -66,7 +68,7 @@ public:
   /// set aside in the end. Returns false if the node has stopped the engine already.
   bool end(bool counts_as_try) {
     const std::lock_guard lock{mutex_};
-    for (const auto& [topic, subscription] : subscriptions_) backend_.parts.topics->unsubscribe(subscription);
+    for (const auto& [topic, subscription] : subscriptions_) parts_.topics->unsubscribe(subscription);
     if (std::exchange(has_ended_, true)) return false;
     engine_->pause();
     if (turn_ == turn::message && counts_as_try)
@@ -197,7 +199,7 @@ private:
     if (kind == "subscribe") return subscribe(step);
     if (kind == "unsubscribe") {
       HANSE_CHECK(check_keys(step, {"do", "topic"}));
-      HANSE_TRY(const auto topic, backend_.resolve_topic(text("topic")));
+      HANSE_TRY(const auto topic, resolve_topic(parts_, text("topic")));
       stop_listening(topic); // if the turn is undone, the next one subscribes again
       return engine_->unsubscribe(topic);
     }
@@ -207,7 +209,7 @@ private:
 
   expected<unit> subscribe(const json& step) {
     HANSE_CHECK(check_keys(step, {"do", "topic", "history"}));
-    HANSE_TRY(const auto topic, backend_.resolve_topic(step.at("topic").get<std::string>()));
+    HANSE_TRY(const auto topic, resolve_topic(parts_, step.at("topic").get<std::string>()));
     const auto history = step.value("history", std::int64_t{0});
     if (history < 0 || history > std::int64_t{topic_history_max})
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
@@ -217,13 +219,13 @@ private:
     subscribe_request request{.topic = topic, .history = static_cast<std::uint32_t>(history)};
     if (is_resumed) request.history = topic_history_max;
     request.listener = internal::make_event_sink(*host_.core(), engine_, options_.name);
-    HANSE_TRY(const auto subscription, backend_.parts.topics->open(std::move(request)));
+    HANSE_TRY(const auto subscription, parts_.topics->open(std::move(request)));
     subscriptions_.emplace(topic, subscription);
     return ok();
   }
 
   void stop_listening(const identity& topic) {
-    if (const auto ended = subscriptions_.extract(topic)) backend_.parts.topics->unsubscribe(ended.mapped());
+    if (const auto ended = subscriptions_.extract(topic)) parts_.topics->unsubscribe(ended.mapped());
   }
 
   expected<unit> report_event(const json& step) {
@@ -267,7 +269,7 @@ private:
     return ok();
   }
 
-  runtime_backend& backend_;
+  const node_parts& parts_;
   node& host_;
   const engine_options options_;
   const identity id_;
@@ -282,25 +284,26 @@ private:
 
 /// Lets the operator find the engine's data by its name while its program does not run. Refuses an engine that has
 /// left.
-expected<unit> record_program_engine(runtime_backend& n, engine_entry& entry) {
-  auto e = n.engines.find(entry.id).value_or(engine_record{});
+expected<unit> record_program_engine(engine_host& h, engine_entry& entry) {
+  auto e = h.records().find(entry.id).value_or(engine_record{});
   if (e.place != engine_place::here) return cannot_run(e);
   entry.advert_version = e.version;
   e.id = entry.id;
   e.name = entry.name;
-  e.key_file = n.engines_dir() / "clients" / (e.name + ".key");
-  return n.engines.save(e);
+  e.key_file = h.keys().of_program(e.name);
+  return h.records().save(e);
 }
 
 } // namespace
 
-control_result host_durable_engine(runtime_backend& n, control_request& program, engine_entry entry,
+control_result host_durable_engine(const node_parts& n, const node_life& life, guarded_engines& engines,
+                                   control_request& program, engine_entry entry,
                                    std::unique_lock<std::mutex> name_lock) {
-  auto& host = *n.parts.node;
+  auto& host = *n.node;
   const auto& core = *host.core();
   const auto id = entry.id;
-  std::unique_lock records_lock{n.engines.mutex};
-  HANSE_CHECK(record_program_engine(n, entry));
+  auto records = engines.lock();
+  HANSE_CHECK(record_program_engine(*records, entry));
   const engine_options options{.name = entry.name, .key = entry.key};
   HANSE_TRY(const auto engine, durable_engine::open(host.core(), options));
   program_turns turns{n, options, engine, program};
@@ -312,12 +315,12 @@ control_result host_durable_engine(runtime_backend& n, control_request& program,
       compat::anon_send(caf::actor_cast<program_turns_actor>(alive), std::vector<inbound>{});
   });
   const auto added = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(entry));
-  records_lock.unlock();
+  records.reset();
   name_lock.unlock();
   const auto why = added ? turns.run().error() : added.error();
   name_lock.lock(); // the program may return at once
   // As in a move, other nodes keep their messages until the engine is back.
-  if (turns.end(!n.ending) && added) (void)host.release(id, true);
+  if (turns.end(!life.is_ending()) && added) (void)host.release(id, true);
   engine->close();
   caf::scoped_actor self{core.system};
   compat::send(self.ptr(), actor, stop_atom_v, caf::error{});

@@ -1,12 +1,14 @@
-// Serves metrics, from CAF's registry, and health checks over HTTP.
-#include "hanse/program/control/http_server.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/runtime_health.hpp"
 
+#include "hanse/program/control/http_server.hpp"
+
+#include <caf/actor_system.hpp>
 #include <caf/telemetry/collector/prometheus.hpp>
 #include <caf/telemetry/metric_registry.hpp>
 
 #include <fstream>
 #include <sys/resource.h>
+#include <unistd.h>
 
 namespace hanse::app {
 
@@ -38,7 +40,7 @@ std::string with_valid_names(std::string text) {
 } // namespace
 
 expected<std::shared_ptr<void>> serve_health(const metrics_config& config, caf::actor_system& system,
-                                             const std::atomic<bool>& ready) {
+                                             const node_life& life) {
   auto server = std::make_shared<http_server>(4);
   auto& http = server->http;
   http.set_keep_alive_max_count(1); // an idle connection would keep its worker from the next health check
@@ -48,7 +50,8 @@ expected<std::shared_ptr<void>> serve_health(const metrics_config& config, caf::
     res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics(), "text/plain; version=0.0.4");
   });
   http.Get("/healthz", [](const httplib::Request&, httplib::Response& res) { res.set_content("ok\n", "text/plain"); });
-  http.Get("/readyz", [&ready](const httplib::Request&, httplib::Response& res) {
+  http.Get("/readyz", [&life](const httplib::Request&, httplib::Response& res) {
+    const bool ready = life.is_ready();
     res.status = ready ? 200 : 503;
     res.set_content(ready ? "ready\n" : "the node is starting or stopping\n", "text/plain");
   });

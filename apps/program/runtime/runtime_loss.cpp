@@ -4,6 +4,7 @@
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/program/base/wall_clock.hpp"
+#include "hanse/program/runtime/names.hpp"
 
 namespace hanse::app {
 namespace {
@@ -122,7 +123,7 @@ expected<unit> allow_loss(node_tuning& tuning, const key_pair& key) {
   return ok();
 }
 
-control_result lose_messages(runtime_backend& n, control_request& r) {
+control_result lose_messages(const node_parts& n, control_request& r) {
   const auto rule = r.in.number("rule", 0, loss_rules_max - 1, 0);
   test::message_fault fault{.to = r.in.text("target"),
                             .permille = r.in.number("permille", 0, 1000, 1000),
@@ -131,7 +132,7 @@ control_result lose_messages(runtime_backend& n, control_request& r) {
                             .handler = r.in.text("handler")};
   HANSE_CHECK(r.check());
   if (!fault.to.empty()) {
-    HANSE_TRY(const auto node, n.resolve(fault.to));
+    HANSE_TRY(const auto node, resolve(n, fault.to));
     fault.to = to_string(node);
   }
   return nlohmann::json{{"lost", losses().set(rule, std::move(fault))}};

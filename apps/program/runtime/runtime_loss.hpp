@@ -1,7 +1,8 @@
 // Lets a node that is for testing lose messages, as the wires of a simulation do. A process has one such node.
 #pragma once
 
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/program/control/control_backend.hpp"
 
 namespace hanse::app {
 
@@ -9,6 +10,6 @@ namespace hanse::app {
 expected<unit> allow_loss(node_tuning& tuning, const key_pair& key);
 
 /// The command `inject` with the kind "loss". It sets or renews a rule, and returns how many payloads that has lost.
-control_result lose_messages(runtime_backend& n, control_request& request);
+control_result lose_messages(const node_parts& n, control_request& request);
 
 } // namespace hanse::app

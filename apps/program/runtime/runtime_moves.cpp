@@ -1,16 +1,11 @@
-// Moves engines with their data to and from this node, in parts through the control socket. The client takes them to
-// another node (control/engine_move.hpp) or to a file (control/engine_file.hpp).
-//
-// At any time, an engine may run in one place. Each step is durable before the next one begins:
-//   here: record `leaving` -> there: record `arriving`, store the data, record `here` -> here: record `gone`, erase the
-//   data and the key
-// After a crash, complete_move finishes or undoes what the record shows. A `leaving` engine stays so until the client
-// has found out whether the other side has it. If the other side is a file, complete_move finds that out itself.
+#include "hanse/program/runtime/runtime_moves.hpp"
+
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/control/engine_file.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 
 namespace hanse::app {
 
@@ -57,50 +52,50 @@ expected<exported_engine> parse_export(const std::string& text) try {
 }
 
 /// The file in which release 0.2 noted that an engine has left: its identity, or the whole exported engine.
-fs::path exported_file_of(const runtime_backend& n, const engine_record& e) {
-  return n.engines_dir() / (e.name + ".exported");
+fs::path exported_file_of(engine_host& h, const engine_record& e) {
+  return h.records().directory() / (e.name + ".exported");
 }
 
-bool is_noted_as_exported(const runtime_backend& n, const engine_record& e) {
-  const auto text = read_text_file(exported_file_of(n, e), control_line_max);
+bool is_noted_as_exported(engine_host& h, const engine_record& e) {
+  const auto text = read_text_file(exported_file_of(h, e), control_line_max);
   return text && text->find(to_string(e.id)) != text->npos;
 }
 
 /// Lets the node be its own client, for requests that name a file.
-node_asker own_asker(runtime_backend& n) {
-  return [&n](const json& request) -> control_result {
-    if (n.ending && request.contains("part")) return error{errc::cancelled, "the node is stopping"};
-    return n.answer(to_line(request));
+node_asker own_asker(control_backend& own, const node_life& life) {
+  return [&own, &life](const json& request) -> control_result {
+    if (life.is_ending() && request.contains("part")) return error{errc::cancelled, "the node is stopping"};
+    return own.answer(to_line(request));
   };
 }
 
 // --- from this node ---
 
-expected<exported_engine> prepare_export(runtime_backend& n, const engine_record& e) {
-  HANSE_TRY(auto key, n.key_of(e));
-  HANSE_TRY(const auto has_data, has_engine_data(*n.parts.node, e.id));
+expected<exported_engine> prepare_export(engine_host& h, const engine_record& e) {
+  HANSE_TRY(auto key, h.keys().key_of(e));
+  HANSE_TRY(const auto has_data, has_engine_data(h.node(), e.id));
   return exported_engine{e, std::move(key), has_data};
 }
 
 /// Returns the record of an engine that can leave, by its name or identity.
-expected<engine_record> record_for_export(runtime_backend& n, const std::string& name) {
-  const auto running = n.local_engine(name);
-  HANSE_TRY(const auto e, running ? n.engines.find(running->id).value_or(engine_record{}) : n.engines.find(name));
+expected<engine_record> record_for_export(engine_host& h, const std::string& name) {
+  const auto running = local_engine(h.node(), name);
+  HANSE_TRY(const auto e, running ? h.records().find(running->id).value_or(engine_record{}) : h.records().find(name));
   if (e.place != engine_place::here) return cannot_run(e);
   if (e.key_file.empty() && e.type.empty())
     return error{errc::bad_value, "only engines of a registered type and durable engines of programs can be exported"};
-  HANSE_TRY(const auto children, stored_children(*n.parts.node, e.id));
+  HANSE_TRY(const auto children, stored_children(h.node(), e.id));
   if (children.empty()) return e;
   return error{errc::bad_value, e.name + " has spawned the durable engine " + to_string(children.front()) +
                                     ", whose data would stay behind; delete that engine first"};
 }
 
 /// Stops an engine and calls `hand_over`. If that fails while the engine is still `here`, it runs again.
-control_result stop_for_export(runtime_backend& n, const std::string& name,
+control_result stop_for_export(engine_host& h, const std::string& name,
                                const std::function<control_result(exported_engine&)>& hand_over) {
-  HANSE_TRY(auto e, record_for_export(n, name));
-  auto& host = *n.parts.node;
-  const bool was_running = n.is_running(e.id);
+  HANSE_TRY(auto e, record_for_export(h, name));
+  auto& host = h.node();
+  const bool was_running = h.is_running(e.id);
   if (was_running) {
     HANSE_TRY(const auto released, host.release(e.id, true));
     e.version = released.advert_version;
@@ -109,10 +104,10 @@ control_result stop_for_export(runtime_backend& n, const std::string& name,
     if (copy.stopped.code != errc::none) return copy.stopped;
     e.version = next_advert_version(e.version, host.services().now_ms());
   }
-  auto exported = prepare_export(n, e);
+  auto exported = prepare_export(h, e);
   auto answer = exported ? hand_over(*exported) : exported.error();
-  if (!answer && was_running && !e.type.empty() && n.engines.find(e.id)->place == engine_place::here)
-    HANSE_CHECK(n.run_engine(host, e));
+  if (!answer && was_running && !e.type.empty() && h.records().find(e.id)->place == engine_place::here)
+    HANSE_CHECK(h.run(e));
   return answer;
 }
 
@@ -127,51 +122,40 @@ json answer_with_engine(const exported_engine& x, bool is_repeated) {
 
 /// Stops an engine, and writes it to a file of mode 0600 or into the answer. In the second case, the node keeps it
 /// until `finish_export`. A caller that names no node `to` does not finish, so NAME.exported keeps its copy instead.
-control_result export_engine(runtime_backend& n, control_request& r) {
+control_result export_engine(guarded_engines& engines, control_backend& own, const node_life& life,
+                             control_request& r) {
   const auto name = r.in.required_text("engine"), to = r.in.text("to");
   const auto file = absolute_path(r.in, "file"), temporary = absolute_path(r.in, "temporary");
   if (!temporary.empty() && !fs::path{temporary}.filename().string().starts_with(".hanse-"))
     r.in.problem("temporary", "the node may remove this file, so its name must begin with .hanse-");
   HANSE_CHECK(r.check());
-  if (!file.empty()) return export_engine_to(own_asker(n), name, file);
-  const std::lock_guard lock{n.engines.mutex};
-  if (auto e = n.engines.find(name); e && e->place == engine_place::leaving) {
+  if (!file.empty()) return export_engine_to(own_asker(own, life), name, file);
+  const auto h = engines.lock();
+  if (auto e = h->records().find(name); e && e->place == engine_place::leaving) {
     if (e->to != to) return cannot_run(*e);
     e->file = e->temporary = fs::path{}; // the earlier attempt may have left a file, so a restart must undo neither
-    HANSE_CHECK(n.engines.save(*e));
-    HANSE_TRY(const auto x, prepare_export(n, *e));
+    HANSE_CHECK(h->records().save(*e));
+    HANSE_TRY(const auto x, prepare_export(*h, *e));
     return answer_with_engine(x, true);
   }
-  return stop_for_export(n, name, [&](exported_engine& x) -> control_result {
+  return stop_for_export(*h, name, [&](exported_engine& x) -> control_result {
     x.engine.place = engine_place::leaving;
     x.engine.to = to;
     if (to == leaving_for_file) x.engine.temporary = temporary;
-    HANSE_CHECK(n.engines.save(x.engine));
+    HANSE_CHECK(h->records().save(x.engine));
     if (to.empty() && !x.has_data) {
-      HANSE_CHECK(replace_file(exported_file_of(n, x.engine), describe_export(x).dump(2) + '\n', 0600));
+      HANSE_CHECK(replace_file(exported_file_of(*h, x.engine), describe_export(x).dump(2) + '\n', 0600));
       x.engine.place = engine_place::gone;
-      HANSE_CHECK(n.engines.save(x.engine));
-      HANSE_CHECK(complete_move(n, *n.parts.node, x.engine.id));
+      HANSE_CHECK(h->records().save(x.engine));
+      HANSE_CHECK(complete_move(*h, x.engine.id));
     }
     return answer_with_engine(x, false);
   });
 }
 
-/// Returns the stream of a move. Part 0 begins it anew.
-template <class Stream>
-expected<Stream*> stream_for_part(runtime_backend& n, std::map<identity, engine_transfer<Stream>>& transfers,
-                                  const engine_record& e, std::uint64_t part) {
-  if (part == 0) transfers.insert_or_assign(e.id, engine_transfer<Stream>{{*n.parts.node, e.id, e.version}, e.version});
-  const auto found = transfers.find(e.id);
-  if (found == transfers.end() || found->second.version != e.version || found->second.next_part != part)
-    return error{errc::stale, "the move of " + e.name + " was interrupted; move it again"};
-  ++found->second.next_part;
-  return &found->second.stream;
-}
-
 /// Returns the record of an engine that is leaving by the move `x`.
-std::optional<engine_record> leaving_by(const runtime_backend& n, const exported_engine& x) {
-  auto e = n.engines.find(x.engine.id);
+std::optional<engine_record> leaving_by(engine_host& h, const exported_engine& x) {
+  auto e = h.records().find(x.engine.id);
   if (!e || e->place != engine_place::leaving || e->version != x.engine.version) return std::nullopt;
   return e;
 }
@@ -180,87 +164,87 @@ error not_leaving(const exported_engine& x) {
   return {errc::stale, x.engine.name + " is not leaving this node; see `hanse engine list`"};
 }
 
-control_result export_data(runtime_backend& n, control_request& r) {
+control_result export_data(guarded_engines& engines, control_request& r) {
   const auto given = r.in.object_text("engine");
   const auto part = r.in.number("part", 0, INT64_MAX, 0);
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
-  const std::lock_guard lock{n.engines.mutex};
-  if (!leaving_by(n, x)) return not_leaving(x);
-  HANSE_TRY(auto* stream, stream_for_part(n, n.engines.exports, x.engine, part));
+  const auto h = engines.lock();
+  if (!leaving_by(*h, x)) return not_leaving(x);
+  HANSE_TRY(auto* stream, h->exports().stream_for_part(h->node(), x.engine, part));
   HANSE_TRY(const auto data, stream->next(move_part_bytes));
   return json{{"data", to_hex(data)}};
 }
 
 /// Notes that the client is about to rename the temporary file of an export.
-control_result name_export(runtime_backend& n, control_request& r) {
+control_result name_export(guarded_engines& engines, control_request& r) {
   const auto given = r.in.object_text("engine");
   const auto file = absolute_path(r.in, "file", true);
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
-  const std::lock_guard lock{n.engines.mutex};
-  auto e = leaving_by(n, x);
+  const auto h = engines.lock();
+  auto e = leaving_by(*h, x);
   if (!e) return not_leaving(x);
   if (!e->temporary.empty()) e->file = file;
-  HANSE_CHECK(n.engines.save(*e));
+  HANSE_CHECK(h->records().save(*e));
   return json::object();
 }
 
 /// Forgets an engine that another node has imported.
-control_result finish_export(runtime_backend& n, control_request& r) {
+control_result finish_export(guarded_engines& engines, control_request& r) {
   const auto given = r.in.object_text("engine");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
-  const std::lock_guard lock{n.engines.mutex};
-  if (auto e = leaving_by(n, x)) {
+  const auto h = engines.lock();
+  if (auto e = leaving_by(*h, x)) {
     e->place = engine_place::gone;
     e->file = e->temporary = fs::path{};
-    HANSE_CHECK(n.engines.save(*e));
-    HANSE_CHECK(complete_move(n, *n.parts.node, e->id));
+    HANSE_CHECK(h->records().save(*e));
+    HANSE_CHECK(complete_move(*h, e->id));
   }
   return json{{"name", x.engine.name}, {"identity", x.engine.id}};
 }
 
 /// Starts an engine whose record says `here`, unless a program of its own runs it.
-control_result run_here(runtime_backend& n, const engine_record& e) {
-  if (!e.type.empty() && !n.is_running(e.id)) HANSE_CHECK(n.run_engine(*n.parts.node, e));
-  auto answer = describe_running(n, e);
+control_result run_here(engine_host& h, const engine_record& e) {
+  if (!e.type.empty() && !h.is_running(e.id)) HANSE_CHECK(h.run(e));
+  auto answer = h.describe_running(e);
   if (e.type.empty()) answer["state"] = "stopped";
   return answer;
 }
 
 /// Runs an engine whose data is here, from now on.
-control_result take_back(runtime_backend& n, engine_record e) {
+control_result take_back(engine_host& h, engine_record e) {
   e.place = engine_place::here;
   e.starts = !e.is_configured && !e.type.empty();
   e.to.clear();
   e.file = e.temporary = fs::path{};
-  HANSE_CHECK(n.engines.save(e));
-  n.engines.exports.erase(e.id);
-  return run_here(n, e);
+  HANSE_CHECK(h.records().save(e));
+  h.exports().erase(e.id);
+  return run_here(h, e);
 }
 
 /// Starts an engine that was stopped. With `force` or `take_over`, this copy wins against all others.
-control_result resume_engine(runtime_backend& n, control_request& r) {
+control_result resume_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
   const auto is_forced = r.in.flag("force"), is_asked_to_take_over = r.in.flag("take_over");
   HANSE_CHECK(r.check());
-  const std::lock_guard lock{n.engines.mutex};
-  HANSE_TRY(const auto e, n.engines.find(name));
+  const auto h = engines.lock();
+  HANSE_TRY(const auto e, h->records().find(name));
   const bool is_leaving = e.place == engine_place::leaving;
   const bool takes_over = is_asked_to_take_over || (is_leaving && is_forced);
   if (e.place != engine_place::here && !(is_leaving && takes_over)) return cannot_run(e);
   if (!takes_over && e.type.empty())
     return error{errc::bad_value, e.name + " runs in a program of its own; start that"};
-  if (!takes_over) return take_back(n, e);
-  HANSE_TRY(const auto generation, take_over(*n.parts.node, e.id));
-  HANSE_TRY(auto answer, take_back(n, e));
+  if (!takes_over) return take_back(*h, e);
+  HANSE_TRY(const auto generation, take_over(h->node(), e.id));
+  HANSE_TRY(auto answer, take_back(*h, e));
   answer["generation"] = generation;
   return answer;
 }
 
 /// Replaces the data of an engine with rows from a backup. Part 0 stops the engine, and the last one lets it take over.
-control_result restore_engine(runtime_backend& n, control_request& r) {
+control_result restore_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
   const auto is_first = r.in.number("part", 0, INT64_MAX, 0) == 0, is_last = r.in.flag("last");
   std::vector<key_value_write> rows;
@@ -270,22 +254,22 @@ control_result restore_engine(runtime_backend& n, control_request& r) {
     rows.push_back({*std::move(key), *std::move(value)});
   });
   HANSE_CHECK(r.check());
-  const std::lock_guard lock{n.engines.mutex};
+  const auto h = engines.lock();
   HANSE_TRY(const auto id, identity::parse(name));
-  auto& host = *n.parts.node;
-  const auto e = n.engines.find(id); // an engine that another one has spawned has no record
+  auto& host = h->node();
+  const auto e = h->records().find(id); // an engine that another one has spawned has no record
   if (e && e->place != engine_place::here) return cannot_run(*e);
   if (!e) {
-    HANSE_TRY(const auto has_data, n.is_running(id) ? expected<bool>{true} : has_engine_data(host, id));
-    if (!has_data) return n.engines.find(name).error();
+    HANSE_TRY(const auto has_data, h->is_running(id) ? expected<bool>{true} : has_engine_data(host, id));
+    if (!has_data) return h->records().find(name).error();
   }
-  if (is_first && n.is_running(id)) HANSE_CHECK(host.release(id, true));
+  if (is_first && h->is_running(id)) HANSE_CHECK(host.release(id, true));
   HANSE_CHECK(restore_engine_data(host, id, std::move(rows), is_first));
   if (!is_last) return json::object();
   HANSE_TRY(const auto generation, take_over(host, id));
   json answer{{"identity", id}, {"state", "stopped"}};
   if (e) {
-    HANSE_TRY(answer, take_back(n, *e));
+    HANSE_TRY(answer, take_back(*h, *e));
   }
   answer["generation"] = generation;
   return answer;
@@ -296,9 +280,9 @@ control_result restore_engine(runtime_backend& n, control_request& r) {
 /// Returns the record with which `x` arrives. Refuses a copy from before the engine's last move that this node knows.
 /// A file without data can be used again, because it has nothing that could be out of date. A copy that takes over is
 /// refused only if its data would replace that of an engine which is leaving.
-expected<engine_record> record_for_arrival(runtime_backend& n, const exported_engine& x, bool is_file,
+expected<engine_record> record_for_arrival(engine_host& h, const exported_engine& x, bool is_file,
                                            bool takes_over = false) {
-  auto e = n.engines.find(x.engine.id).value_or(engine_record{});
+  auto e = h.records().find(x.engine.id).value_or(engine_record{});
   const auto version = x.engine.version;
   if (e.id && e.place == engine_place::here)
     return error{errc::already_exists, e.name + " is on this node already; see `hanse engine list`"};
@@ -310,49 +294,49 @@ expected<engine_record> record_for_arrival(runtime_backend& n, const exported_en
   if (!e.is_configured) {
     static_cast<engine_config&>(e) = x.engine;
     // A program finds its engine's key by the name.
-    e.key_file = e.type.empty() ? n.engines_dir() / "clients" / (e.name + ".key") : n.engines.key_file_of(x.engine.id);
+    e.key_file = e.type.empty() ? h.keys().of_program(e.name) : h.keys().of_moved(x.engine.id);
   }
   e.id = x.engine.id;
   e.place = engine_place::arriving;
   e.starts = !e.is_configured && !e.type.empty();
   e.version = version;
   e.to.clear();
-  if (std::error_code ignored; e.type.empty() && fs::exists(e.key_file, ignored) && !n.key_of(e))
+  if (std::error_code ignored; e.type.empty() && fs::exists(e.key_file, ignored) && !h.keys().key_of(e))
     return error{errc::already_exists, "another engine of a program is called " + e.name + " on this node"};
   return e;
 }
 
-expected<unit> begin_arrival(runtime_backend& n, node& host, const engine_record& e, const key_pair& key) {
-  HANSE_CHECK(n.engines.save(e));
-  n.engines.exports.erase(e.id);
-  HANSE_CHECK(erase_engine_data(host, e.id));
-  if (n.key_of(e)) return ok();
+expected<unit> begin_arrival(engine_host& h, const engine_record& e, const key_pair& key) {
+  HANSE_CHECK(h.records().save(e));
+  h.exports().erase(e.id);
+  HANSE_CHECK(erase_engine_data(h.node(), e.id));
+  if (h.keys().key_of(e)) return ok();
   HANSE_CHECK(make_private_directory(e.key_file.parent_path()));
   HANSE_CHECK(remove_file(e.key_file));
-  HANSE_CHECK(n.save_key(host, e.key_file, key));
+  HANSE_CHECK(h.keys().save(e.key_file, key, h.node().services().random()));
   return remove_file(moved_note_of(e.key_file));
 }
 
 /// Records that an engine is here, and starts it. If it does not start, it is `arriving` again.
-control_result end_arrival(runtime_backend& n, const engine_record& arriving, bool takes_over) {
-  HANSE_TRY(const auto generation, takes_over ? take_over(*n.parts.node, arriving.id) : std::uint32_t{0});
+control_result end_arrival(engine_host& h, const engine_record& arriving, bool takes_over) {
+  HANSE_TRY(const auto generation, takes_over ? take_over(h.node(), arriving.id) : std::uint32_t{0});
   auto e = arriving;
   e.place = engine_place::here;
   e.imported = std::max(e.imported, e.version);
-  HANSE_CHECK(n.engines.save(e));
-  auto started = run_here(n, e);
-  if (!started) HANSE_CHECK(n.engines.save(arriving));
+  HANSE_CHECK(h.records().save(e));
+  auto started = run_here(h, e);
+  if (!started) HANSE_CHECK(h.records().save(arriving));
   if (!started && started.error() == errc::stale) { // the data goes again, so there is nothing to resume
     const auto why = started.error().detail;
     return error{errc::stale,
                  why.substr(0, why.find(". ")) + ". If that one is lost, import this one with --take-over"};
   }
   if (started && takes_over) (*started)["generation"] = generation;
-  if (started && is_noted_as_exported(n, e)) HANSE_CHECK(remove_file(exported_file_of(n, e)));
+  if (started && is_noted_as_exported(h, e)) HANSE_CHECK(remove_file(exported_file_of(h, e)));
   return started;
 }
 
-control_result import_data(runtime_backend& n, control_request& r) {
+control_result import_data(guarded_engines& engines, control_request& r) {
   const auto given = r.in.object_text("engine");
   const auto part = r.in.number("part", 0, INT64_MAX, 0);
   const auto takes_over = r.in.flag("take_over");
@@ -360,60 +344,61 @@ control_result import_data(runtime_backend& n, control_request& r) {
   if (!data) r.in.problem("data", "expected hexadecimal digits");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
-  const std::lock_guard lock{n.engines.mutex};
-  if (leaving_by(n, x)) return json::object(); // its data is still here, and `import_engine` takes it back
-  HANSE_TRY(const auto e, record_for_arrival(n, x, false, takes_over));
-  if (part == 0) HANSE_CHECK(begin_arrival(n, *n.parts.node, e, x.key));
-  HANSE_TRY(auto* stream, stream_for_part(n, n.engines.imports, e, part));
+  const auto h = engines.lock();
+  if (leaving_by(*h, x)) return json::object(); // its data is still here, and `import_engine` takes it back
+  HANSE_TRY(const auto e, record_for_arrival(*h, x, false, takes_over));
+  if (part == 0) HANSE_CHECK(begin_arrival(*h, e, x.key));
+  HANSE_TRY(auto* stream, h->imports().stream_for_part(h->node(), e, part));
   const auto added = stream->add(*data);
-  if (!added) HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
+  if (!added) HANSE_CHECK(complete_move(*h, e.id));
   HANSE_CHECK(added);
   return json::object();
 }
 
 /// Starts an exported engine, from a file or from the answer to `export_engine`. The file is removed.
-control_result import_engine(runtime_backend& n, control_request& r) {
+control_result import_engine(guarded_engines& engines, control_backend& own, const node_life& life,
+                             control_request& r) {
   const auto file = r.in.file_name("file"), source = absolute_path(r.in, "source");
   const auto given = r.in.object_text("engine");
   const auto is_from_file = r.in.flag("from_file"), takes_over = r.in.flag("take_over");
   HANSE_CHECK(r.check());
-  if (!file.empty()) return import_engine_from(own_asker(n), fs::absolute(file), takes_over);
-  const std::lock_guard lock{n.engines.mutex};
+  if (!file.empty()) return import_engine_from(own_asker(own, life), fs::absolute(file), takes_over);
+  const auto h = engines.lock();
   HANSE_TRY(const auto x, parse_export(given));
-  if (const auto e = leaving_by(n, x)) return take_back(n, *e);
-  if (const auto e = n.engines.find(x.engine.id); e && e->place == engine_place::here && !x.has_data)
-    return take_back(n, *e);
-  HANSE_TRY(auto e, record_for_arrival(n, x, is_from_file, takes_over));
+  if (const auto e = leaving_by(*h, x)) return take_back(*h, *e);
+  if (const auto e = h->records().find(x.engine.id); e && e->place == engine_place::here && !x.has_data)
+    return take_back(*h, *e);
+  HANSE_TRY(auto e, record_for_arrival(*h, x, is_from_file, takes_over));
   e.file = source;
-  const auto transfer = n.engines.imports.find(e.id);
-  if (x.has_data && (transfer == n.engines.imports.end() || transfer->second.version != e.version))
+  const auto* stream = h->imports().find(e);
+  if (x.has_data && stream == nullptr)
     return error{errc::truncated, "the data of " + e.name + " is incomplete; move it, or import a whole file"};
-  const auto stored = x.has_data ? transfer->second.stream.finish() : begin_arrival(n, *n.parts.node, e, x.key);
-  auto answer = stored ? end_arrival(n, e, takes_over) : stored.error();
-  HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
+  const auto stored = x.has_data ? stream->finish() : begin_arrival(*h, e, x.key);
+  auto answer = stored ? end_arrival(*h, e, takes_over) : stored.error();
+  HANSE_CHECK(complete_move(*h, e.id));
   return answer;
 }
 
 /// Says whether a move has ended here. If not, it never will, so its source may take the engine back.
-control_result cancel_import(runtime_backend& n, control_request& r) {
+control_result cancel_import(guarded_engines& engines, control_request& r) {
   const auto given = r.in.object_text("engine");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto x, parse_export(given));
-  const std::lock_guard lock{n.engines.mutex};
+  const auto h = engines.lock();
   auto unknown = x.engine;
   unknown.place = engine_place::gone;
-  auto e = n.engines.find(x.engine.id).value_or(unknown);
+  auto e = h->records().find(x.engine.id).value_or(unknown);
   if (e.imported >= x.engine.version) return json{{"imported", true}};
   e.refused = std::max(e.refused, x.engine.version);
-  HANSE_CHECK(n.engines.save(e));
-  if (e.version == x.engine.version) HANSE_CHECK(complete_move(n, *n.parts.node, e.id));
+  HANSE_CHECK(h->records().save(e));
+  if (e.version == x.engine.version) HANSE_CHECK(complete_move(*h, e.id));
   return json{{"imported", false}};
 }
 
 /// Removes the key of an engine that has left. A note takes its place if the name must not start a new engine.
-expected<unit> remove_key_of(runtime_backend& n, const engine_record& e) {
-  HANSE_CHECK(remove_file(n.engines.key_file_of(e.id)));
-  if (!n.engines.contains(e.key_file) || !n.key_of(e)) return ok();
+expected<unit> remove_key_of(engine_host& h, const engine_record& e) {
+  HANSE_CHECK(remove_file(h.keys().of_moved(e.id)));
+  if (!h.records().contains(e.key_file) || !h.keys().key_of(e)) return ok();
   if (e.is_configured || e.type.empty()) HANSE_CHECK(replace_file(moved_note_of(e.key_file), to_string(e.id), 0600));
   return remove_file(e.key_file);
 }
@@ -428,25 +413,23 @@ engine_place place_after_export(const engine_record& e) {
 
 } // namespace
 
-runtime_commands move_commands() {
-  return {{"export_engine", export_engine}, {"export_data", export_data},     {"finish_export", finish_export},
-          {"import_engine", import_engine}, {"import_data", import_data},     {"cancel_import", cancel_import},
-          {"name_export", name_export},     {"resume_engine", resume_engine}, {"restore_engine", restore_engine}};
+command_table move_commands(guarded_engines& engines, control_backend& own, const node_life& life) {
+  return {{"export_engine", command_of(export_engine, engines, own, life)},
+          {"import_engine", command_of(import_engine, engines, own, life)},
+          {"export_data", command_of(export_data, engines)},
+          {"name_export", command_of(name_export, engines)},
+          {"finish_export", command_of(finish_export, engines)},
+          {"import_data", command_of(import_data, engines)},
+          {"cancel_import", command_of(cancel_import, engines)},
+          {"resume_engine", command_of(resume_engine, engines)},
+          {"restore_engine", command_of(restore_engine, engines)}};
 }
 
-error cannot_run(const engine_record& e) {
-  if (e.place != engine_place::leaving) return {errc::not_found, e.name + " is on another node; see `hanse engines`"};
-  const auto to = e.to.empty() ? "another node" : (e.to == leaving_for_file ? "a " : "the node ") + e.to;
-  return {errc::in_doubt, e.name + " is on its way to " + to +
-                              "; repeat that move. If the engine can never run there, use `hanse engine resume " +
-                              to_string(e.id) + " --force`"};
-}
-
-expected<unit> complete_move(runtime_backend& n, node& host, const identity& engine) {
-  auto found = n.engines.find(engine);
+expected<unit> complete_move(engine_host& h, const identity& engine) {
+  auto found = h.records().find(engine);
   if (!found) return ok();
   auto& e = *found;
-  n.engines.imports.erase(engine);
+  h.imports().erase(engine);
   std::error_code failed;
   if (e.place == engine_place::leaving && !e.temporary.empty()) {
     e.place = place_after_export(e);
@@ -458,37 +441,37 @@ expected<unit> complete_move(runtime_backend& n, node& host, const identity& eng
     if (e.place == engine_place::arriving) {
       e.place = engine_place::here;
       e.imported = e.version;
-      HANSE_CHECK(n.engines.save(e));
+      HANSE_CHECK(h.records().save(e));
     }
     HANSE_CHECK(e.place == engine_place::gone ? rename_file(e.temporary, e.file) : remove_file(e.temporary));
   }
   if (failed) return io_failure(e.temporary, failed.value());
   e.file = e.temporary = fs::path{};
   if (e.place == engine_place::arriving) e.place = engine_place::gone;
-  HANSE_CHECK(n.engines.save(e));
+  HANSE_CHECK(h.records().save(e));
   if (e.place != engine_place::gone) return ok();
-  n.engines.exports.erase(engine);
-  HANSE_CHECK(remove_key_of(n, e));
-  return erase_engine_data(host, engine);
+  h.exports().erase(engine);
+  HANSE_CHECK(remove_key_of(h, e));
+  return erase_engine_data(h.node(), engine);
 }
 
-expected<unit> adopt_earlier_moves(runtime_backend& n, node& host) {
-  for (auto [id, e] : std::map{n.engines.all()}) {
-    if (e.version != 0 || !is_noted_as_exported(n, e)) continue;
+expected<unit> adopt_earlier_moves(engine_host& h) {
+  for (auto [id, e] : std::map{h.records().all()}) {
+    if (e.version != 0 || !is_noted_as_exported(h, e)) continue;
     e.place = engine_place::gone;
-    HANSE_CHECK(n.engines.save(e));
+    HANSE_CHECK(h.records().save(e));
   }
   std::vector<fs::path> imported;
-  for (const auto& entry : fs::directory_iterator{n.engines_dir()})
+  for (const auto& entry : fs::directory_iterator{h.records().directory()})
     if (entry.path().string().ends_with(".engine.json")) imported.push_back(entry.path());
   for (const auto& file : imported) {
     HANSE_TRY(const auto text, read_text_file(file, control_line_max));
     const auto x = parse_export(text);
     if (!x) return error{x.code(), file.string() + ": " + x.error().detail};
-    if (auto e = record_for_arrival(n, *x, true)) { // otherwise the engine is here already
-      HANSE_CHECK(begin_arrival(n, host, *e, x->key));
+    if (auto e = record_for_arrival(h, *x, true)) { // otherwise the engine is here already
+      HANSE_CHECK(begin_arrival(h, *e, x->key));
       e->place = engine_place::here;
-      HANSE_CHECK(n.engines.save(*e));
+      HANSE_CHECK(h.records().save(*e));
     }
     HANSE_CHECK(remove_file(file));
   }

@@ -1,17 +1,16 @@
 // The control commands about nodes, engines, routes and traces, and those that send messages.
-#include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/carriers/spool_directory.hpp"
-#include "hanse/actors/engine/body.hpp"
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/own_messages.hpp"
 #include "hanse/program/runtime/paged_list.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/program/runtime/runtime_loss.hpp"
 #include "hanse/protocols/routing/key_rank.hpp"
 #include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
-#include "hanse/transport/router/router.hpp"
 
-#include <set>
+#include <unistd.h>
 
 namespace hanse {
 
@@ -30,7 +29,6 @@ using std::chrono::milliseconds;
 namespace {
 
 constexpr std::uint64_t timeout_max_ms = 3'600'000;
-constexpr milliseconds look_every{100}; // longer: a node that stops waits longer for calls under way
 
 template <class T>
 json or_null(const std::optional<T>& value) {
@@ -43,11 +41,6 @@ microseconds::rep since_us(steady_time start) {
 
 milliseconds read_timeout(object_reader& in, std::uint64_t fallback_ms) {
   return milliseconds{in.number("timeout_ms", 1, timeout_max_ms, fallback_ms)};
-}
-
-/// The lifetime of a message whose sender waits for `timeout`.
-std::uint32_t ttl_of(milliseconds timeout) {
-  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(timeout.count(), 1, ttl_max_ms));
 }
 
 /// The constraints on how a message travels.
@@ -74,28 +67,28 @@ route_constraints read_constraints(object_reader& in) {
 }
 
 /// Finds the domain that the message must stay in. Errors: those of resolve_domain().
-expected<unit> resolve_scope(runtime_backend& n, route_constraints& w) {
+expected<unit> resolve_scope(const node_parts& n, route_constraints& w) {
   if (w.within.empty()) return ok();
   w.routing.scope = scope_kind::domain;
-  HANSE_TRY(w.routing.domain, n.resolve_domain(w.within));
+  HANSE_TRY(w.routing.domain, resolve_domain(n, w.within));
   return ok();
 }
 
-control_result status(runtime_backend& n) {
-  HANSE_TRY(const auto peers, n.parts.node->peers());
-  HANSE_TRY(const auto engines, n.parts.node->local_engines());
-  return json{{"name", n.config.name},
-              {"identity", n.parts.node->id()},
-              {"addresses", n.parts.node->advert().addresses},
-              {"ticket", n.parts.node->ticket()},
+control_result status(const node_parts& n, const node_config& config, const node_life& life) {
+  HANSE_TRY(const auto peers, n.node->peers());
+  HANSE_TRY(const auto engines, n.node->local_engines());
+  return json{{"name", n.node->advert().name},
+              {"identity", n.node->id()},
+              {"addresses", n.node->advert().addresses},
+              {"ticket", n.node->ticket()},
               {"version", HANSE_VERSION},
               {"pid", ::getpid()},
-              {"uptime_ms", since_us(n.started) / 1000},
+              {"uptime_ms", since_us(life.started()) / 1000},
               {"engines", engines.size()},
               {"peers", peers.size()},
               {"links", std::ranges::count_if(peers, [](auto& p) { return p.connected; })},
-              {"control_socket", n.config.control.socket.string()},
-              {"data_dir", n.config.data_dir}};
+              {"control_socket", config.control.socket.string()},
+              {"data_dir", config.data_dir}};
 }
 
 json json_of(const peer_info& p) {
@@ -119,26 +112,26 @@ json json_of(const peer_info& p) {
   return j;
 }
 
-control_result peers(runtime_backend& n, control_request& r) {
+control_result peers(const node_parts& n, control_request& r) {
   const auto after = r.in.text("after");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto peers, n.parts.node->peers());
+  HANSE_TRY(const auto peers, n.node->peers());
   return paged_list(
       "peers", peers, after, [](const auto& p) { return to_hex(p.id.wire()); },
       [](const auto& p) { return json_of(p); });
 }
 
 /// Lists the engines that the node knows, local ones first.
-control_result engines(runtime_backend& n, control_request& r) {
+control_result engines(const node_parts& n, control_request& r) {
   const auto after = r.in.text("after");
   const auto count = r.in.count("count", 1, UINT32_MAX, UINT32_MAX);
   HANSE_CHECK(r.check());
-  HANSE_TRY(auto known, n.parts.node->engines());
+  HANSE_TRY(auto known, n.node->engines());
   std::ranges::stable_sort(known, std::greater{}, &engine_info::local);
   known.resize(std::min<std::size_t>(known.size(), count));
-  HANSE_TRY(const auto local, n.parts.node->local_engines());
-  HANSE_TRY(const auto peers, n.parts.node->peers());
-  std::map<identity, std::string> types, node_names{{n.parts.node->id(), n.config.name}};
+  HANSE_TRY(const auto local, n.node->local_engines());
+  HANSE_TRY(const auto peers, n.node->peers());
+  std::map<identity, std::string> types, node_names{{n.node->id(), n.node->advert().name}};
   for (const auto& e : local) types.emplace(e.id, e.type);
   for (const auto& p : peers) node_names.emplace(p.id, p.name);
   HANSE_TRY(const auto ranks, standings_of(n, peers));
@@ -158,8 +151,8 @@ control_result engines(runtime_backend& n, control_request& r) {
   });
 }
 
-control_result counters(runtime_backend& n) {
-  const auto& c = n.parts.node->services().counters;
+control_result counters(const node_parts& n) {
+  const auto& c = n.node->services().counters;
   return json{{"drops", c.drops()},
               {"messages", {{"sent", c.sent}, {"received", c.received}, {"delivered", c.delivered}}},
               {"bundles", {{"sent", c.bundles_sent}, {"received", c.bundles_received}, {"relayed", c.relayed}}},
@@ -167,11 +160,11 @@ control_result counters(runtime_backend& n) {
               {"bytes", {{"sent", c.bytes_sent}, {"received", c.bytes_received}}}};
 }
 
-control_result add(runtime_backend& n, control_request& r) {
+control_result add(const node_parts& n, control_request& r) {
   const auto ticket = r.in.required_text("ticket");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto before, n.parts.node->peers());
-  HANSE_CHECK(n.parts.node->add(ticket));
+  HANSE_TRY(const auto before, n.node->peers());
+  HANSE_CHECK(n.node->add(ticket));
   HANSE_TRY(const auto known, parse_ticket(ticket));
   auto answer = HANSE_MEMBERS(known.value, name, addresses);
   answer["identity"] = known.value.node;
@@ -179,17 +172,17 @@ control_result add(runtime_backend& n, control_request& r) {
   return answer;
 }
 
-control_result trust(runtime_backend& n, control_request& r) {
+control_result trust(const node_parts& n, control_request& r) {
   const auto who = r.in.required_text("who");
   const auto trust = static_cast<std::uint8_t>(r.in.count("trust", 0, 255, 128));
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto id, resolve_node(n, who));
-  HANSE_CHECK(n.parts.node->set_trust(id, trust));
+  HANSE_CHECK(n.node->set_trust(id, trust));
   return json{{"identity", id}, {"trust", trust}};
 }
 
 /// Sends a message. Waits for the acknowledgement if it is reliable, and for the reply with `expect_reply`.
-control_result send(runtime_backend& n, control_request& r) {
+control_result send(const node_parts& n, const node_life& life, control_request& r) {
   post p;
   auto& m = p.message;
   const auto to = r.in.required_text("destination"), from = r.in.text("from"), protocol = r.in.protocol("protocol");
@@ -201,8 +194,8 @@ control_result send(runtime_backend& n, control_request& r) {
   if (p.reliable && r.in.flag("unreliable"))
     r.in.problem("unreliable", "a message is reliable or unreliable, not both");
   HANSE_CHECK(r.check());
-  HANSE_TRY(m.destination, n.resolve(to));
-  HANSE_TRY(const auto sender, from.empty() ? engine_entry{} : n.local_engine(from));
+  HANSE_TRY(m.destination, resolve(n, to));
+  HANSE_TRY(const auto sender, from.empty() ? engine_entry{} : local_engine(*n.node, from));
   m.source = sender.id;
   HANSE_TRY(m.protocol, parse_protocol_id(protocol));
   HANSE_TRY(auto body, body_in(given));
@@ -211,17 +204,17 @@ control_result send(runtime_backend& n, control_request& r) {
   HANSE_CHECK(resolve_scope(n, wishes));
   m.routing = wishes.routing;
   m.transport = wishes.transport;
-  n.parts.node->services().random().fill(m.trace.bytes);
-  HANSE_TRY(const auto known, n.parts.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
+  n.node->services().random().fill(m.trace.bytes);
+  HANSE_TRY(const auto known, n.node->why(m.destination, m.routing, m.transport, ttl_of(timeout)));
   if (known.kind == destination_kind::unknown) // it may be a domain that others know; the message waits
-    compat::anon_send(n.parts.domains->handle(), find_domain_atom_v, m.destination);
+    compat::anon_send(n.domains->handle(), find_domain_atom_v, m.destination);
   json result = HANSE_MEMBERS(m, trace, destination);
   const auto reliable = p.reliable;
   const auto began = steady_now();
-  auto outcome = wait_for(n, p, timeout);
+  auto outcome = wait_for(*n.node, life, p, timeout);
   if (auto older = outcome ? std::nullopt : body_for_older_engine(m.body.view(), outcome.error())) {
     m.body = shared_bytes{*std::move(older)};
-    outcome = wait_for(n, p, timeout);
+    outcome = wait_for(*n.node, life, p, timeout);
   }
   HANSE_TRY(const auto a, std::move(outcome));
   result["elapsed_us"] = since_us(began);
@@ -232,18 +225,18 @@ control_result send(runtime_backend& n, control_request& r) {
 }
 
 /// Measures the round trip to a node, or to the node that hosts an engine.
-control_result ping(runtime_backend& n, control_request& r) {
+control_result ping(const node_parts& n, const node_life& life, control_request& r) {
   const auto to = r.in.required_text("destination");
   const auto timeout = read_timeout(r.in, 5'000);
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto destination, n.resolve(to));
-  HANSE_TRY(const auto engines, n.parts.node->engines());
+  HANSE_TRY(const auto destination, resolve(n, to));
+  HANSE_TRY(const auto engines, n.node->engines());
   const auto engine = std::ranges::find(engines, destination, &engine_info::id);
   const auto node = engine == engines.end() ? destination : engine->node;
   const auto began = steady_now();
-  HANSE_CHECK(wait_for(n, ping_to(node, 0), timeout));
+  HANSE_CHECK(wait_for(*n.node, life, ping_to(node, 0), timeout));
   return json{
-      {"destination", destination}, {"node", node}, {"node_name", n.name_of(node)}, {"rtt_us", since_us(began)}};
+      {"destination", destination}, {"node", node}, {"node_name", name_of(n, node)}, {"rtt_us", since_us(began)}};
 }
 
 json json_of(const candidate_report& c, const std::string& name) {
@@ -259,18 +252,18 @@ json json_of(const candidate_report& c, const std::string& name) {
   return j;
 }
 
-control_result why(runtime_backend& n, control_request& r) {
+control_result why(const node_parts& n, control_request& r) {
   const auto to = r.in.required_text("destination");
   const auto timeout = read_timeout(r.in, 10'000);
   auto wishes = read_constraints(r.in);
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto destination, n.resolve(to));
+  HANSE_TRY(const auto destination, resolve(n, to));
   HANSE_CHECK(resolve_scope(n, wishes));
-  HANSE_TRY(const auto why, n.parts.node->why(destination, wishes.routing, wishes.transport, ttl_of(timeout)));
+  HANSE_TRY(const auto why, n.node->why(destination, wishes.routing, wishes.transport, ttl_of(timeout)));
   auto candidates = json::array();
   json chosen = nullptr;
   for (const auto& c : why.candidates) {
-    candidates.push_back(json_of(c, n.name_of(c.node)));
+    candidates.push_back(json_of(c, name_of(n, c.node)));
     if (c.chosen && chosen.is_null()) chosen = c.node;
   }
   auto constraints = json::object();
@@ -285,55 +278,55 @@ control_result why(runtime_backend& n, control_request& r) {
 }
 
 /// Returns the events of a trace that this node remembers, in order of time.
-control_result trace(runtime_backend& n, control_request& r) {
+control_result trace(const node_parts& n, control_request& r) {
   const auto text = r.in.required_text("id");
   const auto id = parse_trace_id(text);
   if (!id) r.in.problem("id", "expected 32 hexadecimal digits, found \"" + text + "\"");
   HANSE_CHECK(r.check());
   auto events = json::array();
-  for (const auto& e : n.parts.node->services().trace_of(*id)) {
+  for (const auto& e : n.node->services().trace_of(*id)) {
     events.push_back(HANSE_MEMBERS(e, time_us, event, source, destination, detail));
-    events.back().update({{"node", n.parts.node->id()}, {"node_name", n.config.name}, {"id", std::to_string(e.id)}});
+    events.back().update({{"node", n.node->id()}, {"node_name", n.node->advert().name}, {"id", std::to_string(e.id)}});
   }
   return json{{"trace", text}, {"events", events}};
 }
 
 /// Returns the latest traces, newest first, each with the first event that this node remembers.
-control_result traces(runtime_backend& n) {
+control_result traces(const node_parts& n) {
   auto list = json::array();
-  for (const auto& e : n.parts.node->services().newest_traces(traces_listed_max))
+  for (const auto& e : n.node->services().newest_traces(traces_listed_max))
     list.push_back(HANSE_MEMBERS(e, trace, time_us, event, source, destination));
   return json{{"traces", list}};
 }
 
 /// Sends forged messages, which the target has to refuse. For tests and the demo.
-control_result inject(runtime_backend& n, control_request& r) {
+control_result inject(const node_parts& n, const node_config& config, control_request& r) {
   const auto kind =
       r.in.required_choice("kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "loss"});
-  if (kind == "loss" && n.config.control.testing) return lose_messages(n, r);
+  if (kind == "loss" && config.control.testing) return lose_messages(n, r);
   const auto to = r.in.required_text("target"), claimed = r.in.text("claim");
   const auto count = r.in.count("count", 1, 100'000, 1);
   if (kind != "loss") HANSE_CHECK(r.check());
-  if (!n.config.control.testing)
+  if (!config.control.testing)
     return error{errc::permission_denied, "this node is not for testing; set \"testing\": true in its configuration"};
   if (kind == "unauthorised_event") {
-    HANSE_TRY(const auto topic, n.resolve_topic(to));
-    HANSE_TRY(const auto report, n.parts.topics->report(topic));
-    HANSE_CHECK(test::forge_events(*n.parts.node, report, count));
+    HANSE_TRY(const auto topic, resolve_topic(n, to));
+    HANSE_TRY(const auto report, n.topics->report(topic));
+    HANSE_CHECK(test::forge_events(*n.node, report, count));
     return json{{"sent", count}};
   }
-  HANSE_TRY(const auto target, n.resolve(to));
-  HANSE_TRY(const auto claim, claimed.empty() ? identity{} : n.resolve(claimed));
-  HANSE_CHECK(test::forge_messages(*n.parts.node, target, kind, count, claim));
+  HANSE_TRY(const auto target, resolve(n, to));
+  HANSE_TRY(const auto claim, claimed.empty() ? identity{} : resolve(n, claimed));
+  HANSE_CHECK(test::forge_messages(*n.node, target, kind, count, claim));
   return json{{"sent", count}};
 }
 
 /// Lists the bundles in the spool directory.
-control_result spool_list(runtime_backend& n, control_request& r) {
+control_result spool_list(const node_parts& n, const node_config& config, control_request& r) {
   const auto after = r.in.text("after");
   const auto count = r.in.count("count", 1, 1024, 256);
   HANSE_CHECK(r.check());
-  const auto spools = n.config.listen_at("spool");
+  const auto spools = config.listen_at("spool");
   if (spools.empty())
     return error{errc::not_found,
                  "this node has no spool; name one in its configuration: \"listen\": [\"spool:///DIR\"]"};
@@ -350,106 +343,30 @@ control_result spool_list(runtime_backend& n, control_request& r) {
     files.push_back({{"file", *i},
                      {"bytes", data},
                      {"recipient", name ? json(name->recipient) : json(nullptr)},
-                     {"name", name ? n.name_of(name->recipient) : ""},
-                     {"here", name && name->recipient == n.parts.node->id()},
+                     {"name", name ? name_of(n, name->recipient) : ""},
+                     {"here", name && name->recipient == n.node->id()},
                      {"expires_ms", name ? json(name->expires_ms) : json(nullptr)}});
   }
-  return json{{"directory", directory.path().string()},
-              {"files", std::move(files)},
-              {"now_ms", n.parts.node->services().now_ms()}};
+  return json{
+      {"directory", directory.path().string()}, {"files", std::move(files)}, {"now_ms", n.node->services().now_ms()}};
 }
 
 } // namespace
 
-runtime_commands node_commands() {
-  return {{"status", plain<status>},
-          {"peers", peers},
-          {"engines", engines},
-          {"counters", plain<counters>},
-          {"add", add},
-          {"trust", trust},
-          {"send", send},
-          {"ping", ping},
-          {"why", why},
-          {"trace", trace},
-          {"traces", plain<traces>},
-          {"inject", inject},
-          {"spool_list", spool_list}};
-}
-
-post ping_to(const identity& node, std::uint32_t ttl_ms) {
-  auto p = note_to({}, node, node_protocol(), shared_bytes{*encode_body(std::string{"ping"})}, ttl_ms);
-  p.message.kind = message_kind::ask;
-  return p;
-}
-
-expected<answer> wait_for(runtime_backend& n, post p, milliseconds timeout) {
-  // The node gives up a little earlier than the caller, to tell whether the message may have been handled.
-  p.message.ttl_ms = ttl_of(timeout - timeout / 20);
-  const auto may_be_handled = p.reliable;
-  const auto deadline = steady_now() + timeout;
-  auto future = n.parts.node->send(std::move(p));
-  const auto await = [&](steady_time by) {
-    const auto is_ready = [&](milliseconds within = {}) {
-      return future.wait_for(within) == std::future_status::ready;
-    };
-    auto* time = virtual_time::current();
-    return time ? time->wait(is_ready, by) : is_ready(std::chrono::ceil<milliseconds>(by - steady_now()));
-  };
-  while (!await(std::min(deadline, steady_now() + look_every))) {
-    if (n.ending) return error{may_be_handled ? errc::in_doubt : errc::cancelled, "the node stops"};
-    if (steady_now() >= deadline)
-      return error{may_be_handled ? errc::in_doubt : errc::timed_out,
-                   "no answer within " + std::to_string(timeout.count()) + " ms"};
-  }
-  auto a = future.get();
-  if (a.fault) return error_of(*a.fault);
-  return a;
-}
-
-error error_of(const fault_body& fault) {
-  // Without a category, the error is from an engine in a client program, which has no enum of errors.
-  if (fault.code != errc::engine_error || fault.engine_category.empty()) return {fault.code, fault.detail};
-  return {fault.code, to_string(to_caf(fault))};
-}
-
-bool is_identity_text(std::string_view text) {
-  return text.starts_with("hk1") || text.starts_with("hg1") || identity::parse(text).has_value();
-}
-
-std::string absolute_path(object_reader& in, const std::string& key, bool required) {
-  const auto path = in.file_name(key, required);
-  if (!path.empty() && path[0] != '/') in.problem(key, "expected an absolute path, found \"" + path + "\"");
-  return path;
-}
-
-expected<identity> find_by_name(const std::string& name, const std::vector<std::pair<std::string, identity>>& known,
-                                const std::string& kind, const std::string& see) {
-  std::set<identity> found;
-  for (const auto& [called, id] : known)
-    if (called == name) found.insert(id);
-  if (found.size() == 1) return *found.begin();
-  if (!found.empty()) {
-    std::string all;
-    for (const auto& id : found) all += "\n  " + to_string(id);
-    return error{errc::bad_value, "several " + kind + "s are called " + name + "; name one by its identity:" + all};
-  }
-  return error{errc::not_found, "no " + kind + " called " + name + " is known here; see `" + see + "`"};
-}
-
-expected<engine_entry> runtime_backend::local_engine(const std::string& text) {
-  HANSE_TRY(auto all, parts.node->local_engines());
-  for (auto& e : all)
-    if (e.name == text || to_string(e.id) == text) return std::move(e);
-  return error{errc::not_found, "no engine " + text + " runs on this node; see `hanse engines`"};
-}
-
-std::string runtime_backend::name_of(const identity& id) {
-  if (id == parts.node->id()) return config.name;
-  if (auto peers = parts.node->peers())
-    for (auto& p : *peers)
-      if (p.id == id) return p.name;
-  return {};
+command_table node_commands(const node_parts& n, const node_config& config, const node_life& life) {
+  return {{"status", command_of(status, n, config, life)},
+          {"peers", command_of(peers, n)},
+          {"engines", command_of(engines, n)},
+          {"counters", command_of(counters, n)},
+          {"add", command_of(add, n)},
+          {"trust", command_of(trust, n)},
+          {"send", command_of(send, n, life)},
+          {"ping", command_of(ping, n, life)},
+          {"why", command_of(why, n)},
+          {"trace", command_of(trace, n)},
+          {"traces", command_of(traces, n)},
+          {"inject", command_of(inject, n, config)},
+          {"spool_list", command_of(spool_list, n, config)}};
 }
 
 } // namespace hanse::app

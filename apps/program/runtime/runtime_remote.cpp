@@ -1,9 +1,10 @@
-// Remote administration. A node sends control commands to another one, which lists it among its operators. Commands and
-// answers travel as signed messages between the two nodes.
+#include "hanse/program/runtime/runtime_remote.hpp"
+
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/program/control/control_client.hpp"
 #include "hanse/program/runtime/names.hpp"
+#include "hanse/program/runtime/own_messages.hpp"
 
 namespace hanse::app {
 
@@ -67,21 +68,20 @@ private:
 
 } // namespace
 
-expected<unit> serve_operators(runtime_backend& n) {
-  return n.parts.node->register_service(
-      remote_protocol.name,
-      n.system.spawn<service_actor::stateful_impl<operator_service>>(n.parts.node->core(), n.config.control));
+expected<unit> serve_operators(node& n, const control_config& config) {
+  return n.register_service(remote_protocol.name,
+                            n.system().spawn<service_actor::stateful_impl<operator_service>>(n.core(), config));
 }
 
-control_result ask_remote(runtime_backend& n, control_request& r) {
+control_result ask_remote(const node_parts& n, const node_life& life, control_request& r) {
   const auto who = r.in.required_text("node"), request = r.in.object_text("request");
   const milliseconds timeout{r.in.number("timeout_ms", 1, ttl_max_ms, 10'000)};
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto node, resolve_node(n, who));
   HANSE_TRY(auto body, encode_body(request));
-  auto p = note_to(n.parts.node->id(), node, remote_protocol, shared_bytes{std::move(body)});
+  auto p = note_to(n.node->id(), node, remote_protocol, shared_bytes{std::move(body)});
   p.message.kind = message_kind::ask;
-  HANSE_TRY(const auto a, wait_for(n, std::move(p), timeout));
+  HANSE_TRY(const auto a, wait_for(*n.node, life, std::move(p), timeout));
   HANSE_TRY(const auto line, decode_body<std::string>(a.body.view()));
   return decode_reply(std::get<0>(line)).value_or(error{errc::schema_mismatch, "the node's answer is no reply"});
 }

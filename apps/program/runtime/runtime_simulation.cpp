@@ -158,7 +158,7 @@ public:
     if (!backend) return error{errc::unreachable, "the node is not running"};
     world_.work_for(name);
     auto answer = backend->answer(to_line(request), file, [&](const auto&) { return now() <= deadline; });
-    if (backend->ending) return error{errc::link_closed, "the node ended before it answered"};
+    if (backend->life().is_ending()) return error{errc::link_closed, "the node ended before it answered"};
     return now() > deadline ? late : answer;
   }
 
@@ -262,7 +262,7 @@ private:
     HANSE_TRY(h.config, simulated_config(text, directory_ / name));
     auto backend = std::make_shared<runtime_backend>(
         h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors());
-    backend->simulate = [this, name, &h](node_options& o) {
+    const auto simulate = [this, name, &h](node_options& o) {
       o.sink = [this, name, write = o.sink](log_level level, std::string_view event, log_fields fields) {
         if (event == "engine_event") note_event(name, fields);
         fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
@@ -282,8 +282,8 @@ private:
       };
     };
     HANSE_CHECK(make_private_directory(h.config.data_dir));
-    HANSE_CHECK(backend->start());
-    if (is_judged(name)) run_.node(h.index).board(*backend->own_node);
+    HANSE_CHECK(backend->start(simulate));
+    if (is_judged(name)) run_.node(h.index).board(backend->own_node());
     ++h.starts;
     h.backend = std::move(backend);
     return ok();
@@ -298,7 +298,7 @@ private:
     };
     if (!is_twin(name)) run_.node(h.index).destroy();
     if (crashes) lose_power();
-    backend->ending = true;
+    backend->life().begin_ending();
     wait([&] { return backend.use_count() == 1; }); // for the requests under way
     backend.reset();
     lose_power();

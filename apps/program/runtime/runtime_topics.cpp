@@ -3,8 +3,9 @@
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/program/runtime/await_domain.hpp"
 #include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/paged_list.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
 
 namespace hanse::app {
@@ -30,26 +31,26 @@ json json_of(const topic_delivery& e, bool as_msgpack) {
 }
 
 /// Reads the topic that a command is about, and checks all arguments.
-expected<identity> read_topic(runtime_backend& n, control_request& r) {
+expected<identity> read_topic(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("topic");
   HANSE_CHECK(r.check());
-  return n.resolve_topic(name);
+  return resolve_topic(n, name);
 }
 
-control_result add_topic(runtime_backend& n, const signed_topic_advert& advert) {
-  HANSE_CHECK(n.parts.topics->add(advert));
-  HANSE_TRY(const auto report, n.parts.topics->report(advert.value.topic));
+control_result add_topic(const node_parts& n, const signed_topic_advert& advert) {
+  HANSE_CHECK(n.topics->add(advert));
+  HANSE_TRY(const auto report, n.topics->report(advert.value.topic));
   return json_of(report);
 }
 
-control_result topic_create(runtime_backend& n, control_request& r) {
+control_result topic_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name");
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto advert, named_topic(domain, name));
   return add_topic(n, advert);
 }
 
-control_result topic_add(runtime_backend& n, control_request& r) {
+control_result topic_add(const node_parts& n, control_request& r) {
   const auto text = r.in.required_text("advert");
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto wire, from_hex(text));
@@ -57,85 +58,89 @@ control_result topic_add(runtime_backend& n, control_request& r) {
   return add_topic(n, advert);
 }
 
-control_result topic_list(runtime_backend& n, control_request& r) {
+control_result topic_list(const node_parts& n, control_request& r) {
   const auto after = r.in.text("after");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto all, n.parts.topics->reports());
+  HANSE_TRY(const auto all, n.topics->reports());
   const auto key_of = [](const topic_report& t) { return to_hex(t.info.advert.value.topic.wire()); };
   return paged_list("topics", all, after, key_of, [](const auto& t) { return json_of(t); });
 }
 
-control_result topic_show(runtime_backend& n, control_request& r) {
+control_result topic_show(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto topic, read_topic(n, r));
-  HANSE_TRY(const auto report, n.parts.topics->report(topic));
+  HANSE_TRY(const auto report, n.topics->report(topic));
   return json_of(report);
 }
 
-control_result topic_keep(runtime_backend& n, control_request& r) {
+control_result topic_keep(const node_parts& n, control_request& r) {
   const auto wanted = r.in.flag("wanted");
   HANSE_TRY(const auto topic, read_topic(n, r));
-  HANSE_CHECK(n.parts.topics->keep(topic, wanted));
+  HANSE_CHECK(n.topics->keep(topic, wanted));
   return json{{"topic", topic}, {"done", "keep"}};
 }
 
-control_result topic_publish(runtime_backend& n, control_request& r) {
+control_result topic_publish(const node_parts& n, control_request& r) {
   const auto given = read_body_keys(r.in);
   const auto from = r.in.text("from");
   const auto mode = r.in.flag("unreliable") ? event_mode::unreliable : event_mode::causal;
   HANSE_TRY(const auto topic, read_topic(n, r));
   HANSE_TRY(auto body, body_in(given, event_content_max));
-  HANSE_TRY(const auto source, from.empty() ? engine_entry{} : n.local_engine(from));
+  HANSE_TRY(const auto source, from.empty() ? engine_entry{} : local_engine(*n.node, from));
   const shared_bytes event{std::move(body)};
-  auto published = n.parts.topics->publish(topic, event, source.id, mode);
+  auto published = n.topics->publish(topic, event, source.id, mode);
   if (published.code() == errc::permission_denied) // the node may have joined the domain just now
-    if (const auto known = n.parts.topics->report(topic);
-        known && await_domain(n.parts, known->info.advert.value.domain))
-      published = n.parts.topics->publish(topic, event, source.id, mode);
+    if (const auto known = n.topics->report(topic); known && await_domain(n, known->info.advert.value.domain))
+      published = n.topics->publish(topic, event, source.id, mode);
   HANSE_CHECK(published);
   return json{{"topic", topic}, {"done", "publish"}};
 }
 
 /// Subscribes to one topic, or to all topics of a domain that have a tag.
-control_result topic_subscribe(runtime_backend& n, control_request& r) {
+control_result topic_subscribe(const node_parts& n, control_request& r) {
   const auto tag = r.in.text("tag");
   const auto history = r.in.count("history", 0, topic_history_max, 0);
   if (tag.empty()) {
     HANSE_TRY(const auto topic, read_topic(n, r));
-    HANSE_TRY(const auto subscription, n.parts.topics->open({.topic = topic, .history = history}));
+    HANSE_TRY(const auto subscription, n.topics->open({.topic = topic, .history = history}));
     return json{{"topic", topic}, {"subscription", subscription}};
   }
   const auto name = r.in.required_text("domain");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, n.resolve_domain(name));
-  HANSE_TRY(const auto subscription, n.parts.topics->open({.domain = domain, .tag = tag, .history = history}));
+  HANSE_TRY(const auto domain, resolve_domain(n, name));
+  HANSE_TRY(const auto subscription, n.topics->open({.domain = domain, .tag = tag, .history = history}));
   return json{{"domain", domain}, {"tag", tag}, {"subscription", subscription}};
 }
 
-control_result topic_events(runtime_backend& n, control_request& r) {
+control_result topic_events(const node_parts& n, control_request& r) {
   const auto subscription = r.in.count("subscription", 1, UINT32_MAX, 1);
   const auto count = r.in.count("count", 1, 256, 256), wait_ms = r.in.count("wait_ms", 0, 5000, 0);
   const auto as_msgpack = r.in.flag("msgpack");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto fetched, n.parts.topics->fetch(subscription, count, wait_ms));
+  HANSE_TRY(const auto fetched, n.topics->fetch(subscription, count, wait_ms));
   auto list = json::array();
   for (const auto& e : fetched.events) list.push_back(json_of(e, as_msgpack));
   return json{{"events", list}, {"missed", fetched.missed}};
 }
 
-control_result topic_unsubscribe(runtime_backend& n, control_request& r) {
+control_result topic_unsubscribe(const node_parts& n, control_request& r) {
   const auto subscription = r.in.count("subscription", 1, UINT32_MAX, 1);
   HANSE_CHECK(r.check());
-  n.parts.topics->unsubscribe(subscription);
+  n.topics->unsubscribe(subscription);
   return json{{"done", "unsubscribe"}};
 }
 
 } // namespace
 
-runtime_commands topic_commands() {
-  return {
-      {"topic_create", topic_create},       {"topic_add", topic_add},       {"topic_list", topic_list},
-      {"topic_show", topic_show},           {"topic_keep", topic_keep},     {"topic_publish", topic_publish},
-      {"topic_subscribe", topic_subscribe}, {"topic_events", topic_events}, {"topic_unsubscribe", topic_unsubscribe}};
+command_table topic_commands(const node_parts& n) {
+  return {{"topic_create", command_of(topic_create, n)},
+          {"topic_add", command_of(topic_add, n)},
+          {"topic_list", command_of(topic_list, n)},
+          {"topic_show", command_of(topic_show, n)},
+          {"topic_keep", command_of(topic_keep, n)},
+          {"topic_publish", command_of(topic_publish, n)},
+          {"topic_subscribe", command_of(topic_subscribe, n)},
+          {"topic_events", command_of(topic_events, n)},
+          {"topic_unsubscribe", command_of(topic_unsubscribe, n)}};
 }
 
 } // namespace hanse::app

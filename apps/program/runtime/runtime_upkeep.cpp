@@ -7,8 +7,9 @@
 #include "hanse/program/base/text_table.hpp"
 #include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/command.hpp"
+#include "hanse/program/runtime/engine_host.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 
 #include <sys/resource.h>
 #include <thread>
@@ -23,27 +24,27 @@ namespace {
 constexpr std::int64_t clock_difference_max_ms = 5000; ///< a larger difference is reported
 constexpr std::uintmax_t disk_free_min = 1 << 30;      ///< bytes; less is reported
 
-expected<std::size_t> count_open_requests(const runtime_backend& n) {
+expected<std::size_t> count_open_requests(const node_parts& n) {
   std::size_t count = 0;
-  HANSE_TRY(const auto engines, n.parts.node->local_engines());
+  HANSE_TRY(const auto engines, n.node->local_engines());
   for (const auto& e : engines) count += open_requests(e.gateway.as<caf::strong_actor_ptr>());
   return count;
 }
 
 /// Stops the node when its engines have handled what they received. Other nodes learn at once that the engines end.
-control_result drain(runtime_backend& n, control_request& r) {
+control_result drain(const node_parts& n, node_life& life, control_request& r) {
   const auto patience = std::chrono::milliseconds{r.in.number("timeout_ms", 1, 3'600'000, 30'000)};
   HANSE_CHECK(r.check());
-  n.ready = false;
-  const auto& core = *n.parts.node->core();
+  life.set_ready(false);
+  const auto& core = *n.node->core();
   HANSE_CHECK(internal::ask<unit>(core, core.router, retire_atom_v));
   const auto end = steady_now() + patience;
   HANSE_TRY(auto open, count_open_requests(n));
-  while (open > 0 && steady_now() < end && !n.ending) {
+  while (open > 0 && steady_now() < end && !life.is_ending()) {
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
     HANSE_TRY(open, count_open_requests(n));
   }
-  n.on_end({});
+  life.request_end();
   return json{{"unfinished", open}, {"process", ::getpid()}};
 }
 
@@ -63,17 +64,18 @@ expected<unit> add_backup_files(const fs::path& name, const fs::path& place, std
 }
 
 /// Reads the node's keys, configuration and database as they are at one moment, while the node goes on.
-expected<unit> read_backup(runtime_backend& n, const std::function<expected<unit>(const json&)>& take) {
-  const auto& core = *n.parts.node->core();
-  std::unique_lock lock{n.engines.mutex}; // until the database's snapshot has begun, so that the files fit it
+expected<unit> read_backup(const node_parts& n, const node_config& config, const node_life& life,
+                           guarded_engines& engines, const std::function<expected<unit>(const json&)>& take) {
+  const auto& core = *n.node->core();
+  auto lock = engines.lock(); // until the database's snapshot has begun, so that the files fit it
   std::vector<json> files;
-  for (const auto& [name, place] : files_to_back_up(n.config))
+  for (const auto& [name, place] : files_to_back_up(config))
     if (name != "node.db") HANSE_CHECK(add_backup_files(name, place, files));
   HANSE_CHECK(core.durable->write_and_wait(core, {}));
   HANSE_TRY(const auto disk, core.durable->disk());
   HANSE_CHECK(disk.lock()->read_all([&](const std::vector<record>& batch) -> expected<unit> {
-    if (lock) lock.unlock();
-    if (n.ending) return error{errc::cancelled, "the node is stopping"};
+    lock.reset();
+    if (life.is_ending()) return error{errc::cancelled, "the node is stopping"};
     return take(backup_piece(batch));
   }));
   for (const auto& file : files) HANSE_CHECK(take(file));
@@ -82,15 +84,17 @@ expected<unit> read_backup(runtime_backend& n, const std::function<expected<unit
 
 /// Writes a backup to `directory`, or sends its pieces to the client. It lacks the content of domains, which other
 /// members have.
-control_result backup(runtime_backend& n, control_request& r) {
+control_result backup(const node_parts& n, const node_config& config, const node_life& life, guarded_engines& engines,
+                      control_request& r) {
   const fs::path directory = absolute_path(r.in, "directory");
   const auto is_sent = r.in.flag("send");
   if (is_sent != directory.empty()) r.in.problem("directory", "expected either \"directory\" or \"send\"");
   HANSE_CHECK(r.check());
   if (is_sent)
-    HANSE_CHECK(read_backup(n, [&r](const json& piece) { return r.progress(piece) ? ok() : errc::cancelled; }));
+    HANSE_CHECK(read_backup(n, config, life, engines,
+                            [&r](const json& piece) { return r.progress(piece) ? ok() : errc::cancelled; }));
   else
-    HANSE_CHECK(write_backup(directory, [&n](const auto& take) { return read_backup(n, take); }));
+    HANSE_CHECK(write_backup(directory, [&](const auto& take) { return read_backup(n, config, life, engines, take); }));
   return json{{"directory", directory.string()}};
 }
 
@@ -98,8 +102,8 @@ json finding(const char* about, bool is_good, std::string says, const char* advi
   return {{"about", about}, {"ok", is_good}, {"says", std::move(says)}, {"advice", is_good ? "" : advice}};
 }
 
-json examine_clock(const runtime_backend& n, const std::vector<peer_info>& peers) {
-  const auto since_set = static_cast<std::int64_t>(wall_clock_ms() - n.parts.node->services().now_ms());
+json examine_clock(const node_parts& n, const std::vector<peer_info>& peers) {
+  const auto since_set = static_cast<std::int64_t>(wall_clock_ms() - n.node->services().now_ms());
   if (std::abs(since_set) > clock_difference_max_ms)
     return finding("clock", false, "the system's clock was set while the node ran", "Restart the node.");
   std::vector<std::int64_t> ahead_ms;
@@ -115,16 +119,16 @@ json examine_clock(const runtime_backend& n, const std::vector<peer_info>& peers
                  "Let this machine set its clock by NTP, then restart the node.");
 }
 
-json examine_disk(const runtime_backend& n) {
+json examine_disk(const node_config& config) {
   std::error_code failed;
-  const auto space = fs::space(n.config.data_dir, failed);
+  const auto space = fs::space(config.data_dir, failed);
   return finding("disk", !failed && space.available >= disk_free_min,
-                 failed ? failed.message() : size_text(space.available) + " free in " + n.config.data_dir,
+                 failed ? failed.message() : size_text(space.available) + " free in " + config.data_dir,
                  "Make room on that disk: a node stops when it is full.");
 }
 
-void examine_given_up_messages(const runtime_backend& n, json& findings) {
-  const auto engines = engines_with_given_up_messages(*n.parts.node);
+void examine_given_up_messages(const node_parts& n, json& findings) {
+  const auto engines = engines_with_given_up_messages(*n.node);
   if (!engines)
     return findings.push_back(finding("messages", false, to_string(engines.error()), "See the node's log."));
   for (const auto& name : *engines)
@@ -132,20 +136,20 @@ void examine_given_up_messages(const runtime_backend& n, json& findings) {
                                "See `hanse engine failed`, then retry or drop each of them."));
 }
 
-json examine_descriptors(const runtime_backend& n) {
+json examine_descriptors(const node_config& config) {
   rlimit limit{};
   ::getrlimit(RLIMIT_NOFILE, &limit);
   const auto used = std::distance(fs::directory_iterator{"/proc/self/fd"}, {});
-  return finding("descriptors", limit.rlim_cur >= n.config.limits.links + 100,
+  return finding("descriptors", limit.rlim_cur >= config.limits.links + 100,
                  std::to_string(used) + " of " + std::to_string(limit.rlim_cur) + " in use, for up to " +
-                     std::to_string(n.config.limits.links) + " links",
+                     std::to_string(config.limits.links) + " links",
                  "Raise the limit (ulimit -n, or LimitNOFILE= of the service), or lower limits.links.");
 }
 
-json examine_reachability(const runtime_backend& n, const std::vector<peer_info>& peers) {
+json examine_reachability(const node_parts& n, const std::vector<peer_info>& peers) {
   const auto incoming = std::ranges::count_if(peers, [](const auto& p) { return p.load.is_incoming; });
   std::string at;
-  for (const auto& a : n.parts.node->advert().addresses) at += " " + a.address;
+  for (const auto& a : n.node->advert().addresses) at += " " + a.address;
   return finding(
       "reachable", incoming > 0,
       incoming > 0 ? std::to_string(incoming) + " peers have connected to this node"
@@ -169,20 +173,19 @@ void examine_peers(const std::vector<peer_info>& peers, json& findings) {
                              "Upgrade them; they work together with this node, but don't tell it the time."));
 }
 
-void examine_copies(runtime_backend& n, json& findings) {
-  const std::lock_guard lock{n.engines.mutex};
-  for (const auto& [id, e] : n.engines.all())
-    if (e.place == engine_place::here && !n.is_running(id))
-      if (const auto copy = copy_of(*n.parts.node, id); copy && copy->stopped != errc::none)
+void examine_copies(engine_host& h, json& findings) {
+  for (const auto& [id, e] : h.records().all())
+    if (e.place == engine_place::here && !h.is_running(id))
+      if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none)
         findings.push_back(finding("engine", false, copy->stopped.detail, "See docs/guide/copies.md."));
 }
 
 /// Names the engines that anybody may call without having said so, if the node is in a private domain.
-expected<unit> examine_callers(runtime_backend& n, json& findings) {
-  HANSE_TRY(const auto domains, n.parts.domains->summaries());
+expected<unit> examine_callers(const node_parts& n, json& findings) {
+  HANSE_TRY(const auto domains, n.domains->summaries());
   const auto is_private = [](const auto& d) { return d.role == domain_role::member && d.auth == auth_mechanism::psk; };
   if (std::ranges::none_of(domains, is_private)) return ok();
-  HANSE_TRY(const auto engines, n.parts.node->local_engines());
+  HANSE_TRY(const auto engines, n.node->local_engines());
   std::string open;
   for (const auto& e : engines)
     if (!e.access && !e.protocols.empty() && !e.is_leased)
@@ -194,20 +197,24 @@ expected<unit> examine_callers(runtime_backend& n, json& findings) {
   return ok();
 }
 
-control_result doctor(runtime_backend& n) {
-  HANSE_TRY(const auto peers, n.parts.node->peers());
-  json findings{examine_clock(n, peers), examine_disk(n), examine_descriptors(n), examine_reachability(n, peers)};
+control_result doctor(const node_parts& n, const node_config& config, guarded_engines& engines) {
+  HANSE_TRY(const auto peers, n.node->peers());
+  json findings{examine_clock(n, peers), examine_disk(config), examine_descriptors(config),
+                examine_reachability(n, peers)};
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
-  examine_copies(n, findings);
+  examine_copies(*engines.lock(), findings);
   examine_given_up_messages(n, findings);
   return json{{"findings", findings}};
 }
 
 } // namespace
 
-runtime_commands upkeep_commands() {
-  return {{"backup", backup}, {"doctor", plain<doctor>}, {"drain", drain}};
+command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life,
+                              guarded_engines& engines) {
+  return {{"backup", command_of(backup, n, config, life, engines)},
+          {"doctor", command_of(doctor, n, config, engines)},
+          {"drain", command_of(drain, n, life)}};
 }
 
 } // namespace hanse::app

@@ -1,5 +1,5 @@
 // The control commands behind `hanse domain set`, get, keys, erase and watch.
-#include "hanse/program/runtime/runtime_backend.hpp"
+#include "hanse/program/runtime/runtime_commands.hpp"
 
 #include <charconv>
 
@@ -34,45 +34,45 @@ value_cursor read_cursor(object_reader& in) {
   return cursor;
 }
 
-control_result domain_set(runtime_backend& n, control_request& r) {
+control_result domain_set(const node_parts& n, control_request& r) {
   const auto key = r.in.required_text("key");
   if (r.in.has("value") == r.in.has("hex")) r.in.problem("value", "expected either \"value\" or \"hex\"");
   const auto text = r.in.text("value");
   const auto binary = from_hex(r.in.text("hex"));
   if (!binary) r.in.problem("hex", "expected pairs of hexadecimal digits");
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_CHECK(n.parts.domains->write(domain, {key, text + std::string{as_text(*binary)}}, value_wait_max_ms));
+  HANSE_CHECK(n.domains->write(domain, {key, text + std::string{as_text(*binary)}}, value_wait_max_ms));
   return domain_done(r, domain);
 }
 
-control_result domain_erase(runtime_backend& n, control_request& r) {
+control_result domain_erase(const node_parts& n, control_request& r) {
   const auto key = r.in.required_text("key");
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_CHECK(n.parts.domains->write(domain, {key, std::nullopt}, value_wait_max_ms));
+  HANSE_CHECK(n.domains->write(domain, {key, std::nullopt}, value_wait_max_ms));
   return domain_done(r, domain);
 }
 
-control_result domain_get(runtime_backend& n, control_request& r) {
+control_result domain_get(const node_parts& n, control_request& r) {
   const auto key = r.in.required_text("key");
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_TRY(auto value, n.parts.domains->get(domain, key));
+  HANSE_TRY(auto value, n.domains->get(domain, key));
   auto answer = json_of(value_change{key, std::move(value)});
   answer["domain"] = domain;
   return answer;
 }
 
-control_result domain_keys(runtime_backend& n, control_request& r) {
+control_result domain_keys(const node_parts& n, control_request& r) {
   key_query query{
       {}, r.in.text("prefix"), r.in.text("after"), r.in.count("count", 1, value_page_keys_max, value_page_keys_max)};
   HANSE_TRY(query.domain, read_domain(n, r));
-  HANSE_TRY(const auto page, n.parts.domains->keys(query));
+  HANSE_TRY(const auto page, n.domains->keys(query));
   return json{{"domain", query.domain}, {"keys", page.keys}, {"more", page.more}};
 }
 
-control_result domain_watch(runtime_backend& n, control_request& r) {
+control_result domain_watch(const node_parts& n, control_request& r) {
   change_query query{{}, r.in.text("prefix"), read_cursor(r.in), r.in.count("wait_ms", 0, value_wait_max_ms, 0)};
   HANSE_TRY(query.domain, read_domain(n, r));
-  HANSE_TRY(const auto page, n.parts.domains->changes(query));
+  HANSE_TRY(const auto page, n.domains->changes(query));
   auto changes = json::array();
   for (const auto& change : page.changes) changes.push_back(json_of(change));
   return json{{"domain", query.domain}, {"changes", changes}, {"next", cursor_text(page.next)}};
@@ -80,9 +80,10 @@ control_result domain_watch(runtime_backend& n, control_request& r) {
 
 } // namespace
 
-runtime_commands value_commands() {
-  return {{"domain_set", domain_set}, {"domain_put", domain_set},   {"domain_erase", domain_erase},
-          {"domain_get", domain_get}, {"domain_keys", domain_keys}, {"domain_watch", domain_watch}};
+command_table value_commands(const node_parts& n) {
+  return {{"domain_set", command_of(domain_set, n)},     {"domain_put", command_of(domain_set, n)},
+          {"domain_erase", command_of(domain_erase, n)}, {"domain_get", command_of(domain_get, n)},
+          {"domain_keys", command_of(domain_keys, n)},   {"domain_watch", command_of(domain_watch, n)}};
 }
 
 } // namespace hanse::app

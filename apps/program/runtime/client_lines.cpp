@@ -1,0 +1,74 @@
+#include "hanse/program/runtime/client_lines.hpp"
+
+#include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/engine/signed_bodies.hpp"
+#include "hanse/actors/topics/event_content.hpp"
+#include "hanse/program/runtime/json_body.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+
+using nlohmann::json;
+
+namespace {
+
+constexpr std::string_view event_protocol = "event"; ///< a call with it is for a topic, and may be larger
+
+/// Whether `m` asks a C++ engine to describe itself. Engines of programs refuse its protocol.
+bool asks_for_description(const envelope& m) {
+  return m.protocol == actors_protocol() &&
+         as_text(m.body.view()) == "\x92\xc4\x03h:?\x90"; // the handler "?", no values
+}
+
+} // namespace
+
+bool is_node_protocol(const protocol_id& p) {
+  return p.name.starts_with("hanse.");
+}
+
+std::optional<byte_view> question_to_sign(const envelope& call) {
+  return call.kind == message_kind::ask ? internal::question_in(call.body.view()) : std::nullopt;
+}
+
+expected<unit> check_keys(const json& object, std::initializer_list<std::string_view> known) {
+  for (const auto& [key, value] : object.items())
+    if (std::ranges::find(known, key) == known.end()) return error{errc::bad_value, "unknown key \"" + key + "\""};
+  return ok();
+}
+
+expected<post> post_of_program(const identity& source, const json& call) {
+  post p;
+  auto& m = p.message;
+  m.source = source;
+  HANSE_TRY(m.destination, identity::parse(call.at("to").get<std::string>()));
+  HANSE_TRY(m.protocol, parse_protocol_id(call.at("protocol").get<std::string>()));
+  HANSE_TRY(auto body, body_in(call, m.protocol.name == event_protocol ? event_content_max : body_size_max));
+  m.body = shared_bytes{std::move(body)};
+  if (is_node_protocol(m.protocol) && !asks_for_description(m))
+    return error{errc::permission_denied, m.protocol.name + " is spoken between nodes only"};
+  m.ttl_ms = std::clamp<std::uint32_t>(call.value("timeout_ms", ttl_default_ms), 1, ttl_max_ms);
+  p.reliable = call.value("reliable", false);
+  return p;
+}
+
+byte_view arguments_for_program(const envelope& call) {
+  return arguments_of(question_to_sign(call).value_or(call.body.view()));
+}
+
+expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results) {
+  const auto question = question_to_sign(call);
+  if (!question) return results;
+  HANSE_TRY(auto body, internal::sign_answer(engine, call.protocol, *question, results));
+  HANSE_CHECK(check_body(body, body_size_max));
+  return body;
+}
+
+json announcement_of(const node& n, const identity& engine) {
+  json line{{"identity", to_string(engine)}};
+  if (const auto address = n.address_of(engine)) line["address"] = *address;
+  return line;
+}
+
+} // namespace hanse::app

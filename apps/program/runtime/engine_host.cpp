@@ -1,0 +1,52 @@
+#include "hanse/program/runtime/engine_host.hpp"
+
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/program/control/json_members.hpp"
+#include "hanse/program/runtime/engines/interfaces.hpp"
+
+namespace hanse::app {
+
+engine_host::engine_host(std::filesystem::path directory, const engine_key_files& keys)
+    : keys_(keys), types_(hanse::engines::builtin()), records_(std::move(directory)) {}
+
+expected<unit> engine_host::add_plugins() {
+  return add_plugin_engines(types_);
+}
+
+expected<unit> engine_host::open(hanse::node& n) {
+  node_ = &n;
+  return records_.open();
+}
+
+expected<unit> engine_host::run(const engine_record& e) {
+  HANSE_TRY(auto key, keys_.key_of(e));
+  return run(e, std::move(key));
+}
+
+expected<unit> engine_host::run(const engine_record& e, key_pair key) {
+  engine_options options;
+  options.name = e.name;
+  options.key = std::move(key);
+  options.advert_version = e.version;
+  options.serves = e.serves;
+  options.peers = e.peers;
+  options.callers = e.access.callers;
+  options.handler_callers = e.access.handler_callers;
+  if (e.store_quota_bytes != 0) options.store_quota_bytes = e.store_quota_bytes;
+  HANSE_CHECK(types_.spawn(*node_, e.type, std::move(options), e.parameters));
+  return ok();
+}
+
+bool engine_host::is_running(const identity& engine) const {
+  const auto& core = *node_->core();
+  return internal::ask<engine_entry>(core, core.router, get_engine_atom_v, engine).has_value();
+}
+
+nlohmann::json engine_host::describe_running(const engine_record& e) const {
+  auto j = HANSE_MEMBERS(e, name, type);
+  j.update({{"identity", e.id}, {"node", node_->id()}, {"local", true}, {"state", "running"}});
+  return j;
+}
+
+} // namespace hanse::app

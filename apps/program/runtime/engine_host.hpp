@@ -1,0 +1,73 @@
+// Runs the engines that a node has records of. A record, a key and the data of an engine change together, in several
+// steps, so one lock guards them all.
+#pragma once
+
+#include "hanse/actors/engine/engine_registry.hpp"
+#include "hanse/program/control/tasks.hpp"
+#include "hanse/program/runtime/engine_key_files.hpp"
+#include "hanse/program/runtime/engine_transfers.hpp"
+
+#include <mutex>
+
+namespace hanse::app {
+
+/// Only guarded_engines gives access to it, so a function that takes an engine_host runs under the lock.
+class engine_host {
+public:
+  /// `keys` must outlive the object.
+  engine_host(std::filesystem::path directory, const engine_key_files& keys);
+
+  /// Adds the engine types of the plug-ins to the program's own. Errors: those of add_plugin_engines.
+  expected<unit> add_plugins();
+
+  /// Reads the records. The functions below need this call, and run the engines on `n`. Errors: those of
+  /// engine_folder::open.
+  expected<unit> open(hanse::node& n);
+
+  /// Starts an engine. Errors: those of engine_key_files::key_of and engine_registry::spawn.
+  expected<unit> run(const engine_record& engine);
+  expected<unit> run(const engine_record& engine, key_pair key);
+
+  bool is_running(const identity& engine) const;
+
+  /// The answer of a command that has started an engine.
+  nlohmann::json describe_running(const engine_record& engine) const;
+
+  hanse::node& node() const noexcept { return *node_; }
+  const engine_key_files& keys() const noexcept { return keys_; }
+  engine_folder& records() noexcept { return records_; }
+  engine_transfers<engine_data_reader>& exports() noexcept { return exports_; }
+  engine_transfers<engine_data_writer>& imports() noexcept { return imports_; }
+
+private:
+  hanse::node* node_ = nullptr;
+  const engine_key_files& keys_;
+  engine_registry types_;
+  engine_folder records_;
+  engine_transfers<engine_data_reader> exports_;
+  engine_transfers<engine_data_writer> imports_;
+};
+
+/// An engine_host with its lock. Thread-safe.
+class guarded_engines {
+public:
+  struct unlocker {
+    task_mutex* mutex;
+    void operator()(engine_host*) const { mutex->unlock(); }
+  };
+  using locked = std::unique_ptr<engine_host, unlocker>;
+
+  guarded_engines(std::filesystem::path directory, const engine_key_files& keys) : host_(std::move(directory), keys) {}
+
+  /// Waits for the lock. The result holds it until it is reset or destroyed.
+  [[nodiscard]] locked lock() {
+    mutex_.lock();
+    return {&host_, unlocker{&mutex_}};
+  }
+
+private:
+  task_mutex mutex_;
+  engine_host host_;
+};
+
+} // namespace hanse::app

@@ -1,0 +1,16 @@
+// Durable engines that live in programs at the client socket. The node gives the program one turn at a time, and the
+// program sends the steps of that turn. docs/reference/clients.md describes the lines.
+#pragma once
+
+#include "hanse/actors/node_parts.hpp"
+#include "hanse/program/runtime/engine_host.hpp"
+#include "hanse/program/runtime/node_life.hpp"
+
+namespace hanse::app {
+
+/// Hosts a durable engine until its program disconnects or it is stopped. Unlocks `name_lock` when the router has it.
+control_result host_durable_engine(const node_parts& n, const node_life& life, guarded_engines& engines,
+                                   control_request& program, engine_entry entry,
+                                   std::unique_lock<std::mutex> name_lock);
+
+} // namespace hanse::app

@@ -1,0 +1,15 @@
+// Serves metrics, from CAF's registry, and health checks over HTTP.
+#pragma once
+
+#include "hanse/program/runtime/node_life.hpp"
+
+#include <caf/fwd.hpp>
+
+namespace hanse::app {
+
+/// Serves /metrics (Prometheus), /healthz (200 while the process answers) and /readyz (200 while `life` is ready) until
+/// the result is destroyed. Errors: `already_exists` (the port is in use), `io_error`.
+expected<std::shared_ptr<void>> serve_health(const metrics_config& config, caf::actor_system& system,
+                                             const node_life& life);
+
+} // namespace hanse::app
