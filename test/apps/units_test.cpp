@@ -11,6 +11,7 @@ using namespace hanse::app;
 TEST_CASE("times and sizes with units are converted exactly") {
   CHECK(parse_quantity("5m", number_unit::milliseconds) == 300'000U);
   CHECK(parse_quantity("1h 30min", number_unit::seconds) == 5400U);
+  CHECK(parse_quantity("2w 1d", number_unit::seconds) == 15U * 86'400);
   CHECK(parse_quantity("0.25s", number_unit::milliseconds) == 250U);
   CHECK(parse_quantity("16 GiB", number_unit::bytes) == 16ULL << 30);
   CHECK(parse_quantity("1.5MB", number_unit::bytes) == 1'500'000U);

@@ -14,8 +14,8 @@ struct unit_word {
   std::uint64_t factor;
 };
 
-constexpr std::array<unit_word, 6> time_words{
-    {{"ms", 1}, {"s", 1000}, {"m", 60'000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}}};
+constexpr std::array<unit_word, 7> time_words{
+    {{"ms", 1}, {"s", 1000}, {"m", 60'000}, {"min", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}, {"w", 604'800'000}}};
 
 constexpr std::array<unit_word, 10> size_words{{{"B", 1},
                                                 {"kB", 1000},

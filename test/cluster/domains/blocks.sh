@@ -26,7 +26,7 @@ refused 'of 5 other members' on a put film --replicas 5
 # Pipes.
 seq 1 200000 | on a put - >lines.urn
 on c get "$(cat lines.urn)" -o - | cmp - <(seq 1 200000)
-printf '' | on a put - --lease 7d >empty.urn
+printf '' | on a put - --lease 6d12h >empty.urn
 [ -z "$(on b get "$(cat empty.urn)" -o -)" ] || fail "nothing became something"
 
 # A directory, with an empty one, a program and a strange name in it.

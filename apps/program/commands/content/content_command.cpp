@@ -6,9 +6,9 @@
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/control/old_keys.hpp"
 #include "hanse/program/control/stop_signals.hpp"
+#include "hanse/program/control/units.hpp"
 
 #include <cerrno>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <iostream>
@@ -91,18 +91,6 @@ private:
   steady_time at_ = steady_now();
 };
 
-/// Reads "7d", "12h", "30m", "90s" or "2w". Returns nothing for any other text.
-std::optional<std::uint64_t> parse_span_ms(std::string_view text) {
-  constexpr std::pair<char, std::uint64_t> units[] = {
-      {'s', 1000}, {'m', 60'000}, {'h', 3'600'000}, {'d', 86'400'000}, {'w', 7 * 86'400'000ull}};
-  std::uint64_t n = 0;
-  const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (failed != std::errc{} || end + 1 != text.data() + text.size() || n == 0 || n > UINT32_MAX) return std::nullopt;
-  for (const auto& [letter, ms] : units)
-    if (*end == letter) return n * ms;
-  return std::nullopt;
-}
-
 /// Runs a transfer: Ctrl-C cancels it cleanly, and a terminal shows its progress.
 struct transfer {
   transfer(command_context& c, const std::string& domain) : meter(std::cerr, !c.json && ::isatty(STDERR_FILENO) == 1) {
@@ -156,8 +144,8 @@ void put_directory(command_context& c, const put_options& o, transfer& t) {
 void put(command_context& c, const put_options& o) {
   std::uint64_t lease_ms = 0;
   if (!o.lease.empty()) {
-    const auto span = parse_span_ms(o.lease);
-    if (!span) return c.usage_error("--lease takes a number with s, m, h, d or w, such as 7d");
+    const auto span = parse_quantity(o.lease, number_unit::milliseconds);
+    if (!span || *span == 0) return c.usage_error("--lease takes a time with its unit, such as 7d or 1h30m");
     if (*span > lease_max_days * 86'400'000)
       return c.usage_error("a lease has at most " + std::to_string(lease_max_days) +
                            " days; without --lease this node keeps the content for ever");
