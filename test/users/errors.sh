@@ -143,6 +143,7 @@ mistake '--protocol is required' '--help' -- "$hanse" send echo
 started b
 "$hanse" add "$(value "$(cat b/ready)" ticket)" >/dev/null
 "$hanse" ping b >/dev/null || true
+mistake 'permission_denied' '"operators"' -- "$hanse" top --interval 0.2 --node b
 kill -9 "${nodes[-1]}" && wait "${nodes[-1]}" 2>/dev/null || true
 mistake 'cannot ping' 'hanse peers' -- "$hanse" ping b --timeout 3000
 cat >cluster.json <<<'{"name": "x", "nodes": [{"name": "a"}], "steps": [{"do": "cal"}]}'

@@ -99,10 +99,14 @@ void print_once(command_context& c, observer& nodes, const top_options& o, const
   if (abort.wait_until(steady_now() + milliseconds{static_cast<int>(1000 * o.interval_s)})) return;
   view = nodes.look(answer_wait, &abort);
   const auto& all = view.at("nodes");
-  if (std::ranges::none_of(all, [](const json& n) { return n.at("ok") == true; }))
+  if (std::ranges::none_of(all, [](const json& n) { return n.at("ok") == true; })) {
+    const auto& why = all.at(0).at("error");
+    if (const auto code = errc_of(field(why, "code")); code == errc::permission_denied)
+      return c.fail("watch", {code, field(why, "detail")});
     return c.fail("watch",
                   {errc::not_found, "no node answers at " + field(all.at(0), "socket") +
                                         "; start one with `hanse node run`, or name its socket with --socket"});
+  }
   c.print(with_old_keys("look", view), [&] {
     const auto width = std::max<std::size_t>(style_of_stdout().width, 100);
     for (const auto& line : draw_top(view, width, 0)) c.out << line.text << '\n';

@@ -24,8 +24,14 @@ control_result control_backend::answer(std::string_view line, int file, std::fun
   const auto found = commands.find(name);
   if (found == commands.end()) {
     std::vector<std::string> names;
-    for (const auto& [known, command] : commands) names.push_back(known);
-    return error{errc::bad_value, "unknown command \"" + name + "\"" + suggestion(name, names)};
+    std::string listed;
+    for (const auto& [known, command] : commands) {
+      if (is_program && !command.for_programs) continue;
+      listed += (names.empty() ? "; known here: " : ", ") + known;
+      names.push_back(known);
+    }
+    const auto close = suggestion(name, names);
+    return error{errc::bad_value, "unknown command \"" + name + "\"" + (close.empty() ? listed : close)};
   }
   if (is_program && !found->second.for_programs)
     return error{errc::permission_denied, "\"" + name + "\" is for the node's owner, at its control socket"};
