@@ -12,7 +12,7 @@ foreach(name bootstrap lint)
   set_tests_properties(users_${name} PROPERTIES LABELS package TIMEOUT 180 SKIP_RETURN_CODE 77)
 endforeach()
 find_program(PYTHON_PROGRAM python3)
-foreach(name text_files awkward_names content_safety new_names limits)
+foreach(name text_files awkward_names content_safety new_names limits reference)
   if(PYTHON_PROGRAM)
     add_test(NAME users_${name}
       COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py $<TARGET_FILE:hanse_program>)

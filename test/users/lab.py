@@ -61,6 +61,28 @@ def processor_seconds_of_commands():
     return usage.ru_utime + usage.ru_stime
 
 
+def known_keys(config):
+    """Returns the keys that the program lists wherever `config` has the unknown key "x", by the key of that object."""
+    complaints = said(run("node", "run", write("probe.json", json.dumps(config))))
+    found = re.findall(r"(?:(\w+)(?:\[0\])?\.)?\bx: unknown key; known here: (.*)", complaints)
+    return {parent: re.split(", | or ", keys) for parent, keys in found}
+
+
+def settings_under(keys, place=lambda value: value, path=""):
+    """Finds out which of these keys are objects or lists of them, and returns the paths of all settings in them."""
+    settings = {path + key for key in keys}
+    for wrap in (lambda value: value, lambda value: [value]):
+        for key, inner in known_keys(place({key: wrap({"x": 0}) for key in keys})).items():
+            settings.remove(path + key)
+            settings |= settings_under(inner, lambda value, key=key, wrap=wrap: place({key: wrap(value)}), f"{path}{key}.")
+    return settings
+
+
+def all_settings():
+    """Returns the paths of all settings of a node, such as "engines.callers.level"."""
+    return settings_under(known_keys({"x": 0})[""])
+
+
 class Node:
     """A running node. Its folder is made at the first start."""
 

@@ -5,7 +5,6 @@ Usage: settings.py HANSE BANK_PLUGIN MIRROR_PLUGIN
 
 import json
 import os
-import re
 import select
 import signal
 import socket
@@ -15,7 +14,7 @@ import unittest
 import urllib.request
 from pathlib import Path
 
-from lab import Lab, Node, answer, new_key, ok, run, said, write
+from lab import Lab, Node, all_settings, answer, new_key, ok, run, said, write
 
 BANK, MIRROR = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 SHOWN = set()
@@ -42,23 +41,6 @@ def paths_in(value, path=""):
     if not isinstance(value, dict):
         return set()
     return {found for key, item in value.items() for found in (path + key, *paths_in(item, f"{path}{key}."))}
-
-
-def known_keys(config):
-    """Returns the keys that the program lists wherever `config` has the unknown key "x", by the key of that object."""
-    complaints = said(run("node", "run", write("probe.json", json.dumps(config))))
-    found = re.findall(r"(?:(\w+)(?:\[0\])?\.)?\bx: unknown key; known here: (.*)", complaints)
-    return {parent: re.split(", | or ", keys) for parent, keys in found}
-
-
-def settings_under(keys, place=lambda value: value, path=""):
-    """Finds out which of these keys are objects or lists of them, and returns the paths of all settings in them."""
-    settings = {path + key for key in keys}
-    for wrap in (lambda value: value, lambda value: [value]):
-        for key, inner in known_keys(place({key: wrap({"x": 0}) for key in keys})).items():
-            settings.remove(path + key)
-            settings |= settings_under(inner, lambda value, key=key, wrap=wrap: place({key: wrap(value)}), f"{path}{key}.")
-    return settings
 
 
 def until(holds, seconds=30):
@@ -100,7 +82,7 @@ class Settings(Lab):
         return self.enterContext(socket.create_connection(("127.0.0.1", int(node.ready["addresses"][0].rsplit(":", 1)[1]))))
 
     def test_every_setting_has_a_test(self):
-        self.assertEqual(settings_under(known_keys({"x": 0})[""]), SHOWN)
+        self.assertEqual(all_settings(), SHOWN)
 
     @shows("name", "key_file", "passphrase_file", "data_dir", "control_socket", "listen", "advertise", "log.level", "log.file")
     def test_names_files_and_addresses(self):

@@ -1,0 +1,99 @@
+#!/usr/bin/env python3
+"""The reference has the settings, requests and scenario keys that the program knows, and no others. Usage: reference.py HANSE
+
+The program lists what it knows whenever it refuses an unknown word. Scenarios have a schema.
+"""
+
+import json
+import re
+import socket
+import unittest
+from pathlib import Path
+
+from lab import SOURCES, Lab, all_settings, ok, run, said, write
+
+UNKNOWN = "zzzzzzzz"  # unlike any known word, so that the program suggests none
+
+
+def section(page, heading=""):
+    """Returns a page of the reference, or what it has under one heading."""
+    text = (SOURCES / f"docs/reference/{page}.md").read_text()
+    return text.split(f"\n## {heading}\n")[1].split("\n## ")[0] if heading else text
+
+
+def rows(text):
+    """Returns the cells of all rows of tables that begin with a name."""
+    return [line[1:].split("|") for line in text.splitlines() if line.startswith("| `")]
+
+
+def names_in(text):
+    return {name for code in re.findall("`([^`\n]+)`", text) for name in re.findall(r"[\w$-]+", code)}
+
+
+def listed_in(message):
+    return {name for names in re.findall("known here: (.*)", message) for name in re.split(", | or ", names)}
+
+
+def refusal_at(path, **request):
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(path))
+        connection.sendall(json.dumps(request).encode() + b"\n")
+        with connection.makefile() as lines:
+            return json.loads(lines.readline())["error"]["detail"]
+
+
+def words_of(schema):
+    """Returns all keys and all words to choose from."""
+    if isinstance(schema, list):
+        return set().union(*map(words_of, schema))
+    if not isinstance(schema, dict):
+        return set()
+    keys = schema.get("properties", {})
+    inner = [*keys.values(), *(schema.get(part) for part in ("items", "allOf", "anyOf", "then"))]
+    return {*keys, *schema.get("enum", [])} | words_of(inner)
+
+
+class Reference(Lab):
+    def test_the_settings_of_a_node(self):
+        documented = set()
+        for keys, *_ in rows(section("configuration")):
+            parent = ""
+            for key in re.findall("`(.*?)`", keys):  # `.level` lies beside the key before it
+                path = parent + key if key.startswith(".") else key
+                parent = path.rpartition(".")[0]
+                documented.add(path)
+        self.assertEqual(documented, all_settings())
+
+    def test_the_settings_of_a_domain(self):
+        def known(settings):
+            return listed_in(said(run("domain", "create", "--owner", self.shared("owner.key"), "--out", "d.json",
+                                      "--config", write("settings.json", json.dumps(settings)))))
+
+        table = {key.strip(" `"): names_in(form) for key, form, *_ in rows(section("domains", "Settings"))}
+        self.assertEqual(set(table), known({UNKNOWN: 0}))
+        for key, value in ("protocols", {UNKNOWN: 0}), ("permissions", {UNKNOWN: 0}), ("instances", [{UNKNOWN: 0}]):
+            self.assertLessEqual(known({key: value}) or {UNKNOWN}, table[key], key)
+
+    def test_the_requests_of_the_client_socket(self):
+        documented = re.search("may use the commands(.*?)All others", section("clients"), re.S)[1]
+        known = listed_in(refusal_at(Path(self.node.socket).with_name("client.sock"), command=UNKNOWN))
+        self.assertEqual(names_in(documented), known)
+
+    def test_the_keys_of_scenarios(self):
+        schema = json.loads(ok("cluster", "schema"))
+        documented = names_in(section("scenarios") + (SOURCES / "docs/guide/faulty-replicas.md").read_text())
+        self.assertEqual(words_of(schema) - documented, {"none"})  # the region of nodes that have none
+
+    def test_the_steps_of_scenarios(self):
+        schema = json.loads(ok("cluster", "schema"))["properties"]["steps"]["items"]["allOf"]
+        known = {step["if"]["properties"]["do"]["const"]: step["then"]["properties"] for step in schema}
+        table = rows(section("scenarios", "Steps").split("\n| `do` |")[1])
+        self.assertEqual({name for names, *_ in table for name in names_in(names)}, set(known))
+        for names, _, keys, *_ in table:
+            for name in names_in(names):
+                for key, default in re.findall(r"`(\w+)` \((\d+)[,)]", keys):
+                    self.assertEqual(known[name][key].get("default"), int(default), f"{key} of {name}")
+
+
+if __name__ == "__main__":
+    unittest.main()
