@@ -34,7 +34,8 @@ install(FILES ${hanse_manual}/hanse.fish DESTINATION ${CMAKE_INSTALL_DATAROOTDIR
   COMPONENT runtime)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/python/hanse DESTINATION lib/python3/dist-packages COMPONENT runtime # as Debian does
   PATTERN __pycache__ EXCLUDE)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/templates DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT development)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/templates ${PROJECT_SOURCE_DIR}/apps/examples
+  DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT development PATTERN README.md EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/scenarios DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT runtime
   FILES_MATCHING PATTERN "*.json")
 # Debian requires the licence there, under this name. Both packages may be installed at once.

@@ -1,11 +1,27 @@
 # Each example is a program of its own, and a test runs it. What it prints is in docs/guide/examples.md, which the test compares.
-foreach(example first_engine local_calculator networked_calculator approval group_chat file_sharing three_nodes
-    shared_settings notaries)
+cmake_minimum_required(VERSION 3.25)
+if(CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR) # a copy of this folder is built against an installed Hanse
+  project(hanse_examples LANGUAGES CXX)
+  find_package(hanse 0.4 REQUIRED)
+  find_package(CLI11 QUIET)
+  set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+  add_library(hanse_build_options INTERFACE)
+  function(hanse_compile_quickly)
+  endfunction()
+endif()
+
+if(TARGET CLI11::CLI11)
+  set(with_cli11 group_chat)
+endif()
+foreach(example first_engine local_calculator networked_calculator approval file_sharing three_nodes shared_settings
+    notaries ${with_cli11})
   add_executable(${example} ${example}.cpp)
   target_link_libraries(${example} PRIVATE hanse::actors hanse_build_options)
   hanse_compile_quickly(${example})
 endforeach()
-target_link_libraries(group_chat PRIVATE CLI11::CLI11)
+if(with_cli11)
+  target_link_libraries(group_chat PRIVATE CLI11::CLI11)
+endif()
 
 foreach(example seat_sales replicas bank raft)
   add_executable(${example} ${example}.cpp)

@@ -7,7 +7,7 @@ import re
 import sys
 from pathlib import Path
 
-from scenario_kit import HANSE, ROOT, Case, main, snippets
+from scenario_kit import HANSE, ROOT, Case, main
 
 PLUGIN = sys.argv.pop(2)
 
@@ -49,10 +49,6 @@ class Raft(Case):
         self.assertEqual(summary["seeds"], 6)
         self.assertGreater(sum(summary["faults"].values()), 6)
         self.assertGreater(summary["checked"]["events"], 100)
-
-    def test_the_search_of_the_guide_runs(self):
-        command = snippets("examples", "sh")[0].replace("apps/", f"{ROOT}/apps/").replace("build/dev/bin/raft.so", PLUGIN)
-        self.assertIn("no failure", self.call(HANSE, *command.split()[1:]))
 
     def test_a_search_shrinks_a_failure_and_its_file_repeats_it(self):
         failure = self.search({"name": "the leader stays", "event": "leader", "same": ["term"]}, status=1)["failure"]

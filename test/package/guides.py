@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows the guides with an installed Hanse, each in an empty folder. Usage: guides.py PREFIX CXX [GUIDE…]
+"""Follows the guides with an installed Hanse, each row of them in an empty folder. Usage: guides.py PREFIX CXX [GUIDE…]
 
 Like a reader, it saves each block after <!-- file: NAME -->, and runs each line of the blocks marked `sh`. In place of a
 text such as `hticket1…`, it pastes the last one that a command has printed.
@@ -14,11 +14,12 @@ import time
 from pathlib import Path
 
 PAGES = Path(__file__).resolve().parents[2] / "docs/guide"
-NODES, DOMAIN, CLUB = ("nodes", 0), ("domains", 0), ("domains", 3)
-# The guides, each with the blocks of other guides that it continues.
-GUIDES = {"nodes": [], "domains": [NODES], "topics": [NODES, DOMAIN], "content": [NODES, DOMAIN], "keys": [NODES, DOMAIN, CLUB],
-          "copies": [NODES], "cluster": [], "simulation": [], "experiments": [], "testing": [], "plugins": []}
-PASTED = "hticket1", "hdomain1", "urn:eris:", "hk1", "hg1"
+# A guide continues where those before it in its row have ended.
+ROWS = [["nodes", "domains", "topics", "content", "watching", "copies", "keys"],
+        ["cluster"], ["simulation"], ["experiments"], ["testing"], ["plugins"], ["embedding"], ["examples"]]
+ELSEWHERE = {"tutorial", "faulty-replicas"}  # tutorial.sh and test/consensus also look at what these find
+PASTED = "hticket1", "hdomain1", "hengine1", "urn:eris:", "hk1", "hg1"
+SERVERS = {"node run": "ready", "dashboard": "http://", "bin/networked_calculator$": "hengine1"}  # and what they print when they serve
 
 
 def shell_blocks(guide):
@@ -45,7 +46,10 @@ class Reader:
         if export := re.fullmatch(r"export (\w+)=(\S+)", line):
             self.env[export[1]] = export[2]
             return
-        said = self.start(line[:-1]) if line.endswith("&") else self.run(line)
+        greeting = next((text for command, text in SERVERS.items() if re.search(command, line)), "")
+        said = self.start(line.rstrip("&"), greeting) if greeting or line.endswith("&") else self.run(line)
+        if folder := re.search(r"&& cd (\S+)$", line):
+            self.folder /= folder[1]
         for start in PASTED:
             if found := re.search(rf"\b{start}\w{{40,}}", said):
                 self.printed[start] = found[0]
@@ -65,14 +69,14 @@ class Reader:
         assert done.returncode == 0, done.stdout
         return done.stdout
 
-    def start(self, line):
-        """Starts a command that goes on, and waits for a node until it is ready."""
+    def start(self, line, greeting):
+        """Starts a command that goes on, and waits until it has printed its greeting."""
         log = self.folder / f"job{len(self.jobs)}.log"
         with log.open("w") as output:
-            job = subprocess.Popen(["bash", "-c", "exec " + line], cwd=self.folder, env=self.env, stdin=subprocess.DEVNULL,
+            job = subprocess.Popen(["bash", "-c", "exec " + line], cwd=self.folder, env=self.env, stdin=subprocess.PIPE,
                                    stdout=output, stderr=output)
         self.jobs.append((job, log))
-        while "node run" in line and "ready" not in log.read_text():
+        while greeting not in log.read_text():
             assert job.poll() is None, log.read_text()
             time.sleep(0.05)
         return log.read_text()
@@ -82,20 +86,23 @@ class Reader:
         failed = [log.read_text() for job, log in self.jobs if job.poll()]
         for job, _ in reversed(self.jobs):
             job.kill()
-            job.wait()
+            job.communicate()
         assert not failed, failed
 
 
 def main():
-    for guide in sys.argv[3:] or GUIDES:
-        print("---", guide)
-        assert shell_blocks(guide), "the guide has no commands"
+    with_commands = {page.stem for page in PAGES.glob("*.md") if shell_blocks(page.stem)}
+    assert with_commands - ELSEWHERE == set().union(*ROWS), "each guide with commands needs a row"
+    for row in ROWS:
+        if sys.argv[3:] and set(row).isdisjoint(sys.argv[3:]):
+            continue
         with tempfile.TemporaryDirectory() as folder:
             reader = Reader(Path(folder), Path(sys.argv[1]).resolve(), sys.argv[2])
-            reader.save_files(guide)
             try:
-                for block in [shell_blocks(page)[number] for page, number in GUIDES[guide]] + shell_blocks(guide):
-                    for line in block.splitlines():
+                for guide in row:
+                    print("---", guide)
+                    reader.save_files(guide)
+                    for line in "".join(shell_blocks(guide)).splitlines():
                         reader.enter(line)
             finally:
                 reader.finish()

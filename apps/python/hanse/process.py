@@ -40,7 +40,7 @@ def start(name: str = "python", *, directory: str | os.PathLike[str] | None = No
     """Returns a node of this program's own, which runs in `async with`, or from `await` until `stop()`.
 
     With a `directory`, the node keeps its identity, domains and content there; otherwise it leaves its domains when it
-    stops. `settings` are members of its configuration, such as listen=["tls://0.0.0.0:7480"]. `program` is the path of the
+    stops. `settings` are members of its configuration, such as listen=["tls://192.168.1.5:7480"]. `program` is the path of the
     program hanse."""
     return OwnNode(name, directory, program, settings)
 
