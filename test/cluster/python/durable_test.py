@@ -66,7 +66,6 @@ class Counter:
         return list(self.store.scan("k"))
 
 
-# [tally]
 class Tally:
     def __init__(self, context: hanse.Context):
         self.store = context.store
@@ -77,7 +76,6 @@ class Tally:
 
     def total(self, caller: str) -> int:
         return self.store.get("total", 0)
-# [tally]
 
 
 class Reporter(Counter):
