@@ -168,6 +168,24 @@ class Partitions(Case):
                 self.assertEqual(sorted(map(len, heard.values())), sizes, mode)
         self.assertEqual(len({frozenset(nodes) for nodes in by_seed.values()}), 5)
 
+    def test_a_partition_loses_unreliable_messages_and_delays_reliable_ones(self):
+        def count(expect, **more):
+            return {"do": "call", "from": "a", "to": "b/c", "protocol": "counter/1.0", "body": ["count", 1], **more, "expect": [expect]}
+        cut = {"do": "partition", "node": "b"}
+        unheard = load(to="b/c", protocol="counter/1.0", body=["count", 1], seconds=1, per_second=3, call_timeout_ms=4000)
+        for runner in ("sim", "cluster"):
+            for meanwhile in ([cut], [cut, {"do": "restart", "node": "a"}],
+                              [{"do": "pause", "node": "a"}, cut, {"do": "resume", "node": "a"}]):
+                report = self.run_scenario(runner, {
+                    "network": "auto", "nodes": [{"name": "a"}, {"name": "b", "engines": [{"name": "c", "type": "counter"}]}],
+                    "steps": [ADD, count(1), *meanwhile, {"do": "wait", "duration_ms": 100},
+                              {"do": "background", "name": "calls", "steps": [unheard]},
+                              {"do": "background", "name": "reliable", "steps": [count(2, reliable=True)]},
+                              {"do": "wait", "duration_ms": 1000}, {"do": "heal"}, {"do": "join"}, count(3)]}, status=None)
+                if report["network"]["kind"] == "loopback":
+                    self.skipTest("network namespaces cannot be made here")
+                self.assertTrue(report["ok"], report["said"])
+
     def test_a_shape_needs_enough_nodes(self):
         self.refused("needs at least 3 nodes", {"nodes": TWO, "steps": [{"do": "partition", "mode": "bridge"}]})
         self.refused("needs at least 4 nodes", protocols({"do": "partition", "mode": "ring", "at_ms": [5]}))
@@ -294,6 +312,34 @@ class OneLanguage(Case):
             reports.append(report)
         self.assertEqual(set(reports[0]), set(reports[1]))
         self.assertEqual((reports[0]["nodes"], len(reports[1]["nodes"])), (11, 11))
+
+    def test_the_defaults_do_not_depend_on_steps(self):
+        light = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 4000, "workload": [{"per_minute": 60, "reliable_permille": 0}],
+                 "faults": [{"do": "crash", "from": "n", "at_ms": [1000], "length_ms": 100}]}
+        for scenario in (light, {**light, "steps": [{"do": "wait", "duration_ms": 1}]}):
+            for seed, is_real in (("7", False), ("8", True)):
+                report = self.run_scenario("sim", scenario, "--seed", seed, "--trace", "t.txt")
+                self.assertEqual(report["real_signatures"], is_real)
+                self.assertLessEqual(report["counters"]["message_p50_ms"], 5)
+                self.assertRegex(Path("t.txt").read_text(), r"(?m)^(\S+) n\d fault .*crash.*\n(.*\n)?\1 n\d crash")
+
+    def test_a_failure_that_an_earlier_release_has_saved_keeps_its_defaults(self):
+        saved = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 4000, "converge_ms": 120000, "contacts": 0, "gossip": True,
+                 "links": [], "seed": 1, "schedule": [{"at_ms": 1000, "do": "crash", "node": "n1", "commits": 3, "down_ms": 100}]}
+        report = self.run_scenario("sim", saved, "--trace", "t.txt")
+        self.assertGreater(report["counters"]["message_p50_ms"], 5)
+        self.assertRegex(Path("t.txt").read_text(), r"(?m)^4\.000 n1 crash")
+
+    def test_a_text_trace_shows_the_calls_and_messages_of_engines(self):
+        self.run_scenario("sim", self.WORK, "--trace", "t.txt")
+        self.assertRegex(Path("t.txt").read_text(), r'core1 note call \["x"\]\n(.*\n)*.* core1 note sent \["x"\] echo/1.0 to core2\n')
+
+    def test_a_file_without_steps_prints_the_lines_that_scripts_read(self):
+        self.assertRegex(self.run_scenario("sim", protocols(workload=[{}]))["said"], (
+            r"\As: 3 nodes, seed 1, stand-ins for signatures\ntrace hash \w{64}\n"
+            r"simulated [\d.]+ s in .* \([\d.]+ s per second\); \d+ events, \d+ per second\n"
+            r"every invariant held; everything had settled [\d.]+ s after the faults ended\n"
+            r"Faults: none. Checked: messages \d+.\n  counter\n"))
 
     def test_a_crash_waits_for_a_commit_if_the_file_says_so(self):
         scenario = {"nodes": TWO, "duration_ms": 4000, "steps": [ADD, {"do": "wait", "duration_ms": 3000}, {

@@ -13,10 +13,10 @@ namespace {
 
 constexpr std::size_t block_size = 64 * 1024;
 
-constexpr std::array<std::string_view, 27> kind_names{
-    "start",     "crash",     "pause",   "fault",   "dial",      "link_up", "link_down",  "send",   "receive",
-    "deliver",   "handled",   "confirm", "fail",    "drop",      "commit",  "disk_error", "advert", "heal",
-    "converged", "violation", "role",    "written", "published", "joined",  "event",      "gap",    "proof"};
+constexpr std::array<std::string_view, 28> kind_names{
+    "start",   "crash",   "pause",     "fault",  "dial",   "link_up",    "link_down", "send", "receive",   "deliver",
+    "handled", "confirm", "fail",      "drop",   "commit", "disk_error", "advert",    "heal", "converged", "violation",
+    "role",    "written", "published", "joined", "event",  "gap",        "proof",     "note"};
 
 template <class T>
 void put(bytes& out, T value) {

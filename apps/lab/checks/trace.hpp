@@ -36,6 +36,7 @@ enum class trace_kind : std::uint8_t {
   event,     // x: event number, y: the publishing node
   gap,       // x: number of lost events, y: the publishing node
   proof,     // x: the accused node
+  note,      // the text says what an engine or a step did; only in the log, not in the hash
 };
 
 std::string_view to_string(trace_kind k) noexcept;

@@ -346,11 +346,15 @@ bool uses_program(const json& root) {
          std::ranges::any_of(root["nodes"], has_engines);
 }
 
-/// Gives a simulation of the program's nodes the defaults that processes have.
-void resemble_processes(const object_reader& in, sim::scenario& s) {
-  if (!in.has("signatures")) s.signatures = sim::signing_share::real; // engines may show them to other programs
-  if (!in.has("crash_within_ms")) s.crash_within_ms = 0;
-  s.links.insert(s.links.begin(), {.path = {.latency_min = 0, .latency_max = 1}});
+/// Gives a simulation the defaults that processes have: a crash comes at once, and a link is as quick as loopback. A
+/// failure that the simulator has saved keeps the defaults of sim::scenario, with which it has happened.
+void resemble_processes(const json& root, sim::scenario& s) {
+  const auto has = [&](const char* key) { return root.contains(key); };
+  constexpr std::array saved_keys{"schedule", "converge_ms", "contacts", "gossip"};
+  if (std::ranges::all_of(saved_keys, has) && !uses_program(root)) return;
+  if (!has("crash_within_ms")) s.crash_within_ms = 0;
+  if (std::ranges::none_of(s.links, [](const auto& link) { return link.from == "*" && link.to == "*"; }))
+    s.links.insert(s.links.begin(), {.path = {.latency_min = 0, .latency_max = 1}});
 }
 
 /// Reads the configurations and the steps.
@@ -381,6 +385,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     link_peers(in, f);
   }
   f.shapes_links = names.shapes_links;
+  f.stores_content = !names.contents.empty();
 }
 
 } // namespace
@@ -488,7 +493,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
                    "--nodes: the scenario has " + std::to_string(f.scenario.groups.size()) + " groups"};
     if (nodes != 0) f.scenario = with_nodes(std::move(f.scenario), nodes);
     const auto has_programs = !names.is_simulated || uses_program(document.root());
-    if (has_programs && names.is_simulated) resemble_processes(in, f.scenario);
+    if (names.is_simulated) resemble_processes(document.root(), f.scenario);
     read_cluster(in, f, names, has_programs);
     if (has_programs && problems.empty()) check_late_variables(problems, document.root(), names, f);
     check_rules(problems, document.root(), f);

@@ -64,6 +64,7 @@ struct scenario_file {
   bool steps_begin_with_faults = false;
   bool is_judged = false; ///< the simulation performs the work and checks its invariants; else the work becomes steps
   bool shapes_links = false;             ///< a step or the start shapes them
+  bool stores_content = false;           ///< a step does
   milliseconds timeout{300'000};         ///< for the whole run
   milliseconds ready_timeout{30'000};    ///< for a node to be ready
   std::vector<scenario_node> nodes = {}; ///< empty if simulated nodes need no program, for lack of steps and engines

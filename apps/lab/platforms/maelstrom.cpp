@@ -192,15 +192,10 @@ private:
     if (!is_node && (number == 0 || to[0] != 'c'))
       return error{errc::not_found, "the program sends to \"" + printable(to, 64) +
                                         "\", which is no node and no client; Maelstrom's services are not available"};
-    const auto peer = number % peers_.size();
-    std::error_code unreadable; // then the partition only delays the message
-    if (is_node && peer < peer_nodes_.size() &&
-        std::filesystem::exists(partition_mark(directory_, peer_nodes_[peer]), unreadable))
-      return ok();
     if (text.size() + 64 > body_size_max)
       return error{errc::too_long, "the program sends a message of " + size_text(text.size()) + "; the limit is " +
                                        size_text(body_size_max)};
-    json call{{"to", peers_[peer]},
+    json call{{"to", peers_[number % peers_.size()]},
               {"protocol", maelstrom_protocol},
               {"body", json::array({"message", text})},
               {"timeout_ms", maelstrom_lifetime_ms}};
@@ -288,8 +283,6 @@ private:
 
   const std::string workload_;
   const std::vector<std::string> peers_; ///< identities of n0, n1, …
-  const std::vector<std::string> peer_nodes_ = environment_words("HANSE_PEER_NODES");
-  const std::filesystem::path directory_ = environment_text("HANSE_NODE_DIRECTORY");
   const std::string id_;
   const std::string client_; ///< sends all requests; its number names this node, and is new after a restart
   stop_event ended_;

@@ -4,7 +4,6 @@
 
 #include "hanse/crypto/error.hpp"
 
-#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,11 +17,6 @@ std::optional<int> maelstrom_code_of(const error& why);
 
 /// Returns whether an error with this code says that the call has had no effect.
 bool is_definite_in_maelstrom(int code);
-
-/// While this file exists in a node's directory, the messages of its programs to the node `to` are lost.
-inline std::filesystem::path partition_mark(const std::filesystem::path& node_directory, const std::string& to) {
-  return node_directory / ("cannot-reach-" + to);
-}
 
 inline std::vector<std::string> maelstrom_workloads() {
   return {"echo", "broadcast", "lin-kv"};

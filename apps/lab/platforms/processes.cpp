@@ -1,12 +1,12 @@
 #include "hanse/lab/platforms/processes.hpp"
 
-#include "hanse/lab/platforms/maelstrom.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/control/control_client.hpp"
 
 #include <algorithm>
 #include <csignal>
+#include <iterator>
 
 namespace hanse::app {
 
@@ -15,8 +15,9 @@ using nlohmann::json;
 
 namespace {
 
-constexpr std::chrono::seconds exit_grace{1}; // for a process to end after it has closed its output
-constexpr std::chrono::seconds stop_grace{5}; // between SIGTERM and SIGKILL
+constexpr std::chrono::seconds exit_grace{1};     // for a process to end after it has closed its output
+constexpr std::chrono::seconds stop_grace{5};     // between SIGTERM and SIGKILL
+constexpr std::chrono::seconds cut_answer_max{2}; // longer: a node that is being paused delays a partition
 constexpr std::size_t ready_line_max = 1 << 16;
 constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are under way
 
@@ -114,6 +115,11 @@ control_result local_processes::start(const std::string& name, const std::vector
     ++n.starts;
   }
   HANSE_TRY(auto ready, read_ready_line(name, scope));
+  {
+    std::lock_guard lock{cut_mutex_};
+    identities_[name] = ready.at("identity");
+  }
+  tell_cut(name);
   for (const auto& program : programs) HANSE_CHECK(start_program(name, program, scope));
   return ready;
 }
@@ -212,10 +218,13 @@ expected<unit> local_processes::end(const std::string& name, int signal, step_sc
 
 void local_processes::pause(const std::string& name, bool paused) {
   auto& n = nodes_.at(name);
-  std::lock_guard lock{n.mutex};
-  n.paused = paused;
-  n.process->signal(paused ? SIGSTOP : SIGCONT);
-  for (const auto& [engine, program] : n.programs) program.signal(paused ? SIGSTOP : SIGCONT);
+  {
+    std::lock_guard lock{n.mutex};
+    n.paused = paused;
+    n.process->signal(paused ? SIGSTOP : SIGCONT);
+    for (const auto& [engine, program] : n.programs) program.signal(paused ? SIGSTOP : SIGCONT);
+  }
+  tell_cut(name);
 }
 
 control_result local_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
@@ -233,14 +242,43 @@ expected<unit> local_processes::shape(const std::string& name, const sim_path& p
   return namespaces_->shape(name, path);
 }
 
-/// TCP would deliver everything afterwards, so programs for Maelstrom are told which messages to drop.
+/// TCP would deliver everything afterwards, so the senders drop their unreliable messages. They begin before the
+/// network blocks a path, and stop after it has opened the path.
 expected<unit> local_processes::block(const node_paths& paths, const node_paths& losing) {
-  std::error_code missing;
-  for (const auto& [from, to] : std::exchange(losing_, losing))
-    if (!losing.contains({from, to})) fs::remove(partition_mark(directory_ / from, to), missing);
-  for (const auto& [from, to] : losing)
-    HANSE_CHECK(open_file(partition_mark(directory_ / from, to), O_WRONLY | O_CREAT));
-  return namespaces_ ? namespaces_->block(paths) : ok();
+  auto both = losing; // only this function changes `losing_`, and one caller at a time
+  both.insert(losing_.begin(), losing_.end());
+  cut(std::move(both));
+  if (namespaces_) HANSE_CHECK(namespaces_->block(paths));
+  cut(losing);
+  return ok();
+}
+
+void local_processes::cut(node_paths losing) {
+  node_paths changed;
+  {
+    std::lock_guard lock{cut_mutex_};
+    std::ranges::set_symmetric_difference(losing_, losing, std::inserter(changed, changed.end()));
+    losing_ = std::move(losing);
+    if (!changed.empty()) ++cuts_;
+  }
+  std::set<std::string> senders;
+  for (const auto& [from, to] : changed) senders.insert(from);
+  for (const auto& name : senders) tell_cut(name);
+}
+
+/// Tells a node which others it cannot reach. A node that is down or paused is told when it runs again.
+void local_processes::tell_cut(const std::string& name) {
+  if (const auto now = state_of(name); !now.running || now.paused) return;
+  json request{{"command", "inject"}, {"kind", "partition"}, {"targets", json::array()}};
+  {
+    std::lock_guard lock{cut_mutex_};
+    if (cuts_ == 0) return;
+    request["version"] = cuts_;
+    for (const auto& [from, to] : losing_)
+      if (from == name) request["targets"].push_back(identities_[to]);
+  }
+  const auto told = ask_node(socket_of(name), request, cut_answer_max);
+  if (!told && told.code() == errc::permission_denied) only_delays_ = true;
 }
 
 expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scope) {
@@ -285,6 +323,9 @@ void local_processes::stop_all() {
     if (n.process) n.process->kill_at(deadline);
   }
   namespaces_.reset();
+  if (only_delays_.exchange(false))
+    network.note += std::string{network.note.empty() ? "" : "; "} +
+                    "a partition only delays the messages of a node with \"testing\": false";
 }
 
 void local_processes::keep_running() {

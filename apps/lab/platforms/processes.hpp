@@ -54,12 +54,18 @@ private:
   expected<child_process> launch(const std::string& name, process_spec spec);
   control_result read_ready_line(const std::string& name, step_scope& scope);
   expected<unit> start_program(const std::string& name, const program_launch& program, step_scope& scope);
+  void cut(node_paths losing);
+  void tell_cut(const std::string& name);
 
   const bool keep_;
-  std::unique_ptr<cluster_network> namespaces_; ///< fixed after `prepare`
-  std::map<std::string, node> nodes_;           ///< has all from the start
+  std::unique_ptr<cluster_network> namespaces_;   ///< fixed after `prepare`
+  std::map<std::string, node> nodes_;             ///< has all from the start
+  bool cuts_only_programs_ = false;               ///< there are no namespaces, but partitions work
+  std::atomic<bool> only_delays_ = false;         ///< a node has refused to lose messages
+  std::mutex cut_mutex_;                          ///< guards the members below
+  std::map<std::string, std::string> identities_; ///< by node
   node_paths losing_;
-  bool cuts_only_programs_ = false; ///< there are no namespaces, but partitions work
+  std::uint64_t cuts_ = 0; ///< changes of `losing_`, so that a node can ignore a request that comes late
 };
 
 /// Spreads the nodes over machines that `ssh` or `srun` reaches.

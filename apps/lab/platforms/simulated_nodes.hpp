@@ -3,7 +3,7 @@
 
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/platforms/platform.hpp"
-#include "hanse/lab/record/engine_events.hpp"
+#include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/simulation.hpp"
 
 namespace hanse::app {
@@ -14,8 +14,11 @@ public:
   virtual identity identity_of(const std::string& node) = 0; ///< follows from the seed
   virtual random_source& random() = 0;
 
-  /// Tells `journal` of faults and, if it is traced, of messages, commits and events. Null ends that.
-  virtual void record_to(run_journal* journal, engine_events* events) = 0;
+  /// Tells `journal` of faults and events and, if it is traced, of messages and commits. Null ends that.
+  virtual void record_to(run_journal* journal) = 0;
+
+  /// Tells each node of all others and their engines, without a link. It dials when it has a message.
+  virtual void introduce_all() = 0;
 
   /// Performs the faults of the scenario, and its work if it `is_judged`. Returns when all faults have ended.
   /// Errors: `bad_value` as soon as an invariant does not hold, `cancelled`, `timed_out`, and those of starting a node.
@@ -35,6 +38,6 @@ public:
 /// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;
 /// tests link a fake. Errors: `bad_config` for settings that need a real machine, and those of loading a plug-in.
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
-                                                          const std::filesystem::path& directory, sim::trace_log* log);
+                                                          const std::filesystem::path& directory);
 
 } // namespace hanse::app

@@ -1,5 +1,9 @@
 #include "hanse/lab/record/run_journal.hpp"
 
+#include "hanse/program/base/text_table.hpp"
+
+#include <algorithm>
+
 namespace hanse::app {
 
 std::int64_t run_journal::micros_at(steady_time time) const {
@@ -9,6 +13,11 @@ std::int64_t run_journal::micros_at(steady_time time) const {
 void run_journal::work_begins() {
   std::lock_guard lock{mutex_};
   if (!history_.work_began_us) history_.work_began_us = now_us();
+}
+
+std::int64_t run_journal::work_began_us() const {
+  std::lock_guard lock{mutex_};
+  return history_.work_began_us.value_or(0);
 }
 
 void run_journal::fault_begins(const std::string& kind, const std::string& place, const std::string& detail) {
@@ -26,6 +35,20 @@ void run_journal::fault_ends(const std::string& kind, const std::string& place) 
   }
 }
 
+std::vector<fault_span> run_journal::faults() const {
+  std::lock_guard lock{mutex_};
+  return history_.faults;
+}
+
+std::optional<std::int64_t> run_journal::calm_since_us() const {
+  auto calm_us = work_began_us();
+  for (const auto& fault : faults()) {
+    if (!fault.to_us) return std::nullopt;
+    calm_us = std::max(calm_us, *fault.to_us);
+  }
+  return calm_us;
+}
+
 void run_journal::add(trace_moment moment) {
   std::lock_guard lock{mutex_};
   add_locked(std::move(moment));
@@ -34,10 +57,21 @@ void run_journal::add(trace_moment moment) {
 void run_journal::add_locked(trace_moment moment) {
   constexpr std::size_t moments_max = 1'000'000; // about 300 MB; with fewer, a long run loses an early violation
   if (!is_traced) return;
+  if (log()) log_moment(moment);
   history_.moments.push_back(std::move(moment));
   if (history_.moments.size() <= moments_max) return;
   history_.moments.pop_front();
   ++history_.moments_dropped;
+}
+
+/// Leaves out what the invariants log themselves, and what only marks other moments.
+void run_journal::log_moment(const trace_moment& m) {
+  if (m.is_own || m.what == "commit" || m.what == "evidence" || m.what.starts_with("handle")) return;
+  auto text = (m.text.starts_with(m.what) ? "" : m.what + ' ') + (m.text.empty() ? m.label : m.text);
+  if (!m.peer.empty()) text += (m.what == "received" ? " from " : " to ") + m.peer;
+  const auto node = std::ranges::find(logged_nodes_, m.node.substr(0, m.node.find('\''))); // a twin is NAME'
+  const auto index = node == logged_nodes_.end() ? sim::any_node : std::uint32_t(node - logged_nodes_.begin());
+  history_.log.add({static_cast<time_ms>(now_us() / 1000), sim::trace_kind::note, index, 0, 0, printable(text, 2000)});
 }
 
 void run_journal::add(const sim::action& event_fault) {
@@ -55,11 +89,62 @@ void run_journal::add(const traffic_sample& traffic) {
   history_.traffic.push_back(traffic);
 }
 
-run_history run_journal::so_far() const {
+void run_journal::count_checked(const std::string& kind, std::uint64_t count) {
   std::lock_guard lock{mutex_};
-  auto history = history_;
-  history.ended_us = now_us();
-  return history;
+  history_.checked[kind] += count;
+}
+
+void run_journal::count_lost(std::uint64_t payloads) {
+  std::lock_guard lock{mutex_};
+  history_.lost_payloads += payloads;
+}
+
+run_history run_journal::finish() {
+  if (is_measured_) read_logs();
+  std::lock_guard lock{mutex_};
+  history_.ended_us = now_us();
+  latest_.clear();
+  return std::exchange(history_, {});
+}
+
+void run_journal::add(reported_event event) {
+  std::lock_guard lock{mutex_};
+  auto& events = history_.events;
+  auto& latest = latest_.try_emplace(event.name, events.size()).first->second;
+  events.push_back(std::move(event));
+  if (events[latest].at_us <= events.back().at_us) latest = events.size() - 1;
+}
+
+void run_journal::watch(const std::string& node, std::filesystem::path log) {
+  std::lock_guard reading{logs_mutex_};
+  logs_.watch(node, std::move(log));
+}
+
+void run_journal::read_logs() {
+  std::lock_guard reading{logs_mutex_};
+  for (auto& event : logs_.read_on()) add(std::move(event));
+}
+
+std::vector<reported_event> run_journal::events_after(std::size_t known) {
+  read_logs();
+  std::lock_guard lock{mutex_};
+  return {history_.events.begin() + static_cast<std::ptrdiff_t>(known), history_.events.end()};
+}
+
+std::optional<std::string> run_journal::last_reporter(const std::string& event) {
+  read_logs();
+  std::lock_guard lock{mutex_};
+  const auto found = latest_.find(event);
+  return found == latest_.end() ? std::nullopt : std::optional{history_.events[found->second].node};
+}
+
+std::string run_journal::missing_text(const std::string& event) {
+  std::lock_guard lock{mutex_};
+  std::vector<std::string> others;
+  for (const auto& [other, index] : latest_) others.push_back(other);
+  return "no engine has reported \"" + event + "\"; " +
+         (others.empty() ? "the logs have no events at all, which need the level \"info\" and no \"file\""
+                         : "they have reported " + joined(others));
 }
 
 std::size_t run_journal::call_begins(const std::string& protocol, sim::recorded_call call) {

@@ -1,10 +1,12 @@
-// What happens during a run, and when: faults, calls, traffic and the events of engines. Reports, plots and the checks
-// of histories are made from it. All times are microseconds since the run began.
+// The record of a run: faults, calls, traffic, the events of engines, and what was checked. Checks, reports, plots,
+// pictures, traces and the search all read it. All times are microseconds since the run began.
 #pragma once
 
 #include "hanse/lab/checks/counts.hpp"
 #include "hanse/lab/checks/history.hpp"
+#include "hanse/lab/checks/trace.hpp"
 #include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/record/event_logs.hpp"
 #include "hanse/program/control/tasks.hpp"
 
 #include <deque>
@@ -33,12 +35,6 @@ struct traffic_sample {
   std::uint64_t messages = 0, bytes = 0;
 };
 
-struct reported_event {
-  std::int64_t at_us = 0;
-  std::string node, name;
-  std::map<std::string, std::string> fields = {}; ///< the engine's own, and "engine"
-};
-
 /// One row of the picture of a run.
 struct trace_moment {
   std::int64_t at_us = 0;
@@ -60,9 +56,12 @@ struct run_history {
   std::vector<sim::action> event_faults; ///< those that events have set off, as a schedule that repeats them
   std::vector<call_sample> calls;        ///< only in a measured run
   std::vector<traffic_sample> traffic;   ///< the same
-  std::vector<reported_event> events;    ///< the same, and in a simulation
-  std::deque<trace_moment> moments;      ///< only in a traced run
-  std::size_t moments_dropped = 0;       ///< from the front, to bound the memory
+  std::vector<reported_event> events;
+  std::deque<trace_moment> moments; ///< only in a traced run
+  std::size_t moments_dropped = 0;  ///< from the front, to bound the memory
+  sim::trace_log log;               ///< after `keep_log`: what the invariants have seen, and the moments
+  sim::counts checked;              ///< operations whose results were checked
+  std::uint64_t lost_payloads = 0;  ///< that the fault `loss` has taken from processes
 };
 
 /// Thread-safe.
@@ -76,14 +75,47 @@ public:
   std::int64_t micros_at(steady_time time) const;
   std::int64_t now_us() const { return micros_at(steady_now()); }
 
-  void work_begins();
-  void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
-  void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
+  /// Lets a simulation of these nodes write to `log`, which is null until then.
+  void keep_log(std::vector<std::string> nodes) { logged_nodes_ = std::move(nodes); }
+  sim::trace_log* log() { return logged_nodes_.empty() ? nullptr : &history_.log; }
+
   void add(const sim::action& event_fault);
   void add(const call_sample& call);
   void add(const traffic_sample& traffic);
   void add(trace_moment moment); ///< does nothing unless the run is traced
-  run_history so_far() const;
+  void count_checked(const std::string& kind, std::uint64_t count);
+  void count_lost(std::uint64_t payloads);
+
+  /// Returns the whole record, and leaves an empty one.
+  run_history finish();
+
+  // --- work and faults ---
+
+  void work_begins();
+  std::int64_t work_began_us() const;
+  void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
+  void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
+  std::vector<fault_span> faults() const;
+
+  /// Returns when the last fault ended, or else when the work began. Returns nothing while a fault lasts.
+  std::optional<std::int64_t> calm_since_us() const;
+
+  // --- events of engines ---
+
+  /// A simulation adds events. Those of a process are read from its log, but only when a caller asks for events.
+  void add(reported_event event);
+  void watch(const std::string& node, std::filesystem::path log);
+
+  /// Returns the events after the first `known` ones. Later calls only add to the list.
+  std::vector<reported_event> events_after(std::size_t known);
+
+  /// Returns the node that has reported this event most recently, if any has.
+  std::optional<std::string> last_reporter(const std::string& event);
+
+  /// Returns the error text for an event that no engine has reported. It lists the events that were reported.
+  std::string missing_text(const std::string& event);
+
+  // --- calls ---
 
   /// Adds a call to the history of a protocol before it is sent, and returns its number for `call_ends`. So a check
   /// also knows the calls that are under way.
@@ -93,11 +125,17 @@ public:
 
 private:
   void add_locked(trace_moment moment);
+  void log_moment(const trace_moment& moment);
+  void read_logs();
 
   const bool is_measured_;
+  std::vector<std::string> logged_nodes_;
+  std::mutex logs_mutex_; ///< guards the next member, so that reading files delays no call
+  event_logs logs_;
   mutable std::mutex mutex_; ///< guards the members below
   run_history history_;
   std::map<std::string, sim::call_history> calls_; ///< by protocol
+  std::map<std::string, std::size_t> latest_;      ///< the index of the most recent event of each name
 };
 
 } // namespace hanse::app

@@ -75,26 +75,28 @@ struct cluster::node {
 cluster::cluster(const scenario_file& plan, cluster_options options)
     : journal(options.measure_every > 0ms, options.is_traced), faults(*this, plan), plan_(plan),
       options_(std::move(options)), choices_(plan.seed.value_or(1)) {
+  if (options_.keeps_log) journal.keep_log(sim::node_names(plan.scenario));
   if (options_.simulation)
-    options_.simulation->record_to(&journal, &events);
+    options_.simulation->record_to(&journal);
   else if (options_.hosts.empty())
     processes_ = std::make_unique<local_processes>(plan, options_.program, options_.directory, options_.keep);
   else
     processes_ = std::make_unique<remote_processes>(plan, options_.program, options_.directory, options_.hosts);
   for (const auto& n : plan_.nodes) {
+    numbers_[n.name] = nodes_.size();
     auto& entry = nodes_.emplace_back(node{n.name, n.config, {}, options_.directory / n.name});
     entry.programs = take_programs(entry.config);
-    if (processes_) events.watch(n.name, entry.directory / "node.log");
+    if (processes_) journal.watch(n.name, entry.directory / "node.log");
   }
 }
 
 cluster::~cluster() {
-  if (options_.simulation) options_.simulation->record_to(nullptr, nullptr);
+  if (options_.simulation) options_.simulation->record_to(nullptr);
   platform().stop_all();
 }
 
 const cluster::node& cluster::find(const std::string& name) const {
-  return *std::ranges::find(nodes_, name, &node::name); // the scenario has been checked, so the name exists
+  return nodes_[numbers_.at(name)]; // the scenario has been checked, so the name exists
 }
 
 expected<unit> cluster::prepare(step_scope& scope) {
@@ -246,14 +248,14 @@ expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope)
 
 expected<endpoint> cluster::choose(endpoint place, step_scope& scope) {
   if (!place.node.starts_with(sim::last_reporter_prefix)) {
-    if (std::ranges::any_of(nodes_, [&](const auto& n) { return n.name == place.node; })) return place;
+    if (numbers_.contains(place.node)) return place;
     const auto group = nodes_called(plan_.scenario, place.node);
     return endpoint{group[random_below(group.size())], place.engine};
   }
   const auto event = place.node.substr(sim::last_reporter_prefix.size());
   while (true) {
-    if (const auto reporter = events.last_reporter(event)) return endpoint{*reporter, place.engine};
-    if (const auto waited = scope.pause(); !waited) return error{waited.code(), events.missing_text(event)};
+    if (const auto reporter = journal.last_reporter(event)) return endpoint{*reporter, place.engine};
+    if (const auto waited = scope.pause(); !waited) return error{waited.code(), journal.missing_text(event)};
   }
 }
 
@@ -264,7 +266,7 @@ std::uint64_t cluster::random_below(std::uint64_t bound) {
 
 node_paths cluster::partition_around(const std::string& name, sim::partition_mode mode) {
   const auto names = sim::node_names(plan_.scenario);
-  const auto index = static_cast<std::uint32_t>(std::ranges::find(names, name) - names.begin());
+  const auto index = static_cast<std::uint32_t>(numbers_.at(name));
   node_paths paths;
   std::lock_guard lock{choices_mutex_};
   for (const auto& [from, to] : sim::partition_around(index, plan_.scenario.node_count(), mode, choices_))

@@ -3,11 +3,10 @@
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/crypto/keys.hpp"
-#include "hanse/lab/checks/counts.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
-#include "hanse/lab/record/engine_events.hpp"
+#include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/runner/overlapping_faults.hpp"
 
 #include <csignal>
@@ -24,6 +23,7 @@ struct cluster_options {
   simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
   milliseconds measure_every{0};         ///< the interval of series over time; 0: the run is not measured
   bool is_traced = false;                ///< keeps all that happens, for a picture
+  bool keeps_log = false;                ///< a simulation keeps what its invariants see, too
 };
 
 /// Returns what `work` returns, or an error if it throws, as it does when a node's answer has an unexpected form.
@@ -39,23 +39,6 @@ auto without_exceptions(const F& work) -> decltype(work()) {
 /// Calls `work` with 0 to `count` - 1, in up to `at_once` tasks. Begins no more after an error, and returns the first.
 expected<unit> run_in_parallel(std::size_t count, std::size_t at_once,
                                const std::function<expected<unit>(std::size_t)>& work);
-
-/// How often things happened, by kind. Thread-safe.
-class count_table {
-public:
-  void add(const std::string& kind, std::uint64_t count = 1) {
-    std::lock_guard lock{mutex_};
-    counts_[kind] += count;
-  }
-  sim::counts all() const {
-    std::lock_guard lock{mutex_};
-    return counts_;
-  }
-
-private:
-  mutable std::mutex mutex_;
-  sim::counts counts_;
-};
 
 /// "node2/calculator" (an engine, by the node that has it) or "node2" (the node itself).
 struct endpoint {
@@ -178,15 +161,12 @@ public:
   simulated_nodes* simulation() const noexcept { return options_.simulation; } ///< null with processes
 
   run_journal journal;
-  engine_events events{journal};
   overlapping_faults faults;
 
   named_table<std::string> tickets{"ticket of"}; ///< by node, from when it was last ready
   named_table<cluster_domain> domains{"domain"};
   named_table<std::shared_ptr<checked_topic>> topics{"topic"};
   named_table<kept_content> contents{"content"};
-  count_table hits;    ///< messages that a fault of processes has hit
-  count_table checked; ///< operations whose results were checked
 
 private:
   struct node;
@@ -203,6 +183,7 @@ private:
   seeded_random choices_;                    ///< guarded by choices_mutex_
   std::unique_ptr<app::platform> processes_; ///< null in a simulation
   std::vector<node> nodes_;
+  std::map<std::string, std::size_t> numbers_;            ///< of the nodes, by name
   std::atomic<std::uint64_t> next_number_ = 0;            ///< that ${number} gives
   named_table<std::string> identities_{"engine or node"}; ///< by endpoint text
 };

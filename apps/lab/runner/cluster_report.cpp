@@ -53,15 +53,18 @@ void print_kept(std::ostream& out, const run_report& report) {
   out << "\nTheir files are in " << report.directory.string() << '\n';
 }
 
+double per_second(const run_report& report, double amount) {
+  return report.seconds > 0 ? amount / report.seconds : 0;
+}
+
 void add_simulation(json& document, const run_report& report) {
   const auto& r = *report.simulated;
-  const auto per_second = [&](double amount) { return report.seconds > 0 ? amount / report.seconds : 0; };
   document.update({{"trace_hash", to_hex(r.trace_hash.view())},
                    {"real_signatures", r.real_signatures},
                    {"virtual_ms", r.virtual_ms},
                    {"converged_ms", r.converged_ms},
-                   {"events_per_second", per_second(static_cast<double>(r.steps))},
-                   {"virtual_seconds_per_second", per_second(static_cast<double>(r.virtual_ms) / 1000)},
+                   {"events_per_second", per_second(report, static_cast<double>(r.steps))},
+                   {"virtual_seconds_per_second", per_second(report, static_cast<double>(r.virtual_ms) / 1000)},
                    {"counters", r.counters}});
   if (const auto& v = r.violation)
     document["violation"] = {
@@ -70,19 +73,58 @@ void add_simulation(json& document, const run_report& report) {
     document.update({{"nodes", report.node_count}, {"steps", r.steps}});
 }
 
-void print_simulation(std::ostream& out, const run_report& report) {
-  const auto& r = *report.simulated;
-  out << report.node_count << " nodes, seed " << report.seed << ", "
-      << (r.real_signatures ? "real signatures, " : "stand-ins for signatures, ") << r.steps << " events\n"
-      << "trace hash " << to_hex(r.trace_hash.view()) << '\n';
+/// Returns "9 nodes, seed 1, real signatures".
+std::string simulation_in_words(const run_report& report) {
+  return std::to_string(report.node_count) + " nodes, seed " + std::to_string(report.seed) +
+         (report.simulated->real_signatures ? ", real signatures" : ", stand-ins for signatures");
+}
+
+std::string rounded_seconds(double ms) {
+  return decimal_text(ms / 1000, ms >= 99'950 ? 0 : 1) + " s";
+}
+
+void print_settled(std::ostream& out, const sim::run_result& r) {
   if (r.converged_ms > 0 && !r.violation)
-    out << "every invariant held; everything had settled " << duration_text(1000 * r.converged_ms)
+    out << "every invariant held; everything had settled " << rounded_seconds(static_cast<double>(r.converged_ms))
         << " after the faults ended\n";
-  if (r.converged_ms == 0 && !r.violation) return; // the counters are about the work
+}
+
+void print_counters(std::ostream& out, const sim::run_result& r) {
   text_table table{{"counter", ">"}};
   for (const auto& [name, value] : r.counters)
     if (value > 0) table.add({name, std::to_string(value)});
   table.print(out, "  ");
+}
+
+void print_evidence(std::ostream& out, const run_report& report) {
+  out << "Faults: " << sim::counts_text(report.faults) << ". Checked: " << sim::counts_text(report.checked) << ".\n";
+  for (const auto& note : report.notes) out << "Note: " << note << '\n';
+  if (!report.problem.empty()) out << report.problem << '\n';
+}
+
+/// Prints a simulation of light nodes, which has no steps to show. Scripts read these lines.
+void print_without_steps(std::ostream& out, const run_report& report) {
+  const auto& r = *report.simulated;
+  const auto virtual_ms = static_cast<double>(r.virtual_ms);
+  out << printable(report.scenario) << ": " << simulation_in_words(report) << "\ntrace hash "
+      << to_hex(r.trace_hash.view()) << "\nsimulated " << rounded_seconds(virtual_ms) << " in "
+      << duration_text(static_cast<std::uint64_t>(report.seconds * 1e6)) << " ("
+      << rounded_seconds(per_second(report, virtual_ms)) << " per second); " << r.steps << " events, "
+      << static_cast<std::uint64_t>(per_second(report, static_cast<double>(r.steps))) << " per second\n";
+  if (report.interrupted) out << "interrupted\n";
+  print_settled(out, r);
+  for (const auto& step : report.steps)
+    if (!step.problem.empty()) out << "FAILED: " << printable(step.problem, 400) << '\n';
+  print_evidence(out, report);
+  print_counters(out, r);
+}
+
+void print_simulation(std::ostream& out, const run_report& report) {
+  const auto& r = *report.simulated;
+  out << simulation_in_words(report) << ", " << r.steps << " events\ntrace hash " << to_hex(r.trace_hash.view())
+      << '\n';
+  print_settled(out, r);
+  if (r.converged_ms > 0 || r.violation) print_counters(out, r); // they are about the work
 }
 
 } // namespace
@@ -120,6 +162,7 @@ json to_json(const run_report& report) {
 }
 
 void print_summary(std::ostream& out, const run_report& report) {
+  if (report.simulated && report.nodes.empty()) return print_without_steps(out, report);
   if (!report.ok && !report.interrupted) print_logs(out, report);
   out << '\n';
   if (report.simulated) print_simulation(out, report);
@@ -134,12 +177,10 @@ void print_summary(std::ostream& out, const run_report& report) {
           : report.inconclusive ? "; INCONCLUSIVE"
                                 : "; FAILED")
       << '\n';
-  out << "Faults: " << sim::counts_text(report.faults) << ". Checked: " << sim::counts_text(report.checked) << ".\n";
-  for (const auto& note : report.notes) out << "Note: " << note << '\n';
-  if (!report.problem.empty()) out << report.problem << '\n';
+  print_evidence(out, report);
   if (!report.network.note.empty()) out << "Network: " << report.network.note << '\n';
   if (report.kept) print_kept(out, report);
-  if (!report.kept && !report.ok && !report.interrupted && !report.nodes.empty())
+  if (!report.kept && !report.ok && !report.interrupted)
     out << "The nodes' files are left in " << report.directory.string() << '\n';
 }
 

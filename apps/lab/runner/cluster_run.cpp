@@ -16,6 +16,19 @@ std::uint64_t micros(std::chrono::steady_clock::duration d) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(d).count());
 }
 
+/// Counts the faults that took effect, of each kind in the scenario. A fault of messages counts the payloads that it
+/// hit.
+sim::counts faults_that_happened(const sim::scenario& s, const run_report& report) {
+  sim::counts faults;
+  for (const auto& f : s.faults) faults[std::string{to_string(f.what)}] = 0;
+  for (const auto& f : report.history.faults) ++faults[f.kind];
+  for (const std::string kind : {"loss", "duplicate", "replay", "reorder"})
+    if (faults.contains(kind)) faults[kind] = kind == "loss" ? report.history.lost_payloads : 0;
+  if (report.simulated)
+    for (const auto& [kind, count] : report.simulated->faults) faults[kind] = std::max(faults[kind], count);
+  return faults;
+}
+
 } // namespace
 
 struct cluster_run::background {
@@ -83,16 +96,10 @@ void cluster_run::conclude(run_report& report) {
   }
   report.kept = keep_ && !report.interrupted;
   report.nodes = cluster_.nodes();
-  report.history = cluster_.journal.so_far();
-  if (measure_every_ > 0ms || cluster_.simulation()) report.history.events = cluster_.events.after(0);
-  for (const auto& f : plan_.scenario.faults) report.faults[std::string{to_string(f.what)}] = 0;
-  for (const auto& f : report.history.faults) ++report.faults[f.kind];
   if (auto* simulation = cluster_.simulation()) report.simulated = simulation->result();
-  for (const auto* kind : {"loss", "duplicate", "replay", "reorder"}) // these count messages
-    if (report.faults.contains(kind)) report.faults[kind] = 0;
-  for (const auto& [kind, count] : report.simulated ? report.simulated->faults : cluster_.hits.all())
-    report.faults[kind] = std::max(report.faults[kind], count);
-  report.checked = cluster_.checked.all();
+  report.history = cluster_.journal.finish();
+  report.faults = faults_that_happened(plan_.scenario, report);
+  report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
   if (!report.kept) {
     shown_.note("stopping the nodes");

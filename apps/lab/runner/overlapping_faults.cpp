@@ -23,6 +23,11 @@ node_paths paths_of(const std::vector<sim::action>& fault, const std::vector<std
   return paths;
 }
 
+std::string link_in_words(const sim::action& fault, const std::vector<std::string>& names) {
+  const auto name_of = [&](std::uint32_t node) { return node < names.size() ? names[node] : "all"; };
+  return name_of(fault.a) + " to " + name_of(fault.b);
+}
+
 overlapping_faults::overlapping_faults(cluster& nodes, const scenario_file& plan) : cluster_(nodes) {
   for (const auto& n : plan.nodes) nodes_.try_emplace(n.name);
 }

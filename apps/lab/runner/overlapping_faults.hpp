@@ -15,6 +15,9 @@ std::string paths_in_words(const node_paths& paths);
 /// Returns the paths that a partition or a clog blocks. `names` has the nodes.
 node_paths paths_of(const std::vector<sim::action>& fault, const std::vector<std::string>& names);
 
+/// Returns "a to all" for a fault of messages.
+std::string link_in_words(const sim::action& fault, const std::vector<std::string>& names);
+
 enum class outage_kind : std::uint8_t { crash, stop, pause };
 
 /// Thread-safe.

@@ -178,11 +178,11 @@ step_action check_value(step_reader& r) {
 } // namespace
 
 step_kinds call_steps() {
-  return {{"ping", ping},
-          {"inject", inject},
-          {"assert", check_value},
-          {"wait_until", check_value},
-          {"send_file", send_file}};
+  return {{"ping", {ping, "Measures the round trip.", "calls"}},
+          {"inject", {inject, "Makes a node send forgeries, which the receiving node has to drop.", "forgeries"}},
+          {"assert", {check_value, "Compares what a node reports at the JSON pointer `value`.", "assertions"}},
+          {"wait_until", {check_value, "Waits until such a comparison holds.", "assertions"}},
+          {"send_file", {send_file, "Sends a file from one engine to another, and compares the hashes.", "files"}}};
 }
 
 } // namespace hanse::app

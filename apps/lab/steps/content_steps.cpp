@@ -137,7 +137,9 @@ step_action content_get(step_reader& r) {
 } // namespace
 
 step_kinds content_steps() {
-  return {{"content_put", content_put}, {"content_get", content_get}};
+  return {{"content_put", {content_put, "Stores content, and waits until it is durable at enough nodes."}},
+          {"content_get",
+           {content_get, "Fetches content at a node that does not keep it, and compares the hash.", "files"}}};
 }
 
 } // namespace hanse::app

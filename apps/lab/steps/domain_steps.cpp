@@ -211,11 +211,12 @@ step_action domain_check(step_reader& r) {
 } // namespace
 
 step_kinds domain_steps() {
-  return {{"domain_create", domain_create},
-          {"domain_publish", domain_create},
-          {"domain_join", domain_join},
-          {"domain_do", domain_do},
-          {"domain_check", domain_check}};
+  return {
+      {"domain_create", {domain_create, "Creates a domain."}},
+      {"domain_publish", {domain_create, "Publishes the next configuration of a domain at a node."}},
+      {"domain_join", {domain_join, "Makes nodes join a domain, and waits until they are members."}},
+      {"domain_do", {domain_do, "Makes a node change a domain."}},
+      {"domain_check", {domain_check, "Waits until all nodes list so many members and have one state.", "assertions"}}};
 }
 
 } // namespace hanse::app

@@ -1,10 +1,18 @@
-// The step wait_for_event. replica_steps.cpp has the checks of events.
+// The steps about the events of engines: wait_for_event, and the checks of what correct nodes have reported.
 #include "hanse/lab/steps/steps.hpp"
+
+#include "hanse/lab/checks/replica_checks.hpp"
+#include "hanse/program/base/text_table.hpp"
 
 #include <algorithm>
 
 namespace hanse::app {
 namespace {
+
+constexpr std::size_t contradiction_size_max = 600; // characters of its text
+
+using report_check =
+    std::function<expected<std::optional<sim::contradicting_report>>(const std::vector<sim::engine_report>&)>;
 
 step_action wait_for_event(step_reader& r) {
   const auto name = r.in.required_text("event");
@@ -12,28 +20,145 @@ step_action wait_for_event(step_reader& r) {
   const auto is_new = r.in.flag("new");
   const auto nodes = r.nodes();
   return [=](step_work& w) -> step_result {
-    auto known = is_new ? w.nodes.events.after(0).size() : 0;
+    auto known = is_new ? w.nodes.journal.events_after(0).size() : 0;
     std::uint64_t seen = 0;
     std::string last;
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-      for (const auto& event : w.nodes.events.after(known)) {
+      for (const auto& event : w.nodes.journal.events_after(known)) {
         ++known;
         if (event.name != name || (!nodes.empty() && std::ranges::count(nodes, event.node) == 0)) continue;
         ++seen;
         last = event.node;
       }
       if (seen >= count) return std::string{};
-      if (!w.nodes.events.last_reporter(name)) return w.nodes.events.missing_text(name);
+      if (!w.nodes.journal.last_reporter(name)) return w.nodes.journal.missing_text(name);
       return "\"" + name + "\" was reported " + std::to_string(seen) + " times, expected " + std::to_string(count);
     }));
     return step_outcome{seen, name + " at " + last};
   };
 }
 
+/// Returns the reports of correct nodes, with their values as JSON.
+std::vector<sim::engine_report> correct_reports(const std::string& name, step_work& w) {
+  auto ends = w.nodes.journal.faults();
+  std::erase_if(ends, [](const fault_span& f) {
+    return f.kind != "crash" && f.kind != "stop" && f.kind != "disk_error" && f.kind != "clock_jump";
+  });
+  std::vector<sim::engine_report> reports;
+  for (auto& event : w.nodes.journal.events_after(0)) {
+    if (event.name != name || is_faulty(event.node, w)) continue;
+    for (auto& [key, value] : event.fields) value = to_line(value);
+    event.fields.emplace("node", to_line(event.node));
+    const auto life =
+        std::ranges::count_if(ends, [&](auto& f) { return f.place == event.node && f.from_us < event.at_us; });
+    reports.push_back({static_cast<time_ms>(std::max<std::int64_t>(0, event.at_us)) / 1000, event.node, name,
+                       std::move(event.fields), static_cast<std::uint32_t>(life)});
+  }
+  return reports;
+}
+
+step_action judge_reports(const std::string& name, const report_check& check) {
+  return [=](step_work& w) -> step_result {
+    const auto reports = correct_reports(name, w);
+    if (reports.empty())
+      return error{errc::not_found,
+                   "inconclusive: there is nothing to check: " + (w.nodes.journal.last_reporter(name)
+                                                                      ? "only faulty nodes reported \"" + name + '"'
+                                                                      : w.nodes.journal.missing_text(name))};
+    HANSE_TRY(const auto found, check(reports));
+    if (!found) return step_outcome{reports.size(), std::to_string(reports.size()) + " reports of " + name + " agree"};
+    const auto text = printable(found->text, contradiction_size_max);
+    std::int64_t last_us = 0;
+    for (const auto& report : found->reports) {
+      const auto at_us = static_cast<std::int64_t>(1000 * report.at_ms);
+      w.nodes.journal.add(trace_moment{at_us, "evidence", report.node, "", "", "event"});
+      last_us = std::max(last_us, at_us);
+    }
+    w.nodes.journal.add(trace_moment{last_us, "violation", "", text});
+    return error{errc::bad_value, text};
+  };
+}
+
+step_action check_events(step_reader& r) {
+  const auto name = r.in.required_text("event");
+  const auto by = r.in.texts("by"), same = r.in.texts("same");
+  if (same.empty()) r.in.problem("", "the key \"same\" is missing; expected a list of fields, such as [\"node\"]");
+  return judge_reports(name, [=](const auto& reports) { return sim::find_disagreement(reports, by, same); });
+}
+
+step_action check_logs(step_reader& r) {
+  const auto name = r.in.required_text("event");
+  const auto entry = r.in.texts("entry");
+  if (entry.empty()) r.in.problem("", "the key \"entry\" is missing; expected a list of fields, such as [\"block\"]");
+  return judge_reports(name, [=](const auto& reports) { return sim::find_fork(reports, entry); });
+}
+
+/// Waits until the schedule and all faults have ended. Returns when the last fault did.
+expected<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
+  const auto& journal = w.nodes.journal;
+  while (true) {
+    const auto left = schedule_lasts - milliseconds{(journal.now_us() - journal.work_began_us()) / 1000};
+    if (const auto calm_us = journal.calm_since_us(); left.count() <= 0 && calm_us) return *calm_us;
+    HANSE_CHECK(wait_for(std::max(left, milliseconds{100}), w));
+  }
+}
+
+step_result await_progress(const std::string& name, const std::vector<std::string>& nodes, std::int64_t calm_us,
+                           milliseconds within, step_work& w) {
+  std::set<std::string> silent;
+  for (const auto& node : nodes)
+    if (!is_faulty(node, w)) silent.insert(node);
+  if (silent.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty"};
+  const auto limit_us = calm_us + std::chrono::microseconds{within}.count();
+  const auto count = silent.size();
+  for (std::size_t known = 0;;) {
+    const bool is_over = w.nodes.journal.now_us() > limit_us;
+    for (const auto& event : w.nodes.journal.events_after(known)) {
+      ++known;
+      if (event.name != name || event.at_us < calm_us || event.at_us > limit_us) continue;
+      if (silent.erase(event.node) > 0 && silent.empty())
+        return step_outcome{1, std::to_string(count) + " nodes reported " + name + " within " +
+                                   duration_text(static_cast<std::uint64_t>(event.at_us - calm_us)) +
+                                   " after the last fault"};
+    }
+    if (is_over) break;
+    HANSE_CHECK(w.scope.pause());
+  }
+  const auto text = joined(std::vector<std::string>{silent.begin(), silent.end()}) + " did not report \"" + name +
+                    "\" within " + std::to_string(within.count()) + " ms after the last fault";
+  w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
+  return error{errc::bad_value, text};
+}
+
 } // namespace
 
+bool is_faulty(const std::string& node, step_work& w) {
+  const auto* simulation = w.nodes.simulation();
+  return simulation && simulation->faulty_nodes.contains(node);
+}
+
+step_action check_event_progress(step_reader& r) {
+  const auto name = r.in.required_text("event");
+  r.in.require("within_ms", "the time from the end of the last fault to a report");
+  const milliseconds within{r.in.number("within_ms", 1, sim::duration_max_ms, 1)};
+  auto nodes = r.nodes();
+  if (nodes.empty()) nodes = r.names.nodes;
+  const bool is_beside_faults = std::ranges::count(r.names.backgrounds, "work and faults") > 0;
+  const milliseconds faults_last{is_beside_faults ? r.names.scenario->duration_ms : 0};
+  r.step.timeout += faults_last + within;
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto calm_us, await_calm(faults_last, w));
+    return await_progress(name, nodes, calm_us, within, w);
+  };
+}
+
 step_kinds event_steps() {
-  return {{"wait_for_event", wait_for_event}};
+  return {
+      {"wait_for_event", {wait_for_event, "Waits until engines have reported an event."}},
+      {"check_events",
+       {check_events, "Checks that reports of an event which agree in some fields agree in others, too.", "events"}},
+      {"check_logs",
+       {check_logs, "Checks that the reports of an event at each node are prefixes of one log.", "events"}}};
 }
 
 } // namespace hanse::app

@@ -124,9 +124,7 @@ step_action check_progress(step_reader& r) {
   r.in.require("within_ms", "the time from the end of the last fault to an answer");
   const auto within_ms = r.in.number("within_ms", 1, sim::duration_max_ms, 1);
   return [=](step_work& w) -> step_result {
-    const auto record = w.nodes.journal.so_far();
-    auto calm_us = record.work_began_us.value_or(0);
-    for (const auto& fault : record.faults) calm_us = std::max(calm_us, fault.to_us.value_or(record.ended_us));
+    const auto calm_us = w.nodes.journal.calm_since_us().value_or(w.nodes.journal.now_us());
     const auto limit_us = calm_us + 1000 * static_cast<std::int64_t>(within_ms);
     auto answered_us = INT64_MAX;
     bool calls_went_on = false;
@@ -149,7 +147,12 @@ step_action check_progress(step_reader& r) {
 } // namespace
 
 step_kinds history_steps() {
-  return {{"check_history", check_history}, {"check_progress", check_progress}};
+  return {
+      {"check_history",
+       {check_history, "Judges the calls of earlier steps, for example whether they are linearizable.", "operations"}},
+      {"check_progress",
+       {check_progress, "Checks that a call was answered, or an event reported, soon after the end of the last fault.",
+        "assertions"}}};
 }
 
 } // namespace hanse::app

@@ -206,47 +206,108 @@ step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
   return step_outcome{answered, std::move(text), false, std::move(figures)};
 }
 
+/// Makes the calls of a load. Each call under way has a task, and one more task waits until the next call is due.
+///
 /// A call's latency counts from when it was due, not from when it was sent. Otherwise, a stall would hide the calls
 /// that it delays (coordinated omission; G. Tene, "How NOT to Measure Latency", 2013).
+class load_run {
+public:
+  load_run(const load_plan& plan, json expect, unique_fd history, step_work& w)
+      : plan_(plan), expect_(std::move(expect)), history_(std::move(history)), w_(w), callers_(plan.from.size()) {}
+
+  step_result run() {
+    work();
+    for (std::unique_lock lock{tally_.mutex}; !tasks_.empty(); lock.lock()) { // these may start further ones
+      auto ending = std::exchange(tasks_, {});
+      lock.unlock();
+      ending.clear();
+    }
+    if (w_.scope.abort.is_set()) return errc::cancelled;
+    return judge_load(plan_, tally_, std::max(1e-6, std::chrono::duration<double>(steady_now() - begin_).count()));
+  }
+
+private:
+  static constexpr std::size_t tasks_max = 1024; // each is a thread; further calls wait
+
+  struct caller {
+    std::uint64_t due = 0, begun = 0, under_way = 0;
+  };
+
+  steady_time due_time(std::uint64_t number) const {
+    const std::chrono::duration<double> after{static_cast<double>(number) / plan_.per_second};
+    return begin_ + std::chrono::duration_cast<steady_time::duration>(after);
+  }
+
+  bool is_cut_short() const { return w_.scope.abort.is_set() || steady_now() >= w_.scope.deadline; }
+
+  void work() {
+    const auto all = plan_.calls() * callers_.size();
+    std::unique_lock lock{tally_.mutex};
+    while (next_ < all && !is_cut_short()) {
+      const auto turn = next_++, index = turn % callers_.size();
+      lock.unlock();
+      w_.scope.abort.wait_until(std::min(due_time(turn / callers_.size()), w_.scope.deadline));
+      lock.lock();
+      auto& c = callers_[index];
+      ++c.due;
+      if (c.under_way == plan_.at_once) continue; // the first of them to end makes this call
+      if (++busy_ == started_ && started_ < tasks_max && next_ < all) {
+        ++started_;
+        tasks_.emplace_back([this] { work(); });
+      }
+      for (++c.under_way; c.begun < c.due && !is_cut_short(); lock.lock()) {
+        const auto due = due_time(c.begun++);
+        lock.unlock();
+        make_call(plan_.from[index], due);
+      }
+      --c.under_way;
+      --busy_;
+    }
+  }
+
+  void make_call(const endpoint& from, steady_time due) {
+    auto& journal = w_.nodes.journal;
+    const auto& body = plan_.bodies[w_.nodes.random_below(plan_.bodies.size())];
+    const auto attempt = [&] {
+      return without_exceptions([&] { return attempt_in_load(plan_, from, body, due, history_, w_); });
+    };
+    auto reply = attempt();
+    std::uint32_t repeated = 0;
+    for (; !reply && repeated < plan_.retries && !w_.scope.abort.is_set(); ++repeated) reply = attempt();
+    const call_sample sample{journal.micros_at(due), journal.now_us(),
+                             reply && (expect_.is_null() || *reply == expect_)};
+    journal.add(sample);
+    std::lock_guard lock{tally_.mutex};
+    tally_.repeated += repeated > 0;
+    if (sample.is_answered)
+      tally_.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
+    else if (++tally_.failed == 1)
+      tally_.problem =
+          from.text() + ": " + (reply ? "another answer than expected: " + compact(*reply) : to_string(reply.error()));
+  }
+
+  const load_plan& plan_;
+  const json expect_;
+  const unique_fd history_;
+  step_work& w_;
+  const steady_time begin_ = steady_now();
+  load_tally tally_; ///< its mutex also guards the members below
+  std::vector<caller> callers_;
+  std::uint64_t next_ = 0;             ///< the callers take turns
+  std::size_t started_ = 1, busy_ = 0; ///< tasks, with that of `run`
+  std::list<task> tasks_;
+};
+
 step_result run_load(const load_plan& plan, step_work& w) {
   if (plan.to.is_fixed) HANSE_CHECK(plan.to.identity(w));
-  HANSE_TRY(const auto expect, w.nodes.fill(plan.expect, w.scope));
+  HANSE_TRY(auto expect, w.nodes.fill(plan.expect, w.scope));
   unique_fd history;
   if (!plan.history.empty()) {
     HANSE_TRY(const auto file, w.nodes.fill_text(plan.history, w.scope));
     HANSE_TRY(history, open_file(file, O_WRONLY | O_CREAT | O_APPEND));
   }
-  auto& journal = w.nodes.journal;
-  journal.work_begins();
-  const auto begin = steady_now();
-  load_tally t;
-  const auto call_on = [&](const endpoint& from, std::atomic<std::uint64_t>& next) {
-    for (auto number = next++; number < plan.calls(); number = next++) {
-      const std::chrono::duration<double> after{static_cast<double>(number) / plan.per_second};
-      const auto due = begin + std::chrono::duration_cast<steady_time::duration>(after);
-      if (w.scope.abort.wait_until(std::min(due, w.scope.deadline)) || steady_now() >= w.scope.deadline) return;
-      const auto& body = plan.bodies[w.nodes.random_below(plan.bodies.size())];
-      auto reply = attempt_in_load(plan, from, body, due, history, w);
-      std::uint32_t repeated = 0;
-      for (; !reply && repeated < plan.retries && !w.scope.abort.is_set(); ++repeated)
-        reply = attempt_in_load(plan, from, body, due, history, w);
-      const call_sample sample{journal.micros_at(due), journal.now_us(),
-                               reply && (expect.is_null() || *reply == expect)};
-      journal.add(sample);
-      std::lock_guard lock{t.mutex};
-      t.repeated += repeated > 0;
-      if (sample.is_answered)
-        t.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
-      else if (++t.failed == 1)
-        t.problem = from.text() + ": " +
-                    (reply ? "another answer than expected: " + compact(*reply) : to_string(reply.error()));
-    }
-  };
-  std::vector<std::atomic<std::uint64_t>> next(plan.from.size()); // the number of each caller's next call
-  run_tasks(next.size() * std::min<std::uint64_t>(plan.at_once, plan.calls()),
-            [&](std::size_t i) { call_on(plan.from[i % next.size()], next[i % next.size()]); });
-  if (w.scope.abort.is_set()) return errc::cancelled;
-  return judge_load(plan, t, std::max(1e-6, std::chrono::duration<double>(steady_now() - begin).count()));
+  w.nodes.journal.work_begins();
+  return load_run{plan, std::move(expect), std::move(history), w}.run();
 }
 
 json read_bodies(object_reader& in) {
@@ -259,7 +320,6 @@ json read_bodies(object_reader& in) {
 }
 
 step_action load_step(step_reader& r) {
-  constexpr std::size_t threads_max = 1024;      // each concurrent call has a thread
   constexpr std::uint64_t calls_max = 1'000'000; // 8 MB of latencies
   load_plan plan{r};
   plan.from = r.places("from");
@@ -269,8 +329,6 @@ step_action load_step(step_reader& r) {
   if (plan.per_second <= 0) r.in.problem("per_second", "expected calls per second of each of \"from\", more than 0");
   plan.seconds = r.in.number("seconds", 1, 86'400, 5);
   plan.at_once = r.in.count("at_once", 1, 64, 8);
-  if (plan.from.size() * plan.at_once > threads_max)
-    r.in.problem("at_once", "more than " + std::to_string(threads_max) + " calls at once in all");
   plan.failed_max = r.in.number("failed_max", 0, 1'000'000, 0);
   r.in.object("at_most", [&](object_reader& limits) {
     for (const auto& [name, part] : load_percentiles)
@@ -288,7 +346,8 @@ step_action load_step(step_reader& r) {
 } // namespace
 
 step_kinds load_steps() {
-  return {{"call", call_step}, {"load", load_step}};
+  return {{"call", {call_step, "Calls an engine.", "calls"}},
+          {"load", {load_step, "Calls an engine at a steady pace, and reports the latencies.", "calls"}}};
 }
 
 } // namespace hanse::app

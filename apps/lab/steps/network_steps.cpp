@@ -156,7 +156,9 @@ expected<unit> partition_for(milliseconds length, const node_paths& paths, step_
 }
 
 step_kinds network_steps() {
-  return {{"shape_link", shape_link}, {"partition", partition}, {"heal", heal}};
+  return {{"shape_link", {shape_link, "Sets what the links of nodes are like from now on."}},
+          {"partition", {partition, "Cuts the network into groups."}},
+          {"heal", {heal, "Ends the partition."}}};
 }
 
 } // namespace hanse::app

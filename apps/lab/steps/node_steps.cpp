@@ -221,6 +221,10 @@ scenario_step link_contacts(const scenario_file& f) {
   step.timeout *= patience_for(f.nodes.size());
   step.run = [s = f.scenario, seed = f.seed.value_or(1)](step_work& w) -> step_result {
     const auto names = sim::node_names(s);
+    if (s.contacts == 0 && names.size() > processes_max) { // a mesh would have too many links
+      w.nodes.simulation()->introduce_all();
+      return step_outcome{names.size(), std::to_string(names.size()) + " nodes know each other"};
+    }
     node_pairs pairs;
     for (std::uint32_t i = 0; i < names.size(); ++i)
       for (const auto contact : sim::contacts_of(s, seed, i))
@@ -245,17 +249,17 @@ expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vect
 }
 
 step_kinds node_steps() {
-  return {{"add", add},
-          {"run", run_command},
-          {"kill", process},
-          {"stop", process},
-          {"restart", process},
-          {"pause", process},
-          {"resume", process},
-          {"shape_disk", shape_disk},
-          {"move_engine", move_engine},
-          {"spawn_engine", spawn_engine},
-          {"stop_engine", stop_engine}};
+  return {{"add", {add, "Exchanges tickets between nodes, and waits until their links are up."}},
+          {"run", {run_command, "Runs a command on this machine."}},
+          {"kill", {process, "Ends nodes with SIGKILL."}},
+          {"stop", {process, "Ends nodes with SIGTERM."}},
+          {"restart", {process, "Stops nodes if they run, starts them, and waits until they are ready."}},
+          {"pause", {process, "Stops the processes of nodes for a while (SIGSTOP)."}},
+          {"resume", {process, "Lets paused nodes go on (SIGCONT)."}},
+          {"shape_disk", {shape_disk, "Sets how long the commits of simulated nodes take from now on."}},
+          {"move_engine", {move_engine, "Moves an engine to another node."}},
+          {"spawn_engine", {spawn_engine, "Starts an engine at nodes."}},
+          {"stop_engine", {stop_engine, "Stops an engine."}}};
 }
 
 } // namespace hanse::app

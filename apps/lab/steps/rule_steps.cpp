@@ -26,7 +26,7 @@ bool has_step(const json& steps, const std::string& kind) {
 
 step_result judge_work(step_work& w) {
   HANSE_TRY(const auto checked, w.nodes.simulation()->conclude_work(w.scope));
-  for (const auto& [kind, count] : checked) w.nodes.checked.add(kind, count);
+  for (const auto& [kind, count] : checked) w.nodes.journal.count_checked(kind, count);
   return step_outcome{1, sim::counts_text(checked)};
 }
 

@@ -67,7 +67,7 @@ private:
   bool is_cut_short() const { return is_wrong_ || w_.scope.abort.is_set() || steady_now() >= w_.scope.deadline; }
 
   void pass_events(sim::plan_runner& runner) {
-    for (const auto& event : w_.nodes.events.after(events_heard_)) {
+    for (const auto& event : w_.nodes.journal.events_after(events_heard_)) {
       ++events_heard_;
       runner.hear(event.name, static_cast<std::uint32_t>(std::ranges::find(names_, event.node) - names_.begin()));
     }
@@ -104,13 +104,12 @@ private:
 
   /// Tells the senders of a loss again and again, because a node forgets it in a restart.
   expected<unit> lose(const sim::action& a, step_work& w) {
-    const auto name_of = [&](std::uint32_t node) { return node < names_.size() ? names_[node] : "all"; };
     nlohmann::json request{{"command", "inject"}, {"kind", "loss"},         {"rule", loss_rules_++},
                            {"permille", a.x},     {"protocol", a.protocol}, {"handler", a.handler}};
     if (a.b != sim::any_node) {
       HANSE_TRY(request["target"], w.nodes.identity_of({names_[a.b]}, w.scope));
     }
-    const auto place = name_of(a.a) + " to " + name_of(a.b);
+    const auto place = link_in_words(a, names_);
     const auto end = steady_now() + milliseconds{length_of(a)};
     std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> lost; // by node and life
     w.nodes.journal.fault_begins("loss", place, place);
@@ -127,7 +126,7 @@ private:
       w.scope.abort.wait_until(std::min(end, steady_now() + loss_poll));
     }
     w.nodes.journal.fault_ends("loss", place);
-    for (const auto& [life, count] : lost) w.nodes.hits.add("loss", count);
+    for (const auto& [life, count] : lost) w.nodes.journal.count_lost(count);
     return ok();
   }
 
@@ -190,9 +189,9 @@ step_result perform_all(const playlist& list, step_work& w) {
 expected<unit> check_followed_events(const sim::scenario& s, step_work& w) {
   for (std::size_t i = 0; i < s.faults.size(); ++i)
     for (const auto& name : {s.faults[i].on, sim::event_faults{s, s.faults[i], 0}.last_event()})
-      if (!name.empty() && !w.nodes.events.last_reporter(name))
+      if (!name.empty() && !w.nodes.journal.last_reporter(name))
         return error{errc::not_found, "faults[" + std::to_string(i) +
-                                          "]: this fault can never happen: " + w.nodes.events.missing_text(name)};
+                                          "]: this fault can never happen: " + w.nodes.journal.missing_text(name)};
   return ok();
 }
 

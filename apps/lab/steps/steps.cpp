@@ -81,49 +81,41 @@ step_action wait_a_while(step_reader& r) {
   };
 }
 
-const step_kinds& all_kinds() {
+} // namespace
+
+const step_kinds& all_step_kinds() {
   static const auto kinds = [] {
-    step_kinds all{{"parallel", parallel}, {"background", background}, {"join", join}, {"wait", wait_a_while}};
-    for (auto more : {call_steps(), load_steps(), history_steps(), event_steps(), replica_steps(), node_steps(),
-                      domain_steps(), topic_steps(), content_steps(), network_steps()})
+    step_kinds all{{"parallel", {parallel, "Performs steps at the same time, and ends with the last."}},
+                   {"background", {background, "Performs steps beside the following ones."}},
+                   {"join", {join, "Waits for background steps."}},
+                   {"wait", {wait_a_while, "Waits for a fixed time."}}};
+    for (auto more : {call_steps(), load_steps(), history_steps(), event_steps(), node_steps(), domain_steps(),
+                      topic_steps(), content_steps(), network_steps()})
       all.merge(more);
     return all;
   }();
   return kinds;
 }
 
-} // namespace
-
 step_result perform(const scenario_step& step, step_work& work) {
-  static const std::map<std::string, std::string> checks{{"call", "calls"},
-                                                         {"load", "calls"},
-                                                         {"check_history", "operations"},
-                                                         {"check_events", "events"},
-                                                         {"check_logs", "events"},
-                                                         {"ping", "calls"},
-                                                         {"send_file", "files"},
-                                                         {"content_get", "files"},
-                                                         {"inject", "forgeries"},
-                                                         {"assert", "assertions"},
-                                                         {"check_progress", "assertions"},
-                                                         {"wait_until", "assertions"},
-                                                         {"domain_check", "assertions"}};
   auto outcome = without_exceptions([&] { return step.run(work); });
-  if (outcome && checks.contains(step.kind)) work.nodes.checked.add(checks.at(step.kind), outcome->count);
+  const auto kind = all_step_kinds().find(step.kind); // the steps that follow from rules count for themselves
+  if (outcome && kind != all_step_kinds().end() && kind->second.checks)
+    work.nodes.journal.count_checked(kind->second.checks, outcome->count);
   return outcome;
 }
 
 scenario_step read_step(object_reader& in, scenario_names& names) {
   scenario_step step;
   std::vector<std::string> known;
-  for (const auto& [kind, read] : all_kinds()) known.push_back(kind);
+  for (const auto& [kind, read] : all_step_kinds()) known.push_back(kind);
   step.kind = in.required_choice("do", known);
   step.line = in.problems().document().line_of(in.path());
   step.name = in.text("name", step.kind);
   step.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 30 * patience_for(names.nodes.size()))};
   if (const auto* kind = in.find("do"); kind && *kind == step.kind) {
     step_reader reader{in, names, step};
-    step.run = all_kinds().at(step.kind)(reader);
+    step.run = all_step_kinds().at(step.kind).read(reader);
   } else {
     for (const auto& key : in.keys()) in.find(key); // avoids more problems: its valid keys are unknown
   }

@@ -127,12 +127,19 @@ bool is_faulty(const std::string& node, step_work& w);
 /// Reads a step `check_progress` that has an "event".
 step_action check_event_progress(step_reader& r);
 
-using step_kinds = std::map<std::string, step_action (*)(step_reader&)>;
+struct step_kind {
+  step_action (*read)(step_reader&) = nullptr;
+  const char* description = ""; ///< for editors, through the schema
+  const char* checks = nullptr; ///< the name under which a report counts what the step has checked, if it does
+};
+using step_kinds = std::map<std::string, step_kind>;
+
+/// Returns the kinds of all files below.
+const step_kinds& all_step_kinds();
 step_kinds call_steps();
 step_kinds load_steps();
 step_kinds history_steps();
 step_kinds event_steps();
-step_kinds replica_steps();
 step_kinds node_steps();
 step_kinds domain_steps();
 step_kinds topic_steps();

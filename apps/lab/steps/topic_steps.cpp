@@ -103,7 +103,7 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
       p.got.insert(number);
       t.events.delivered(p.index, 0, number, t.nodes.at(e.at("body").at(0).get<std::string>()).index, 0);
     }
-    w.nodes.checked.add("deliveries", answer.at("events").size());
+    w.nodes.journal.count_checked("deliveries", answer.at("events").size());
     if (const auto& wrong = t.judge.verdict()) return error{errc::bad_value, wrong->text};
     if (answer.at("events").empty()) return ok();
   }
@@ -210,10 +210,10 @@ step_action topic_check(step_reader& r) {
 } // namespace
 
 step_kinds topic_steps() {
-  return {{"topic_create", topic_create},
-          {"topic_subscribe", topic_subscribe},
-          {"topic_publish", topic_publish},
-          {"topic_check", topic_check}};
+  return {{"topic_create", {topic_create, "Creates a topic with a key of its own, and tells a node of it."}},
+          {"topic_subscribe", {topic_subscribe, "Subscribes nodes, and waits until each knows of the others."}},
+          {"topic_publish", {topic_publish, "Publishes events in a topic."}},
+          {"topic_check", {topic_check, "Waits until these nodes have all events, each once and in causal order."}}};
 }
 
 } // namespace hanse::app

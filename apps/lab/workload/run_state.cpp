@@ -15,8 +15,8 @@ constexpr std::string_view counted =
 
 } // namespace
 
-run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_stage& stage, trace_log* log_of_run)
-    : run_stage(stage), what(s), seed(seed_of_run), judge(s.node_count()), log(log_of_run) {
+run_state::run_state(const scenario& s, std::uint64_t seed_of_run, const run_stage& stage)
+    : run_stage(stage), what(s), seed(seed_of_run), judge(s.node_count()) {
   for (std::size_t at = 0, end = 0; end != counted.npos; at = end + 1) {
     end = counted.find(' ', at);
     counters[counted.substr(at, end - at)] = 0;

@@ -41,8 +41,7 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
               setup.switches.crash ? setup.switches
                                    : test::node_switches{[this](std::uint32_t i) { node(i).destroy(); },
                                                          [this](std::uint32_t i) { node(i).start(); }}),
-      run_(s, seed, {world_, faults_, host_names(s, setup), setup.switches.crash != nullptr, setup.has_work},
-           setup.log),
+      run_(s, seed, {world_, faults_, host_names(s, setup), setup.switches.crash != nullptr, setup.has_work}),
       schedule_(std::move(schedule)) {
   set_paths(world_.network(), s, run_.hosts);
   if (s.computing) world_.set_costs(*s.computing);

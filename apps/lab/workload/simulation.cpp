@@ -14,7 +14,8 @@ run_result run(const scenario& s, std::uint64_t seed, const run_options& options
 run_result run(const scenario& s, std::uint64_t seed, const std::vector<action>& schedule, const run_options& options) {
   if (!hanse::internal::functions_of(caf::type_id_v<tick_atom>)) init_global_meta_objects();
   constexpr std::uint64_t stop_every = 4096; // steps between calls of run_options::stop
-  simulated_run simulation{s, seed, schedule, {.log = options.log}};
+  simulated_run simulation{s, seed, schedule, {}};
+  simulation.state().log = options.log;
   simulation.start_own_nodes();
   simulation.begin();
   bool is_interrupted = false;

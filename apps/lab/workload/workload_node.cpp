@@ -110,7 +110,8 @@ void workload_node::meet() {
       continue;
     }
     wires.push_back(other.adverts().node(other.node_id())->wire);
-    wires.push_back(other.adverts().engine(other.engine_id())->wire);
+    for (const auto& engine : other.adverts().engines_of(other.node_id()))
+      wires.push_back(other.adverts().engine(engine)->wire);
   }
   const auto& core = *node_->core();
   (void)hanse::internal::ask<std::uint64_t>(core, core.router, learn_atom_v, identity{}, std::move(wires));

@@ -1,7 +1,6 @@
 #include "hanse/lab/world/fault_driver.hpp"
 
 #include "hanse/lab/replicas/faulty_replicas.hpp"
-#include "hanse/lab/world/wiring.hpp"
 #include "hanse/lab/world/world.hpp"
 
 namespace hanse::test {
@@ -18,12 +17,14 @@ fault_driver::fault_driver(world& w, std::vector<std::string> names, node_switch
   if (!switches_.crash) switches_.crash = [this](std::uint32_t node) { world_.crash(names_[node]); };
   if (!switches_.restart) switches_.restart = [this](std::uint32_t node) { world_.restart(names_[node]); };
   for (std::uint32_t node = 0; node < names_.size(); ++node)
-    w.disk_of(names_[node]).on_commit = [this, node](std::size_t records) { return commit(node, records); };
+    earlier_on_commit_.push_back(std::exchange(w.disk_of(names_[node]).on_commit,
+                                               [this, node](std::size_t records) { return commit(node, records); }));
 }
 
 fault_driver::~fault_driver() {
   stop();
-  for (const auto& name : names_) world_.disk_of(name).on_commit = {};
+  for (std::uint32_t node = 0; node < names_.size(); ++node)
+    world_.disk_of(names_[node]).on_commit = std::move(earlier_on_commit_[node]);
 }
 
 bool fault_driver::is_up(std::uint32_t node) const {
@@ -41,13 +42,16 @@ void fault_driver::run(const sim::scenario& s, std::uint64_t seed, std::vector<s
     if (const auto node = std::ranges::find(names_, event.node); node != names_.end())
       runner_->hear(event.name, static_cast<std::uint32_t>(node - names_.begin()));
   };
-  std::ranges::for_each(world_.events(), hear);
-  world_.on_event(hear);
+  follows_events_ = std::ranges::any_of(s.faults, &sim::fault_rule::follows_events);
+  if (follows_events_) {
+    std::ranges::for_each(world_.events(), hear);
+    world_.on_event(hear);
+  }
   runner_->start();
 }
 
 void fault_driver::stop() {
-  if (runner_) world_.on_event({});
+  if (std::exchange(follows_events_, false)) world_.on_event({});
   runner_.reset();
 }
 
@@ -68,7 +72,8 @@ bool fault_driver::apply(const sim::action& a) {
     if (!is_partition) ++happened_["clog"];
     if (is_partition && partitions_.emplace(now, until).second) {
       ++happened_["partition"];
-      for (const auto delay : {time_ms{0}, until - now}) later(sim::any_node, delay, [this] { lose_messages(); });
+      if (loses_messages)
+        for (const auto delay : {time_ms{0}, until - now}) later(sim::any_node, delay, [this] { lose_messages(); });
     }
     block_path(name(a.a), name(a.b), until, is_partition);
     if (is_partition && !a.flag) block_path(name(a.b), name(a.a), until, true);
@@ -190,7 +195,7 @@ commit_fate fault_driver::commit(std::uint32_t node, std::size_t records) {
     return is_written ? commit_fate::written : commit_fate::lost;
   }
   report(sim::trace_kind::commit, node, records);
-  return commit_fate::written;
+  return earlier_on_commit_[node] ? earlier_on_commit_[node](records) : commit_fate::written;
 }
 
 /// The node is destroyed a moment later, because one of its actors may be the caller.

@@ -5,6 +5,7 @@
 #include "hanse/lab/checks/trace.hpp"
 #include "hanse/lab/plan/plan_runner.hpp"
 #include "hanse/lab/world/disk.hpp"
+#include "hanse/lab/world/wiring.hpp"
 
 namespace hanse::test {
 
@@ -16,9 +17,6 @@ struct node_switches {
   std::function<void(std::uint32_t node)> crash = {}; ///< its power is off already
   std::function<void(std::uint32_t node)> restart = {};
 };
-
-/// Paths from one node to another, by their names in the world.
-using host_paths = std::set<std::pair<std::string, std::string>>;
 
 /// Faults may overlap: a node stays down, paused or cut off until the last of them ends. A world has at most one driver
 /// at a time.
@@ -93,6 +91,8 @@ private:
   const std::vector<std::string> names_;
   node_switches switches_;
   std::vector<node_state> nodes_;
+  std::vector<decltype(disk::on_commit)> earlier_on_commit_; ///< by node; they still decide if no fault does
+  bool follows_events_ = false;
   std::set<std::pair<time_ms, time_ms>> partitions_; ///< by begin and end, because each blocks many paths
   struct blockage {
     time_ms until = 0, loses_until = 0;

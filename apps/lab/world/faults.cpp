@@ -48,6 +48,41 @@ void run_plan(world& w, sim::scenario s, const sim::fault_plan& plan) {
 
 } // namespace
 
+void world::run_with(const faults& f, time_ms duration) {
+  auto s = scenario_of(*this, duration);
+  s.crash_within_ms = 0;
+  const auto nodes = s.node_count();
+  if (f.partitions + f.crashes > 0)
+    expect(duration > 0 && f.length_min <= f.length_max && nodes > (f.partitions > 0 ? 1U : 0U),
+           "faults can happen: they need time, a range of lengths, and nodes (two for a partition)");
+  // Separate random numbers, so that a fault can be left out without changing the rest of the run.
+  seeded_random random{seed_ + faults_.size()};
+  std::vector<sim::action> schedule;
+  for (std::uint32_t i = 0; i < f.partitions + f.crashes; ++i) {
+    const auto node = static_cast<std::uint32_t>(random.below(nodes));
+    const auto at = random.below(duration);
+    const auto length = std::min(f.length_min + random.below(f.length_max - f.length_min + 1), duration - at);
+    const bool is_crash = i >= f.partitions;
+    if (!number_fault((is_crash ? "crash " : "partition ") + sim::node_name(s, node) + " at " +
+                      std::to_string(now_ms() + at) + " ms for " + std::to_string(length) + " ms"))
+      continue;
+    if (is_crash) schedule.push_back({.at = at, .what = sim::action_kind::crash, .a = node, .y = length});
+    for (std::uint32_t other = 0; other < nodes && !is_crash; ++other)
+      if (other != node) schedule.push_back({at, sim::action_kind::block, node, other, 0, at + length});
+  }
+  std::ranges::stable_sort(schedule, {}, &sim::action::at);
+  fault_driver driver{*this, node_names()};
+  driver.loses_messages = false; // tests rely on that
+  driver.run(s, 0, std::move(schedule), [&](const auto& fault, bool) {
+    note((fault.front().what == sim::action_kind::crash ? "crash " : "partition ") +
+         sim::node_name(s, fault.front().a));
+    for (const auto& a : fault) driver.apply(a);
+  });
+  run_for(duration + 1);
+  heal();
+  for (const auto& name : node_names()) restart(name);
+}
+
 void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_ms duration) {
   auto s = scenario_of(w, duration);
   s.faults = rules;

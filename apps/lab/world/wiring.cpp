@@ -46,6 +46,24 @@ std::vector<envelope> messages_in(byte_view payload) {
   return messages;
 }
 
+void cut_paths::set(const host_paths& paths, time_ms wall_ms) {
+  for (auto& [path, until] : until_) until = std::min(until, wall_ms);
+  for (const auto& path : paths) until_[path] = UINT64_MAX;
+}
+
+bool cut_paths::loses(const std::string& from, const std::string& to, byte_view payload) {
+  const auto cut = until_.find({from, to});
+  if (cut == until_.end()) return false;
+  bool has_newer = false;
+  for (const auto& m : messages_in(payload)) {
+    if (m.stream || m.protocol.name.starts_with("hanse.")) continue;
+    if (m.sent_ms < cut->second) return true;
+    has_newer = true;
+  }
+  if (has_newer) until_.erase(cut); // the node has sent all that it kept
+  return false;
+}
+
 /// What a link writes to. It has no mailbox, and closes its stream when the link lets go of it.
 class wiring::wire final : public compat::proxy {
 public:
@@ -188,8 +206,8 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
 /// Appends a frame to `out`, unless a fault loses, repeats or delays it.
 void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out) {
   if (kind == frame_kind::data) ++counts_.payloads;
-  if (kind != frame_kind::data || (faults_.empty() && cut_until_.empty())) return append_frame(out, kind, payload);
-  const auto delays = is_cut_off(end, payload) ? std::vector<time_ms>{} : draw_delays(end, payload);
+  if (kind != frame_kind::data || (faults_.empty() && cut_.empty())) return append_frame(out, kind, payload);
+  const auto delays = cut_.loses(end.here, end.there, payload) ? std::vector<time_ms>{} : draw_delays(end, payload);
   if (delays.empty()) ++counts_.lost;
   if (delays.empty() && on_loss) on_loss(end.here, end.there, payload);
   if (delays.size() > 1) ++counts_.repeated;
@@ -204,24 +222,6 @@ void wiring::pass(const stream_end& end, frame_kind kind, byte_view payload, byt
                if (crashes_[from] == crashes) inject(from, to, frame_kind::data, copy);
              });
   }
-}
-
-void wiring::cut(const std::set<std::pair<std::string, std::string>>& paths, time_ms wall_ms) {
-  for (auto& [path, until] : cut_until_) until = std::min(until, wall_ms);
-  for (const auto& path : paths) cut_until_[path] = UINT64_MAX;
-}
-
-bool wiring::is_cut_off(const stream_end& end, byte_view payload) {
-  const auto cut = cut_until_.find({end.here, end.there});
-  if (cut == cut_until_.end()) return false;
-  bool has_newer = false;
-  for (const auto& m : messages_in(payload)) {
-    if (m.stream || m.protocol.name.starts_with("hanse.")) continue;
-    if (m.sent_ms < cut->second) return true;
-    has_newer = true;
-  }
-  if (has_newer) cut_until_.erase(cut); // the node has sent all that it kept
-  return false;
 }
 
 /// Returns the delay of each copy of a payload: {0} if nothing happens to it, and none if it is lost.

@@ -34,6 +34,23 @@ std::string handler_of(const envelope& m);
 /// Returns whether a payload has a message with the fault's protocol and handler.
 bool is_aimed_at(const message_fault& f, byte_view payload);
 
+/// Paths from one node to another, by their names.
+using host_paths = std::set<std::pair<std::string, std::string>>;
+
+/// The paths on which a partition loses the unreliable messages of engines. Those that a node has sent before a path
+/// opens again stay lost, even if the node kept them for a new link.
+class cut_paths {
+public:
+  /// Cuts these paths, and opens all others. `wall_ms` is the time of the senders.
+  void set(const host_paths& paths, time_ms wall_ms);
+
+  bool loses(const std::string& from, const std::string& to, byte_view payload);
+  bool empty() const noexcept { return until_.empty(); }
+
+private:
+  std::map<host_paths::value_type, time_ms> until_;
+};
+
 struct wire_counts {
   std::uint64_t bytes = 0, payloads = 0, lost = 0, repeated = 0, late = 0;
   std::map<sim::action_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
@@ -47,9 +64,7 @@ public:
   void disturb(message_fault fault) { faults_.push_back(std::move(fault)); }
   void calm() { faults_.clear(); } ///< ends all faults of messages
 
-  /// Loses the unreliable messages of engines on these paths, and on no others. Those that a node has sent before a
-  /// path leaves this set stay lost, even if the node kept them for a new link. `wall_ms` is the time of the nodes.
-  void cut(const std::set<std::pair<std::string, std::string>>& paths, time_ms wall_ms);
+  void cut(const host_paths& paths, time_ms wall_ms) { cut_.set(paths, wall_ms); } ///< see cut_paths
 
   /// Sends a frame on the newest link between two nodes, as if `from` had. Does nothing if they have no link.
   void inject(const std::string& from, const std::string& to, frame_kind kind, byte_view payload);
@@ -91,7 +106,6 @@ private:
   void accepted(endpoint_id endpoint, const caf::strong_actor_ptr& link);
   void write(endpoint_id endpoint, byte_view data);
   void pass(const stream_end& end, frame_kind kind, byte_view payload, bytes& out);
-  bool is_cut_off(const stream_end& end, byte_view payload);
   std::vector<time_ms> draw_delays(const stream_end& end, byte_view payload);
   void send(endpoint_id endpoint, byte_view data);
   void close(endpoint_id endpoint);
@@ -104,7 +118,7 @@ private:
   std::set<std::tuple<std::string, std::string, endpoint_id>> open_; ///< ends between their hello and their bye
   std::map<std::string, std::uint64_t> crashes_;                     ///< by node; a crash ends its late payloads
   std::vector<message_fault> faults_;
-  std::map<std::pair<std::string, std::string>, time_ms> cut_until_; ///< by path, in the time of the nodes
+  cut_paths cut_;
   sim::agenda late_;
   wire_counts counts_;
 };

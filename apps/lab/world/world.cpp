@@ -85,7 +85,6 @@ struct world::host {
   std::optional<processor> cpu; ///< none: computing takes no time
   bool is_own = false;          ///< the world starts it, and not the caller
   std::uint32_t life = 0;
-  time_ms down_until = 0;         ///< when the last of the planned crashes ends
   std::optional<member_node> now; ///< empty while it is down
 };
 
@@ -471,44 +470,6 @@ void world::heal() {
 bool world::number_fault(const std::string& text) {
   faults_.push_back("fault " + std::to_string(faults_.size() + 1) + ": " + text);
   return !kept_faults_ || kept_faults_->contains(faults_.size());
-}
-
-void world::plan_fault(const std::string& kind, const std::string& name, time_ms delay, time_ms length) {
-  const auto times = " at " + std::to_string(now_ms() + delay) + " ms for " + std::to_string(length) + " ms";
-  if (!number_fault(kind + ' ' + name + times)) return;
-  after(delay, [this, kind, name, length] {
-    note(kind + ' ' + name);
-    if (kind == "crash") {
-      crash(name);
-      auto& until = hosts_.at(name).down_until;
-      until = std::max(until, now_ms() + length);
-      return after(length, [this, name, &until] {
-        if (now_ms() >= until) restart(name);
-      });
-    }
-    for (const auto& [other, h] : hosts_) { // each path opens when the last partition that blocks it ends
-      if (other == name) continue;
-      net_.clog(name, other, now_ms() + length, now_ms());
-      net_.clog(other, name, now_ms() + length, now_ms());
-    }
-  });
-}
-
-void world::run_with(const faults& f, time_ms duration) {
-  if (f.partitions + f.crashes > 0)
-    expect(duration > 0 && f.length_min <= f.length_max && hosts_.size() > (f.partitions > 0 ? 1U : 0U),
-           "faults can happen: they need time, a range of lengths, and nodes (two for a partition)");
-  // Separate random numbers, so that a fault can be left out without changing the rest of the run.
-  seeded_random random{seed_ + faults_.size()};
-  for (std::uint32_t i = 0; i < f.partitions + f.crashes; ++i) {
-    const auto host = std::next(hosts_.begin(), static_cast<std::ptrdiff_t>(random.below(hosts_.size())));
-    const auto delay = random.below(duration);
-    const auto length = f.length_min + random.below(f.length_max - f.length_min + 1);
-    plan_fault(i < f.partitions ? "partition" : "crash", host->first, delay, std::min(length, duration - delay));
-  }
-  run_for(duration + 1);
-  heal();
-  for (const auto& [name, h] : hosts_) restart(name);
 }
 
 // --- results ---

@@ -224,7 +224,6 @@ private:
   bool waits_for_disk(std::uint32_t number);
   bool waits_for_processor(std::uint32_t number, caf::actor_id actor);
   void end_crashed_actors();
-  void plan_fault(const std::string& kind, const std::string& name, time_ms delay, time_ms length);
 
   const std::uint64_t seed_;
   seeded_random random_;

@@ -128,15 +128,15 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
   if (!directory) return fail("make a directory for the nodes", directory.error());
 
   raise_descriptor_limit(); // each node and each call under way takes some
-  auto simulation = runner == scenario_runner::simulator ? simulate_nodes(plan, *directory, o.log)
-                                                         : std::unique_ptr<simulated_nodes>{};
+  auto simulation =
+      runner == scenario_runner::simulator ? simulate_nodes(plan, *directory) : std::unique_ptr<simulated_nodes>{};
   if (!simulation) fs::remove(*directory, ec);
   if (!simulation) return fail("simulate the nodes", simulation.error());
-  timeline shown{c.raw, style_of_stdout(), c.json || o.quiet};
-  auto report =
-      cluster_run{
-          plan, {program, *directory, o.keep, *hosts, simulation->get(), measure_every, !o.trace.empty()}, shown, abort}
-          .run();
+  timeline shown{c.raw, style_of_stdout(), c.json || o.quiet || plan.nodes.empty()};
+  const bool is_traced = !o.trace.empty() && !(o.keeps_log && plan.nodes.empty()); // a log has all of light nodes
+  const cluster_options options{program,           *directory,    o.keep,    *hosts,
+                                simulation->get(), measure_every, is_traced, o.keeps_log};
+  auto report = cluster_run{plan, options, shown, abort}.run();
   simulation->reset();
   if (!o.logs.empty()) collect_logs(c, o.logs, report);
   if (!report.kept && (report.ok || report.interrupted)) fs::remove_all(*directory, ec);

@@ -11,8 +11,8 @@ struct cluster_arguments {
   std::string scenario, report, junit, logs, file, hosts, trace;
   std::vector<std::string> set;
   std::optional<std::uint64_t> seed;
-  std::uint32_t nodes = 0;       ///< replaces the number of nodes, unless it is 0
-  sim::trace_log* log = nullptr; ///< gets all that the judges of a simulation see
+  std::uint32_t nodes = 0; ///< replaces the number of nodes, unless it is 0
+  bool keeps_log = false;  ///< for a trace as text or for Perfetto
   bool keep = false;
   bool quiet = false; ///< prints no line for each step
 };

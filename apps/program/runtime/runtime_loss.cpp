@@ -22,9 +22,19 @@ public:
     return rules_[number].lost;
   }
 
+  /// Ignores a version that is older than the last one.
+  void cut(std::uint64_t version, const test::host_paths& paths, time_ms now) {
+    std::lock_guard lock{mutex_};
+    if (version < cut_version_) return;
+    is_used = true;
+    cut_version_ = version;
+    cut_.set(paths, now);
+  }
+
   bool loses(const identity& peer, byte_view payload) {
     const auto to = to_string(peer);
     std::lock_guard lock{mutex_};
+    if (cut_.loses({}, to, payload)) return true;
     for (auto& [number, rule] : rules_) {
       const auto& f = rule.fault;
       if (wall_clock_ms() >= f.until_ms || (!f.to.empty() && f.to != to)) continue;
@@ -44,6 +54,8 @@ private:
   };
   std::mutex mutex_;
   std::map<std::uint64_t, counted_rule> rules_;
+  test::cut_paths cut_; ///< from "" to the texts of identities
+  std::uint64_t cut_version_ = 0;
   system_random random_;
 };
 
@@ -136,6 +148,19 @@ control_result lose_messages(const node_parts& n, control_request& r) {
     fault.to = to_string(node);
   }
   return nlohmann::json{{"lost", losses().set(rule, std::move(fault))}};
+}
+
+control_result cut_off_nodes(const node_parts& n, control_request& r) {
+  const auto version = r.in.number("version", 0, wire_number_max, 0);
+  const auto targets = r.in.texts("targets");
+  HANSE_CHECK(r.check());
+  test::host_paths paths;
+  for (const auto& target : targets) {
+    HANSE_TRY(const auto node, resolve(n, target));
+    paths.emplace("", to_string(node));
+  }
+  losses().cut(version, paths, n.node->services().now_ms());
+  return nlohmann::json::object();
 }
 
 } // namespace hanse::app

@@ -6,10 +6,13 @@
 
 namespace hanse::app {
 
-/// Gives a node TLS sessions that obey `lose_messages`. Errors: those of tls_sessions.
+/// Gives a node TLS sessions that obey the commands below. Errors: those of tls_sessions.
 expected<unit> allow_loss(node_tuning& tuning, const key_pair& key);
 
 /// The command `inject` with the kind "loss". It sets or renews a rule, and returns how many payloads that has lost.
 control_result lose_messages(const node_parts& n, control_request& request);
+
+/// The command `inject` with the kind "partition". It replaces the nodes that unreliable messages cannot reach.
+control_result cut_off_nodes(const node_parts& n, control_request& request);
 
 } // namespace hanse::app

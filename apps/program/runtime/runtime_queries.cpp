@@ -301,12 +301,13 @@ control_result traces(const node_parts& n) {
 
 /// Sends forged messages, which the target has to refuse. For tests and the demo.
 control_result inject(const node_parts& n, const node_config& config, control_request& r) {
-  const auto kind =
-      r.in.required_choice("kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "loss"});
-  if (kind == "loss" && config.control.testing) return lose_messages(n, r);
+  const auto kind = r.in.required_choice(
+      "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "loss", "partition"});
+  const bool loses = kind == "loss" || kind == "partition";
+  if (loses && config.control.testing) return kind == "loss" ? lose_messages(n, r) : cut_off_nodes(n, r);
   const auto to = r.in.required_text("target"), claimed = r.in.text("claim");
   const auto count = r.in.count("count", 1, 100'000, 1);
-  if (kind != "loss") HANSE_CHECK(r.check());
+  if (!loses) HANSE_CHECK(r.check());
   if (!config.control.testing)
     return error{errc::permission_denied, "this node is not for testing; set \"testing\": true in its configuration"};
   if (kind == "unauthorised_event") {

@@ -69,9 +69,9 @@ std::string message_in_words(const envelope& m) {
 
 class simulation final : public simulated_nodes, virtual_time {
 public:
-  simulation(const scenario_file& plan, std::filesystem::path directory, sim::trace_log* log)
+  simulation(const scenario_file& plan, std::filesystem::path directory)
       : plan_(plan), directory_(std::move(directory)), names_(sim::node_names(plan.scenario)),
-        run_(plan.scenario, plan.seed.value_or(1), plan.actions, {switches(), plan.is_judged, log}) {
+        run_(plan.scenario, plan.seed.value_or(1), plan.actions, {switches(), plan.is_judged}) {
     network.kind = "simulated";
     for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
@@ -176,15 +176,19 @@ public:
 
   random_source& random() override { return world_.random(); }
 
-  void record_to(run_journal* journal, engine_events* events) override {
+  void record_to(run_journal* journal) override {
     journal_ = journal;
-    events_ = events;
+    run_.state().log = journal ? journal->log() : nullptr;
     engines_.reset();
     if (!journal || !journal->is_traced) return;
     world_.observe([this](const test::sighting& s) { note_message(s); });
     std::map<identity, std::string> nodes;
     for (const auto& [name, h] : hosts_) nodes.emplace(identity_of(name), name);
     if (!nodes.empty()) engines_.emplace(*journal, std::move(nodes));
+  }
+
+  void introduce_all() override {
+    for (const auto& node : run_.state().nodes) node->meet();
   }
 
   expected<unit> perform_schedule(step_scope& scope) override {
@@ -227,6 +231,7 @@ private:
     std::uint32_t index = 0;
     std::uint32_t starts = 0;
     node_config config;
+    std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
     task_mutex changing;                      ///< held while the node starts or ends
     std::shared_ptr<runtime_backend> backend; ///< null unless it runs; each request holds a copy
     bool is_wanted = false;                   ///< by the steps; then it starts again after a fault
@@ -268,6 +273,11 @@ private:
         fields.emplace_back("virtual_ms", std::to_string(world_.now_ms()));
         write(level, event, fields);
       };
+      if (!plan_.stores_content) { // opening the databases of content would be a third of the start
+        auto parts = std::make_shared<part_options>(*o.parts);
+        parts->blocks.table = h.content;
+        o.parts = std::move(parts);
+      }
       auto& tuning = world_.power_on(name, o);
       tuning.share_adverts = plan_.scenario.gossip;
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
@@ -326,25 +336,23 @@ private:
     if (is_caused)
       for (const auto& a : fault) journal_->add(a);
     const auto& a = fault.front();
-    if (a.what == faulty) return note_misdeed(a);
-    if (!hits_messages(a.what) && a.what != block && a.what != clog) return;
     const std::string kind{a.what == block ? "partition" : to_string(a.what)};
-    const auto place = [&](std::uint32_t node) { return node < names_.size() ? names_[node] : "all"; };
-    const auto paths =
-        hits_messages(a.what) ? place(a.a) + " to " + place(a.b) : paths_in_words(paths_of(fault, names_));
-    const auto name = hits_messages(a.what) ? paths : "#" + std::to_string(a.at) + "-" + std::to_string(a.y);
-    journal_->fault_begins(kind, name, paths);
+    auto name = "#" + std::to_string(a.at) + "-" + std::to_string(a.y);
+    std::string detail;
+    if (a.what == faulty) {
+      const auto line = describe(a, plan_.scenario);
+      detail = line.substr(line.find(' ', line.find(' ') + 1) + 1);
+    } else if (a.what == block || a.what == clog) {
+      detail = paths_in_words(paths_of(fault, names_));
+    } else if (hits_messages(a.what)) {
+      name = detail = link_in_words(a, names_);
+    } else {
+      return;
+    }
+    journal_->fault_begins(kind, name, detail);
     const auto until = plan_.is_judged ? std::min(a.y, plan_.scenario.duration_ms) : a.y;
     world_.after(std::max(until, a.at) - a.at, [this, kind, name] {
       if (journal_) journal_->fault_ends(kind, name);
-    });
-  }
-
-  void note_misdeed(const sim::action& a) {
-    const auto line = describe(a, plan_.scenario), name = "#" + std::to_string(a.at) + "-" + std::to_string(a.y);
-    journal_->fault_begins("faulty", name, line.substr(line.find(' ', line.find(' ') + 1) + 1));
-    world_.after(length_of(a), [this, name] {
-      if (journal_) journal_->fault_ends("faulty", name);
     });
   }
 
@@ -353,7 +361,7 @@ private:
     if (!journal_) return;
     reported_event event{journal_->now_us(), node, fields[1].second, {fields.begin(), fields.end()}};
     event.fields.erase("name");
-    if (!is_twin(node)) events_->add(std::move(event));
+    if (!is_twin(node)) journal_->add(std::move(event));
     if (!journal_->is_traced) return;
     std::string text;
     for (std::size_t i = 1; i < fields.size(); ++i)
@@ -400,7 +408,6 @@ private:
   const std::vector<std::string> names_;
   std::map<std::string, host> hosts_;
   run_journal* journal_ = nullptr;
-  engine_events* events_ = nullptr;
   expected<unit> restarted_ = ok(); ///< the first error of a start after a fault
   bool is_closing_ = false, is_world_running_ = false, has_told_verdict_ = false;
   sim::simulated_run run_;
@@ -413,13 +420,13 @@ private:
 } // namespace
 
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
-                                                          const std::filesystem::path& directory, sim::trace_log* log) {
+                                                          const std::filesystem::path& directory) {
   for (const auto& n : plan.nodes) { // plug-ins are loaded before the actor system is made
     HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
     HANSE_CHECK(register_types(config));
   }
   HANSE_CHECK(register_types({}));
-  return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory, log)};
+  return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory)};
 }
 
 } // namespace hanse::app

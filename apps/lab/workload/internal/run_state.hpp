@@ -38,7 +38,7 @@ struct run_stage {
 };
 
 struct run_state : run_stage {
-  run_state(const scenario& s, std::uint64_t seed, const run_stage& stage, trace_log* log);
+  run_state(const scenario& s, std::uint64_t seed, const run_stage& stage);
   ~run_state();
 
   time_ms now() const noexcept { return world.now_ms(); }
@@ -61,7 +61,7 @@ struct run_state : run_stage {
   checker judge;
   std::unique_ptr<domain_setup> domain; ///< null if the scenario has no domain
   trace_hash hash;
-  trace_log* log;
+  trace_log* log = nullptr;                                     ///< may be set before the nodes start
   std::unordered_map<std::string_view, std::uint64_t> counters; ///< all counters of a run, including those that are 0
   counts dropped;                                               ///< by reason, in lives that have ended
   std::unordered_map<identity, std::uint32_t> owners;

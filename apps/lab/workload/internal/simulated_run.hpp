@@ -9,7 +9,6 @@ namespace hanse::sim {
 struct run_setup {
   test::node_switches switches = {}; ///< only a guest has them
   bool has_work = true;              ///< false: others do the work, and only the invariants of nodes are checked
-  trace_log* log = nullptr;
 };
 
 /// Start all nodes, and call `begin`. Then run the world until `is_over` or for `settling_max_ms` after the faults, and

@@ -8,15 +8,13 @@
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
+#include "hanse/program/commands/sim/forked_runs.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cmath>
 #include <iomanip>
 #include <nlohmann/json.hpp>
 #include <sstream>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 namespace hanse::app {
 namespace {
@@ -66,34 +64,23 @@ sim::message_spread mean_of(std::uint32_t messages, F send) {
 
 /// Calls `measure` for each share of failed nodes, in forked processes, so that no measurement changes the overlay for
 /// another one. Two of them run at a time. They share the memory that they don't change.
-template <class F>
-expected<std::vector<sim::message_spread>> after_failures(const std::vector<double>& shares, F measure) {
-  const auto size = shares.size() * sizeof(sim::message_spread);
-  auto* memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) return error{errc::io_error, "no memory for the results"};
-  const std::span results{static_cast<sim::message_spread*>(memory), shares.size()};
-  std::size_t running = 0;
-  bool is_complete = true;
-  const auto wait = [&] {
-    int status = 0;
-    is_complete &= ::wait(&status) > 0 && status == 0;
-    --running;
-  };
-  for (std::size_t i = 0; i < shares.size(); ++i) {
-    if (running == 2) wait();
-    const auto process = ::fork();
-    if (process == 0) {
-      results[i] = measure(shares[i]);
-      ::_exit(0);
-    }
-    is_complete &= process > 0;
-    running += process > 0;
+expected<std::vector<sim::message_spread>> after_failures(const std::vector<double>& shares,
+                                                          const std::function<sim::message_spread(double)>& measure) {
+  const stop_event never;
+  forked_runs runs{2, never, [] {}};
+  std::vector<sim::message_spread> results(shares.size());
+  for (std::size_t next = 0;;) {
+    for (; runs.has_room() && next < shares.size(); ++next)
+      HANSE_CHECK(runs.start(next, [&] {
+        const auto m = measure(shares[next]);
+        return nlohmann::json::array({m.reliability, m.redundancy, m.last_hop});
+      }));
+    const auto ended = runs.next();
+    if (!ended) return results;
+    if (!ended->answer) return error{errc::io_error, "a copy of the simulation ended early; is there enough memory?"};
+    const auto& figures = *ended->answer;
+    results[ended->seed] = {figures[0], figures[1], figures[2]};
   }
-  while (running > 0) wait();
-  std::vector<sim::message_spread> out{results.begin(), results.end()};
-  ::munmap(memory, size);
-  if (!is_complete) return error{errc::io_error, "a copy of the simulation ended early; is there enough memory?"};
-  return out;
 }
 
 std::string after(double failed) {

@@ -85,16 +85,16 @@ void run_command(command_context& c, run_arguments a) {
   auto file = read_scenario(c, a, scenario_runner::simulator);
   if (!file) return;
   if (!file->seed) file->seed = 1;
-  sim::trace_log log;
-  const auto log_file = a.trace.ends_with(".html") ? "" : std::exchange(a.trace, "");
-  if (!log_file.empty()) a.log = &log;
+  a.keeps_log = !a.trace.empty() && !a.trace.ends_with(".html");
   const auto report = run_cluster(c, a, *file, scenario_runner::simulator);
   if (!report) return;
-  if (a.log) write_trace(c, log_file, log, file->scenario);
-  if (!a.trace.empty()) write_picture(c, a.trace, *file, *report);
+  if (a.keeps_log)
+    write_trace(c, a.trace, report->history.log, file->scenario);
+  else if (!a.trace.empty())
+    write_picture(c, a.trace, *file, *report);
   if (report->simulated->violation && file->nodes.empty()) // `hanse sim search` shrinks runs with engines
     report_failure(c, *file, a.failures, interrupt_watch{}.abort);
-  else if (a.trace.empty() && !report->ok && !report->interrupted && !c.json)
+  else if (!a.trace.ends_with(".html") && !report->ok && !report->interrupted && !c.json)
     c.out << "To see what led to it, repeat the command with --trace trace.html\n";
 }
 
