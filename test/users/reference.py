@@ -74,6 +74,17 @@ class Reference(Lab):
         for key, value in ("protocols", {UNKNOWN: 0}), ("permissions", {UNKNOWN: 0}), ("instances", [{UNKNOWN: 0}]):
             self.assertLessEqual(known({key: value}) or {UNKNOWN}, table[key], key)
 
+    def test_the_requests_of_the_control_socket(self):
+        arguments = {"host_engine": names_in(section("clients")) | {"protocols", "durable"}, "dial_engine": {"address"}}
+        for requests, keys, *_ in rows(section("control")):
+            for request in names_in(requests):
+                arguments.setdefault(request, set()).update(names_in(keys))
+        arguments["send"] |= arguments["why"]  # the preferences
+        self.assertEqual(set(arguments), listed_in(refusal_at(self.node.socket, command=UNKNOWN)))
+        for request, documented in arguments.items():
+            known = listed_in(refusal_at(self.node.socket, command=request, **{UNKNOWN: 0}))
+            self.assertEqual(known - documented, {"command"}, request)
+
     def test_the_requests_of_the_client_socket(self):
         documented = re.search("may use the commands(.*?)All others", section("clients"), re.S)[1]
         known = listed_in(refusal_at(Path(self.node.socket).with_name("client.sock"), command=UNKNOWN))
