@@ -6,6 +6,8 @@ new_nodes '' a b
 meets a b
 "$hanse" --socket a/data/control.sock engines --protocol calculator/1 --follow >news &
 follower=$!
+refused nonesuch on b engine spawn odd --type nonesuch
+[ ! -e b/data/engines/odd.key ] || fail "an engine that never started has left its key"
 on b engine spawn other --type echo >/dev/null
 sums=$(value "$(on b --json engine spawn sums --type calculator)" identity)
 until_says "+ $sums sums at b" cat news

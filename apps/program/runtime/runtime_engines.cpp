@@ -92,6 +92,9 @@ control_result spawn_engine(const node_parts& n, guarded_engines& engines, contr
     HANSE_TRY(wanted.serves.emplace_back(), resolve_domain(n, d));
   }
   const auto h = engines.lock();
+  const auto key_file = h->keys().of_name(wanted.name);
+  std::error_code unknown;
+  const bool had_key = std::filesystem::exists(key_file, unknown) || unknown;
   HANSE_TRY(const auto before, record_for_name(*h, wanted.name, has_new_key));
   wanted.key_file = before.key_file;
   auto e = before;
@@ -104,6 +107,7 @@ control_result spawn_engine(const node_parts& n, guarded_engines& engines, contr
   const auto started = h->run(e);
   if (started) return h->describe_running(e);
   HANSE_CHECK(before.type.empty() ? h->records().remove(e.id) : h->records().save(before));
+  if (!had_key) HANSE_CHECK(remove_file(key_file));
   if (was_running) HANSE_CHECK(h->run(before));
   return started.error();
 }
