@@ -13,6 +13,15 @@ class Refusal(Exception):
     """The node has answered with an error, or not at all."""
 
 
+def run_node(program: list[Any], config: Path | str, **options: Any) -> tuple[subprocess.Popen[bytes], dict[str, Any]]:
+    """Starts a node, and returns its process and its first line, which is empty if it has failed. `options` are those of Popen."""
+    options.setdefault("stdin", subprocess.DEVNULL)
+    process = subprocess.Popen([*program, "--json", "node", "run", config], stdout=subprocess.PIPE, **options)
+    assert process.stdout
+    line = process.stdout.readline()
+    return process, json.loads(line) if b'"ready"' in line else {}
+
+
 class NodeProcess:
     def __init__(self, program: Path, folder: Path, **settings: Any):
         """Writes the node's key and configuration to `folder`. `settings` are members of the configuration."""
@@ -35,14 +44,12 @@ class NodeProcess:
             return
         (self.folder / "config.json").write_text(json.dumps(self.settings))
         with open(self.folder / "log", "ab") as log:
-            self.process = subprocess.Popen([self.program, "--json", "node", "run", self.folder / "config.json"],
-                                            env=self.environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+            self.process, ready = run_node([self.program], self.folder / "config.json", env=self.environment, stderr=log)
         assert self.process.stdout
-        with self.process.stdout as output:
-            ready = output.readline()
-        if b'"ready"' not in ready:
+        self.process.stdout.close()
+        if not ready:
             raise Refusal(f"{self.name} does not start: {(self.folder / 'log').read_text()[-500:]}")
-        self.ticket, self.identity = (json.loads(ready)[key] for key in ("ticket", "identity"))
+        self.ticket, self.identity = ready["ticket"], ready["identity"]
 
     def kill(self) -> None:
         if self.process:

@@ -4,10 +4,9 @@
 #include "cluster/hostile_keys.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
 #include "kit/raw_peer.hpp"
-#include "kit/temporary_directory.hpp"
 
-#include "hanse/actors/domains/member_node.hpp"
 #include "hanse/actors/engine/body.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/program/commands/content/content_tree.hpp"
 #include "hanse/program/control/control_client.hpp"
@@ -15,6 +14,8 @@
 #include <caf/actor_system_config.hpp>
 
 #define DOCTEST_CONFIG_IMPLEMENT
+#include "kit/node_process.hpp"
+
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
@@ -23,8 +24,6 @@
 #include <fcntl.h>
 #include <fstream>
 #include <netdb.h>
-#include <sstream>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <thread>
 
@@ -35,6 +34,8 @@ using steady = std::chrono::steady_clock;
 namespace {
 
 using nlohmann::json;
+using test::eventually;
+using test::text_of;
 
 constexpr int calls_per_second = 100;
 constexpr int events_per_second = 10;
@@ -46,32 +47,6 @@ struct idle_engine {
     return {[](const std::string& text) { return text; }};
   }
 };
-
-pid_t run(std::vector<std::string> arguments, const std::filesystem::path& log) {
-  std::vector<char*> argv;
-  for (auto& a : arguments) argv.push_back(a.data());
-  argv.push_back(nullptr);
-  const auto pid = fork();
-  if (pid != 0) return pid;
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  const auto fd = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
-  dup2(fd, STDOUT_FILENO);
-  dup2(fd, STDERR_FILENO);
-  execv(argv[0], argv.data());
-  _exit(127);
-}
-
-std::string text_of(const std::filesystem::path& file) {
-  std::stringstream text;
-  text << std::ifstream{file}.rdbuf();
-  return text.str();
-}
-
-bool eventually(const std::function<bool()>& holds) {
-  for (const auto deadline = steady::now() + 20s; steady::now() < deadline; std::this_thread::sleep_for(20ms))
-    if (holds()) return true;
-  return false;
-}
 
 /// Returns a name of 127.0.0.1. If this machine has one that does not give itself away, it is preferred.
 std::string loopback_name() {
@@ -85,16 +60,13 @@ std::string loopback_name() {
 
 /// A node process with an engine, and a node of this process that calls it. They share a domain and a topic. The
 /// process dials private addresses that others advertise, and the node here does not.
-struct node_pair {
+struct node_pair : test::node_process {
   caf::actor_system_config cfg;
   caf::actor_system system{cfg.set("caf.scheduler.policy", "sharing")}; // as in the program
-  test::temporary_directory dir;
-  std::filesystem::path socket = dir.path / "data/control.sock";
-  member_node member = *member_node::start(
-      system, {.name = "honest", .listen = {"tls://127.0.0.1:0"}, .allow_private = false, .log = log_level::quiet});
-  node* honest = member.node.get();
+  std::unique_ptr<node> honest =
+      start_member({.name = "honest", .listen = {"tls://127.0.0.1:0"}, .allow_private = false});
+  node_parts member = *honest->parts();
   identity caller = honest->spawn_engine<engines::echo_actor, idle_engine>({})->id;
-  pid_t pid = 0;
   identity echo, domain, topic;
   std::string ticket; ///< of the node
   std::uint16_t port = 0;
@@ -104,18 +76,12 @@ struct node_pair {
   system_random random;
 
   node_pair() {
-    command({"id", "new", "--no-passphrase", "--out", dir.path / "node.key"});
-    const json config{{"name", "victim"},
-                      {"key_file", "node.key"},
-                      {"data_dir", "data"},
-                      {"listen", {"tls://127.0.0.1:0"}},
-                      {"peers", {honest->ticket()}},
-                      {"allow_private", true},
-                      {"blocks", {{"quota_bytes", block_quota_bytes}}},
-                      {"engines", {{{"name", "echo"}, {"type", "echo"}}}}};
-    std::ofstream{dir.path / "config.json"} << config.dump();
-    pid = run({HANSE_PROGRAM, "--json", "node", "run", dir.path / "config.json"}, dir.path / "ready");
-    REQUIRE(eventually([&] { return text_of(dir.path / "ready").find(ticket_prefix) != std::string::npos; }));
+    configure({{"name", "victim"},
+               {"peers", {honest->ticket()}},
+               {"blocks", {{"quota_bytes", block_quota_bytes}}},
+               {"engines", {{{"name", "echo"}, {"type", "echo"}}}}});
+    start();
+    REQUIRE(eventually([&] { return is_ready(); }));
     ticket = ask("status").at("ticket");
     port = parse_transport_address(parse_ticket(ticket)->value.addresses.at(0).address)->port;
     echo = *identity::parse(ask("engines").at("engines").at(0).at("identity").get<std::string>());
@@ -139,25 +105,14 @@ struct node_pair {
     subscribe();
     REQUIRE(member.topics->await_joined(topic));
   }
-  ~node_pair() {
-    kill(pid, SIGKILL); // a clean stop would wait for the attackers' links
-    waitpid(pid, nullptr, 0);
+  ~node_pair() { end(SIGKILL); }
+
+  std::unique_ptr<node> start_member(node_options options) {
+    options.log = log_level::quiet;
+    options.parts = std::make_shared<part_options>();
+    return *node::start(system, std::move(options));
   }
 
-  /// Runs the program and returns what it has printed.
-  std::string command(std::vector<std::string> arguments) const {
-    arguments.insert(arguments.begin(), {HANSE_PROGRAM, "--socket", socket});
-    std::filesystem::remove(dir.path / "output");
-    waitpid(run(std::move(arguments), dir.path / "output"), nullptr, 0);
-    return text_of(dir.path / "output");
-  }
-
-  json ask(const std::string& name, json request = json::object(), int file = -1) const {
-    request["command"] = name;
-    const auto answer = app::ask_node(socket, request, 20s, nullptr, file);
-    REQUIRE_MESSAGE(answer, name << ": " << to_string(answer.error()));
-    return *answer;
-  }
   json topic_state() const { return ask("topic_show", {{"topic", to_string(topic)}}); }
 
   /// Lets the process join the topic as a newcomer.
@@ -169,11 +124,10 @@ struct node_pair {
 
   /// Makes the node with that key a member, and stops it, so that hostile_peer can take its place.
   void admit(test::hostile who, std::size_t members) {
-    auto other =
-        member_node::start(system, {.key = test::hostile_key(who), .allow_private = true, .log = log_level::quiet});
-    REQUIRE(other->node->add(ticket));
-    REQUIRE(other->domains->enter({domain_advert}));
-    REQUIRE(other->domains->await_members(domain, members));
+    const auto other = start_member({.key = test::hostile_key(who), .allow_private = true});
+    REQUIRE(other->add(ticket));
+    REQUIRE(other->parts()->domains->enter({domain_advert}));
+    REQUIRE(other->parts()->domains->await_members(domain, members));
     REQUIRE(eventually([&] { return ask("block_stat").at("domains").at(0).at("members") == members; }));
   }
 
@@ -225,7 +179,7 @@ struct node_pair {
   /// A call of the engine here, whose answer comes reliably; or of another node.
   std::future<answer> call(node& from) const {
     post p;
-    p.reliable = &from == honest;
+    p.reliable = &from == honest.get();
     if (p.reliable) p.message.source = caller;
     p.message.destination = echo;
     p.message.kind = message_kind::ask;
@@ -292,7 +246,7 @@ struct node_pair {
   }
 
   double memory_mib() const {
-    std::ifstream in{"/proc/" + std::to_string(pid) + "/statm"};
+    std::ifstream in{"/proc/" + std::to_string(pid()) + "/statm"};
     double size = 0, resident = 0;
     in >> size >> resident;
     return resident * static_cast<double>(sysconf(_SC_PAGESIZE)) / (1 << 20);
@@ -326,9 +280,9 @@ struct bystander {
 void check_traces(const node_pair& attacked) {
   const auto drops = attacked.ask("counters").at("drops");
   const auto blocks = attacked.ask("block_stat").at("domains").at(0);
-  const auto said = text_of(attacked.dir.path / "hostile.log");
+  const auto said = text_of(attacked.folder() / "hostile.log");
   MESSAGE("refused: " << drops.dump() << "; blocks kept: " << blocks.at("kept").dump());
-  CHECK(text_of(attacked.dir.path / "ready").find("others want to connect") != std::string::npos); // silent connections
+  CHECK(text_of(attacked.folder() / "ready").find("others want to connect") != std::string::npos); // silent connections
   CHECK(drops.value("schema_mismatch", 0) > 20);              // the engine got the empty messages with invented causes
   CHECK(drops.value("wrong_recipient", 0) > 2000);            // invented destinations
   CHECK(attacked.ask("engines").at("engines").size() > 1000); // invented engines
@@ -340,7 +294,7 @@ void check_traces(const node_pair& attacked) {
   CHECK(said.find("has asked the liar") != std::string::npos);
   CHECK(blocks.at("kept") > 1000);
   CHECK(blocks.at("kept") < block_quota_bytes / 4 / 1000); // each counts as 1 KiB
-  CHECK(std::filesystem::file_size(attacked.dir.path / "data/blocks.db") < block_quota_bytes / 4);
+  CHECK(std::filesystem::file_size(attacked.folder() / "data/blocks.db") < block_quota_bytes / 4);
 }
 
 } // namespace
@@ -375,10 +329,10 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
   const auto quiet_mib = attacked.memory_mib();
   const auto name = loopback_name();
   const auto hostile =
-      run({HANSE_HOSTILE_PEER, std::to_string(attacked.port), to_string(attacked.echo), to_string(attacked.caller),
-           std::to_string(nobody.port), name, to_string(attacked.domain), to_string(attacked.topic),
-           to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
-          attacked.dir.path / "hostile.log");
+      test::start_program({HANSE_HOSTILE_PEER, std::to_string(attacked.port), to_string(attacked.echo),
+                           to_string(attacked.caller), std::to_string(nobody.port), name, to_string(attacked.domain),
+                           to_string(attacked.topic), to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
+                          attacked.folder() / "hostile.log");
   CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
   CHECK(attacked.ask("counters").at("drops").value("bad_signature", 0) < 250); // a full allowance lets in 300 at once
   const auto published = attacked.member.topics->report(attacked.topic)->info.multicast.published;
@@ -387,7 +341,7 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
   auto content = std::async(std::launch::async, [&] {
     CHECK(undisturbed.shares_content());
     CHECK(attacked.shares_content());
-    const auto copy = attacked.dir.path / "copy/";
+    const auto copy = attacked.folder() / "copy/";
     CHECK(attacked.command({"get", share_link, "-o", copy}).find("repeats the same") != std::string::npos);
     CHECK((!std::filesystem::exists(copy) || std::filesystem::is_empty(copy)));
     const auto decoy = test::hostile_key(test::hostile::decoy).identity();

@@ -4,11 +4,9 @@
 set -euo pipefail
 report=$(cd "$(dirname "$0")/../.." && pwd)/scripts/fault-report
 command -v python3 >/dev/null || { echo "skipped: no python3" >&2; exit 77; }
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-cd "$work"
+# shellcheck source=test/cluster/nodes.bash
+. "$(dirname "$0")/nodes.bash"
 said=$(unshare -m mount -t tmpfs tmpfs . 2>&1) || { echo "skipped: no mounts here: $said" >&2; exit 77; }
-fail() { echo "$*" >&2; exit 1; }
 unshare -m "$report" --workload bank --program "$1" --kills 6 --out run || fail "see above; the seed is in this name: $(ls run)"
 sed -Ei 's|("received/0*1": )|\11|' run/seed-*/bank.json
 if "$report" --check run >said; then fail "a wrong credit is not found"; fi

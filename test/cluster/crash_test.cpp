@@ -1,13 +1,14 @@
 // Real node processes that are killed or stand still under reliable traffic: what was acknowledged has been handled
 // exactly once, and nothing is ever handled twice. The journal engine writes each number it handles, durably.
 #include "hanse/program/runtime/engines/interfaces.hpp"
-#include "kit/temporary_directory.hpp"
 
 #include "hanse/actors/engine/body.hpp"
 
 #include <caf/actor_system_config.hpp>
 
 #define DOCTEST_CONFIG_IMPLEMENT
+#include "kit/node_process.hpp"
+
 #include <doctest/doctest.h>
 #include <nlohmann/json.hpp>
 
@@ -15,8 +16,6 @@
 #include <thread>
 
 #include <csignal>
-#include <fcntl.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -28,50 +27,11 @@ namespace {
 constexpr int kills = 8;
 constexpr std::uint64_t under_way_max = 32;
 
-pid_t run(std::vector<std::string> arguments, const std::filesystem::path& log) {
-  std::vector<char*> argv;
-  for (auto& a : arguments) argv.push_back(a.data());
-  argv.push_back(nullptr);
-  auto pid = fork();
-  if (pid == 0) {
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    auto fd = ::open(log.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
-    dup2(fd, STDOUT_FILENO);
-    dup2(fd, STDERR_FILENO);
-    execv(argv[0], argv.data());
-    _exit(127);
-  }
-  return pid;
-}
-
-void write_config(const std::filesystem::path& dir, const std::string& ticket) {
-  nlohmann::json config{
-      {"name", "victim"},
-      {"key_file", "node.key"},
-      {"data_dir", "data"},
-      {"listen", {"tls://127.0.0.1:0"}},
-      {"peers", {ticket}},
-      {"allow_private", true},
-      {"engines",
-       {{{"name", "journal"}, {"type", "journal"}, {"parameters", {{"file", (dir / "journal.txt").string()}}}}}}};
-  std::ofstream{dir / "config.json"} << config.dump(2);
-}
-
 std::map<std::uint64_t, int> read_journal(const std::filesystem::path& file) {
   std::map<std::uint64_t, int> counts;
   std::ifstream in{file};
   for (std::uint64_t number; in >> number;) ++counts[number];
   return counts;
-}
-
-identity find_journal(node& n) {
-  for (auto deadline = std::chrono::steady_clock::now() + 20s; std::chrono::steady_clock::now() < deadline;) {
-    if (auto engines = n.engines())
-      for (auto& e : *engines)
-        if (e.name == "journal") return e.id;
-    std::this_thread::sleep_for(20ms);
-  }
-  return {};
 }
 
 struct under_way {
@@ -80,7 +40,7 @@ struct under_way {
 };
 
 /// A sender in this process, and a node in another one whose engine writes down what it handles.
-struct sender_and_victim {
+struct sender_and_victim : test::node_process {
   explicit sender_and_victim(node_tuning tuning = {}) {
     node_options options;
     options.name = "sender";
@@ -90,32 +50,24 @@ struct sender_and_victim {
     auto started = node::start(system, std::move(options));
     REQUIRE(started);
     sender = std::move(*started);
-    int status = 0;
-    waitpid(run({HANSE_PROGRAM, "id", "new", "--no-passphrase", "--out", dir.path / "node.key"}, log), &status, 0);
-    REQUIRE(status == 0);
-    write_config(dir.path, sender->ticket());
+    const nlohmann::json parameters{{"file", (folder() / "journal.txt").string()}};
+    configure({{"name", "victim"},
+               {"peers", {sender->ticket()}},
+               {"engines", {{{"name", "journal"}, {"type", "journal"}, {"parameters", parameters}}}}});
     start();
-    journal = find_journal(*sender);
-    REQUIRE(journal);
+    REQUIRE(test::eventually([this] {
+      if (const auto engines = sender->engines())
+        for (const auto& e : *engines)
+          if (e.name == "journal") journal = e.id;
+      return static_cast<bool>(journal);
+    }));
   }
 
-  void start() { victim = run({HANSE_PROGRAM, "node", "run", dir.path / "config.json"}, log); }
-
-  int end(int signal) const {
-    int status = 0;
-    kill(victim, signal);
-    waitpid(victim, &status, 0);
-    return status;
-  }
-
-  std::map<std::uint64_t, int> handled() const { return read_journal(dir.path / "journal.txt"); }
+  std::map<std::uint64_t, int> handled() const { return read_journal(folder() / "journal.txt"); }
 
   caf::actor_system_config cfg;
   caf::actor_system system{cfg};
-  test::temporary_directory dir;
-  std::filesystem::path log = dir.path / "log";
   std::unique_ptr<node> sender;
-  pid_t victim = -1;
   identity journal;
 };
 
@@ -190,12 +142,12 @@ TEST_CASE("a process that stood still makes nobody believe a wrong outcome, and 
   auto is_down = std::make_shared<std::promise<void>>();
   const auto watched = handle(0, 30'000);
   compat::on_termination(watched, [is_down](const caf::error&) { is_down->set_value(); });
-  kill(f.victim, SIGSTOP);
+  kill(f.pid(), SIGSTOP);
   std::map<std::uint64_t, std::future<caf::error>> outcomes; // some expire while it stands still, others do not
   for (std::uint64_t number = 2; number <= 40; ++number)
     outcomes.emplace(number, request(number, number % 2 == 0 ? 3000 : 30'000));
   REQUIRE(is_down->get_future().wait_for(20s) == std::future_status::ready);
-  kill(f.victim, SIGCONT);
+  kill(f.pid(), SIGCONT);
   int doubts = 0;
   for (auto& entry : outcomes) {
     const auto number = entry.first;

@@ -9,20 +9,20 @@ import socket
 import sqlite3
 import subprocess
 import sys
-import tempfile
 import time
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "scripts"))
+from scenario_kit import Case, until  # it finds node_process
 from node_process import NodeProcess, Refusal
 
 PROGRAM, PLUGIN, CRASH_AT_SYNC = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 
 
-class EngineData(unittest.TestCase):
+class EngineData(Case):
     def setUp(self):
-        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        super().setUp()
+        self.folder = self.work
         self.numbers = itertools.count(1)
         self.file = self.folder / "ann.engine"
 
@@ -51,13 +51,6 @@ class EngineData(unittest.TestCase):
         for node in nodes:
             node.kill()
             node.start()
-
-    def await_that(self, holds):
-        for _ in range(600):
-            if holds():
-                return
-            time.sleep(0.1)
-        self.fail("it has not happened within a minute")
 
     def open_account(self, node):
         """Ann's payee does not run, so she keeps an unsent message for each payment."""
@@ -308,7 +301,7 @@ class EngineData(unittest.TestCase):
                 return a.values_of("child") == {"starts": times}
 
         a.ask("spawn_engine", name="pat", type="parent")
-        self.await_that(lambda: has_started(1))
+        until(lambda: has_started(1))
         child = next(e["identity"] for e in a.ask("engines")["engines"] if e["name"] == "child")
         for words in ("move", "pat", "--to", b.socket), ("export", "pat", "--out", self.file):
             self.refused(f"has spawned the durable engine {child}", a, "engine", *words)
@@ -318,11 +311,11 @@ class EngineData(unittest.TestCase):
         a.folder.rename(self.folder / "lost")
         self.ok(a, "node", "restore", self.folder / "saved", a.folder)
         a.start()
-        self.await_that(lambda: has_started(2))
+        until(lambda: has_started(2))
         self.ok(a, "engine", "restore", child, "--from", self.folder / "saved")
         self.assertEqual(a.values_of(child), {"starts": 1})
         self.restart(a)
-        self.await_that(lambda: has_started(2))
+        until(lambda: has_started(2))
         self.ok(a, "engine", "delete", "pat")
         self.assertEqual([e for e in a.ask("engines")["engines"] if e["local"]], [])
         self.refused("no engine", a, "engine", "keys", child)
@@ -335,10 +328,10 @@ class EngineData(unittest.TestCase):
         copy = shutil.copy(self.file, self.folder / "copy")
         self.ok(a, "engine", "import", self.file)
         a.ask("send", destination=self.ann, protocol="account/1.0", body=["transfer", 0, "bob", 5], reliable=True, expect_reply=True)
-        self.await_that(lambda: a.ask("engines")["engines"][0]["version"] in [e["version"] for e in b.ask("engines")["engines"]])
+        until(lambda: a.ask("engines")["engines"][0]["version"] in [e["version"] for e in b.ask("engines")["engines"]])
         self.refused(f"has a twin at the node {a.identity}", b, "engine", "import", copy)
         self.assertIn("has taken over as generation 400", self.shell(b, "engine", "import", copy, "--take-over").stderr)
-        self.await_that(lambda: a.state_of("ann") == "stale")
+        until(lambda: a.state_of("ann") == "stale")
         self.restart(a)
         self.refused("is out of date", a, "engine", "resume", "ann")
         self.assertIn("is out of date", self.ok(a, "node", "doctor"))
@@ -387,7 +380,7 @@ class EngineData(unittest.TestCase):
         self.refused("no engine is called dee", a, "engine", "restore", "dee", "--from", self.folder / "saved")
         self.assertIn("is forgotten", self.shell(a, "engine", "restore", "ann", "--from", self.folder / "saved").stderr)
         self.pay(a)
-        self.await_that(lambda: a.values_of("bob").get("balance") == 1_000_000 + self.paid)
+        until(lambda: a.values_of("bob").get("balance") == 1_000_000 + self.paid)
         self.ok(a, "node", "backup", self.folder / "later")
 
     def test_a_damaged_engine_can_be_deleted(self):

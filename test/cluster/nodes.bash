@@ -1,10 +1,10 @@
-# Sourced by the shell tests of this folder with the program as $1: a directory that goes with the test, nodes in it,
-# and what is expected of commands. Not a test.
+# The harness of shell tests with processes, sourced with the program as $1: a directory that goes with the test, nodes
+# in it, and what is expected of commands. Background jobs end with the test.
 set -euo pipefail
 hanse=$1
 work=$(mktemp -d) nodes=()
 clean() {
-  for n in "${nodes[@]}"; do kill "$n" 2>/dev/null || true; done
+  for n in $(jobs -p) "${nodes[@]}"; do kill "$n" 2>/dev/null || true; done
   wait
   rm -rf "$work"
 }

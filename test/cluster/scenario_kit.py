@@ -1,4 +1,7 @@
-"""What the Python tests of this folder share: a directory for each test, scenario runs, nodes, and namespaces. Not a test."""
+"""The harness of Python tests with processes: commands, nodes, a directory for each test, scenario runs and namespaces.
+
+The program's path is the first argument of each test.
+"""
 import json
 import os
 import re
@@ -9,6 +12,9 @@ import tempfile
 import time
 import unittest
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "scripts"))
+import node_process
 
 HANSE = os.path.abspath(sys.argv[1])
 ROOT = Path(__file__).resolve().parents[2]
@@ -50,6 +56,73 @@ def main():
     unittest.main(argv=[sys.argv[0], "-v", *sys.argv[2:]])
 
 
+def until(holds, seconds=60):
+    """Waits until `holds` returns something true, and returns that."""
+    end = time.monotonic() + seconds
+    while not (result := holds()):
+        assert time.monotonic() < end, "it did not happen"
+        time.sleep(0.05)
+    return result
+
+
+def run(*words, **options):
+    """Runs the program. Its input is empty and its output is kept, unless `options` say otherwise."""
+    if "input" not in options:
+        options.setdefault("stdin", subprocess.DEVNULL)
+    options.setdefault("stdout", subprocess.PIPE)
+    return subprocess.run([HANSE, *words], stderr=subprocess.PIPE, timeout=300, check=False, **options)
+
+
+def said(result):
+    return os.fsdecode((result.stdout or b"") + result.stderr)
+
+
+def ok(*words, **options):
+    """Runs a command that has to succeed, and returns its output."""
+    result = run(*words, **options)
+    assert result.returncode == 0, f"{words}: status {result.returncode}: {said(result)}"
+    return os.fsdecode(result.stdout).strip()
+
+
+def answer(*words, **options):
+    return json.loads(ok("--json", *words, **options))
+
+
+def write(name, content):
+    """Writes a file that only its owner can read, and returns its name."""
+    Path(name).write_bytes(content if isinstance(content, bytes) else os.fsencode(content))
+    os.chmod(name, 0o600)
+    return name
+
+
+def new_key(name):
+    return answer("id", "new", "--no-passphrase", "--out", name)["identity"]
+
+
+class Node:
+    """A running node. Its folder is made at the first start."""
+
+    def __init__(self, folder, **settings):
+        self.folder = os.path.abspath(folder)
+        if not os.path.exists(folder):
+            ok("node", "init", folder, "--no-passphrase")
+        config = Path(folder, "config.json")
+        if settings:
+            config.write_text(json.dumps({**json.loads(config.read_text()), **settings}))
+        with open(Path(folder, "log"), "ab") as log:
+            self.process, self.ready = node_process.run_node([HANSE], self.folder + "/", stderr=log)
+        assert self.ready, Path(folder, "log").read_bytes()
+        self.socket = self.ready["control_socket"]
+
+    def stop(self):
+        self.process.terminate()
+        self.process.communicate()
+
+    def kill(self):
+        self.process.kill()
+        self.process.communicate()
+
+
 class Case(unittest.TestCase):
     def setUp(self):
         self.work = Path(tempfile.mkdtemp(prefix="h"))
@@ -67,17 +140,14 @@ class Case(unittest.TestCase):
         return done.stdout
 
     def start(self, *words, **more):
-        process = subprocess.Popen(words, env=self.env, text=True, **more)
+        return self.end_with_test(subprocess.Popen(words, env=self.env, text=True, **more))
+
+    def end_with_test(self, process):
         self.addCleanup(process.__exit__, None, None, None)
         self.addCleanup(process.kill)
         return process
 
-    def until(self, condition):
-        deadline = time.monotonic() + 60
-        while not (result := condition()):
-            self.assertLess(time.monotonic(), deadline, "it did not happen")
-            time.sleep(0.05)
-        return result
+    until = staticmethod(until)
 
     def mount(self, *words):
         self.call("mount", *words)
@@ -100,12 +170,11 @@ class Case(unittest.TestCase):
             "name": name, "key_file": "node.key", "listen": ["tls://127.0.0.1:0"], "allow_private": True,
             "engines": ECHO, **config}))
 
-    def run_node(self, name, before=(), stdin=subprocess.DEVNULL, **more):
+    def run_node(self, name, before=(), **more):
         """Returns the process, with the node's first line under `ready`."""
-        process = self.start(*before, HANSE, "--json", "node", "run", f"{name}/config.json", stdin=stdin,
-                             stdout=subprocess.PIPE, **more)
-        process.ready = json.loads(process.stdout.readline())
-        self.assertIn("ticket", process.ready)
+        process, ready = node_process.run_node([*before, HANSE], f"{name}/config.json", env=self.env, **more)
+        self.end_with_test(process).ready = ready
+        self.assertIn("ticket", ready)
         return process
 
     def node(self, name, **config):

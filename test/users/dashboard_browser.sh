@@ -2,23 +2,14 @@
 # The dashboard in a headless Chromium, with a node behind it: its scripts run without an error and fill the page. How it
 # looks has to be looked at: --screenshot FILE.png writes a picture. Usage: dashboard_browser.sh HANSE [--screenshot FILE]
 set -euo pipefail
-hanse=$1
 picture=${3:-}
 command -v chromium >/dev/null || { echo "not tried: chromium is not here (Debian: apt install chromium)"; exit 77; }
-work=$(mktemp -d)
-trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
-cd "$work"
-unset HANSE_SOCKET HANSE_PASSPHRASE
-fail() { echo "$*" >&2; exit 1; }
-until_says() { # until_says FILE TEXT: at most 30 s
-  for _ in $(seq 300); do [[ $(cat "$1") == *"$2"* ]] && return; sleep 0.1; done
-  fail "$1 does not say $2: $(cat "$1")"
-}
+# shellcheck source=test/cluster/nodes.bash
+. "$(dirname "$0")/../cluster/nodes.bash"
 "$hanse" node init alice --no-passphrase >/dev/null
-"$hanse" node run alice/config.json >log 2>&1 &
-until_says log ready
+started alice
 "$hanse" dashboard --socket alice/data/control.sock >said 2>&1 &
-until_says said http://
+until_says http:// cat said
 url=$(grep -o 'http://[^ ]*' said)
 browse() { # no sandbox: tests may run as root; the page is ours
   timeout 60 chromium --headless=new --no-sandbox --disable-gpu --user-data-dir="$work/profile" --virtual-time-budget=4000 \

@@ -2,18 +2,11 @@
 # Makes users' mistakes for real, and checks that the program says what happened and what to do.
 # Usage: errors.sh HANSE [--show]   --show prints what each mistake is answered with, and checks nothing
 set -euo pipefail
-hanse=$1 show=${2:-}
+show=${2:-}
 here=$(cd "$(dirname "$0")" && pwd)
-work=$(mktemp -d) nodes=()
-export HANSE_SOCKET= HANSE_PASSPHRASE=
-unset HANSE_SOCKET HANSE_PASSPHRASE
-clean() {
-  for n in "${nodes[@]}"; do kill "$n" 2>/dev/null || true; done
-  ! mountpoint -q "$work/full" 2>/dev/null || umount "$work/full"
-  rm -rf "$work"
-}
-trap clean EXIT
-cd "$work"
+# shellcheck source=test/cluster/nodes.bash
+. "$(dirname "$0")/../cluster/nodes.bash"
+trap '! mountpoint -q "$work/full" 2>/dev/null || umount "$work/full"; clean' EXIT
 tried=0 failed=0
 
 # mistake TEXT… -- COMMAND…: the command has to fail, and to say each text.
@@ -34,13 +27,6 @@ mistake() {
 
 new_node() { "$hanse" node init "$1" --no-passphrase --name "$1" "${@:2}" >/dev/null; }
 config() { cat >"$1/config.json"; }  # config NODE <<JSON
-started() { # started NODE: runs it and waits until it is ready
-  : >"$1/ready" # the node may open it only after the first look
-  "$hanse" --json node run "$1/config.json" >"$1/ready" 2>"$1/log" &
-  nodes+=($!)
-  for _ in $(seq 300); do grep -q ready "$1/ready" && return; kill -0 $! || { cat "$1/log"; exit 1; }; sleep 0.1; done
-}
-value() { grep -o "\"$2\": *\"[^\"]*\"" <<<"$1" | head -1 | cut -d'"' -f4; }
 
 # Keys and passphrases.
 new_node keys

@@ -1,4 +1,4 @@
-"""What the Python tests of this folder share: a scratch folder, the program, and a node in a domain.
+"""The fixture of this folder's Python tests: a node in a domain. It passes on the commands of the harness of processes.
 
 The program's path is the first argument of each test.
 """
@@ -8,48 +8,16 @@ import os
 import re
 import resource
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-HANSE = os.path.abspath(sys.argv.pop(1))
-SOURCES = Path(__file__).resolve().parents[2]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
+from scenario_kit import HANSE, ROOT as SOURCES, Node, answer, new_key, ok, run, said, until, write
 
-
-def run(*words, **options):
-    """Runs the program. Its input is empty and its output is kept, unless `options` say otherwise."""
-    if "input" not in options:
-        options.setdefault("stdin", subprocess.DEVNULL)
-    options.setdefault("stdout", subprocess.PIPE)
-    return subprocess.run([HANSE, *words], stderr=subprocess.PIPE, timeout=300, check=False, **options)
-
-
-def said(result):
-    return os.fsdecode((result.stdout or b"") + result.stderr)
-
-
-def ok(*words, **options):
-    """Runs a command that has to succeed, and returns its output."""
-    result = run(*words, **options)
-    assert result.returncode == 0, f"{words}: status {result.returncode}: {said(result)}"
-    return os.fsdecode(result.stdout).strip()
-
-
-def answer(*words, **options):
-    return json.loads(ok("--json", *words, **options))
-
-
-def write(name, content):
-    """Writes a file that only its owner can read, and returns its name."""
-    Path(name).write_bytes(content if isinstance(content, bytes) else os.fsencode(content))
-    os.chmod(name, 0o600)
-    return name
-
-
-def new_key(name):
-    return answer("id", "new", "--no-passphrase", "--out", name)["identity"]
+__all__ = ["HANSE", "SOURCES", "Node", "answer", "new_key", "ok", "run", "said", "until", "write"]
+del sys.argv[1]
 
 
 def stored_blocks():
@@ -83,33 +51,6 @@ def all_settings():
     return settings_under(known_keys({"x": 0})[""])
 
 
-class Node:
-    """A running node. Its folder is made at the first start."""
-
-    def __init__(self, folder, **settings):
-        self.folder = os.path.abspath(folder)
-        if not os.path.exists(folder):
-            ok("node", "init", folder, "--no-passphrase")
-        config = Path(folder, "config.json")
-        if settings:
-            config.write_text(json.dumps({**json.loads(config.read_text()), **settings}))
-        with open(Path(folder, "log"), "ab") as log:
-            self.process = subprocess.Popen([HANSE, "--json", "node", "run", self.folder + "/"],
-                                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
-        line = self.process.stdout.readline()
-        assert line, Path(folder, "log").read_bytes()
-        self.ready = json.loads(line)
-        self.socket = self.ready["control_socket"]
-
-    def stop(self):
-        self.process.terminate()
-        self.process.communicate()
-
-    def kill(self):
-        self.process.kill()
-        self.process.communicate()
-
-
 class Lab(unittest.TestCase):
     """Tests that share one node, which is in the domain "lab" and keeps the topic "news"."""
 
@@ -121,7 +62,6 @@ class Lab(unittest.TestCase):
         cls.addClassCleanup(shutil.rmtree, cls.work)
         cls.addClassCleanup(os.chdir, "/")
         os.chdir(cls.work)
-        os.environ.pop("HANSE_PASSPHRASE", None)
         cls.node = Node("a", allow_private=True, **cls.settings)
         cls.addClassCleanup(lambda: cls.node.stop())
         os.environ["HANSE_SOCKET"] = cls.node.socket

@@ -2,17 +2,9 @@
 # What an operator relies on: readiness, a taken port, log rotation, a reloaded configuration, a deleted data directory.
 # Usage: operating.sh HANSE
 set -euo pipefail
-hanse=$1
 command -v curl >/dev/null || { echo "skipped: there is no curl"; exit 77; }
-work=$(mktemp -d) nodes=()
-trap 'for n in "${nodes[@]}"; do kill "$n" 2>/dev/null || true; done; rm -rf "$work"' EXIT
-cd "$work"
-fail() { echo "$*" >&2; exit 1; }
-until_true() { # until_true COMMAND…: at most 30 s
-  for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done
-  fail "never true: $*"
-}
-says() { grep -qF -- "$2" "$1"; }
+# shellcheck source=test/cluster/nodes.bash
+. "$(dirname "$0")/../cluster/nodes.bash"
 
 "$hanse" node init n --no-passphrase --name n >/dev/null
 other=$("$hanse" id new --no-passphrase --out other.key --json | grep -o 'hk1[a-z0-9]*')
@@ -26,8 +18,8 @@ JSON
 }
 config 100 500
 "$hanse" node run n/config.json >ready 2>err </dev/null &
-node=$!; nodes+=($node)
-until_true says ready "ready;"
+node=$!
+until_says "ready;" cat ready
 [ "$(curl -s "http://127.0.0.1:$port/readyz")" = ready ]
 curl -s "http://127.0.0.1:$port/metrics" | grep -q '^hanse_links'
 
@@ -35,19 +27,19 @@ curl -s "http://127.0.0.1:$port/metrics" | grep -q '^hanse_links'
 "$hanse" node init m --no-passphrase --name m >/dev/null
 sed 's/"node.key"/"..\/m\/node.key"/; s/"n.log"/"m.log"/; s/..\/control/..\/other_control/' n/config.json >m/config.json
 ! "$hanse" node run m/config.json >out 2>&1 </dev/null || fail "two nodes on one port"
-says out "port $port of 127.0.0.1 is in use" || fail "$(cat out)"
+says "port $port of 127.0.0.1 is in use" cat out
 
 # SIGHUP opens the log anew and applies what can be applied.
 mv n/n.log n/old.log
 config 50 400
 kill -HUP $node
-until_true says ready 'in effect now:   ["trust"]'
-says ready 'after a restart: ["limits"]'
+until_says 'in effect now:   ["trust"]' cat ready
+until_says 'after a restart: ["limits"]' cat ready
 [ -e n/n.log ] || fail "the log file was not opened anew"
 
 # A node whose data directory is gone must not go on as if it kept anything.
 mv n/data gone
 HANSE_SOCKET=control "$hanse" trust "$other" 10 >out 2>&1 || true # something to write
 wait $node && fail "it went on without its data" || true
-says err "was deleted or moved" || fail "$(cat err)"
+says "was deleted or moved" cat err
 echo "readiness, reload and a lost data directory are noticed"

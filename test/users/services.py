@@ -9,20 +9,12 @@ import select
 import socket
 import subprocess
 import sys
-import time
 import unittest
 from pathlib import Path
 
-from lab import Lab, Node, answer, ok, run, said, write
+from lab import Lab, Node, answer, ok, run, said, until, write
 
 PLUGIN = os.path.abspath(sys.argv.pop(1))
-
-
-def until(holds):
-    end = time.monotonic() + 30
-    while not holds():
-        assert time.monotonic() < end, "it did not happen"
-        time.sleep(0.1)
 
 
 class Services(Lab):

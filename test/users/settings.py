@@ -14,7 +14,7 @@ import unittest
 import urllib.request
 from pathlib import Path
 
-from lab import Lab, Node, all_settings, answer, new_key, ok, run, said, write
+from lab import Lab, Node, all_settings, answer, new_key, ok, run, said, until, write
 
 BANK, MIRROR = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 SHOWN = set()
@@ -41,13 +41,6 @@ def paths_in(value, path=""):
     if not isinstance(value, dict):
         return set()
     return {found for key, item in value.items() for found in (path + key, *paths_in(item, f"{path}{key}."))}
-
-
-def until(holds, seconds=30):
-    end = time.monotonic() + seconds
-    while not holds():
-        assert time.monotonic() < end, "it did not happen"
-        time.sleep(0.05)
 
 
 def at(node, *words):

@@ -1,25 +1,16 @@
 #!/usr/bin/env bash
 # Runs the commands of docs/guide/watching.md as they stand there, against two nodes. Usage: watching.sh HANSE
 set -euo pipefail
-hanse=$1
 document=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/watching.md
-work=$(mktemp -d)
-trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
+# shellcheck source=test/cluster/nodes.bash
+. "$(dirname "$0")/../cluster/nodes.bash"
 mkdir "$work/bin" && ln -s "$hanse" "$work/bin/hanse" && export PATH=$work/bin:$PATH
-cd "$work"
-unset HANSE_PASSPHRASE
 export HANSE_SOCKET=alice/data/control.sock
-fail() { echo "$*" >&2; exit 1; }
-until_says() { # until_says FILE TEXT: at most 30 s
-  for _ in $(seq 300); do [[ $(cat "$1") == *"$2"* ]] && return; sleep 0.1; done
-  fail "$1 does not say $2: $(cat "$1")"
-}
 for name in alice bob; do
   hanse node init $name --no-passphrase >/dev/null
-  hanse node run $name/config.json >$name.log 2>&1 &
-  until_says $name.log ready
+  started $name
 done
-hanse add "$(grep -o 'hticket1[a-z0-9]*' bob.log)" >/dev/null
+meets alice bob
 
 mapfile -t lines < <(sed -n '/^```sh$/,/^```$/p' "$document" | grep '^hanse')
 [ "${#lines[@]}" = 4 ] || fail "not 4 commands but ${#lines[@]}"
@@ -29,7 +20,7 @@ for line in "${lines[@]}"; do
     *dashboard*)
       eval "exec $line >said 2>&1 &" # exec: what is to be ended is the program itself
       dashboard=$!
-      until_says said http://
+      until_says http:// cat said
       url=$(grep -o 'http://[^ ]*' said) port=$(sed 's#.*:\([0-9]*\)/.*#\1#' said | head -1) ;;
     *) eval "$line" >said </dev/null ;;
   esac

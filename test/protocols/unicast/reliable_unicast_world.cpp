@@ -251,12 +251,9 @@ std::uint64_t world::send(int engine, int to, std::uint32_t ttl) {
 }
 
 bool world::step(time_ms until) {
-  if (events_.empty() || events_.top().when > until || !oracle_.verdict().empty()) return false;
-  // the element is removed at once, so changing it does not disturb the heap
-  auto e = std::move(const_cast<event&>(events_.top()));
-  events_.pop();
-  now_ = e.when;
-  e.action();
+  if (events_.next() > until || !oracle_.verdict().empty()) return false;
+  now_ = events_.next();
+  events_.take()();
   return true;
 }
 

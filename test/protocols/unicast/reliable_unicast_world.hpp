@@ -4,12 +4,12 @@
 
 #include "protocols/unicast/reliable_unicast_oracle.hpp"
 
+#include "hanse/lab/network/agenda.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 
 #include <deque>
 #include <functional>
 #include <memory>
-#include <queue>
 #include <random>
 
 namespace hanse::test {
@@ -57,14 +57,6 @@ private:
     time_ms timer_at = 0; ///< by the world's clock; 0: none
     bool flush_planned = false;
   };
-  struct event {
-    time_ms when;
-    std::uint64_t order;
-    std::function<void()> action;
-    friend bool operator<(const event& a, const event& b) {
-      return a.when != b.when ? a.when > b.when : a.order > b.order; // std::priority_queue gives the largest first
-    }
-  };
 
   std::uint64_t below(std::uint64_t n) { return n == 0 ? 0 : rng_() % n; }
   bool chance(int permille) { return static_cast<int>(below(1000)) < permille; }
@@ -72,7 +64,7 @@ private:
   int node_of(int engine) const { return engine % options_.nodes; }
   int engine_of(const identity& id) const { return engine_numbers_.at(id); }
 
-  void at(time_ms when, std::function<void()> action) { events_.push({when, ++order_, std::move(action)}); }
+  void at(time_ms when, std::function<void()> action) { events_.at(when, std::move(action)); }
   void in_life(int n, time_ms when, std::function<void()> action); ///< unless the node crashes before
   bool step(time_ms until);
 
@@ -97,8 +89,7 @@ private:
   std::vector<identity> engines_;
   std::map<identity, int> engine_numbers_;
   std::set<std::pair<int, int>> parted_; ///< pairs of nodes that can't reach each other
-  std::priority_queue<event> events_;
-  std::uint64_t order_ = 0;
+  sim::agenda events_;
   time_ms now_ = 1'700'000'000'000;
   std::uint64_t messages_ = 0;
   std::map<message_id, std::uint64_t> numbers_;          ///< message number by id
