@@ -74,16 +74,6 @@ expected<topic_subscription> node_topics::open(subscribe_request wish) {
   return ask<std::uint64_t>(*core_, actor_, add_subscriber_atom_v, std::move(wish));
 }
 
-expected<topic_subscription> node_topics::listen(const identity& topic, const topic_listener_actor& listener,
-                                                 std::uint32_t history) {
-  return open({topic, {}, {}, history, caf::actor_cast<caf::strong_actor_ptr>(listener)});
-}
-
-expected<topic_subscription> node_topics::listen_tag(const identity& domain, std::string tag,
-                                                     const topic_listener_actor& listener, std::uint32_t history) {
-  return open({{}, domain, std::move(tag), history, caf::actor_cast<caf::strong_actor_ptr>(listener)});
-}
-
 expected<topic_fetch> node_topics::fetch(topic_subscription s, std::uint32_t count, std::uint32_t wait_ms) {
   return ask<topic_fetch>(*core_, actor_, fetch_events_atom_v, s, count, std::min<std::uint32_t>(wait_ms, 20'000));
 }

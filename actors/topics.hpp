@@ -8,7 +8,6 @@
 #pragma once
 
 #include "hanse/actors/blocks.hpp"
-#include "hanse/actors/engine/proxies.hpp"
 
 namespace hanse {
 
@@ -44,29 +43,9 @@ public:
   expected<unit> publish(const identity& topic, shared_bytes body, const identity& source = {},
                          event_mode mode = event_mode::causal);
 
-  /// Sends events as typed messages to `subscriber`, until it ends. `history`: how many earlier events it also gets, at
-  /// most topic_history_max. They come from the topic's nodes or an archive. Errors: `table_full`.
-  template <class Interface>
-  expected<topic_subscription> subscribe(const identity& topic, Interface subscriber, std::uint32_t history = 0) {
-    auto gateway =
-        make_event_gateway(*core_, caf::actor_cast<caf::strong_actor_ptr>(subscriber), handlers_of<Interface>());
-    auto token = listen(topic, caf::actor_cast<topic_listener_actor>(gateway), history);
-    if (token) // the gateway has no other owner, so it ends with the subscription
-      compat::on_termination(subscriber, [topics = actor_, t = *token](const caf::error&) {
-        compat::anon_send(topics, remove_subscriber_atom_v, t);
-      });
-    return token;
-  }
-
-  /// The same without decoding: `listener` gets the topic, publisher, place and bytes of each event.
-  expected<topic_subscription> listen(const identity& topic, const topic_listener_actor& listener,
-                                      std::uint32_t history = 0);
-
-  /// Subscribes to all topics of the domain with that tag, also to later ones. Errors: `bad_value`, `table_full`.
-  expected<topic_subscription> listen_tag(const identity& domain, std::string tag, const topic_listener_actor& listener,
-                                          std::uint32_t history = 0);
-
-  /// For callers that are not actors. Events are buffered until `fetch`; idle subscriptions end after a minute.
+  /// Subscribes to a topic, or to all topics of a domain that have a tag, also to later ones. A `listener`, which is a
+  /// topic_listener_actor, gets the topic, publisher, place and bytes of each event. Without one, events are buffered
+  /// until `fetch`, and an idle subscription ends after a minute. Errors: `bad_value`, `table_full`.
   expected<topic_subscription> open(subscribe_request wish);
 
   /// Returns at most `count` events. Waits up to `wait_ms` for the first one. Errors: `not_found`.
@@ -90,6 +69,16 @@ public:
 
   expected<std::vector<topic_report>> reports();
   expected<topic_report> report(const identity& topic); ///< Errors: `not_found`
+
+  /// For programs of earlier releases: see released/subscriptions.hpp.
+  template <class Interface>
+  expected<topic_subscription> subscribe(const identity& topic, Interface subscriber, std::uint32_t history = 0);
+  expected<topic_subscription> listen(const identity& topic, const topic_listener_actor& listener,
+                                      std::uint32_t history = 0);
+  expected<topic_subscription> listen_tag(const identity& domain, std::string tag, const topic_listener_actor& listener,
+                                          std::uint32_t history = 0);
 };
 
 } // namespace hanse
+
+#include "hanse/actors/released/subscriptions.hpp"

@@ -4,7 +4,7 @@
 
 #include "bench/rates.hpp"
 
-#include "hanse/actors/domains/member_node.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/system_config.hpp"
 
 #include <csignal>
@@ -24,7 +24,7 @@ T must(expected<T> result, const char* what) {
   _exit(1);
 }
 
-/// A member_node with its actor system.
+/// A node with its parts and its actor system.
 struct bench_node {
   /// Without a directory, it keeps everything in memory.
   explicit bench_node(std::uint64_t seed, const std::filesystem::path& directory = {}) {
@@ -33,7 +33,9 @@ struct bench_node {
     o.data_dir = directory;
     o.listen = {"tls://127.0.0.1:0"};
     o.log = log_level::error;
-    parts = must(member_node::start(system, std::move(o)), "start");
+    o.parts = std::make_shared<part_options>();
+    own = must(node::start(system, std::move(o)), "start");
+    parts = must(own->parts(), "parts");
   }
 
   void enter(const signed_domain_advert& advert, std::size_t members) {
@@ -43,7 +45,8 @@ struct bench_node {
 
   hanse::system_config<> cfg;
   caf::actor_system system{cfg};
-  member_node parts;
+  std::unique_ptr<node> own;
+  node_parts parts;
 };
 
 /// Returns the advert of a domain whose introducer is the node with this ticket.

@@ -94,7 +94,7 @@ int run_node(std::uint64_t number, std::size_t nodes) {
   if (number == 0) must(topics.add(sign(topic_advert{topic, 1, domain.value.domain, "bench", {}, {}}, owner)), "topic");
   until("the topic", [&] { return topics.report(topic).has_value(); });
   const auto sink = n.system.spawn<topic_listener_actor::stateful_impl<receiver>>();
-  must(topics.listen(topic, caf::actor_cast<topic_listener_actor>(sink)), "listen");
+  must(topics.open({.topic = topic, .listener = caf::actor_cast<caf::strong_actor_ptr>(sink)}), "listen");
   until("all joined", [&] {
     const auto r = topics.report(topic);
     return r && r->info.joined && r->info.nodes.size() + 1 == nodes;

@@ -72,11 +72,9 @@ foreach(layer IN ITEMS crypto protocols transport domains actors ${hanse_lab_fol
 endforeach()
 install(FILES ${HANSE_INCLUDE_DIR}/hanse/build_stamp.hpp ${HANSE_INCLUDE_DIR}/hanse/hanse.hpp
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse COMPONENT development)
-install(FILES ${CMAKE_CURRENT_LIST_DIR}/released/middleman.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/hanse/released
-  COMPONENT development)
 install(CODE "set(destination \"${CMAKE_INSTALL_INCLUDEDIR}/hanse\")
   cmake_path(ABSOLUTE_PATH destination BASE_DIRECTORY \"\${CMAKE_INSTALL_PREFIX}\")
-  include(\"${CMAKE_CURRENT_LIST_DIR}/released/install_headers.cmake\")" COMPONENT development)
+  include(\"${PROJECT_SOURCE_DIR}/actors/released/install_headers.cmake\")" COMPONENT development)
 install(EXPORT hanse_targets NAMESPACE hanse:: FILE hanse-targets.cmake DESTINATION ${HANSE_CMAKE_DIR}
   COMPONENT development)
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/hanse-config.cmake.in ${CMAKE_BINARY_DIR}/hanse-config.cmake

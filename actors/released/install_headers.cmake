@@ -7,7 +7,7 @@ file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/moved_headers.txt rows REGEX "^[^#]")
 foreach(row IN LISTS rows)
   string(REGEX MATCH "^([^ ]+) +([^ ]+)$" row "${row}")
   if(NOT EXISTS "${headers}/${CMAKE_MATCH_2}")
-    message(FATAL_ERROR "${CMAKE_MATCH_2} is not installed. Write its new place into cmake/released/moved_headers.txt.")
+    message(FATAL_ERROR "${CMAKE_MATCH_2} is not installed. Write its new place into actors/released/moved_headers.txt.")
   endif()
   set(old "${headers}/${CMAKE_MATCH_1}")
   file(CONFIGURE OUTPUT "${old}" CONTENT "// This header has moved.\n#include \"hanse/${CMAKE_MATCH_2}\"\n")
@@ -24,7 +24,7 @@ function(for_0_1 header line text)
   if(NOT done EQUAL -1)
     return()
   elseif(at EQUAL -1)
-    message(FATAL_ERROR "${header} no longer has '${line}'. Adapt cmake/released/install_headers.cmake.")
+    message(FATAL_ERROR "${header} no longer has '${line}'. Adapt actors/released/install_headers.cmake.")
   endif()
   set(guarded "#ifndef HANSE_WITHOUT_0_1 // as in Hanse 0.1\n${text}\n")
   if(line STREQUAL "")
@@ -39,7 +39,7 @@ endfunction()
 
 for_0_1(actors/node.hpp "" [[
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/released/middleman.hpp"]])
+#include "hanse/actors/released/middleman.hpp"]])
 for_0_1(crypto/identity.hpp "  std::span<const std::byte, 32> bytes() const" [[
   std::span<const std::byte, 32> octets() const noexcept { return bytes(); }]])
 for_0_1(actors/base/block_messages.hpp "  eris_capability content;\n  std::uint64_t bytes = 0;\n" [[

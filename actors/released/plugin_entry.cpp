@@ -1,4 +1,5 @@
-// See plugin.hpp.
+// plugin_entry::register_engines, for programs that link the source of a plug-in and call it. The loader calls
+// `register_parts` instead.
 #include "hanse/actors/plugin.hpp"
 
 #include "hanse/actors/node_parts.hpp"

@@ -50,15 +50,6 @@ expected<std::vector<record>> store_shell::load(const std::string& table) {
   return records;
 }
 
-/// Writes wait meanwhile. record_store::read_all lets them go on.
-expected<unit> store_shell::copy_to(const std::string& file) {
-  if (!db_) return error{errc::not_found, "this node keeps nothing on disk"};
-  commit();
-  HANSE_CHECK(db_->copy_to(file));
-  HANSE_TRY(auto copy, database::open(file));
-  return copy.write({copy_mark()});
-}
-
 void store_shell::commit() {
   if (waiting_.empty()) return;
   auto written = db_ ? db_->write(pending_) : ok();

@@ -15,51 +15,9 @@ using namespace hanse;
 
 namespace {
 
-/// A node with its domains and blocks.
-struct block_host {
-  std::unique_ptr<node> n;
-  std::unique_ptr<node_domains> domains;
-  std::unique_ptr<node_blocks> blocks;
-  std::atomic<int> fatal = 0;
-  ~block_host() {
-    blocks.reset();
-    domains.reset();
-    if (n) n->stop();
-  }
-};
-
 struct block_fixture : node_fixture {
-  std::unique_ptr<block_host> host(std::uint64_t seed, block_options options = {}, node_options o = {}) {
-    auto h = std::make_unique<block_host>();
-    o.key = key_of(seed);
-    o.data_dir = options.directory;
-    o.speaks = domain_node_protocols();
-    for (auto& p : block_node_protocols(options.storage)) o.speaks.push_back(p);
-    o.on_fatal = [&fatal = h->fatal](const error&) { ++fatal; };
-    h->n = start("mem://blocks-" + std::to_string(seed), std::move(o));
-    domain_options d;
-    d.protocols.storage = options.storage;
-    auto domains = node_domains::start(*h->n, std::move(d));
-    REQUIRE(domains);
-    h->domains = std::move(*domains);
-    if (options.vfs) options.directory = "/";
-    auto blocks = node_blocks::start(*h->n, *h->domains, std::move(options));
-    REQUIRE_MESSAGE(blocks, (blocks ? "" : to_string(blocks.error())));
-    h->blocks = std::move(*blocks);
-    return h;
-  }
-
-  static domain_config config_of(std::uint64_t owner, const block_host& introducer) {
-    domain_config c;
-    c.domain = key_of(owner).identity();
-    c.version = 1;
-    c.name = "lab";
-    c.introducers = {make_introducer(*parse_ticket(introducer.n->ticket()))};
-    return c;
-  }
-
   /// All are members of a new domain, and exchange blocks.
-  identity domain_of(std::uint64_t owner, std::initializer_list<block_host*> hosts, const std::string& psk = "",
+  identity domain_of(std::uint64_t owner, std::initializer_list<node_with_parts*> hosts, const std::string& psk = "",
                      const stack_protocol& storage = {{"blocks", 1, 0}, {}}) {
     auto c = config_of(owner, **hosts.begin());
     c.stack.storage = storage;
@@ -73,7 +31,7 @@ struct block_fixture : node_fixture {
     return c.domain;
   }
 
-  static bool ready(block_host& h, const identity& domain, std::size_t members) {
+  static bool ready(node_with_parts& h, const identity& domain, std::size_t members) {
     return h.blocks->await_members(domain, members).has_value();
   }
 
@@ -129,8 +87,8 @@ TEST_CASE_FIXTURE(block_fixture, "replicas keep content available after its node
   REQUIRE(kept);
   REQUIRE(kept->replicas.size() == 2);
   a.reset();
-  const auto keeps = [&](const block_host& h) {
-    return std::ranges::count(kept->replicas, h.n->id(), &content_replica::node) != 0;
+  const auto keeps = [&](const node_with_parts& h) {
+    return std::ranges::count(kept->replicas, h.node->id(), &content_replica::node) != 0;
   };
   std::uint64_t fetched = 0;
   for (auto* h : {b.get(), c.get(), d.get()}) {
@@ -243,7 +201,7 @@ TEST_CASE_FIXTURE(block_fixture, "a get that a restart interrupted continues wit
   const auto content = content_of(5, 4 * some);
   identity domain;
   {
-    auto b = host(212, {.directory = dir.path});
+    auto b = host(212, {.data_dir = dir.path});
     domain = domain_of(253, {a.get(), b.get()});
     auto put = a->blocks->put({.domain = domain}, content);
     REQUIRE(put);
@@ -256,8 +214,8 @@ TEST_CASE_FIXTURE(block_fixture, "a get that a restart interrupted continues wit
     });
     CHECK(cut.code() == errc::cancelled);
   }
-  auto b = host(212, {.directory = dir.path});
-  REQUIRE(b->n->add(a->n->ticket()));
+  auto b = host(212, {.data_dir = dir.path});
+  REQUIRE(b->node->add(a->node->ticket()));
   REQUIRE(ready(*b, domain, 2));
   bytes got;
   auto done = b->blocks->get({.domain = domain, .content = kept->content}, [&](byte_view part) -> expected<unit> {
@@ -276,7 +234,7 @@ TEST_CASE_FIXTURE(block_fixture, "all members of a domain encode public content 
   const auto domain = domain_of(254, {a.get(), b.get()}, psk);
   const auto second = domain_of(255, {a.get(), b.get()}, other);
   const auto content = content_of(6, 50'000);
-  const auto put = [&](block_host& h, const identity& where, bool is_private) {
+  const auto put = [&](node_with_parts& h, const identity& where, bool is_private) {
     auto kept = h.blocks->put({.domain = where, .is_private = is_private}, content);
     REQUIRE(kept);
     return kept->content;
@@ -342,15 +300,15 @@ TEST_CASE_FIXTURE(block_fixture, "a domain can use a storage protocol that the p
   REQUIRE(options.storage.add({"counting", 1, 0}, [=](const storage_context& c, const protocol_parameters&) {
     return expected<std::unique_ptr<storage_protocol>>{std::make_unique<counting>(c, count, trees)};
   }));
-  auto a = host(216, options), b = host(217, options);
+  auto a = host(216, {}, {.blocks = options}), b = host(217, {}, {.blocks = options});
   const auto learn = [&](std::uint64_t topic, std::vector<identity> neighbours) {
     compat::anon_send(a->blocks->handle(), set_tree_atom_v,
                       topic_tree{key_of(257).identity(), key_of(topic).identity(), std::move(neighbours)});
   };
-  learn(270, {b->n->id()}); // before the domain is there
+  learn(270, {b->node->id()}); // before the domain is there
   const auto domain = domain_of(257, {a.get(), b.get()}, "", {{"counting", 1, 0}, {}});
   CHECK(*trees == 1);
-  learn(271, {b->n->id()});
+  learn(271, {b->node->id()});
   CHECK(eventually([&] { return *trees == 2; }));
   learn(270, {});
   CHECK(eventually([&] { return *trees == 1; }));
@@ -384,7 +342,7 @@ TEST_CASE_FIXTURE(block_fixture, "a quota limits a domain's blocks, and blocks a
   const auto domain_key = key_of(259).identity();
   options.quotas[domain_key] = 2 * 1024 * 1024;
   options.store.lease_grace_ms = 0;
-  auto a = host(219, options);
+  auto a = host(219, {}, {.blocks = options});
   const auto domain = domain_of(259, {a.get()});
   CHECK(a->blocks->put({.domain = domain}, content_of(8, some)).code() == errc::table_full);
   auto kept = a->blocks->put({.domain = domain, .lease_ms = 1}, content_of(9, 10'000));
@@ -400,24 +358,26 @@ TEST_CASE_FIXTURE(block_fixture, "a quota limits a domain's blocks, and blocks a
 TEST_CASE_FIXTURE(block_fixture, "messages about blocks from outside of the domain are refused and counted") {
   auto a = host(220), b = host(221);
   (void)domain_of(260, {a.get(), b.get()});
-  const auto before = drops(*a->n, errc::permission_denied);
-  auto p =
-      note_to(b->n->id(), a->n->id(), blocks_protocol(), shared_bytes{encode(block_message{blocks_ask{{digest{}}}})});
-  (void)b->n->send(std::move(p)); // to the node, not within a domain
-  CHECK(eventually([&] { return drops(*a->n, errc::permission_denied) > before; }));
+  const auto before = drops(*a->node, errc::permission_denied);
+  auto p = note_to(b->node->id(), a->node->id(), blocks_protocol(),
+                   shared_bytes{encode(block_message{blocks_ask{{digest{}}}})});
+  (void)b->node->send(std::move(p)); // to the node, not within a domain
+  CHECK(eventually([&] { return drops(*a->node, errc::permission_denied) > before; }));
 }
 
 TEST_CASE_FIXTURE(block_fixture, "after a disk failure, the node acknowledges nothing more and stops") {
   test::fault_disk disk{1};
-  auto a = host(222, {.vfs = disk.vfs()});
+  std::atomic<int> fatal = 0;
+  auto a =
+      host(222, {.on_fatal = [&fatal](const error&) { ++fatal; }}, {.blocks = {.directory = "/", .vfs = disk.vfs()}});
   const auto domain = domain_of(261, {a.get()});
   REQUIRE(a->blocks->put({.domain = domain}, content_of(10, some)));
-  CHECK(a->fatal == 0);
+  CHECK(fatal == 0);
   disk.plan(test::disk_fault::io_error, 3); // the fourth write from here
   auto failed = a->blocks->put({.domain = domain}, content_of(11, some));
   CHECK(failed.code() == errc::io_error);
   CHECK(failed.error().detail.find("block store") != std::string::npos);
-  CHECK(eventually([&] { return a->fatal == 1; }));
+  CHECK(eventually([&] { return fatal == 1; }));
   CHECK(a->blocks->put({.domain = domain}, to_bytes("later")).code() == errc::io_error);
 }
 

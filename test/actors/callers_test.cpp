@@ -96,7 +96,7 @@ TEST_CASE("callers: only members reach and see an engine of their domain, until 
   CHECK(o.lists_payroll("member"));
   CHECK_FALSE(o.lists_payroll("stranger"));
 
-  REQUIRE(o.w.member("server").domains->expel(o.lab, o.w["member"].id()));
+  REQUIRE(o.w["server"].parts()->domains->expel(o.lab, o.w["member"].id()));
   o.w.run_for(2000);
   CHECK(o.add(o.from("member", {.reliable = true})) == errc::permission_denied);
 }
@@ -121,7 +121,7 @@ TEST_CASE("callers: a handler can ask for a lower level than its engine") {
   REQUIRE(o.spawn({.handler_callers = {{"add", caller_set::members_of(o.lab, 5)}}}));
   CHECK(o.add(o.from("member")) == errc::permission_denied);
   CHECK(o.w.ask<calculator_stats>(o.from("stranger"), calc::stats_atom_v)->additions == 0);
-  REQUIRE(o.w.member("server").domains->promote(o.lab, o.w["member"].id(), 5));
+  REQUIRE(o.w["server"].parts()->domains->promote(o.lab, o.w["member"].id(), 5));
   o.w.run_for(2000);
   CHECK(o.add(o.from("member")) == errc::none);
 }
@@ -164,17 +164,18 @@ TEST_CASE("callers: an event has the level of the node that it comes from, also 
   const auto other = o.w.key("member's").identity();
   std::vector publishers{other, own.id, o.w["member"].id()};
   std::ranges::sort(publishers);
-  REQUIRE(o.w.member("server").topics->add(sign(topic_advert{topic.identity(), 1, o.lab, "t", {}, publishers}, topic)));
+  REQUIRE(
+      o.w["server"].parts()->topics->add(sign(topic_advert{topic.identity(), 1, o.lab, "t", {}, publishers}, topic)));
   REQUIRE(o.w["server"].domain("lab")->topic<measures_actor>(topic.identity()).subscribe(own.handle));
   o.w.run_for(5000);
   const auto publish = [&](const std::string& node, const identity& publisher) {
-    REQUIRE(o.w.member(node).topics->publish(topic.identity(), shared_bytes{*encode_body(percentage{1})}, publisher));
+    REQUIRE(o.w[node].parts()->topics->publish(topic.identity(), shared_bytes{*encode_body(percentage{1})}, publisher));
     o.w.run_for(5000);
   };
   publish("member", o.w["member"].id());
   publish("member", other);
   publish("server", own.id);
-  REQUIRE(o.w.member("server").domains->promote(o.lab, o.w["member"].id(), 5));
+  REQUIRE(o.w["server"].parts()->domains->promote(o.lab, o.w["member"].id(), 5));
   publish("member", other);
   CHECK(levels == std::vector<int>{level_default, level_default, level_introducer, 5});
 }

@@ -193,10 +193,10 @@ TEST_CASE_FIXTURE(small_lab,
   const auto key = key_pair::from_seed(
       blake2b_256({as_byte_view("hanse-named-topic-v1"), a->id().wire(), as_byte_view("taken")}).bytes);
   const auto grab = sign(topic_advert{key.identity(), 9, a->id(), "taken", {}, {w["b"].id()}}, key);
-  must(w.member("b").topics->add(grab));
+  must(w["b"].parts()->topics->add(grab));
   w.run_for(5000);
   must(a->topic<diary_actor>("taken").publish("mine too"));
-  CHECK(w.member("a").topics->add(grab).code() == errc::stale);
+  CHECK(w["a"].parts()->topics->add(grab).code() == errc::stale);
 }
 
 TEST_CASE_FIXTURE(
@@ -277,22 +277,6 @@ TEST_CASE_FIXTURE(
   wrong.root.key[0] ^= std::byte{1};
   CHECK(!joined.get_file(wrong, files / "out"));
   CHECK(fs::file_size(files / "out") == 6);
-}
-
-TEST_CASE_FIXTURE(node_fixture, "one node: a program may still start the domains itself, at every start") {
-  const test::temporary_directory files;
-  for (int life = 0; life < 2; ++life) {
-    const auto n = start("mem://own-parts", {.data_dir = files.path});
-    const auto domains = must(node_domains::start(*n, {}));
-    domain_config config;
-    config.domain = key_of(5).identity();
-    config.version = 1;
-    config.introducers = {make_introducer(n->core()->advert)};
-    if (life == 0) must(domains->enter({sign(config, key_of(5))}));
-    must(domains->await_members(config.domain, 1));
-    CHECK(n->create_domain("lab").code() == errc::already_exists);
-    CHECK(!fs::exists(files / "blocks.db"));
-  }
 }
 
 } // namespace domain_handle_test

@@ -23,48 +23,21 @@ psk_list keys(std::string_view text) {
   return list;
 }
 
-/// A node with its domains.
-struct domain_host {
-  std::unique_ptr<node> n;
-  std::unique_ptr<node_domains> domains;
-  ~domain_host() {
-    domains.reset();
-    if (n) n->stop();
-  }
-};
-
 struct domain_fixture : node_fixture {
-  std::unique_ptr<domain_host> host(std::uint64_t seed, const std::string& address,
-                                    const std::filesystem::path& data_dir = {}) {
-    auto h = std::make_unique<domain_host>();
-    node_options o;
-    o.key = key_of(seed);
-    o.data_dir = data_dir;
-    o.speaks = domain_node_protocols();
-    h->n = start(address, std::move(o));
-    auto d = node_domains::start(*h->n, {});
-    REQUIRE(d);
-    h->domains = std::move(*d);
-    return h;
-  }
-
-  static domain_config config_of(std::uint64_t owner, const domain_host& introducer,
+  static domain_config config_of(std::uint64_t owner, const node_with_parts& introducer,
                                  auth_mechanism auth = auth_mechanism::psk) {
-    domain_config c;
-    c.domain = key_of(owner).identity();
-    c.version = 1;
+    auto c = node_fixture::config_of(owner, introducer);
     c.name = "lab" + std::to_string(owner);
     c.auth = auth;
-    c.introducers = {make_introducer(*parse_ticket(introducer.n->ticket()))};
     return c;
   }
 
-  static domain_role role(domain_host& h, const identity& domain) {
+  static domain_role role(node_with_parts& h, const identity& domain) {
     auto r = h.domains->report(domain);
     return r ? r->role : domain_role::outside;
   }
 
-  static bool becomes_member(domain_host& h, const identity& domain, std::size_t members) {
+  static bool becomes_member(node_with_parts& h, const identity& domain, std::size_t members) {
     return h.domains->await_members(domain, members).has_value();
   }
 };
@@ -97,7 +70,7 @@ struct listener_engine {
 TEST_CASE_FIXTURE(domain_fixture, "nodes join with a pre-shared key, and are still members after a restart") {
   test::temporary_directory dir;
   std::filesystem::create_directories(dir.path / "b");
-  auto a = host(1, "tls://127.0.0.1:0");
+  auto a = host(1, {.listen = {"tls://127.0.0.1:0"}});
   auto log = std::make_shared<change_log>();
   auto listener = system.spawn<domain_listener_actor::stateful_impl<listener_engine>>(log);
   a->domains->subscribe(caf::actor_cast<domain_listener_actor>(listener));
@@ -107,8 +80,8 @@ TEST_CASE_FIXTURE(domain_fixture, "nodes join with a pre-shared key, and are sti
   REQUIRE(becomes_member(*a, c.domain, 1));
   identity b_id;
   {
-    auto b = host(2, "tls://127.0.0.1:0", dir.path / "b");
-    b_id = b->n->id();
+    auto b = host(2, {.data_dir = dir.path / "b", .listen = {"tls://127.0.0.1:0"}});
+    b_id = b->node->id();
     CHECK(b->domains->enter({advert, {}, "", ""}).code() == errc::bad_proof);
     REQUIRE(b->domains->enter({advert, keys("incorrect-horse-battery"), "", ""}));
     REQUIRE(eventually([&] { return role(*b, c.domain) == domain_role::outside; }));
@@ -119,9 +92,9 @@ TEST_CASE_FIXTURE(domain_fixture, "nodes join with a pre-shared key, and are sti
     CHECK(log->has(b_id));
     REQUIRE(eventually([&] { return a->domains->report(c.domain)->state == b->domains->report(c.domain)->state; }));
   }
-  auto b = host(2, "tls://127.0.0.1:0", dir.path / "b");
+  auto b = host(2, {.data_dir = dir.path / "b", .listen = {"tls://127.0.0.1:0"}});
   REQUIRE(becomes_member(*b, c.domain, 2));
-  REQUIRE(b->n->add(a->n->ticket()));
+  REQUIRE(b->node->add(a->node->ticket()));
   REQUIRE(eventually([&] { return b->domains->report(c.domain)->may_write; }));
   REQUIRE(b->domains->put(c.domain, "colour", to_bytes("red")));
   REQUIRE(eventually([&] { return a->domains->report(c.domain)->state == b->domains->report(c.domain)->state; }));
@@ -137,7 +110,7 @@ TEST_CASE_FIXTURE(domain_fixture, "nodes join with a pre-shared key, and are sti
 }
 
 TEST_CASE_FIXTURE(domain_fixture, "waiting for members reports how many there are, or why the node cannot join") {
-  auto a = host(8, "mem://a8"), b = host(9, "mem://b9");
+  auto a = host(8), b = host(9);
   const auto c = config_of(54, *a);
   CHECK(a->domains->await_members(c.domain, 1, 0).code() == errc::not_found);
   REQUIRE(a->domains->enter({sign(c, key_of(54)), keys("correct-horse-battery"), "", ""}));
@@ -153,8 +126,8 @@ TEST_CASE_FIXTURE(domain_fixture, "waiting for members reports how many there ar
 }
 
 TEST_CASE_FIXTURE(domain_fixture, "one node can be in several domains with different protocols") {
-  auto a = host(3, "mem://a3");
-  auto b = host(4, "mem://b4");
+  auto a = host(3);
+  auto b = host(4);
   auto first = config_of(51, *a, auth_mechanism::none);
   auto second = config_of(52, *a, auth_mechanism::psk);
   first.stack.dissemination = {{"plumtree", 1, 0}, {{"active", "4"}}};
@@ -172,23 +145,24 @@ TEST_CASE_FIXTURE(domain_fixture, "one node can be in several domains with diffe
 }
 
 TEST_CASE_FIXTURE(domain_fixture, "a node finds a domain by its identity, and reaches it through an introducer") {
-  auto a = host(5, "mem://a5");
-  auto b = host(6, "mem://b6");
-  auto outsider = host(7, "mem://c7");
+  auto a = host(5);
+  auto b = host(6);
+  auto outsider = host(7);
   const auto c = config_of(53, *a, auth_mechanism::none);
   REQUIRE(a->domains->enter({sign(c, key_of(53)), {}, "", ""}));
   REQUIRE(b->domains->enter({sign(c, key_of(53)), {}, "", ""}));
   REQUIRE(becomes_member(*b, c.domain, 2));
-  auto here = b->n->spawn_engine<calculator_actor, calculator_engine>({.name = "adder", .serves = {c.domain}});
+  auto here = b->node->spawn_engine<calculator_actor, calculator_engine>({.name = "adder", .serves = {c.domain}});
   REQUIRE(here);
-  auto sum = ask(a->n->remote<calculator_actor>(c.domain), calc::add_atom_v, 40, 2); // from inside, at another member
+  auto sum =
+      ask(a->node->remote<calculator_actor>(c.domain), calc::add_atom_v, 40, 2); // from inside, at another member
   REQUIRE_MESSAGE(sum, to_string(sum.error()));
   CHECK(*sum == 42);
-  REQUIRE(outsider->n->add(a->n->ticket()));
+  REQUIRE(outsider->node->add(a->node->ticket()));
   REQUIRE(eventually([&] { return outsider->domains->find(c.domain).has_value(); }));
-  auto there = a->n->spawn_engine<calculator_actor, calculator_engine>({.name = "adder", .serves = {c.domain}});
+  auto there = a->node->spawn_engine<calculator_actor, calculator_engine>({.name = "adder", .serves = {c.domain}});
   REQUIRE(there);
-  auto outside = ask(outsider->n->remote<calculator_actor>(c.domain), calc::add_atom_v, 20, 3);
+  auto outside = ask(outsider->node->remote<calculator_actor>(c.domain), calc::add_atom_v, 20, 3);
   REQUIRE_MESSAGE(outside, to_string(outside.error()));
   CHECK(*outside == 23);
 }

@@ -78,8 +78,8 @@ struct call {
 struct run {
   explicit run(std::uint64_t seed) : w(seed) {
     for (std::uint32_t i = 0; i < node_count; ++i)
-      w.start(name_of(i), [this, i](member_node& m) {
-        REQUIRE(m.node->spawn_engine<calculator_actor, counting_engine>({.key = w.key(name_of(i))}, &handled[i]));
+      w.start(name_of(i), [this, i](node& n) {
+        REQUIRE(n.spawn_engine<calculator_actor, counting_engine>({.key = w.key(name_of(i))}, &handled[i]));
       });
     for (std::uint32_t from = 0; from < node_count; ++from)
       for (std::uint32_t to = 0; to < node_count; ++to)
@@ -206,8 +206,8 @@ TEST_CASE("simulated nodes: a message that waits for a link arrives after the ad
     world w{seed};
     const auto far = w.key("far").identity();
     w.start("a");
-    w.start("b", [&](member_node& m) {
-      REQUIRE(m.node->spawn_engine<calculator_actor, counting_engine>({.key = w.key("far")}, &handled));
+    w.start("b", [&](node& n) {
+      REQUIRE(n.spawn_engine<calculator_actor, counting_engine>({.key = w.key("far")}, &handled));
     });
     w.run_for(5000); // a knows where the engine is, and loses its link
     w.cut_off("b");
@@ -229,8 +229,8 @@ TEST_CASE("simulated nodes: after a partition of 20 seconds, every order is book
     CAPTURE(seed);
     std::vector<std::pair<std::int32_t, std::int32_t>> handled;
     world w{seed};
-    w.start("bank", [&](member_node& m) {
-      REQUIRE(m.node->spawn_engine<calculator_actor, counting_engine>({.key = w.key("bank")}, &handled));
+    w.start("bank", [&](node& n) {
+      REQUIRE(n.spawn_engine<calculator_actor, counting_engine>({.key = w.key("bank")}, &handled));
     });
     w.start("shop");
     const auto order = [&w](std::int32_t number) {

@@ -78,8 +78,8 @@ struct ballot_types {
 struct voters : ballot_types {
   explicit voters(const std::array<std::string, 4>& opinions = {"good", "good", "good", "good"}) {
     for (std::size_t i = 1; i <= 4; ++i)
-      w.start(std::to_string(i), [i, opinion = opinions.at(i - 1)](member_node& m) {
-        REQUIRE(m.node->spawn_engine<voter_actor, ballots::voter>({.key = key_of(i)}, first_four(), opinion));
+      w.start(std::to_string(i), [i, opinion = opinions.at(i - 1)](node& n) {
+        REQUIRE(n.spawn_engine<voter_actor, ballots::voter>({.key = key_of(i)}, first_four(), opinion));
       });
     w.start("client");
   }

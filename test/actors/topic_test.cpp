@@ -2,7 +2,7 @@
 #include "actors/two_nodes.hpp"
 
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/domains/member_node.hpp"
+#include "hanse/actors/hanse.hpp"
 
 #include <caf/stateful_actor.hpp>
 
@@ -15,26 +15,12 @@ using namespace hanse;
 namespace {
 
 struct topic_fixture : node_fixture {
-  topic_options options;
   protocol_stack stack = domain_config{}.stack;
 
-  std::unique_ptr<member_node> host(std::uint64_t seed, const std::filesystem::path& data_dir = {}) {
-    node_options o;
-    o.key = key_of(seed);
-    o.data_dir = data_dir;
-    auto m = member_node::start(system, options_at("mem://topics-" + std::to_string(seed), std::move(o)), {}, options);
-    REQUIRE(m);
-    return std::make_unique<member_node>(std::move(*m));
-  }
-
   /// All are members of a new domain, and see each other.
-  identity domain_of(std::uint64_t owner, std::initializer_list<member_node*> hosts) {
-    domain_config c;
-    c.domain = key_of(owner).identity();
-    c.version = 1;
-    c.name = "lab";
+  identity domain_of(std::uint64_t owner, std::initializer_list<node_with_parts*> hosts) {
+    auto c = config_of(owner, **hosts.begin());
     c.stack = stack;
-    c.introducers = {make_introducer(*parse_ticket((*hosts.begin())->node->ticket()))};
     for (auto* h : hosts) REQUIRE(h->domains->enter({sign(c, key_of(owner)), {}, "", ""}));
     for (auto* h : hosts) {
       const auto seen = h->domains->await_members(c.domain, hosts.size(), 60'000);
@@ -53,7 +39,7 @@ struct topic_fixture : node_fixture {
                 key_of(seed));
   }
 
-  static bool joins(member_node& h, const identity& topic) { return h.topics->await_joined(topic).has_value(); }
+  static bool joins(node_with_parts& h, const identity& topic) { return h.topics->await_joined(topic).has_value(); }
 };
 
 /// What a subscriber got, for the test's thread: "publisher seq text".
@@ -82,9 +68,12 @@ struct listener_engine {
   std::shared_ptr<event_log> log;
 };
 
-topic_listener_actor listener(caf::actor_system& system, std::shared_ptr<event_log> log) {
-  return caf::actor_cast<topic_listener_actor>(
-      system.spawn<topic_listener_actor::stateful_impl<listener_engine>>(std::move(log)));
+/// Writes the events that reach `h` to `log`.
+expected<topic_subscription> log_events(node_with_parts& h, const identity& topic, std::shared_ptr<event_log> log,
+                                        std::uint32_t history = 0) {
+  const auto listener = h.node->system().spawn<topic_listener_actor::stateful_impl<listener_engine>>(std::move(log));
+  return h.topics->open(
+      {.topic = topic, .history = history, .listener = caf::actor_cast<caf::strong_actor_ptr>(listener)});
 }
 
 shared_bytes text(const std::string& t) {
@@ -95,15 +84,16 @@ shared_bytes text(const std::string& t) {
 
 TEST_CASE_FIXTURE(topic_fixture, "a domain can use a dissemination protocol that the program has registered") {
   stack.dissemination.id = {"mine", 1, 0};
+  topic_options options;
   REQUIRE(options.dissemination.add(stack.dissemination.id, [](const auto& context, const auto& params) {
     return dissemination_registry::builtin().make("full-mesh/1", context, params);
   }));
-  auto a = host(198), b = host(199);
+  auto a = host(198, {}, {.topics = options}), b = host(199, {}, {.topics = options});
   const auto advert = topic_of(197, domain_of(196, {a.get(), b.get()}));
   const auto topic = advert.value.topic;
   REQUIRE(a->topics->add(advert));
   const auto log = std::make_shared<event_log>();
-  REQUIRE(b->topics->listen(topic, listener(system, log)));
+  REQUIRE(log_events(*b, topic, log));
   REQUIRE(joins(*b, topic));
   REQUIRE(a->topics->publish(topic, text("hello")));
   CHECK(eventually([&] { return log->size() == 1; }));
@@ -115,11 +105,11 @@ TEST_CASE_FIXTURE(topic_fixture, "every subscriber gets all events, and no answe
   const auto advert = topic_of(160, domain);
   const auto topic = advert.value.topic;
   REQUIRE(a->topics->add(advert));
-  const std::vector<member_node*> all{a.get(), b.get(), c.get()};
+  const std::vector<node_with_parts*> all{a.get(), b.get(), c.get()};
   std::vector<std::shared_ptr<event_log>> logs;
   for (auto* h : all) {
     logs.push_back(std::make_shared<event_log>());
-    REQUIRE(h->topics->listen(topic, listener(system, logs.back())));
+    REQUIRE(log_events(*h, topic, logs.back()));
   }
   for (auto* h : all) REQUIRE(joins(*h, topic));
   constexpr int rounds = 20;
@@ -147,10 +137,8 @@ TEST_CASE_FIXTURE(topic_fixture, "a plain message to a topic is published, and s
   REQUIRE(a->topics->add(advert));
   auto here = system.spawn<calculator_actor::stateful_impl<calculator_engine>>();
   auto there = system.spawn<calculator_actor::stateful_impl<calculator_engine>>();
-  REQUIRE(a->topics->subscribe<calculator_actor>(topic, caf::actor_cast<calculator_actor>(here)));
-  REQUIRE(b->topics->subscribe<calculator_actor>(topic, caf::actor_cast<calculator_actor>(there)));
-  REQUIRE(joins(*a, topic));
-  REQUIRE(joins(*b, topic));
+  REQUIRE(a->node->domain("lab")->topic<calculator_actor>(topic).subscribe(caf::actor_cast<calculator_actor>(here)));
+  REQUIRE(b->node->domain("lab")->topic<calculator_actor>(topic).subscribe(caf::actor_cast<calculator_actor>(there)));
   auto handle = a->node->remote<calculator_actor>(topic, {}, publisher->id);
   REQUIRE(ask(handle, calc::note_atom_v, std::string{"hello"})); // an ask is answered when it is published
   for (auto& subscriber : {caf::actor_cast<calculator_actor>(here), caf::actor_cast<calculator_actor>(there)})
@@ -170,7 +158,7 @@ TEST_CASE_FIXTURE(topic_fixture, "an event of a node that may not publish is dro
   const auto topic = lax.value.topic;
   REQUIRE(b->topics->add(strict));
   auto log = std::make_shared<event_log>();
-  REQUIRE(b->topics->listen(topic, listener(system, log)));
+  REQUIRE(log_events(*b, topic, log));
   REQUIRE(joins(*b, topic));
   // What c sends comes from a machine that believes that everyone may publish.
   system_random random;
@@ -241,7 +229,7 @@ TEST_CASE_FIXTURE(topic_fixture, "the last events before a node stops reach the 
     REQUIRE(b->topics->add(advert));
     REQUIRE(a->topics->add(advert));
     auto log = std::make_shared<event_log>();
-    REQUIRE(b->topics->listen(topic, listener(system, log)));
+    REQUIRE(log_events(*b, topic, log));
     REQUIRE(a->topics->keep(topic, true));
     REQUIRE(joins(*b, topic));
     REQUIRE(joins(*a, topic));
@@ -256,7 +244,7 @@ TEST_CASE_FIXTURE(topic_fixture, "after a restart, a node gets the events of its
   auto a = host(108);
   identity topic;
   {
-    auto b = host(109, dir.path);
+    auto b = host(109, {.data_dir = dir.path});
     const auto domain = domain_of(153, {a.get(), b.get()});
     const auto advert = topic_of(163, domain);
     topic = advert.value.topic;
@@ -269,7 +257,7 @@ TEST_CASE_FIXTURE(topic_fixture, "after a restart, a node gets the events of its
     REQUIRE(eventually([&] { return a->topics->report(topic)->info.multicast.delivered == 1; }));
   }
   REQUIRE(a->topics->publish(topic, text("meanwhile")));
-  auto b = host(109, dir.path);
+  auto b = host(109, {.data_dir = dir.path});
   REQUIRE(b->node->add(a->node->ticket()));
   REQUIRE(b->topics->report(topic)->kept);
   REQUIRE(joins(*b, topic));
@@ -294,8 +282,8 @@ TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event is sent 
   const auto topic = advert.value.topic;
   REQUIRE(a->topics->add(advert));
   std::vector<std::shared_ptr<event_log>> logs{std::make_shared<event_log>(), std::make_shared<event_log>()};
-  REQUIRE(a->topics->listen(topic, listener(system, logs[0])));
-  REQUIRE(b->topics->listen(topic, listener(system, logs[1])));
+  REQUIRE(log_events(*a, topic, logs[0]));
+  REQUIRE(log_events(*b, topic, logs[1]));
   REQUIRE(joins(*a, topic));
   REQUIRE(joins(*b, topic));
   const std::string large(600 * 1024, 'x'), larger(900 * 1024, 'y');
@@ -309,10 +297,10 @@ TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event is sent 
   CHECK(a->blocks->report()->domains.at(0).usage.blocks > 0); // few: every block of these bodies is the same
   // Somebody who comes later gets them from the blocks, too.
   auto late = std::make_shared<event_log>();
-  REQUIRE(b->topics->listen(topic, listener(system, late), 100));
+  REQUIRE(log_events(*b, topic, late, 100));
   CHECK(eventually([&] { return late->size() == all.size(); }));
   // Searches for blocks go along the topic's tree.
-  const auto trees = [](member_node& h) { return h.blocks->report()->domains.at(0).trees; };
+  const auto trees = [](node_with_parts& h) { return h.blocks->report()->domains.at(0).trees; };
   CHECK(eventually([&] { return trees(*a) == 1 && trees(*b) == 1; }));
   // A body that claims to be a capability is no event.
   CHECK(a->topics->publish(topic, shared_bytes{bytes{std::byte{0xc1}, std::byte{1}}}).code() == errc::bad_value);
@@ -327,7 +315,7 @@ TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are
   all.push_back(std::string(300 * 1024, 'x')); // goes as content of its own
   all.push_back("last");
   {
-    auto a = host(112, dir.path);
+    auto a = host(112, {.data_dir = dir.path});
     const auto domain = domain_of(155, {a.get(), b.get()});
     const auto advert = topic_of(165, domain);
     topic = advert.value.topic;
@@ -341,7 +329,7 @@ TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are
     CHECK(archive->events + archive->unsealed >= 2500);
     CHECK(archive->segments >= 1);
   }
-  auto a = host(112, dir.path); // what it had at hand is gone: nobody else took part
+  auto a = host(112, {.data_dir = dir.path}); // what it had at hand is gone: nobody else took part
   REQUIRE(b->node->add(a->node->ticket()));
   REQUIRE(joins(*a, topic));
   CHECK(a->topics->report(topic)->info.multicast.stored == 0);
@@ -350,7 +338,7 @@ TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are
 
   // An actor at another node, all of it; then what is published from now on.
   auto log = std::make_shared<event_log>();
-  REQUIRE(b->topics->listen(topic, listener(system, log), 100'000));
+  REQUIRE(log_events(*b, topic, log, 100'000));
   REQUIRE(joins(*b, topic));
   REQUIRE(a->topics->publish(topic, text("live")));
   CHECK(eventually([&] { return log->size() == all.size() + 1; }));

@@ -2,9 +2,11 @@
 #pragma once
 
 #include "actors/calculator.hpp"
+#include "kit/eventually.hpp"
 #include "kit/temporary_directory.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/node_parts.hpp"
 
 #include <caf/actor_system_config.hpp>
 #include <caf/function_view.hpp>
@@ -29,6 +31,11 @@ inline hanse::expected<hanse::unit> set_members(hanse::node& n, hanse::domain_me
   return hanse::internal::ask<hanse::unit>(*n.core(), n.core()->router, hanse::set_members_atom_v, std::move(d));
 }
 
+/// A node whose domains, blocks and topics run.
+struct node_with_parts : hanse::node_parts {
+  std::unique_ptr<hanse::node> owner;
+};
+
 struct node_fixture {
   struct config : caf::actor_system_config {
     config() { set("caf.scheduler.max-threads", 2); }
@@ -47,21 +54,34 @@ struct node_fixture {
     return std::move(*n);
   }
 
+  /// Starts a node with the key `key_of(seed)`, and its parts. Without an address, it listens in memory.
+  std::unique_ptr<node_with_parts> host(std::uint64_t seed, hanse::node_options o = {},
+                                        const hanse::part_options& parts = {}) {
+    o.key = key_of(seed);
+    o.parts = std::make_shared<hanse::part_options>(parts);
+    if (o.listen.empty()) o.listen = {"mem://host-" + std::to_string(seed)};
+    auto n = start("", std::move(o));
+    const auto running = n->parts();
+    REQUIRE(running);
+    return std::make_unique<node_with_parts>(node_with_parts{*running, std::move(n)});
+  }
+
+  /// The domain "lab" of the owner `key_of(owner)`.
+  static hanse::domain_config config_of(std::uint64_t owner, const node_with_parts& introducer) {
+    hanse::domain_config c;
+    c.domain = key_of(owner).identity();
+    c.version = 1;
+    c.name = "lab";
+    c.introducers = {make_introducer(introducer.node->core()->advert)};
+    return c;
+  }
+
   template <class Handle, class... Ts>
   auto ask(const Handle& h, Ts... xs) {
     return caf::make_function_view(h, std::chrono::seconds{30})(xs...);
   }
 
-  /// Polls until `condition` holds; false after thirty seconds.
-  template <class F>
-  static bool eventually(F condition) {
-    auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{30};
-    while (!condition()) {
-      if (std::chrono::steady_clock::now() > deadline) return false;
-      std::this_thread::sleep_for(std::chrono::milliseconds{5});
-    }
-    return true;
-  }
+  static constexpr auto eventually = hanse::test::eventually;
 
   static std::uint64_t drops(hanse::node& n, hanse::errc reason) {
     auto all = n.services().counters.drops();

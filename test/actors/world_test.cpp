@@ -14,8 +14,8 @@ using hanse::test::world;
 namespace {
 
 void host_calculator(world& w, const std::string& node) {
-  w.start(node, [&w, node](member_node& m) {
-    w.expect(m.node->spawn_engine<calculator_actor, calculator_engine>({.key = w.key(node)}).has_value(), "hosted");
+  w.start(node, [&w, node](hanse::node& n) {
+    w.expect(n.spawn_engine<calculator_actor, calculator_engine>({.key = w.key(node)}).has_value(), "hosted");
   });
 }
 
@@ -103,8 +103,8 @@ TEST_CASE("test kit: a crashed node handles nothing, and restarts with its ident
 TEST_CASE("an actor whose handle was sent lives for as long as another node holds the handle") {
   world w{5};
   const auto keeper = w.key("keeper").identity();
-  w.start("far", [&w](member_node& m) {
-    w.expect(m.node->spawn_engine<operator_actor, operator_engine>({.key = w.key("keeper")}).has_value(), "hosted");
+  w.start("far", [&w](node& n) {
+    w.expect(n.spawn_engine<operator_actor, operator_engine>({.key = w.key("keeper")}).has_value(), "hosted");
   });
   w.start("near");
   const auto far = [&] { return w["near"].remote<operator_actor>(keeper); };
@@ -172,7 +172,7 @@ TEST_CASE("an engine knows its caller's level in a domain") {
   CHECK(level_of("introducer") == level_introducer);
   CHECK(level_of("newcomer") == level_default);
   CHECK(level_of("stranger") == level_none);
-  REQUIRE(w.member("introducer").domains->promote(domain, w["newcomer"].id(), 5));
+  REQUIRE(w["introducer"].parts()->domains->promote(domain, w["newcomer"].id(), 5));
   w.run_for(5000);
   CHECK(level_of("newcomer") == 5);
 }
@@ -184,15 +184,14 @@ TEST_CASE("test kit: nodes form a domain and publish in a topic") {
   const auto news = w.topic(domain, "news", "a");
   auto subscriber =
       caf::actor_cast<calculator_actor>(w.actors().spawn<calculator_actor::stateful_impl<calculator_engine>>());
-  REQUIRE(w.member("b").topics->subscribe<calculator_actor>(news, subscriber));
+  REQUIRE(w["b"].domain("lab")->topic<calculator_actor>(news).subscribe(subscriber));
   using reader_actor = caf::typed_actor<caf::result<void>(calc::note_atom, std::string)>;
   identity publisher; // as a handler sees it
   const auto reader = w.actors().spawn([&publisher](reader_actor::pointer self) -> reader_actor::behavior_type {
     return {[&publisher, self](calc::note_atom, const std::string&) { publisher = caller(self).id; }};
   });
-  REQUIRE(w.member("b").topics->subscribe<reader_actor>(news, caf::actor_cast<reader_actor>(reader)));
-  REQUIRE(w.member("b").topics->await_joined(news));
-  REQUIRE(w.member("a").topics->publish(news, shared_bytes{*encode_body(calc::note_atom_v, std::string{"hello"})}));
+  REQUIRE(w["b"].domain("lab")->topic<reader_actor>(news).subscribe(caf::actor_cast<reader_actor>(reader)));
+  REQUIRE(w["a"].parts()->topics->publish(news, shared_bytes{*encode_body(calc::note_atom_v, std::string{"hello"})}));
   w.run_for(5000);
   CHECK(w.ask<calculator_stats>(subscriber, calc::stats_atom_v)->last == "hello");
   CHECK(publisher == w["a"].id());
@@ -236,11 +235,10 @@ struct racing_engine {
 /// Two callers, seconds apart: the race shows if a fault holds one of them up.
 void sums_are_right(world& w) {
   host_calculator(w, "helper");
-  w.start("counter", [&w](member_node& m) {
-    w.expect(
-        m.node->spawn_engine<calculator_actor, racing_engine>({.key = w.key("counter")}, w.key("helper").identity())
-            .has_value(),
-        "hosted");
+  w.start("counter", [&w](node& n) {
+    w.expect(n.spawn_engine<calculator_actor, racing_engine>({.key = w.key("counter")}, w.key("helper").identity())
+                 .has_value(),
+             "hosted");
   });
   w.start("x");
   w.start("y");
@@ -276,9 +274,9 @@ TEST_CASE("test kit: 50 engines on 10 nodes are simulated faster than in real ti
   const auto name = [](std::uint32_t i) { return "n" + std::to_string(i); };
   const auto key = [&](std::uint32_t i, std::uint32_t e) { return w.key(name(i) + '/' + std::to_string(e)); };
   for (std::uint32_t i = 0; i < 10; ++i)
-    w.start(name(i), [&, i](member_node& m) {
+    w.start(name(i), [&, i](node& n) {
       for (std::uint32_t e = 0; e < 5; ++e)
-        REQUIRE(m.node->spawn_engine<calculator_actor, calculator_engine>({.key = key(i, e)}));
+        REQUIRE(n.spawn_engine<calculator_actor, calculator_engine>({.key = key(i, e)}));
     });
   w.run_for(5000);
   std::vector<hanse::test::reply<std::int32_t>> answers;

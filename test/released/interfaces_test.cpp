@@ -1,10 +1,12 @@
-// What a program could do with the installed headers of release 0.3, and no example of that release does.
+// What a program could do with the installed headers of a release, and no example of that release does.
 #include "kit/temporary_directory.hpp"
 
 #include <hanse/actors/durable.hpp>
 #include <hanse/actors/plugin.hpp>
+#include <hanse/actors/released/member_node.hpp>
 #include <hanse/actors/store/database.hpp>
 #include <hanse/actors/turns/durable_engine.hpp>
+#include <hanse/test/world.hpp>
 
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
@@ -90,6 +92,60 @@ TEST_CASE("a program that links a plug-in's source registers its engines through
   engine_registry registry;
   REQUIRE(hanse_plugin.register_engines(registry));
   CHECK(registry.add<silent_actor, silent_engine>("silent").code() == errc::already_exists);
+}
+
+TEST_CASE("a program subscribes through the topics of a member_node: typed, to bytes, and to a tag") {
+  init_global_meta_objects();
+  std::vector<std::string> heard;
+  test::world w{1};
+  w.start("a");
+  w.start("b", [](member_node& m) { REQUIRE(m.topics); });
+  const auto lab = w.domain("lab", {"a", "b"});
+  const auto& key = w.key("news");
+  const auto news = key.identity();
+  REQUIRE(w.member("a").topics->add(sign(topic_advert{news, 1, lab, "news", {"daily"}, {}}, key)));
+  const auto listener = [&](const std::string& way) -> topic_listener_actor {
+    return w.actors().spawn([&heard, way]() -> topic_listener_actor::behavior_type {
+      return {[&heard, way](const std::vector<topic_delivery>& events) {
+        for (const auto& e : events) heard.push_back(way + std::get<0>(*decode_body<std::string>(e.body.view())));
+      }};
+    });
+  };
+  const silent_actor typed = w.actors().spawn([&heard]() -> silent_actor::behavior_type {
+    return {[&heard](const std::string& text) { heard.push_back("typed " + text); }};
+  });
+  auto& part = *w.member("b").topics;
+  REQUIRE(part.subscribe<silent_actor>(news, typed));
+  REQUIRE(part.listen(news, listener("bytes ")));
+  REQUIRE(part.listen_tag(lab, "daily", listener("tag ")));
+  REQUIRE(part.await_joined(news));
+  REQUIRE(w.member("a").topics->publish(news, shared_bytes{*encode_body(std::string{"hello"})}));
+  w.run_for(5000);
+  std::ranges::sort(heard);
+  CHECK(heard == std::vector<std::string>{"bytes hello", "tag hello", "typed hello"});
+}
+
+TEST_CASE("a program starts the domains of its node itself, at every start") {
+  init_global_meta_objects();
+  const test::temporary_directory folder;
+  caf::actor_system_config config;
+  caf::actor_system system{config};
+  seeded_random random{5};
+  const auto owner = key_pair::generate(random);
+  for (int life = 0; life < 2; ++life) {
+    const auto n = node::start(system, {.data_dir = folder.path, .listen = {"tls://127.0.0.1:0"}});
+    REQUIRE(n);
+    const auto domains = node_domains::start(**n, {});
+    REQUIRE(domains);
+    domain_config lab;
+    lab.domain = owner.identity();
+    lab.version = 1;
+    lab.introducers = {make_introducer((*n)->core()->advert)};
+    if (life == 0) REQUIRE((*domains)->enter({sign(lab, owner)}));
+    CHECK((*domains)->await_members(lab.domain, 1));
+    CHECK((*n)->create_domain("lab").code() == errc::already_exists);
+    CHECK(!std::filesystem::exists(folder.path / "blocks.db"));
+  }
 }
 
 TEST_CASE("a program asks its node's store for a backup") {

@@ -47,7 +47,7 @@ struct club {
 
 TEST_CASE("a silent member is removed after the owner's time, and joins again when it returns") {
   club c{{"idle", "dead", "deputy"}, {.remove_silent_s = 20 * 60}};
-  REQUIRE(c.w.member("owner").domains->promote(c.lab->id(), c.ids["deputy"], 5));
+  REQUIRE(c.w["owner"].parts()->domains->promote(c.lab->id(), c.ids["deputy"], 5));
   c.w.run_for(5000);
   c.w.crash("dead");
   c.w.crash("deputy");
@@ -84,7 +84,7 @@ TEST_CASE("the events of a member that has left stay in the history, but not tho
     REQUIRE(c.at("job").leave());
   }
   SUBCASE("expelled") {
-    REQUIRE(c.w.member("owner").domains->expel(c.lab->id(), c.ids["job"]));
+    REQUIRE(c.w["owner"].parts()->domains->expel(c.lab->id(), c.ids["job"]));
     expected_history.clear();
   }
   c.w.run_for(5000);

@@ -81,7 +81,8 @@ TEST_CASE("an event names its handler for older subscribers, but not at a node t
   const topic_listener_actor listener = w.actors().spawn([&heard]() -> topic_listener_actor::behavior_type {
     return {[&heard](const std::vector<topic_delivery>& events) { heard = to_bytes(events.back().body.view()); }};
   });
-  REQUIRE(w.member("new").topics->listen(desk.id(), listener));
+  REQUIRE(w["new"].parts()->topics->open(
+      {.topic = desk.id(), .listener = caf::actor_cast<caf::strong_actor_ptr>(listener)}));
   const second::complaint complaint{"a", "b"};
   const auto is_plain = [&] {
     REQUIRE(desk.publish(complaint));

@@ -26,7 +26,7 @@ set(below_commands base control config watch)
 set(below_runtime base control config watch commands)
 # The folders of actors, from the ground floor up. Each may include from lower floors.
 set(floor 0)
-foreach(folders sockets base store turns engine "router;transport;durable;domains" "carriers;blocks;topics" parts)
+foreach(folders sockets base store turns engine "router;transport;durable;domains" "carriers;blocks;topics" parts released)
   math(EXPR floor "${floor} + 1")
   foreach(folder IN LISTS folders)
     set(floor_of_${folder} ${floor})
@@ -86,6 +86,8 @@ foreach(folder crypto protocols transport domains actors apps/lab apps/examples 
     endif()
   endforeach()
 endforeach()
+
+include(${CMAKE_CURRENT_LIST_DIR}/released.cmake)
 
 if(failures)
   list(JOIN failures "\n  " text)

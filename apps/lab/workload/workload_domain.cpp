@@ -41,7 +41,9 @@ void workload_node::start_domain() {
   for (std::size_t t = 0; t < d.topics.size(); ++t) {
     if (d.introduces(index_)) (void)parts_.topics->add(d.topics[t]);
     if (d.subscribes[t][index_])
-      (void)parts_.topics->listen(d.topics[t].value.topic, listener, run_.what.topics[t].history);
+      (void)parts_.topics->open({.topic = d.topics[t].value.topic,
+                                 .history = run_.what.topics[t].history,
+                                 .listener = caf::actor_cast<caf::strong_actor_ptr>(listener)});
   }
   operate_again();
 }

@@ -10,8 +10,8 @@
 //   int main() { return hanse::test::search(seats_are_sold_once); } // shortens and prints the first failure
 #pragma once
 
-#include "hanse/actors/domains/member_node.hpp"
 #include "hanse/actors/hanse.hpp"
+#include "hanse/actors/released/member_node.hpp"
 #include "hanse/lab/checks/replica_checks.hpp"
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/network/sim_network.hpp"
