@@ -75,7 +75,7 @@ class Reference(Lab):
             self.assertLessEqual(known({key: value}) or {UNKNOWN}, table[key], key)
 
     def test_the_requests_of_the_control_socket(self):
-        arguments = {"host_engine": names_in(section("clients")) | {"protocols", "durable"}, "dial_engine": {"address"}}
+        arguments = {"host_engine": names_in(section("clients")) | {"protocols"}, "dial_engine": {"address"}}
         for requests, keys, *_ in rows(section("control")):
             for request in names_in(requests):
                 arguments.setdefault(request, set()).update(names_in(keys))
@@ -83,7 +83,8 @@ class Reference(Lab):
         self.assertEqual(set(arguments), listed_in(refusal_at(self.node.socket, command=UNKNOWN)))
         for request, documented in arguments.items():
             known = listed_in(refusal_at(self.node.socket, command=request, **{UNKNOWN: 0}))
-            self.assertEqual(known - documented, {"command"}, request)
+            self.assertIn("command", known, request)
+            self.assertEqual(known - documented - {"command"}, set(), request)
 
     def test_the_requests_of_the_client_socket(self):
         documented = re.search("may use the commands(.*?)All others", section("clients"), re.S)[1]
