@@ -101,6 +101,23 @@ TEST_CASE("test kit: an observer sees where a message is sent, lost and received
   CHECK(seen == std::vector<std::string>{"b sent to a", "a received from b", "b sent to a", "b lost to a"});
 }
 
+TEST_CASE("test kit: an observer sees each message of a burst") {
+  world w{4};
+  std::map<sighting::kind, std::set<message_id>> seen;
+  w.observe([&seen](const sighting& s) {
+    if (s.message.protocol.name == "calculator" && test::handler_of(s.message) == "add")
+      seen[s.what].insert(s.message.id);
+  });
+  w.start("a", [&w](node& n) { REQUIRE(n.spawn_engine<calculator_actor, calculator_engine>({.key = w.key("sum")})); });
+  w.start("b");
+  w.run_for(5000);
+  const auto sum = w["b"].remote<calculator_actor>(w.key("sum").identity());
+  for (int i = 0; i < 5; ++i) compat::anon_send(sum, calc::add_atom_v, i, i);
+  w.run_for(5000);
+  CHECK(seen[sighting::kind::sent].size() == 5);
+  CHECK(seen[sighting::kind::received] == seen[sighting::kind::sent]);
+}
+
 TEST_CASE("a link refuses a message to an engine whose signature was taken away") {
   world w{5};
   w.start("a", [&w](node& n) { REQUIRE(n.spawn_engine<calculator_actor, calculator_engine>({.key = w.key("sum")})); });

@@ -7,6 +7,8 @@
 #include "hanse/lab/world/processor.hpp"
 #include "hanse/lab/world/simulated_addresses.hpp"
 #include "hanse/lab/world/wiring.hpp"
+#include "hanse/protocols/wire/burst.hpp"
+#include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/session/plain_session.hpp"
 
 #include <caf/system_messages.hpp>
@@ -43,16 +45,18 @@ public:
   void performs(const router&, const router_effects& out) override {
     if (!shows_messages) return;
     for (const auto& batch : out.to_links)
-      for (const auto& m : batch.messages)
-        show(sighting::kind::sent, world_.faulty_->sender_of(name_, m.message), batch.node, m.message);
+      for (const auto& burst : batch.messages)
+        for (const auto& m : singles_of(opened_burst{burst.message, burst.count}))
+          show(sighting::kind::sent, world_.faulty_->sender_of(name_, m.message), batch.node, m.message);
   }
   void intercept(const router& at, std::vector<post>& posts) override { world_.faulty_->intercept(name_, at, posts); }
   void intercept(const router&, std::vector<inbound>& messages) override { world_.faulty_->intercept(name_, messages); }
   void received(const identity& peer, const std::vector<inbound>& messages) override {
     if (!shows_messages) return;
-    for (const auto& m : messages)
-      for (const auto& hearer : world_.faulty_->hearers_of(name_, m.message))
-        show(sighting::kind::received, hearer, peer, m.message);
+    for (const auto& burst : messages)
+      for (const auto& m : singles_of(opened_burst{burst.message, burst.count}))
+        for (const auto& hearer : world_.faulty_->hearers_of(name_, m.message))
+          show(sighting::kind::received, hearer, peer, m.message);
   }
   void dropped(const envelope* message, const error& why) override {
     if (message && shows_messages) world_.observer_({sighting::kind::refused, name_, {}, *message, why.code});
