@@ -282,7 +282,7 @@ void check_traces(const node_pair& attacked) {
   const auto blocks = attacked.ask("block_stat").at("domains").at(0);
   const auto said = text_of(attacked.folder() / "hostile.log");
   MESSAGE("refused: " << drops.dump() << "; blocks kept: " << blocks.at("kept").dump());
-  CHECK(text_of(attacked.folder() / "ready").find("others want to connect") != std::string::npos); // silent connections
+  CHECK(text_of(attacked.log()).find("others want to connect") != std::string::npos); // silent connections
   CHECK(drops.value("schema_mismatch", 0) > 20);              // the engine got the empty messages with invented causes
   CHECK(drops.value("wrong_recipient", 0) > 2000);            // invented destinations
   CHECK(attacked.ask("engines").at("engines").size() > 1000); // invented engines
