@@ -54,7 +54,7 @@ case " \$* " in
 esac
 END
 printf '#!/bin/sh\ncase "$*" in *absent) exit 1 ;; esac\necho install ok installed\n' >apt/bin/dpkg-query
-printf '#!/bin/sh\nexec "$@"\n' >apt/bin/sudo
+printf '#!/bin/sh\n[ "$1" != -n ] || shift\nexec "$@"\n' >apt/bin/sudo
 chmod +x apt/bin/*
 PATH=$work/apt/bin:$PATH
 
