@@ -2,7 +2,7 @@
 // Hanse signs. CAF does not encrypt either. The stacks `thin` and `bare` show how fast a signing stack could be.
 // Prints medians of interleaved rounds.
 // Usage: end_to_end [--rounds N] [--json FILE] [--only WORKLOAD,…] [--stacks STACK,…] [--quick] [--beside PROGRAM]
-// --quick only shows that everything runs. PROGRAM is the end_to_end of another build.
+// --quick only shows that everything runs. PROGRAM is the end_to_end of another build, or NAME=PATH to name its column.
 #include "bench/stacks.hpp"
 
 #include <nlohmann/json.hpp>
@@ -147,6 +147,13 @@ std::vector<stack> built_stacks() {
   };
 }
 
+/// `argument` is a program, or NAME=PROGRAM.
+stack other_build(const std::string& argument) {
+  const auto end = argument.find_first_of("=/");
+  if (end == argument.npos || argument[end] == '/') return {"other", nullptr, hanse_workloads, argument};
+  return {argument.substr(0, end), nullptr, hanse_workloads, argument.substr(end + 1)};
+}
+
 /// Runs one process of a pair. `argument` is the workload, and for a client also the server's address.
 [[noreturn]] void run_role(bool is_server, const std::string& name, const std::string& argument) {
   sigset_t set;
@@ -230,9 +237,10 @@ int main(int argc, char** argv) {
     else if (option == "--only")
       chosen = arguments[++i];
     else if (option == "--stacks")
-      std::erase_if(columns, [kept = "hanse,other," + arguments[++i]](const stack& c) { return !lists(kept, c.name); });
+      std::erase_if(columns,
+                    [kept = "hanse," + arguments[++i]](const stack& c) { return c.run && !lists(kept, c.name); });
     else
-      columns.push_back({"other", nullptr, hanse_workloads, arguments[++i]});
+      columns.push_back(other_build(arguments[++i]));
   }
   std::vector<std::string> workloads;
   std::istringstream names{chosen};
