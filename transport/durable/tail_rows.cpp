@@ -9,12 +9,20 @@ envelope head_of(envelope message) {
   return message;
 }
 
+std::vector<std::string> tail_keys_of(const envelope& message) {
+  std::vector<std::string> keys;
+  for (auto offset = body_size_max; offset < message.body.size(); offset += body_size_max)
+    keys.push_back(row_key(row_kind::tail, sortable(message.id) + sortable(offset)));
+  return keys;
+}
+
 turn_rows::list tail_rows_of(const envelope& message) {
   turn_rows::list rows;
-  const auto body = message.body.view();
-  for (auto offset = body_size_max; offset < body.size(); offset += body_size_max)
-    rows.emplace_back(row_key(row_kind::tail, sortable(message.id) + sortable(offset)),
-                      to_bytes(body.subspan(offset, std::min(body_size_max, body.size() - offset))));
+  auto rest = message.body.view();
+  for (auto& key : tail_keys_of(message)) {
+    rest = rest.subspan(body_size_max);
+    rows.emplace_back(std::move(key), to_bytes(rest.first(std::min(body_size_max, rest.size()))));
+  }
   return rows;
 }
 

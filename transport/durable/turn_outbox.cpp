@@ -189,7 +189,7 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   auto& u = unsent_.at(number);
   const bool is_given_up = !is_delivered && !is_answer_kind(u.message.message);
   rows_.next[row_key(row_kind::unsent, sortable(number))] = {};
-  for (const auto& row : tail_rows_of(u.message.message)) rows_.next[row.first] = {};
+  for (const auto& key : tail_keys_of(u.message.message)) rows_.next[key] = {};
   out.ended.push_back({u.message, std::move(outcome), is_given_up});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;

@@ -13,6 +13,9 @@ envelope head_of(envelope message);
 /// Returns the rows with the rest of the body. The message's id is its number.
 turn_rows::list tail_rows_of(const envelope& message);
 
+/// Returns only the keys of those rows.
+std::vector<std::string> tail_keys_of(const envelope& message);
+
 /// Returns the whole message. Errors: those of the disk.
 expected<envelope> with_tail(envelope head, const turn_rows& rows);
 
