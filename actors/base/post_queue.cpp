@@ -22,16 +22,13 @@ bool post_queue::add(post p, compat::host_type* host) {
   else if (const auto burst = bursts_.find(p.message.destination); burst != bursts_.end())
     end_burst(burst->second);
   waiting_.push_back(std::move(p));
-  const bool is_first = waiting_.size() == 1;
-  guard.unlock();
-  return !is_first || wake(host);
+  return wake(guard, host);
 }
 
 bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments,
                      compat::host_type* host) {
   std::unique_lock guard{mutex_};
   if (closed_) return false;
-  const bool is_first = waiting_.empty();
   auto& burst = bursts_[pattern.message.destination];
   if (burst.sender == sender && waiting_[burst.place].count < burst_messages_max &&
       burst.bodies.size() < burst_bytes_max) {
@@ -47,13 +44,26 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
     burst.bodies.reserve(std::max(needed, std::min(burst_room_growth * burst.bodies.size(), burst_room_max)));
   internal::append_blob_head(burst.bodies, size);
   for (const auto part : {header, arguments}) burst.bodies.insert(burst.bodies.end(), part.begin(), part.end());
-  guard.unlock();
-  return !is_first || wake(host);
+  return wake(guard, host);
+}
+
+void post_queue::add(const handled& result, compat::host_type* host) {
+  std::unique_lock guard{mutex_};
+  if (closed_) return;
+  results_.push_back(result);
+  wake(guard, host);
+}
+
+std::vector<handled> post_queue::take_results() {
+  std::lock_guard guard{mutex_};
+  is_announced_ = false;
+  return std::exchange(results_, {});
 }
 
 std::vector<post> post_queue::take() {
   std::lock_guard guard{mutex_};
   end_bursts();
+  is_announced_ = false;
   auto taken = std::exchange(waiting_, {});
   waiting_.reserve(std::min(taken.size(), reserved_posts_max));
   return taken;
@@ -61,7 +71,7 @@ std::vector<post> post_queue::take() {
 
 bool post_queue::empty() {
   std::lock_guard guard{mutex_};
-  return waiting_.empty();
+  return waiting_.empty() && results_.empty();
 }
 
 std::vector<post> post_queue::close() {
@@ -85,7 +95,10 @@ void post_queue::end_bursts() {
   bursts_.clear();
 }
 
-bool post_queue::wake(compat::host_type* host) {
+/// Wakes the router, without the lock, unless that has been done. Returns false if the router has ended.
+bool post_queue::wake(std::unique_lock<std::mutex>& guard, compat::host_type* host) {
+  if (std::exchange(is_announced_, true)) return true;
+  guard.unlock();
   return compat::deliver(*router_, nullptr, caf::make_message_id(), caf::make_message(flush_atom_v), host);
 }
 

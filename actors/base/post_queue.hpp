@@ -27,6 +27,12 @@ public:
   /// identifies the pattern: two patterns never have the same one. Returns false if the node has stopped.
   bool add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments, compat::host_type* host);
 
+  /// Adds the result of a reliable message. Its acknowledgement then shares a signature with the answers.
+  void add(const handled& result, compat::host_type* host);
+
+  /// Takes all waiting results. The router calls it before `take`, so that no result overtakes its answer.
+  std::vector<handled> take_results();
+
   /// Takes all waiting messages. Called by the router.
   std::vector<post> take();
 
@@ -45,12 +51,14 @@ private:
 
   void end_burst(open_burst& burst);
   void end_bursts();
-  bool wake(compat::host_type* host);
+  bool wake(std::unique_lock<std::mutex>& guard, compat::host_type* host);
 
   const std::shared_ptr<const router_actor> router_;
   std::mutex mutex_; ///< guards the members below
   std::vector<post> waiting_;
   std::unordered_map<identity, open_burst> bursts_; ///< by destination
+  std::vector<handled> results_;
+  bool is_announced_ = false; ///< the router has been woken for what waits
   bool closed_ = false;
 };
 

@@ -37,8 +37,8 @@ class engine_gateway final : public compat::proxy {
 public:
   engine_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr engine,
                  std::span<const handler_types> handlers, const identity& id, gateway_options options)
-      : compat::proxy(config), requests(core.handles, core.router, id, ctrl(), options.durable),
-        core_(core.weak_from_this()), table_(core.handles), handlers_(handlers), id_(id), options_(std::move(options)) {
+      : compat::proxy(config), requests(core.handles, id, ctrl(), options.durable), core_(core.weak_from_this()),
+        table_(core.handles), handlers_(handlers), id_(id), options_(std::move(options)) {
     replace(std::move(engine));
   }
   ~engine_gateway() override { replace(nullptr); }

@@ -132,8 +132,7 @@ void request_book::report_handled(const open_request& r, errc result, compat::ho
   if (r.delivery && durable_)
     durable_->set_result(*r.delivery, result);
   else if (r.delivery)
-    compat::deliver(router_, nullptr, caf::make_message_id(),
-                    caf::make_message(std::vector<handled>{handled{*r.delivery, result}}), host);
+    table_->posts().add(handled{*r.delivery, result}, host);
 }
 
 void request_book::tick_later() {

@@ -1,6 +1,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/held_host.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
@@ -72,7 +73,7 @@ router_actor::behavior_type router_shell::make_behavior() {
   finish();
   auto& known = router_.known();
   return {
-      [this](flush_atom) { run([&] { take_posts(posts_->take()); }); },
+      [this](flush_atom) { run([&] { take_queue(); }); },
       [this](std::vector<post>& posts) { run([&] { take_posts(std::move(posts)); }); },
       [this](const std::vector<handled>& done) { run([&] { router_.handled(done); }); },
       [this](received_atom, const identity& peer, std::vector<inbound>& messages) {
@@ -117,12 +118,15 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](remove_engine_atom, const identity& id, const error& reason) -> caf::result<engine_entry> {
         hostings_.erase(id);
-        return answer_of(run([&] { return router_.remove_engine(id, reason); }));
+        return answer_of(run([&] {
+          take_queue(); // what it has handled is not in doubt
+          return router_.remove_engine(id, reason);
+        }));
       },
       [this](engine_ended_atom, const identity& id, const error& why, std::vector<bytes>& reason) {
         hostings_.erase(id);
         run([&] {
-          take_posts(posts_->take()); // its last messages need its key
+          take_queue(); // its last messages need its key
           (void)router_.remove_engine(id, why, std::move(reason.front()));
         });
       },
@@ -209,6 +213,12 @@ router_actor::behavior_type router_shell::make_behavior() {
   };
 }
 
+void router_shell::take_queue() {
+  const auto results = posts_->take_results();
+  take_posts(posts_->take());
+  router_.handled(results);
+}
+
 void router_shell::take_posts(std::vector<post> posts) {
   for (auto* observer : services_->observers()) observer->intercept(router_, posts);
   router_.posted(std::move(posts));
@@ -266,14 +276,20 @@ void router_shell::send_adverts(const std::vector<advert_news>& all) {
   for (auto& [link, wires] : by_link) compat::send(self_, actor_of<link_actor>(link), adverts_atom_v, std::move(wires));
 }
 
+/// Wakes the receivers only at the end, so that they find the whole batch and what they send shares a signature.
 void router_shell::deliver(delivery_round round) {
+  held_host host{self_->home_system(), self_->context()};
+  const auto send = [&](const receiver& to, auto& batch) {
+    compat::deliver(to.as<caf::strong_actor_ptr>(), caf::strong_actor_ptr{self_->ctrl()}, caf::make_message_id(),
+                    caf::make_message(std::move(batch)), &host);
+  };
   for (auto& [to, messages] : round.deliveries) {
     for (auto* observer : services_->observers()) observer->intercept(router_, messages);
     if (messages.empty()) continue;
     services_->counters.delivered.inc(count_messages(messages));
-    compat::send(self_, actor_of<gateway_actor>(to), std::move(messages));
+    send(to, messages);
   }
-  for (auto& [to, answers] : round.answers) compat::send(self_, actor_of<answer_sink_actor>(to), std::move(answers));
+  for (auto& [to, answers] : round.answers) send(to, answers);
 }
 
 /// A member behind a NAT has links to its neighbours only. The messages of the domains' own actor do not count, because
@@ -329,6 +345,7 @@ void router_shell::stop() {
   if (std::exchange(has_stopped_, true)) return;
   run([this] {
     take_posts(posts_->close());
+    router_.handled(posts_->take_results());
     if (const auto count = router_.undelivered(); count > 0)
       services_->log(log_level::warning, "stopped_with_undelivered_messages", {{"count", std::to_string(count)}});
     router_.stop();

@@ -33,6 +33,7 @@ private:
 
   template <class F>
   auto run(F input);
+  void take_queue();
   void take_posts(std::vector<post> posts);
   void finish();
   void save(record_batch batch);

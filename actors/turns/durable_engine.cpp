@@ -224,7 +224,8 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
       [&](turn_action& action) { action(); },
   };
   for (auto& effect : effects) std::visit(perform_one, effect);
-  if (core && !results.empty()) compat::anon_send(core->router, std::move(results));
+  if (!core) return;
+  for (const auto& result : results) core->posts->add(result, &host);
 }
 
 void turn_shell::write(turn_commit commit) {

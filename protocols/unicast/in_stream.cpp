@@ -81,7 +81,7 @@ void in_stream::restart(std::uint64_t new_epoch) {
     if (state(seq) == in_state::delivered || state(seq) == in_state::marking)
       old_open.emplace(std::pair{epoch, seq}, cost(seq));
   epoch = new_epoch;
-  next = 1;
+  next = needed_next = 1;
   settled = 0;
   highest = 0;
   errors.clear();

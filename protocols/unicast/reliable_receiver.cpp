@@ -124,7 +124,7 @@ void reliable_receiver::skip_head(in_stream& s, errc why, time_ms now, unicast_e
   ++stats_.dropped;
   out.push_back(unicast_dropped{{s.key.source, s.key.destination, s.epoch, s.next}, why});
   s.settle(s.next, why);
-  ++s.next;
+  s.needed_next = ++s.next;
   make_dirty(s, now);
   queue_ack(s, true);
 }
@@ -229,17 +229,32 @@ bool reliable_receiver::step(in_stream& s, envelope& m, time_ms now, unicast_eff
   return true;
 }
 
+/// Whether a message may be delivered before its mark is durable. An answer may, because a crash ends its request, so
+/// that nobody takes a second copy. It must not overtake what came before it.
+bool reliable_receiver::may_precede_mark(const in_stream& s, const envelope& m) {
+  if (m.kind != message_kind::reply && m.kind != message_kind::fault) return false;
+  // `handled` can release a held message while its caller has not performed all earlier deliveries.
+  if (s.state(s.next) == in_state::held || s.awaits_mark()) return false;
+  return std::ranges::none_of(m.stream->deps, [&](const causal_dep& d) {
+    const auto* earlier = d.destination == m.destination ? find({d.source, d.destination}) : nullptr;
+    return earlier && earlier->awaits_mark();
+  });
+}
+
 void reliable_receiver::release(in_stream& s, envelope m, time_ms now, unicast_effects& out) {
   pasts_.absorb(m.destination, m.stream->deps, now);
-  s.set_state(s.next, s.has_durable_engine ? in_state::delivered : in_state::marking);
+  const bool waits = !s.has_durable_engine && !may_precede_mark(s, m);
+  s.set_state(s.next, waits ? in_state::marking : in_state::delivered);
   s.cost(s.next) = open_.take(s.from.node, open_cost(m), s.from.established) ? open_cost(m) : 0;
   ++s.next;
   ++stats_.open;
-  if (s.has_durable_engine) {
+  make_dirty(s, now);
+  if (!waits) {
+    if (!s.has_durable_engine) write_at_ = now; // its ack waits for the mark
     ++stats_.delivered;
     return out.push_back(unicast_deliver{std::move(m), s.sender});
   }
-  make_dirty(s, now);
+  s.needed_next = s.next;
   releasing_.push_back(std::move(m));
   if (releasing_.size() >= config_.batch_max) close_commit(out);
 }
@@ -372,6 +387,7 @@ void reliable_receiver::receive_skip(const stream_key& key, const unicast_skip& 
     drop_pending(*s, skip.floor, errc::timed_out, out);
     stop_waiting(*s);
     skip_to(*s, skip.floor);
+    s->needed_next = s->next;
     s->highest = std::max(s->highest, s->next - 1);
     make_dirty(*s, now);
     notify(key);

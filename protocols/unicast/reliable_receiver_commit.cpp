@@ -6,6 +6,15 @@
 
 namespace hanse::internal {
 
+namespace {
+
+/// Precondition: the message was delivered, in the stream's current epoch. A durable engine stores its marks itself.
+bool is_marked(const in_stream& s, std::uint64_t seq) {
+  return s.has_durable_engine || std::tie(s.durable_epoch, s.durable_next) > std::tie(s.epoch, seq);
+}
+
+} // namespace
+
 /// Keeps the record as long as a message of the stream could be replayed, and longer than its sender keeps the stream.
 void reliable_receiver::retain(in_stream& s, time_ms expires_ms, time_ms now) {
   s.retain_until_ms = std::max({s.retain_until_ms, expires_ms + clock_skew_max_ms, now + 2 * config_.idle_ms});
@@ -44,7 +53,7 @@ void reliable_receiver::close_commit(unicast_effects& out) {
   out.push_back(std::move(effect));
 }
 
-void reliable_receiver::persisted(std::uint64_t token, time_ms, unicast_effects& out) {
+void reliable_receiver::persisted(std::uint64_t token, time_ms now, unicast_effects& out) {
   if (token > tokens_) return;
   while (!committing_.empty() && committing_.front().token <= token) {
     auto c = std::move(committing_.front());
@@ -67,6 +76,7 @@ void reliable_receiver::persisted(std::uint64_t token, time_ms, unicast_effects&
       out.push_back(unicast_deliver{std::move(m), s->sender});
     }
   }
+  for (const auto& [message, result] : std::exchange(unmarked_, {})) handled(message, result, now, out);
 }
 
 void reliable_receiver::handled(const stream_ref& m, errc result, time_ms now, unicast_effects& out) {
@@ -74,6 +84,8 @@ void reliable_receiver::handled(const stream_ref& m, errc result, time_ms now, u
   if (!s) return;
   if (m.epoch == s->epoch) {
     if (s->state(m.seq) != in_state::delivered) return;
+    // After the ack, the sender forgets the message. Then only the mark releases those that depend on it.
+    if (!is_marked(*s, m.seq)) return unmarked_.push_back({m, result});
     close(*s, s->cost(m.seq));
     s->settle(m.seq, result);
     make_dirty(*s, now);

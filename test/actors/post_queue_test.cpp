@@ -58,4 +58,18 @@ TEST_CASE_FIXTURE(queue_fixture, "a message overtakes no other message to its en
   CHECK(bursts() == std::vector<std::string>{"a1", "b1b2", "a2", "a3", "a?", "a4", "c!", "b3"});
 }
 
+TEST_CASE_FIXTURE(node_fixture, "answers and results wake the router once, and again after it has taken any of them") {
+  int wakes = 0;
+  const auto router = internal::make_sink(system, [&wakes](caf::message&) { ++wakes; });
+  post_queue queue{std::make_shared<router_actor>(caf::actor_cast<router_actor>(router))};
+  REQUIRE(queue.add(post{}, nullptr));
+  queue.add(handled{}, nullptr);
+  CHECK(wakes == 1);
+  CHECK(queue.take_results().size() == 1);
+  queue.add(handled{}, nullptr);
+  CHECK(wakes == 2);
+  CHECK(queue.take().size() == 1);
+  CHECK(!queue.empty());
+}
+
 } // namespace post_queue_test

@@ -39,6 +39,7 @@ router::router(const key_pair& key, directory_options options, pool_config pool,
       pool_(std::move(pool), random),
       unicast_(random, {.queue_max = reliable_queue_max,
                         .queue_bytes_max = reliable_queue_bytes_max,
+                        .ack_every = stream_window_max / 2, // an ack that only says "held" costs a signature
                         .is_durable = [this](const identity& engine) { return is_durable(engine); }}),
       started_ms_(now / 1000) {}
 

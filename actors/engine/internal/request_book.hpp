@@ -24,10 +24,9 @@ class request_book {
 public:
   /// `self` answers. `gateway` gets a tick_atom when `expire` is due. The answers of a `durable` engine wait for its
   /// commit.
-  request_book(std::shared_ptr<handle_table> table, router_actor router, const identity& self,
-               caf::actor_control_block* gateway, std::shared_ptr<durable_engine> durable)
-      : table_(std::move(table)), router_(std::move(router)), self_(self), gateway_(gateway),
-        durable_(std::move(durable)) {}
+  request_book(std::shared_ptr<handle_table> table, const identity& self, caf::actor_control_block* gateway,
+               std::shared_ptr<durable_engine> durable)
+      : table_(std::move(table)), self_(self), gateway_(gateway), durable_(std::move(durable)) {}
 
   /// Returns the number for `answered`, which is unique in this process.
   std::uint64_t open(open_request r);
@@ -53,7 +52,6 @@ private:
   void tick_later();
 
   const std::shared_ptr<handle_table> table_;
-  const router_actor router_;
   const identity self_;
   caf::actor_control_block* const gateway_; ///< owns this object
   const std::shared_ptr<durable_engine> durable_;

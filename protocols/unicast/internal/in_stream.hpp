@@ -48,6 +48,7 @@ struct in_stream : timed {
   // what is durable, for answers to probes
   std::uint64_t durable_epoch = 0;
   std::uint64_t durable_next = 1;
+  std::uint64_t needed_next = 1; ///< what must be durable before an answer is delivered without waiting for its mark
 
   time_ms retain_until_ms = 0;
   time_ms wake_at = 0;       ///< when to check the head again; 0: not at a certain time
@@ -84,6 +85,9 @@ struct in_stream : timed {
 
   /// Returns the state for the sender. Drops errors that the sender must have seen by now.
   unicast_ack make_ack();
+
+  /// Whether anything but answers was released or skipped, and a crash would undo that.
+  bool awaits_mark() const noexcept { return durable_epoch != epoch || durable_next < needed_next; }
 
   bool idle() const noexcept;
 

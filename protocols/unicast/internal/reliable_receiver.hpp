@@ -72,6 +72,7 @@ private:
   verdict judge(in_stream& s, const envelope& m, time_ms now);
   bool released_here(const causal_dep& dep, time_ms now);
   bool step(in_stream& s, envelope& m, time_ms now, unicast_effects& out);
+  bool may_precede_mark(const in_stream& s, const envelope& m);
   void release(in_stream& s, envelope m, time_ms now, unicast_effects& out);
   void advance(in_stream& s, time_ms now, unicast_effects& out);
   void wait_on(in_stream& s, const stream_key& key);
@@ -106,6 +107,7 @@ private:
   std::vector<stream_key> erased_;                     ///< records to erase with the next commit
   std::vector<envelope> releasing_;                    ///< messages of the open commit
   std::deque<commit> committing_;
+  std::vector<std::pair<stream_ref, errc>> unmarked_; ///< results of answers whose marks are not durable yet
   std::uint64_t tokens_ = 0;
   time_ms write_at_ = 0; ///< when records must be written even if nothing is released; 0: nothing to write
   timer_queue<in_stream> timers_;

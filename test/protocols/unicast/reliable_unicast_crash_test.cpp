@@ -24,7 +24,57 @@ lines retransmit(script_node& a, script_node& b, const envelope& m, time_ms now)
   return heard;
 }
 
+/// Carries a first message all the way, so that the stream's epoch is durable.
+void begin_stream(script_node& a, script_node& b, char from, char to) {
+  REQUIRE(a.send(from, to, 1, t0));
+  settle({{from, &a}, {to, &b}}, t0);
+}
+
+envelope as_reply(envelope m) {
+  m.kind = message_kind::reply;
+  return m;
+}
+
 } // namespace
+
+TEST_CASE("reliable unicast crash: an answer is delivered before its mark is durable, but acknowledged after it") {
+  script_node a, b;
+  begin_stream(a, b, 'a', 'b');
+  const auto m = as_reply(a.sent('a', 'b', 2, t0));
+  CHECK(b.receive(m, t0) == errc::none);
+  b.handled(m, t0);
+  b.flush(t0);
+  const auto token = b.write();
+  CHECK(b.told() == lines{"deliver a>b#2", "persist 2 (1 records)"});
+  b.machine.persisted(token, t0, b.out);
+  b.flush(t0);
+  CHECK(b.told() == lines{"tell b>a ack settled 2"});
+  CHECK(b.machine.stats().open == 0);
+  CHECK(retransmit(a, b, m, t0 + 1000) == lines{"confirmed 2"});
+}
+
+TEST_CASE("reliable unicast crash: an answer does not overtake an earlier message that waits for its mark") {
+  script_node a, b, c;
+  begin_stream(a, b, 'a', 'b');
+  begin_stream(c, b, 'c', 'b');
+  const auto first = a.sent('a', 'b', 2, t0);
+  envelope second;
+  SUBCASE("in its stream") {
+    second = a.sent('a', 'b', 3, t0);
+  }
+  SUBCASE("on which it depends") {
+    REQUIRE(c.deliver(a.sent('a', 'c', 3, t0), t0).size() == 1);
+    second = c.sent('c', 'b', 4, t0);
+  }
+  CHECK(b.receive(first, t0) == errc::none);
+  CHECK(b.receive(as_reply(second), t0) == errc::none);
+  CHECK(b.told().empty());
+  b.commit(t0);
+  const auto delivered = b.take_all<unicast_deliver>();
+  REQUIRE(delivered.size() == 2);
+  CHECK(delivered[0].message.id == first.id);
+  CHECK(delivered[1].message.id == second.id);
+}
 
 TEST_CASE("reliable unicast crash: a message without a durable mark is delivered after the restart") {
   script_node a, b;

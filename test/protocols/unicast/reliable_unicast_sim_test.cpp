@@ -100,6 +100,7 @@ TEST_CASE("reliable unicast: the guarantees hold under crashes between any two s
     o.crashes = 1 + below(8);
     o.partitions = below(3);
     o.skew_max_ms = below(500);
+    o.answers_permille = 300 * below(4);
   });
   CHECK(t.in_doubts > 0);
 }

@@ -124,13 +124,17 @@ void world::carry(int from, int to, std::function<void(int)> arrive) {
 void world::deliver(int n, const envelope& m) {
   ++deliveries;
   const auto number = std::stoull(std::string{as_text(m.body.view())});
-  oracle_.delivered(number);
+  const bool is_answer = m.kind == message_kind::reply;
+  const bool is_taken = !is_answer || asked_in_.at(number) == nodes_[n].life;
+  if (is_taken) oracle_.delivered(number);
   const int self = engine_of(m.destination);
-  if (!healed_ && chance(options_.replies_permille)) send(self, static_cast<int>(below(options_.engines)), 0);
+  if (is_taken && !healed_ && chance(options_.replies_permille))
+    send(self, static_cast<int>(below(options_.engines)), 0);
   const stream_ref ref{m.source, m.destination, m.stream->epoch, m.stream->seq};
-  const bool fails = chance(options_.handler_error_permille);
+  const bool fails = !is_answer && chance(options_.handler_error_permille);
   in_life(n, now_ + below(options_.handling_max_ms + 1), [=, this] {
-    oracle_.handled(number, fails ? static_cast<int>(errc::schema_mismatch) : 0);
+    if (is_taken || !oracle_.was_handled(number))
+      oracle_.handled(number, fails ? static_cast<int>(errc::schema_mismatch) : 0);
     unicast_effects out;
     nodes_[n].machine->handled(ref, fails ? errc::schema_mismatch : errc::none, local(n), out);
     after_input(n, std::move(out));
@@ -238,6 +242,10 @@ std::uint64_t world::send(int engine, int to, std::uint32_t ttl) {
   const auto number = ++messages_;
   m.body = shared_bytes{number_body(number)};
   numbers_[m.id] = number;
+  if (options_.answers_permille != 0 && chance(options_.answers_permille)) {
+    m.kind = message_kind::reply;
+    asked_in_[number] = nodes_[node_of(to)].life;
+  }
   oracle_.sent(number, engine, to);
   senders_[number] = {n, healed_ ? -1 : nodes_[n].life};
   unicast_effects out;

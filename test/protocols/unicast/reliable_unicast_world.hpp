@@ -31,6 +31,7 @@ struct world_options {
   std::uint32_t ttl_min_ms = 2000, ttl_max_ms = 20'000;
   int sends_per_engine = 20;
   int replies_permille = 500; ///< deliveries that make the engine send a message
+  int answers_permille = 0;   ///< messages that answer a request, which a crash of their destination ends
   time_ms faults_ms = 10'000; ///< the duration of sends and faults
   bool converges = true;      ///< false: limits are so small that messages may expire without faults
   reliable_config config;
@@ -94,6 +95,7 @@ private:
   std::uint64_t messages_ = 0;
   std::map<message_id, std::uint64_t> numbers_;          ///< message number by id
   std::map<std::uint64_t, std::pair<int, int>> senders_; ///< node and its life, by message number
+  std::map<std::uint64_t, int> asked_in_;                ///< the life of an answer's destination, by message number
   message_id last_id_ = 0;
   bool healed_ = false;
   unicast_oracle oracle_;
