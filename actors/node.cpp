@@ -3,7 +3,7 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/base/node_core.hpp"
-#include "hanse/actors/carriers/internal/circuits.hpp"
+#include "hanse/actors/carriers/internal/builtin_transports.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
 #include "hanse/actors/engine/internal/handle_table.hpp"
@@ -13,7 +13,6 @@
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/store_shell.hpp"
-#include "hanse/actors/transport/internal/carried.hpp"
 #include "hanse/actors/transport/transport_shell.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/crypto/blake3.hpp"
@@ -156,10 +155,10 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   if (!tuning.environment.random) tuning.environment.random = std::make_shared<system_random>();
   HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
-  const auto start_circuits = internal::add_circuits(options, tuning);
-  HANSE_TRY(const auto transports, internal::node_transports::make(options, tuning.schemes));
+  HANSE_TRY(auto transports,
+            internal::node_transports::make(internal::builtin_transports_for(options, tuning), options, tuning));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
-  HANSE_TRY(auto parts, internal::part_owner::make(core, options, tuning));
+  auto parts = internal::part_owner::make(core, options, transports);
   core->key = options.key ? *options.key : key_pair::generate(*tuning.environment.random);
   auto self = core->key->identity();
   if (!options.sink) options.sink = make_logfmt_sink(stderr);
@@ -199,21 +198,23 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   auto pool = std::move(tuning.pool);
   pool.self = self;
   pool.addresses.schemes.clear();
-  pool.addresses.transports = transports.traits;
-  for (const auto& traits : transports.traits) // the schemes of carriers are added when these start
+  pool.addresses.transports = transports.known;
+  for (const auto& traits : transports.known) // the schemes of carriers are added when these start
     if (traits.is_stream && tuning.schemes.contains(traits.scheme)) pool.addresses.schemes.emplace(traits.scheme);
   auto reached_at = options.advertise.empty() ? options.listen : options.advertise;
   reached_at.insert(reached_at.end(), options.advertise_too.begin(), options.advertise_too.end());
+  const auto is_local = [&transports](const std::string& address) { return !transports.is_public(address); };
+  std::erase_if(reached_at, is_local);
   core->data_dir = options.data_dir;
-  core->allow_private = options.allow_private.value_or(are_private(reached_at, transports.traits));
+  core->allow_private = options.allow_private.value_or(are_private(reached_at, transports.known));
   pool.addresses.private_ranges = core->allow_private;
   t.link = std::move(tuning.link);
   t.link.self = self;
   HANSE_TRY(t.link.ours.id_floor, internal::floor_since_start(*core));
   t.key = core->key;
-  t.memory = options.memory;
+  t.wires = options.memory ? options.memory->wires : nullptr;
+  transports.spawn_hosts(core, t.link.ours.id_floor);
   t.transports = transports;
-  const auto carriers = t.carriers = internal::spawn_sealed_carriers(core, transports, options.memory);
 
   auto router = std::make_shared<router_actor>();
   directory_options directory;
@@ -232,22 +233,21 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   *router = core->router; // before its first message
   std::unique_ptr<node> result{new node{core}};
   result->parts_ = std::move(parts);
-  for (const auto& [scheme, carrier] : carriers) HANSE_CHECK(result->register_carrier(scheme, carrier));
+  result->parts_->own(transports);
   HANSE_CHECK(internal::start_handles(*core));
-  if (start_circuits) HANSE_CHECK(start_circuits(*result));
 
   node_advert advert{
       self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), actors_protocol()}, options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   for (auto& address : options.listen) {
     if (options.advertise.empty()) {
-      auto parsed = parse_transport_address(address, transports.traits);
+      auto parsed = parse_transport_address(address, transports.known);
       if (parsed && parsed->form == address_form::host_port && classify(*parsed) == address_range::unusable)
         return error{errc::bad_config, address +
                                            " listens on all addresses, which nobody can dial; say in \"advertise\" "
                                            "which address others use"};
     }
-    HANSE_TRY(auto actual, ask<std::string>(*core, core->transport, listen_atom_v, address));
+    HANSE_TRY(auto actual, transports.listen(*core, address));
     advert.addresses.push_back({std::move(actual), 1});
   }
   if (!options.advertise.empty()) {
@@ -255,11 +255,13 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     for (auto& a : options.advertise) advert.addresses.push_back({a, 1});
   }
   for (auto& a : options.advertise_too) advert.addresses.push_back({a, 1});
+  std::erase_if(advert.addresses, [&](const weighted_address& a) { return is_local(a.address); });
   if (auto fine = check(advert); !fine) return error{errc::bad_config, "the node's advert: " + to_string(fine.error())};
   core->advert = sign(advert, *core->key);
   HANSE_CHECK(ask<unit>(*core, core->router, advertise_atom_v, std::vector<bytes>{core->advert.wire}));
   // Waits until the advert is durable. Otherwise, a ticket could have a higher version than the advert after a crash.
   HANSE_CHECK(ask<unit>(*core, core->store, write_atom_v, std::vector<record>{}));
+  HANSE_CHECK(transports.start(*result, false));
   // Keeps the links to nodes that the operator has added before this start, too.
   HANSE_TRY(auto known, result->peers());
   for (auto& p : known)

@@ -6,11 +6,12 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <set>
 
 namespace hanse {
 
-/// Carries links and sealed messages through a simulated network, in place of all transports. A wire is an actor that
-/// stands in for the peer's link.
+/// Carries links and sealed messages through a simulated network, in place of the transports that need a machine. A
+/// wire is an actor that stands in for the peer's link.
 class mem_wires {
 public:
   virtual ~mem_wires() = default;
@@ -40,6 +41,10 @@ public:
   std::string name_of(const identity& node) const;           ///< empty if the node has never listened
   void deliver(const std::string& name, bytes sealed) const; ///< loses it if the node is down
 
+  /// The schemes whose traffic the wires have carried, because their transports need a machine.
+  std::set<std::string> stand_ins() const;
+  void note_stand_in(std::string_view scheme);
+
   /// For tests: returns the link_actor to which a link at `from` writes instead of the link `target` at `to`. It must
   /// pass on bytes and the end. Set it before the first node starts. By default, it returns the target itself.
   using wire = std::function<caf::strong_actor_ptr(const std::string& from, const std::string& to,
@@ -53,6 +58,7 @@ private:
   std::map<std::string, transport_actor> names_;
   std::map<identity, std::string> places_;
   std::map<std::string, caf::strong_actor_ptr> carriers_;
+  std::set<std::string> stand_ins_;
 };
 
 } // namespace hanse

@@ -81,36 +81,19 @@ caf::actor spawn_runner(const node_core& core) {
   return runner;
 }
 
-expected<std::shared_ptr<part_owner>> part_owner::make(std::shared_ptr<node_core> core, node_options& options,
-                                                       node_tuning& tuning) {
+std::shared_ptr<part_owner> part_owner::make(std::shared_ptr<node_core> core, node_options& options,
+                                             const node_transports& transports) {
   auto owner = std::make_shared<part_owner>();
   core->parts = owner;
   owner->core_ = std::move(core);
   owner->options_ = options;
   owner->is_temporary_ = (!options.key && options.data_dir.empty()) || (options.parts && options.parts->is_temporary);
-  const auto spools = options.listen_at("spool");
-  if (spools.size() > 1) return error{errc::bad_config, "a node has one spool:// directory, but \"listen\" has more"};
-  if (!spools.empty()) add_protocols(options.speaks, spool_node_protocols());
-  std::erase_if(options.listen, [](const auto& a) { return a.starts_with("spool://") || a.starts_with("dtls://"); });
-
-  owner->has_relay_ = tuning.schemes.contains("relay") || options.relay.forwards || !options.relay.through.empty();
-  if (owner->has_relay_) add_protocols(options.speaks, relay_node_protocols());
-  for (auto& address : relay_addresses(options.relay.through)) options.advertise_too.push_back(std::move(address));
-
-  if (const auto udp = owner->options_.listen_at("dtls");
-      !udp.empty() || std::ranges::count(options.schemes, "dtls") > 0) {
-    for (const auto& text : udp)
-      if (auto a = parse_transport_address(text);
-          a && classify(*a) == address_range::unusable && options.advertise.empty())
-        return error{errc::bad_config, text + " listens on all addresses, which nobody can dial; say in \"advertise\" "
-                                              "which address others use"};
-    HANSE_TRY(owner->sockets_, datagram_sockets::open(udp)); // now, because the node advertises their ports
-    tuning.schemes.insert("dtls");
-    if (options.advertise.empty())
-      for (const auto& address : owner->sockets_->addresses()) options.advertise_too.push_back(address);
-  }
+  const auto takes_links = [&transports](const std::string& address) {
+    const auto* found = transports.find(address);
+    return found && found->traits.is_stream;
+  };
   // Nobody can dial a node that does not listen, so it keeps links to all members of its domains.
-  if (!options.listen.empty()) add_protocols(options.speaks, {overlay_protocol()});
+  if (std::ranges::any_of(options.listen, takes_links)) add_protocols(options.speaks, {overlay_protocol()});
   if (options.parts)
     for (const auto& more :
          {domain_node_protocols(), topic_node_protocols(), block_node_protocols(options.parts->blocks.storage)})
@@ -135,27 +118,11 @@ expected<unit> part_owner::start(node& n) {
   const bool runs_now = will_run_;
   lock.unlock();
   if (runs_now) HANSE_CHECK(run());
-  HANSE_CHECK(start_carriers());
+  HANSE_CHECK(transports_.start(n, true));
   for (const auto& ticket : options_.peers)
     if (auto added = n.add(ticket); !added) return error{errc::bad_config, "peers: " + to_string(added.error())};
   for (const auto& peer : options_.permanent_links)
     compat::anon_send(core_->router, keep_link_atom_v, peer, std::string{});
-  return ok();
-}
-
-expected<unit> part_owner::start_carriers() {
-  if (const auto& r = options_.relay; has_relay_) {
-    HANSE_TRY(relay_,
-              node_relay::start(*node_, {{r.forwards, r.bytes_per_minute, r.bytes_per_minute_in_all}, r.through}));
-  }
-  if (sockets_) {
-    HANSE_TRY(datagrams_, node_datagrams::start(*node_, std::move(sockets_)));
-  }
-  for (const auto& text : options_.listen_at("spool")) {
-    HANSE_TRY(const auto address, parse_transport_address(text));
-    HANSE_TRY(spool_,
-              node_spool::start(*node_, {address.host, 1000ull * options_.spool.life_s, options_.spool.scan_ms}));
-  }
   return ok();
 }
 
@@ -254,9 +221,7 @@ expected<std::set<identity>> part_owner::domains_to_leave() {
 void part_owner::stop_others() {
   end_part(*core_, blocks());
   end_part(*core_, domains_);
-  end_part(*core_, spool_);
-  end_part(*core_, datagrams_);
-  end_part(*core_, relay_);
+  for (const auto& e : std::exchange(transports_.all, {})) end(*core_, caf::actor_cast<caf::strong_actor_ptr>(e.host));
 }
 
 void part_owner::release() {
@@ -265,8 +230,7 @@ void part_owner::release() {
   const auto never_run = std::exchange(waiting_, {});
   lock.unlock();
   std::unique_lock starting{start_mutex_};
-  const auto parts =
-      std::tuple{std::move(topics_), std::move(domains_), std::move(spool_), std::move(datagrams_), std::move(relay_)};
+  const auto parts = std::tuple{std::move(topics_), std::move(domains_)};
   starting.unlock();
 }
 

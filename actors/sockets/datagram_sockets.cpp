@@ -79,24 +79,28 @@ error failure(const std::string& what) {
 } // namespace
 
 expected<std::unique_ptr<datagram_sockets>> datagram_sockets::open(const std::vector<std::string>& listen) {
-  std::unique_ptr<datagram_sockets> made{new datagram_sockets};
+  auto made = std::make_unique<datagram_sockets>();
   for (const auto& text : listen) {
     HANSE_TRY(auto address, parse_transport_address(text));
     if (address.scheme != "dtls") return error{errc::bad_config, text + " is no dtls:// address"};
-    HANSE_CHECK(made->add(address.host, address.port));
-    address.port = local_port(made->sockets_.back().fd);
+    HANSE_TRY(address.port, made->listen(address.host, address.port));
     made->addresses_.push_back(to_string(address));
   }
-  for (const auto* any : {"0.0.0.0", "::"}) { // for dialling; a machine without IPv6 has one socket
-    const int family = std::strchr(any, ':') ? AF_INET6 : AF_INET;
-    const auto same = [family](const socket_entry& s) { return s.family == family; };
-    if (std::none_of(made->sockets_.begin(), made->sockets_.end(), same)) (void)made->add(any, 0);
-  }
-  if (made->sockets_.empty()) return error{errc::io_error, "no UDP socket"};
+  HANSE_CHECK(made->open_others());
   return made;
 }
 
-expected<unit> datagram_sockets::add(const std::string& host, std::uint16_t port) {
+expected<unit> datagram_sockets::open_others() {
+  for (const auto* any : {"0.0.0.0", "::"}) { // a machine without IPv6 has one socket
+    const int family = std::strchr(any, ':') ? AF_INET6 : AF_INET;
+    const auto same = [family](const socket_entry& s) { return s.family == family; };
+    if (std::none_of(sockets_.begin(), sockets_.end(), same)) (void)listen(any, 0);
+  }
+  if (sockets_.empty()) return error{errc::io_error, "no UDP socket"};
+  return ok();
+}
+
+expected<std::uint16_t> datagram_sockets::listen(const std::string& host, std::uint16_t port) {
   const auto found = look_up(host, port, SOCK_DGRAM, true);
   if (!found) return error{errc::bad_config, found.error().detail};
   const auto* first = found->get();
@@ -114,7 +118,7 @@ expected<unit> datagram_sockets::add(const std::string& host, std::uint16_t port
   if (::bind(fd.get(), first->ai_addr, first->ai_addrlen) != 0)
     return failure("dtls://" + host + ":" + std::to_string(port));
   sockets_.push_back({first->ai_family, std::move(fd)});
-  return ok();
+  return local_port(sockets_.back().fd);
 }
 
 void datagram_sockets::read(taker take) {

@@ -19,6 +19,11 @@ public:
   /// free port, for dialling. Errors: `bad_config`, `already_exists` (port in use), `permission_denied`, `io_error`.
   static expected<std::unique_ptr<datagram_sockets>> open(const std::vector<std::string>& listen);
 
+  /// The steps of `open`. `listen` returns the actual port, and `open_others` opens the sockets for dialling.
+  datagram_sockets() = default;
+  expected<std::uint16_t> listen(const std::string& host, std::uint16_t port);
+  expected<unit> open_others();
+
   /// The addresses on which it listens, with the actual ports.
   const std::vector<std::string>& addresses() const noexcept { return addresses_; }
 
@@ -30,9 +35,6 @@ public:
   bool send(byte_view to, byte_view datagram, byte_view local = {});
 
 private:
-  datagram_sockets() = default;
-  expected<unit> add(const std::string& host, std::uint16_t port);
-
   struct socket_entry {
     int family = 0;
     socket_fd fd;

@@ -1,88 +1,47 @@
 // See internal/node_transports.hpp.
 #include "hanse/actors/transport/internal/node_transports.hpp"
 
-#include "hanse/actors/base/mem_network.hpp"
-#include "hanse/actors/transport/internal/sealed_carrier.hpp"
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/transport/internal/memory_transports.hpp"
+#include "hanse/protocols/wire/codec.hpp"
+#include "hanse/protocols/wire/replay_window.hpp"
 
 #include <algorithm>
-#include <unistd.h>
 
-namespace hanse {
-
-expected<std::optional<incoming_stream>> stream_transport::accept(const socket_fd& ready) {
-  HANSE_TRY(auto stream, accept_from(ready));
-  if (!stream) return std::optional<incoming_stream>{};
-  auto source = source_network(*stream);
-  return std::optional{incoming_stream{std::move(*stream), std::move(source)}};
-}
+namespace hanse::internal {
 
 namespace {
 
-class tcp_transport final : public stream_transport {
-public:
-  transport_traits traits() const override { return *find_transport("tls"); }
+/// The least `payload_max` of a message_transport. The adverts in a bundle may take half of it.
+constexpr std::size_t sealed_size_min = std::size_t{32} * 1024;
 
-  expected<transport_listener> listen(const transport_address& address) override {
-    // "::" takes IPv4, too, so the two wildcards would collide.
-    const auto ipv4 = ipv4_hosts_.find(address.port);
-    const bool has_ipv4 = ipv4 != ipv4_hosts_.end();
-    if (has_ipv4 && ipv4->second == "::" && address.host == "0.0.0.0") return transport_listener{address, {}};
-    HANSE_TRY(auto socket, listen_tcp(address.host, address.port, has_ipv4));
-    auto actual = address;
-    actual.port = local_port(socket);
-    if (takes_ipv4(socket, actual.port)) ipv4_hosts_[actual.port] = local_host(socket);
-    return transport_listener{std::move(actual), std::move(socket)};
-  }
+error bad_transport(std::string_view scheme, const std::string& why) {
+  return {errc::bad_config, "the transport \"" + std::string{scheme} + "\": " + why};
+}
 
-  expected<socket_fd> dial(const transport_address& address, const dial_options& options) override {
-    return connect_tcp(address.host, address.port, options.timeout_ms, options.cancelled, options.private_allowed);
-  }
-
-private:
-  std::map<std::uint16_t, std::string> ipv4_hosts_; ///< of the listeners that take IPv4, by port
-};
-
-class unix_transport final : public stream_transport {
-public:
-  transport_traits traits() const override { return *find_transport("unix"); }
-
-  expected<transport_listener> listen(const transport_address& address) override {
-    HANSE_TRY(auto socket, listen_unix(address.host));
-    paths_.push_back(address.host);
-    return transport_listener{address, std::move(socket)};
-  }
-
-  void stop_listening() override {
-    for (const auto& path : std::exchange(paths_, {})) ::unlink(path.c_str());
-  }
-
-  expected<socket_fd> dial(const transport_address& address, const dial_options&) override {
-    return connect_unix(address.host);
-  }
-
-private:
-  std::vector<std::string> paths_;
-};
-
-/// Returns what the router may rely on. Links are encrypted by the node, and sealed messages have no forward secrecy,
+/// Returns what the router may rely on. The node encrypts links itself, and sealed messages have no forward secrecy,
 /// whatever a transport claims.
-expected<transport_traits> checked_traits(const basic_transport& transport, std::span<const transport_traits> others) {
+expected<transport_traits> checked_traits(const basic_transport& transport) {
   auto traits = transport.traits();
   const std::string scheme{traits.scheme};
-  const auto refuse = [&scheme](const std::string& why) {
-    return error{errc::bad_config, "the transport \"" + scheme + "\": " + why};
-  };
   if (const auto sample = parse_transport_address(scheme + "://", {}); !sample || sample->scheme != scheme)
-    return refuse("expected a scheme of at most 16 characters: a-z, then also 0-9 + - .");
-  if (find_transport(scheme, others)) return refuse("another transport has this scheme");
-  if (traits.form == address_form::opaque) return refuse("its traits must name the form of its addresses");
-  traits.is_stream = traits.is_encrypted = dynamic_cast<const stream_transport*>(&transport) != nullptr;
-  traits.reach = transport_reach::address;
-  if (traits.is_stream) return traits;
+    return bad_transport(scheme, "expected a scheme of at most 16 characters: a-z, then also 0-9 + - .");
+  if (traits.form == address_form::opaque)
+    return bad_transport(scheme, "its traits must name the form of its addresses");
+  if (!traits.protocol.empty() && !parse_protocol_id(std::string{traits.protocol} + "/1"))
+    return bad_transport(scheme, "expected the name of a protocol, without a version");
+  traits.is_stream = dynamic_cast<const stream_transport*>(&transport) != nullptr;
+  traits.is_encrypted = traits.is_stream || (traits.is_encrypted && traits.reach == transport_reach::session);
+  if (traits.is_stream) {
+    traits.reach = transport_reach::address;
+    return traits;
+  }
   if (!dynamic_cast<const message_transport*>(&transport))
-    return refuse("expected a stream_transport or a message_transport");
-  if (traits.payload_max < internal::sealed_size_min)
-    return refuse("its payload_max must be at least " + std::to_string(internal::sealed_size_min));
+    return bad_transport(scheme, "expected a stream_transport or a message_transport");
+  if (traits.payload_max < sealed_size_min)
+    return bad_transport(scheme, "its payload_max must be at least " + std::to_string(sealed_size_min));
+  if (traits.reach == transport_reach::courier && traits.protocol.empty())
+    return bad_transport(scheme, "a courier must name the protocol by which nodes advertise it");
   return traits;
 }
 
@@ -93,29 +52,111 @@ error unknown_scheme(const std::string& key, const std::string& scheme, std::spa
                                 "; add the plug-in or the transport that serves it"};
 }
 
+/// The router keeps one table of sessions, of relays and of couriers.
+expected<unit> check_reach(const transport_traits& added, const node_transports& others, const node_tuning& tuning) {
+  for (const auto& other : others.all)
+    if (added.reach != transport_reach::address && added.reach == other.traits.reach &&
+        tuning.schemes.contains(other.traits.scheme))
+      return bad_transport(added.scheme, "\"" + std::string{other.traits.scheme} +
+                                             "\" has the same reach; leave one of them out of \"schemes\"");
+  return ok();
+}
+
+expected<unit> start_transport(node& n, const node_transports::entry& e) {
+  HANSE_CHECK(ask<unit>(*n.core(), e.host, resume_atom_v));
+  if (!e.traits.protocol.empty())
+    HANSE_CHECK(n.register_service(std::string{e.traits.protocol}, caf::actor_cast<service_actor>(e.host)));
+  if (e.traits.is_stream) return ok();
+  return n.register_carrier(std::string{e.traits.scheme}, caf::actor_cast<carrier_actor>(e.host));
+}
+
 } // namespace
 
-expected<internal::node_transports> internal::node_transports::make(const node_options& options,
-                                                                    std::set<std::string, std::less<>>& schemes) {
-  node_transports result{{std::make_shared<tcp_transport>(), std::make_shared<unix_transport>()}, builtin_transports()};
-  for (const auto& transport : options.transports) {
+expected<message_id> floor_since_start(const node_core& core) {
+  HANSE_TRY(const auto clock, ask<std::vector<record>>(core, core.store, load_atom_v, std::string{"clock"}));
+  for (const auto& r : clock) {
+    if (as_text(r.key) != "mark") continue;
+    msgpack_reader in{r.value};
+    const auto mark = in.unsigned_integer();
+    if (in.finish()) return floor_at_start(mark, core.services->now_ms());
+  }
+  return message_id{0};
+}
+
+expected<carrier_actor> start_late(node& n, std::shared_ptr<basic_transport> transport) {
+  HANSE_TRY(const auto floor, floor_since_start(*n.core()));
+  const auto traits = transport->traits();
+  const auto host = transport_host::spawn(n.core(), transport, traits, floor);
+  const auto started = start_transport(n, {std::move(transport), traits, host});
+  if (started) return caf::actor_cast<carrier_actor>(host);
+  end(*n.core(), caf::actor_cast<caf::strong_actor_ptr>(host));
+  return started.error();
+}
+
+expected<node_transports> node_transports::make(const transport_list& built_in, node_options& options,
+                                                node_tuning& tuning) {
+  node_transports result{{}, builtin_transports()};
+  const auto add = [&](std::shared_ptr<basic_transport> transport, transport_traits traits) -> expected<unit> {
+    HANSE_CHECK(transport->configure_node(options, tuning));
+    const protocol_id protocol{std::string{traits.protocol}, 1, 0};
+    if (!protocol.name.empty() && std::ranges::find(options.speaks, protocol) == options.speaks.end())
+      options.speaks.push_back(protocol);
+    if (options.memory && options.memory->wires && (traits.needs_machine || traits.may_block)) {
+      traits.needs_machine = traits.may_block = false;
+      transport = make_stand_in(traits, options.memory);
+    }
+    result.all.push_back({std::move(transport), traits});
+    return ok();
+  };
+  for (const auto& transport : built_in) {
+    HANSE_TRY(const auto traits, checked_traits(*transport));
+    HANSE_CHECK(add(transport, traits));
+  }
+  for (const auto& transport : transport_list{options.transports}) { // a copy, because they may change the options
     if (!transport) return error{errc::bad_config, "transports: expected a transport, found null"};
-    HANSE_TRY(const auto traits, checked_traits(*transport, result.traits));
-    result.traits.push_back(traits);
-    if (options.schemes == node_options{}.schemes) schemes.emplace(traits.scheme);
-    if (schemes.contains(traits.scheme)) result.all.push_back(transport);
+    HANSE_TRY(const auto traits, checked_traits(*transport));
+    if (find_transport(traits.scheme, result.known))
+      return bad_transport(traits.scheme, "another transport has this scheme");
+    result.known.push_back(traits);
+    if (options.schemes == node_options{}.schemes) tuning.schemes.emplace(traits.scheme);
+    if (!tuning.schemes.contains(traits.scheme)) continue;
+    HANSE_CHECK(check_reach(traits, result, tuning));
+    HANSE_CHECK(add(transport, traits));
   }
   for (const auto& scheme : options.schemes)
-    if (!find_transport(scheme, result.traits)) return unknown_scheme("schemes", scheme, result.traits);
-  // A simulated node only advertises the addresses on which it would listen.
-  const bool is_simulated = options.memory && options.memory->wires;
-  for (const auto& text : is_simulated ? options.advertise : options.listen)
-    if (const auto address = parse_transport_address(text); address && !find_transport(address->scheme, result.traits))
-      return unknown_scheme("listen", address->scheme, result.traits);
-  // There, mem:// stands for the built-in links. A node that may only use other transports does not get it.
-  const bool has_own_only = !options.transports.empty() && !schemes.contains("tls") && !schemes.contains("unix");
-  if (options.memory && !(is_simulated && has_own_only)) schemes.insert("mem");
+    if (!find_transport(scheme, result.known)) return unknown_scheme("schemes", scheme, result.known);
+  for (const auto& text : options.listen)
+    if (const auto address = parse_transport_address(text); address && !find_transport(address->scheme, result.known))
+      return unknown_scheme("listen", address->scheme, result.known);
   return result;
 }
 
-} // namespace hanse
+void node_transports::spawn_hosts(const std::shared_ptr<node_core>& core, message_id id_floor) {
+  for (auto& e : all) e.host = transport_host::spawn(core, e.transport, e.traits, id_floor);
+}
+
+expected<std::string> node_transports::listen(const node_core& core, const std::string& address) const {
+  if (const auto* e = find(address); e && !e->traits.is_stream)
+    return ask<std::string>(core, e->host, listen_atom_v, address);
+  return ask<std::string>(core, core.transport, listen_atom_v, address);
+}
+
+expected<unit> node_transports::start(node& n, bool couriers) const {
+  for (const auto& e : all)
+    if ((e.traits.reach == transport_reach::courier) == couriers) HANSE_CHECK(start_transport(n, e));
+  return ok();
+}
+
+const node_transports::entry* node_transports::find(std::string_view address) const {
+  const auto parsed = parse_transport_address(address, {});
+  const auto found =
+      std::ranges::find_if(all, [&](const entry& e) { return parsed && e.traits.scheme == parsed->scheme; });
+  return found == all.end() ? nullptr : &*found;
+}
+
+bool node_transports::is_public(std::string_view address) const {
+  const auto* e = find(address);
+  return !e || e->traits.reach != transport_reach::courier;
+}
+
+} // namespace hanse::internal

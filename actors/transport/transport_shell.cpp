@@ -9,44 +9,6 @@
 
 namespace hanse {
 
-expected<unit> mem_network::listen(const std::string& name, transport_actor transport) {
-  std::lock_guard guard{mutex_};
-  if (!names_.emplace(name, std::move(transport)).second)
-    return error{errc::already_exists, "mem://" + name + " is taken"};
-  return ok();
-}
-
-void mem_network::forget(const std::string& name) {
-  std::lock_guard guard{mutex_};
-  names_.erase(name);
-  carriers_.erase(name);
-}
-
-void mem_network::place(const identity& node, const std::string& name, caf::strong_actor_ptr carrier) {
-  std::lock_guard guard{mutex_};
-  places_[node] = name;
-  if (carrier) carriers_[name] = std::move(carrier);
-}
-
-std::string mem_network::name_of(const identity& node) const {
-  std::lock_guard guard{mutex_};
-  const auto i = places_.find(node);
-  return i == places_.end() ? std::string{} : i->second;
-}
-
-void mem_network::deliver(const std::string& name, bytes sealed) const {
-  std::lock_guard guard{mutex_};
-  if (const auto i = carriers_.find(name); i != carriers_.end())
-    compat::anon_send(caf::actor_cast<internal::sealed_carrier>(i->second), datagrams_atom_v,
-                      std::vector<bytes>{std::move(sealed)});
-}
-
-transport_actor mem_network::find(const std::string& name) const {
-  std::lock_guard guard{mutex_};
-  auto i = names_.find(name);
-  return i == names_.end() ? transport_actor{} : i->second;
-}
-
 namespace {
 
 constexpr std::chrono::milliseconds accept_again{100};
@@ -59,9 +21,9 @@ constexpr std::size_t refused_max = 128; ///< further ones are closed at once, b
 /// stopping node need not wait for unreachable peers.
 void dial_in_background(caf::blocking_actor* self, transport_actor transport,
                         const std::shared_ptr<stream_transport>& by, const pool_effects::dial_request& request,
-                        int timeout_ms) {
-  auto fd =
-      by->dial(request.address, {request.peer, timeout_ms, watch_owner(self, transport), request.private_allowed});
+                        int timeout_ms, const identity& node) {
+  auto fd = by->dial(request.address,
+                     {request.peer, timeout_ms, watch_owner(self, transport), request.private_allowed, node});
   self->demonitor(transport);
   if (fd)
     compat::anon_send(transport, dialled_atom_v, request.link, fd->release(), error{});
@@ -86,9 +48,8 @@ transport_actor::behavior_type transport_shell::make_behavior() {
       [this](accept_ready_atom, std::uint64_t listener) { accept_next(listener); },
       [this](memory_dial_atom, const caf::strong_actor_ptr& far) -> caf::result<caf::strong_actor_ptr> {
         auto promise = self_->make_response_promise<caf::strong_actor_ptr>();
-        const auto* wires = options_.memory->wires;
         compat::request(self_, *router_, caf::infinite, accept_link_atom_v,
-                        wires ? wires->source_of(far) : std::string{})
+                        options_.wires ? options_.wires->source_of(far) : std::string{})
             .then(
                 [this, far, promise](link_id id) mutable {
                   auto link = spawn_link(id, link_role::acceptor, std::nullopt);
@@ -108,7 +69,6 @@ transport_actor::behavior_type transport_shell::make_behavior() {
       },
       [this](stop_atom) {
         stopping_ = true;
-        for (auto& n : mem_names_) options_.memory->forget(n);
         close_listeners();
         if (links_.empty()) self_->quit();
       },
@@ -116,20 +76,9 @@ transport_actor::behavior_type transport_shell::make_behavior() {
 }
 
 expected<std::string> transport_shell::listen(const std::string& text) {
-  HANSE_TRY(auto address, parse_transport_address(text, options_.transports.traits));
-  if (address.scheme == "mem") {
-    if (!options_.memory) return error{errc::bad_config, "mem:// needs nodes in one process"};
-    HANSE_CHECK(options_.memory->listen(address.host, transport_actor{self_}));
-    mem_names_.push_back(address.host);
-    if (options_.memory->wires) { // each carrier opens what any transport has sealed
-      const auto& carriers = options_.carriers;
-      options_.memory->place(services_->self, address.host,
-                             carriers.empty() ? nullptr
-                                              : caf::actor_cast<caf::strong_actor_ptr>(carriers.begin()->second));
-    }
-    return to_string(address);
-  }
-  auto transport = options_.transports.find(address.scheme);
+  HANSE_TRY(const auto address, parse_transport_address(text, options_.transports.known));
+  const auto* found = options_.transports.find(text);
+  auto transport = found ? std::dynamic_pointer_cast<stream_transport>(found->transport) : nullptr;
   if (!transport)
     return error{errc::bad_config, "cannot listen on " + text + ": no transport of this node listens there"};
   HANSE_TRY(auto opened, transport->listen(address));
@@ -150,38 +99,26 @@ const std::shared_ptr<socket_poller>& transport_shell::poller() {
 
 void transport_shell::close_listeners() {
   for (const auto& [id, listener] : listeners_) poller_->remove(id, listener.ready.get());
-  for (const auto& transport : options_.transports.all) transport->stop_listening();
+  for (const auto& e : options_.transports.all)
+    if (e.traits.is_stream) e.transport->stop_listening();
   listeners_.clear();
 }
 
-/// Takes the streams or messages that wait at a listener, one after the other, so that few more are open than the
+/// Takes the streams that wait at a listener, one after the other, so that few more are open than the
 /// router has admitted. If that fails, tries again a little later.
 void transport_shell::accept_next(std::uint64_t listener) {
   const auto i = listeners_.find(listener);
   if (i == listeners_.end()) return;
   const auto& ready = i->second.ready;
-  auto& transport = *i->second.transport;
-  const auto has_arrived = [&](const auto& next) {
-    if (!next) {
-      services_->log(log_level::error, "accept_failed", {{"reason", to_string(next.error())}});
-      compat::delayed_send_to_self(self_, accept_again, accept_ready_atom_v, listener);
-    } else if (!*next) {
-      poller_->wait(listener, ready.get(), true, false);
-    }
-    return next && *next;
-  };
-  if (auto* streams = dynamic_cast<stream_transport*>(&transport)) {
-    if (auto next = streams->accept(ready); has_arrived(next)) admit(listener, std::move(**next));
-  } else if (auto next = dynamic_cast<message_transport&>(transport).receive(ready); has_arrived(next)) {
-    pass_on(listener, std::string{transport.traits().scheme}, std::move(**next));
+  auto next = i->second.transport->accept(ready);
+  if (!next) {
+    services_->log(log_level::error, "accept_failed", {{"reason", to_string(next.error())}});
+    compat::delayed_send_to_self(self_, accept_again, accept_ready_atom_v, listener);
+  } else if (*next) {
+    admit(listener, std::move(**next));
+  } else {
+    poller_->wait(listener, ready.get(), true, false);
   }
-}
-
-void transport_shell::pass_on(std::uint64_t listener, const std::string& scheme, bytes sealed) {
-  std::vector<bytes> received;
-  received.push_back(std::move(sealed));
-  compat::request(self_, options_.carriers.at(scheme), caf::infinite, datagrams_atom_v, std::move(received))
-      .then([this, listener] { accept_next(listener); }, [](const caf::error&) { /* the node stops */ });
 }
 
 void transport_shell::admit(std::uint64_t listener, incoming_stream incoming) {
@@ -204,38 +141,22 @@ void transport_shell::admit(std::uint64_t listener, incoming_stream incoming) {
 }
 
 void transport_shell::dial(const pool_effects::dial_request& request) {
-  dialling_[request.link] = request.peer;
   services_->log(log_level::debug, "dial",
                  {{"peer", to_short_string(request.peer)}, {"address", to_string(request.address)}});
-  auto by = options_.transports.find<stream_transport>(request.address.scheme);
-  const bool is_simulated = options_.memory && options_.memory->wires;
-  if (by && !is_simulated) {
+  const auto* found = options_.transports.find(to_string(request.address));
+  if (!found)
+    return compat::send(self_, *router_, link_down_atom_v, request.link,
+                        error{errc::unreachable, "this node does not run " + request.address.scheme});
+  auto by = std::static_pointer_cast<stream_transport>(found->transport); // the pool dials only streams
+  if (found->traits.needs_machine) {
+    dialling_[request.link] = request.peer;
     self_->home_system().spawn(dial_in_background, transport_actor{self_}, std::move(by), request,
-                               options_.dial_timeout_ms);
+                               options_.dial_timeout_ms, services_->self);
     return;
   }
-  const auto here = mem_names_.empty() ? std::string{} : mem_names_.front();
-  const auto there = by ? options_.memory->name_of(request.peer) : request.address.host;
-  if (is_simulated) {
-    dialling_.erase(request.link);
-    return options_.memory->wires->dial(here, there, spawn_link(request.link, link_role::dialer, request.peer));
-  }
-  auto far = options_.memory ? options_.memory->find(request.address.host) : transport_actor{};
-  if (!far) {
-    compat::send(self_, self_, dialled_atom_v, request.link, -1, error{errc::unreachable, "nobody listens there"});
-    return;
-  }
-  auto link = spawn_link(request.link, link_role::dialer, request.peer);
-  dialling_.erase(request.link);
-  auto back = options_.memory->between(there, here, caf::actor_cast<caf::strong_actor_ptr>(link));
-  compat::request(self_, far, caf::infinite, memory_dial_atom_v, back)
-      .then(
-          [this, link, here, there](const caf::strong_actor_ptr& other) {
-            compat::send(self_, link, start_link_atom_v, options_.memory->between(here, there, other));
-          },
-          [this, link](const caf::error& why) {
-            compat::send(self_, link, close_link_atom_v, error{errc::unreachable, to_string(why)}, false);
-          });
+  const auto link = caf::actor_cast<caf::strong_actor_ptr>(spawn_link(request.link, link_role::dialer, request.peer));
+  internal::run_in(caf::actor_cast<caf::strong_actor_ptr>(found->host),
+                   [by, request, link] { by->dial_in_actor(request.address, request.peer, link); });
 }
 
 void transport_shell::dialled(link_id id, int fd, const error& why) {

@@ -1,10 +1,9 @@
 // Listens, dials, and starts links. The router decides which ones (transport/router/router_links.cpp), and sends to a
-// link directly once it is up. Transports (transport.hpp) open the streams; mem:// links need none.
+// link directly once it is up. Transports (transport.hpp) open the streams.
 #pragma once
 
 #include "hanse/actors/base/mem_network.hpp"
 #include "hanse/actors/transport/internal/node_transports.hpp"
-#include "hanse/actors/transport/internal/sealed_carrier.hpp"
 #include "hanse/actors/transport/link_shell.hpp"
 
 #include <caf/stateful_actor.hpp>
@@ -14,10 +13,9 @@ namespace hanse {
 struct transport_options {
   link_config link; ///< for every link, except its peer and the `life` of its hello
   session_maker sessions;
-  std::shared_ptr<mem_network> memory; ///< null: no mem://
+  const mem_wires* wires = nullptr; ///< of the simulator
   int dial_timeout_ms = 10'000;
   internal::node_transports transports;
-  internal::sealed_carriers carriers;
   std::optional<key_pair> key = {}; ///< of the node, for batches of several sources
 };
 
@@ -35,7 +33,7 @@ public:
 private:
   struct open_listener {
     socket_fd ready;
-    std::shared_ptr<basic_transport> transport;
+    std::shared_ptr<stream_transport> transport;
   };
 
   expected<std::string> listen(const std::string& text);
@@ -45,7 +43,6 @@ private:
   void close_listeners();
   void accept_next(std::uint64_t listener);
   void admit(std::uint64_t listener, incoming_stream incoming);
-  void pass_on(std::uint64_t listener, const std::string& scheme, bytes sealed);
   link_actor spawn_link(link_id id, link_role role, const std::optional<identity>& peer, socket_fd fd = {});
   void close(link_id id, const error& why, bool graceful);
 
@@ -58,8 +55,7 @@ private:
   std::map<link_id, identity> dialling_;
   std::shared_ptr<socket_poller> poller_;            ///< made with the first socket
   std::map<std::uint64_t, open_listener> listeners_; ///< by their ids in the poller
-  std::vector<std::string> mem_names_;
-  std::size_t refused_ = 0; ///< connections that were refused and are not closed yet
+  std::size_t refused_ = 0;                          ///< connections that were refused and are not closed yet
   bool stopping_ = false;
 };
 

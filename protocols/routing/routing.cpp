@@ -105,6 +105,7 @@ public:
 private:
   expected<route> expand(const identity& to, destination_kind kind, std::size_t depth);
   expected<route> spread();
+  void show_in_order(const std::vector<route>& members);
   expected<route> route_to(const identity& to, const candidate_set& set, std::size_t depth,
                            const routing_policy* policy);
   expected<route> judge(const route_candidate& c, rank_key& rank, candidate_report* report);
@@ -210,7 +211,24 @@ expected<route> routing::decider::spread() {
   candidate_set set{delivery::multicast, 1, {}};
   for (const auto& node : request_.topic_nodes) set.candidates.push_back({node, node});
   const auto& policy = table_.policies_.topic;
-  return route_to(request_.destination, set, 0, policy.order ? &policy : nullptr);
+  auto found = route_to(request_.destination, set, 0, policy.order ? &policy : nullptr);
+  if (why_) {
+    why_->kind = destination_kind::topic;
+    why_->protocol = table_.protocols_[static_cast<std::size_t>(why_->kind)].name;
+    why_->pattern = set.pattern;
+    show_in_order(found ? found->members : std::vector<route>{});
+  }
+  return found;
+}
+
+/// Puts the nodes that get a topic's messages first in the explanation, in the order in which they get them.
+void routing::decider::show_in_order(const std::vector<route>& members) {
+  auto rest = reports_.begin();
+  for (const auto& member : members) {
+    const auto report = std::ranges::find(rest, reports_.end(), member.destination, &candidate_report::destination);
+    report->chosen = true;
+    std::iter_swap(rest++, report);
+  }
 }
 
 /// `policy` may be null.
@@ -220,6 +238,7 @@ expected<route> routing::decider::route_to(const identity& to, const candidate_s
   std::sort(list.begin(), list.end(), [](const usable& a, const usable& b) {
     return std::tie(a.rank, a.r.destination) < std::tie(b.rank, b.r.destination);
   });
+  if (policy && why_ && depth == 0) why_->policy = policy->name;
   if (policy) HANSE_CHECK(apply(*policy, list));
   return choose(to, set, std::move(list));
 }

@@ -126,7 +126,8 @@ struct route_explanation {
   delivery pattern = delivery::unicast;
   std::uint32_t threshold = 1;
   std::vector<candidate_report> candidates;
-  error outcome; ///< errc::none when there is a route
+  error outcome;           ///< errc::none when there is a route
+  std::string policy = {}; ///< the routing policy that has ordered the candidates; empty for the default order
 };
 
 /// A place where a destination may be, before preferences are applied.

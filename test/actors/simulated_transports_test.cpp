@@ -1,7 +1,8 @@
-// Transports of a program in the simulator: their code does not run, but routers choose by what they declare.
+// Transports of a program in the simulator: those that need no machine run, and the others are stood in for. Routers
+// choose by what they declare.
 #include "actors/calculator.hpp"
 
-#include "hanse/actors/transport/transport.hpp"
+#include "hanse/actors/transport/transport_host.hpp"
 #include "hanse/test/world.hpp"
 
 #include <doctest/doctest.h>
@@ -28,6 +29,46 @@ struct pigeon final : message_transport {
   expected<transport_listener> listen(const transport_address&) override { return errc::internal; }
   expected<std::optional<bytes>> receive(const socket_fd&) override { return errc::internal; }
   expected<unit> send(const transport_address&, byte_view, bool) override { return errc::internal; }
+};
+
+/// Leaves each sealed parcel at a post office, which passes it on to the other of two nodes.
+struct post_office final : message_transport {
+  explicit post_office(world& w)
+      : office(w.key("node office").identity()), near(w.key("node near").identity()),
+        far(w.key("node far").identity()) {}
+
+  transport_traits traits() const override {
+    return {.scheme = "office", .form = address_form::name, .protocol = "test.office", .needs_machine = false};
+  }
+  expected<transport_listener> listen(const transport_address& at) override { return transport_listener{at, {}}; }
+
+  void carry(parcel p) override {
+    auto sealed = host().seal(p).value();
+    host().ask(office, std::move(sealed), 5000, [this, p = std::move(p)](const error& why) {
+      if (why != errc::none) host().give_back(p, why);
+    });
+  }
+
+  expected<unit> on_node_message(const inbound& in) override {
+    if (is_closed) return error{errc::permission_denied, "the office is closed"};
+    if (in.peer == office)
+      host().deliver_sealed(in.message.body.view());
+    else
+      host().tell(in.peer == near ? far : near, to_bytes(in.message.body.view()));
+    host().respond(in.message);
+    return ok();
+  }
+
+  identity office, near, far;
+  bool is_closed = false;
+};
+
+/// Declares what the test gives it.
+struct declared final : message_transport {
+  explicit declared(const transport_traits& t) : offered(t) {}
+  transport_traits traits() const override { return offered; }
+  expected<transport_listener> listen(const transport_address& at) override { return transport_listener{at, {}}; }
+  transport_traits offered;
 };
 
 template <class Transport>
@@ -90,6 +131,43 @@ TEST_CASE("a simulated transport of messages has its declared properties, and su
   CHECK_FALSE(add_from(w, "near", patient));
   w.heal();
   CHECK(add_from(w, "near", patient) == 3);
+}
+
+TEST_CASE("the simulator runs the code of a transport that needs no machine") {
+  world w{3};
+  const auto office = std::make_shared<post_office>(w);
+  const auto customer = [&w](const std::string& name) {
+    return node_options{.listen = {"office://" + name}, .transports = {std::make_shared<post_office>(w)}};
+  };
+  w.start("office", {}, {.transports = {office}});
+  w.start("far", calculator(w), customer("far"));
+  w.start("near", {}, customer("near"));
+  w.run_for(5000);
+  const remote_options sealed{.transport = {.security = security_kind::any}};
+  CHECK(add_from(w, "near", sealed) == 3);
+  CHECK(w["far"].services().counters.bundles_received.value > 0);
+
+  office->is_closed = true;
+  const auto refused = add_from(w, "near", sealed);
+  REQUIRE_FALSE(refused);
+  CHECK(to_hanse(refused.error()).detail == "the office is closed");
+  CHECK(w["office"].services().counters.drops().contains("permission_denied"));
+}
+
+TEST_CASE("a node refuses a transport whose declaration the router could not follow") {
+  world w{4};
+  const auto start_with = [&w](transport_traits traits) {
+    traits.form = address_form::name;
+    node_options options{.transports = {std::make_shared<declared>(traits)}};
+    w.power_on("a", options);
+    const auto started = node::start(w.actors(), std::move(options));
+    return started ? "" : started.error().detail;
+  };
+  const auto says = [](const std::string& text, const char* part) { return text.find(part) != std::string::npos; };
+  CHECK(says(start_with({.scheme = "spool"}), "another transport has this scheme"));
+  CHECK(says(start_with({.scheme = "ship", .reach = transport_reach::courier}), "must name the protocol"));
+  CHECK(says(start_with({.scheme = "ship", .protocol = "ship/1"}), "without a version"));
+  CHECK(says(start_with({.scheme = "onion", .reach = transport_reach::relay}), "\"relay\" has the same reach"));
 }
 
 } // namespace simulated_transports_test

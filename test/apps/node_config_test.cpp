@@ -120,7 +120,8 @@ TEST_CASE("invalid values are refused") {
   CHECK(has(refusal(with("\"advertise\": [\"tls://example.org:0\"]")), "advertise[0]: port 0 cannot be dialled"));
   CHECK(has(refusal(with("\"listen\": [\"quic://a:1\"]")), "\"quic\" is not among the allowed schemes"));
   CHECK(has(refusal(with("\"schemes\": [\"tls\"], \"listen\": [\"unix:///x\"]")), "not among the allowed schemes"));
-  CHECK(has(refusal(with("\"schemes\": [\"smtp\"]")), "schemes[0]: expected tls, unix, relay, spool, dtls or mem"));
+  CHECK(has(refusal(with("\"schemes\": [\"smtp\"]")),
+            "schemes[0]: expected tls, unix, relay, spool, dtls, circuit or mem"));
   CHECK(has(refusal(with("\"peers\": [\"hticket1xyz\"]")), "peers[0]: expected a ticket"));
   CHECK(has(refusal(with("\"trust\": {\"bob\": 3}")), "trust.bob: expected an identity"));
   CHECK(has(refusal(with("\"trust\": {\"" + to_string(some_key(1).identity()) + "\": 256}")), "from 0 to 255"));

@@ -73,6 +73,12 @@ class Transports(Nodes):
         self.run_scenario("cluster", demo)
 
     @needs_websocket
+    def test_the_simulator_says_that_it_stood_in_for_a_transport_with_sockets(self):
+        config = {"plugins": [WEBSOCKET], "schemes": ["ws"], "listen": ["ws://127.0.0.1:0"]}
+        scenario = {"defaults": {"config": config}, "nodes": [{"name": "a"}, {"name": "b"}], "steps": [{"do": "add", "shape": "mesh"}]}
+        self.assertIn("the simulator stood in for ws://, whose code needs a machine", self.run_scenario("sim", scenario)["said"])
+
+    @needs_websocket
     def test_a_node_without_a_transport_ignores_its_addresses_and_says_so(self):
         far = self.node("far", plugins=[WEBSOCKET], listen=["ws://127.0.0.1:0", "tls://127.0.0.1:0"])
         self.node("near")
@@ -99,6 +105,25 @@ class Transports(Nodes):
         self.assertFalse(self.echoes("a", "b", "--any-security", "--timeout", "300"))
         self.until(lambda: "untrusted" in self.ask("b", "counters")["drops"])
 
+    def test_a_transport_that_needs_no_machine_runs_in_the_simulator_and_in_processes(self):
+        ends = ["end1", "end2"]
+        scenario = {"defaults": {"config": {"plugins": [PARTS]}}, "nodes": [
+            {"name": "hub"},
+            {"name": "end", "count": 2, "engines": [{"name": "e", "type": "echo"}],
+             "config": {"listen": ["hop://${identity:hub}"], "permanent_links": ["${identity:hub}"]}}], "steps": [
+            *({"do": "add", "shape": "mesh", "nodes": [end, "hub"]} for end in ends),
+            {"do": "call", "from": "end1", "to": "end2/e", "protocol": "echo/1.0", "body": ["hi"], "expect": ["hi"]},
+            {"do": "domain_create", "domain": "lab", "introducers": ["end1"]},
+            {"do": "domain_join", "domain": "lab", "nodes": ends},
+            {"do": "content_put", "content": "film", "node": "end1", "domain": "lab", "mebibytes": 1, "replicas": 0},
+            {"do": "content_get", "content": "film", "node": "end2"},
+            {"do": "assert", "name": "the plug-in has forwarded it", "node": "hub", "of": "counters", "value": "/bundles/relayed", "at_least": 16},
+            {"do": "kill", "node": "hub"},
+            {"do": "wait_until", "node": "end1", "of": "status", "value": "/links", "equals": 0}]}
+        for runner in ("sim", "cluster"):
+            with self.subTest(runner):
+                self.assertNotIn("stood in", self.run_scenario(runner, scenario)["network"].get("note", ""))
+
 
 class Policies(Nodes):
     def test_the_simulator_shows_what_it_costs_to_keep_calls_in_their_region(self):
@@ -118,6 +143,7 @@ class Policies(Nodes):
         self.until(lambda: self.echoes("eu-1", "eu-2"))
         self.until(lambda: "excluded by the routing policy not-to-us" in self.on("eu-1", "why", "us-1/e", status=None))
         self.assertFalse(self.echoes("eu-1", "us-1"))
+        self.assertIn("ordered by the routing policy not-to-us", self.on("eu-1", "why", "eu-2/e"))
         self.assertIn('no plug-in has the routing policy "nearest" (known here: nearest-region)',
                       self.refusal(plugins=[NEAREST], routing={"domain": "nearest"}))
 

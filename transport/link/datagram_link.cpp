@@ -39,9 +39,17 @@ void datagram_link::perform(const expected<unit>& done, dtls_effects& session_fx
   for (const auto& record : session_fx.messages) {
     if (state_ == link_state::closed) return;
     last_input_ = now;
-    if (const auto whole = in_.receive(record, now); whole && *whole) on_message(**whole, now, fx);
+    const auto whole = in_.receive(record, now);
+    if (!whole) fx.dropped.push_back({whole.code(), "a malformed fragment"});
+    if (whole && *whole) on_message(**whole, now, fx);
   }
+  report_lost(fx);
   if (!done) end(done.error(), fx);
+}
+
+void datagram_link::report_lost(datagram_link_effects& fx) {
+  for (; reported_lost_ < in_.lost(); ++reported_lost_)
+    fx.dropped.push_back({errc::truncated, "a fragment of the message has not arrived"});
 }
 
 void datagram_link::on_established(time_ms now, datagram_link_effects& fx) {
@@ -59,8 +67,8 @@ void datagram_link::on_message(const whole_message& m, time_ms now, datagram_lin
   case datagram_kind::adverts:
     return on_control(m, fx);
   case datagram_kind::data: // the peer's hello says which protocols it speaks
-    if (state_ == link_state::up) fx.data.push_back(shared_bytes::copy_of(m.bytes));
-    return;
+    if (state_ != link_state::up) return fx.dropped.push_back({errc::unauthenticated, "data before hello"});
+    return fx.data.push_back(shared_bytes::copy_of(m.bytes));
   case datagram_kind::ping:
     if (m.bytes.size() == 8) (void)put(datagram_kind::pong, next_number_++, m.bytes, fx);
     return;
@@ -73,6 +81,7 @@ void datagram_link::on_message(const whole_message& m, time_ms now, datagram_lin
   case datagram_kind::ack:
     return on_ack(m.bytes, now, fx);
   }
+  fx.dropped.push_back({errc::bad_type, "unknown kind " + std::to_string(m.kind)});
 }
 
 // Takes each control message once and in order, and acknowledges every copy.
@@ -168,6 +177,7 @@ void datagram_link::tick(time_ms now, datagram_link_effects& fx) {
   perform(done, session_fx, now, fx);
   if (state_ == link_state::closed || !established_) return;
   in_.tick(now);
+  report_lost(fx);
   if (state_ != link_state::up && now >= up_by_) return end({errc::timed_out, "no hello"}, fx);
   if (now >= last_input_ + config_.dead_ms) return end({errc::timed_out, "nothing heard"}, fx);
   if (!control_.empty() && now >= repeat_at_) send_control(now, fx);

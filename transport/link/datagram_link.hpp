@@ -33,6 +33,7 @@ struct datagram_link_effects {
   std::vector<shared_bytes> adverts; ///< in the order in which they were sent
   std::optional<link_up> up;         ///< once
   std::optional<error> closed;       ///< once; nothing happens after it
+  std::vector<error> dropped = {};   ///< one reason for each message or fragment of the peer that was dropped
 };
 
 /// Not thread-safe, not copyable. Input from a peer never makes a call throw.
@@ -68,6 +69,7 @@ private:
     std::uint32_t number = 0; // 0: not sent yet
   };
   void perform(const expected<unit>& done, dtls_effects& session_fx, time_ms now, datagram_link_effects& fx);
+  void report_lost(datagram_link_effects& fx);
   void on_established(time_ms now, datagram_link_effects& fx);
   void on_message(const whole_message& m, time_ms now, datagram_link_effects& fx);
   void on_control(const whole_message& m, datagram_link_effects& fx);
@@ -88,6 +90,7 @@ private:
   std::deque<control> control_; // the first one was sent and waits for its acknowledgement
   std::uint32_t next_number_ = 1;
   std::uint32_t last_control_ = 0; // number of the last control message from the peer
+  std::uint64_t reported_lost_ = 0;
   bool established_ = false;
   time_ms up_by_ = 0, repeat_at_ = 0, wait_ms_ = 0;
   time_ms last_input_ = 0, pinged_ = 0;

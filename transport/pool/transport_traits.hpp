@@ -16,12 +16,12 @@ enum class address_form : std::uint8_t {
   opaque,    ///< an unknown scheme: the text is kept as it is
 };
 
-/// Which nodes a transport reaches.
+/// Which nodes a transport reaches. Of the transports that a node uses, only one may have each reach but `address`.
 enum class transport_reach : std::uint8_t {
   address, ///< those that advertise an address with its scheme
   session, ///< those too that have opened a session with this node
   relay,   ///< those whose address names another node, which passes messages on
-  courier, ///< those whose advert says that they take bundles
+  courier, ///< those whose advert lists its protocol; they advertise no address
 };
 
 struct transport_traits {
@@ -32,12 +32,18 @@ struct transport_traits {
   std::uint32_t delay_ms = 0; ///< how long a message may be under way; 0: about a round trip
   std::size_t payload_max = SIZE_MAX;
   transport_reach reach = transport_reach::address;
+  /// The name of its own protocol between nodes, if it has one. The node advertises it with the version 1.0.
+  std::string_view protocol = {};
+  /// Whether it has sockets, files or threads of its own. If it uses only its transport_host, the simulator runs its
+  /// code.
+  bool needs_machine = true;
+  bool may_block = false; ///< it waits in its actor, for a disk perhaps, so that actor gets a thread of its own
 };
 
 /// Messages with a shorter life are not put into bundles, because a courier takes longer.
 inline constexpr std::uint32_t delay_tolerant_ttl_ms = 600'000;
 
-/// What the transports of every node declare.
+/// What Hanse's own transports declare (carriers/builtin_traits.hpp), for reading addresses without a node.
 const std::vector<transport_traits>& builtin_transports();
 
 /// Returns null if none of `known` has this scheme.

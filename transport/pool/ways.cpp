@@ -103,8 +103,8 @@ expected<std::vector<identity>> find_relays(const identity& node, const way_view
     for (auto i = first; i < last; ++i)
       for (const auto& c : addresses(steps[i].node, by_relay, view, policy).candidates) {
         if (traits_of(c, policy).reach != transport_reach::relay || seen.size() >= relay_search_max) continue;
-        const auto relay = parse_relay_address(c.text);
-        if (!relay || !seen.insert(*relay).second) continue;
+        const auto relay = identity::parse(c.address.host);
+        if (!relay || relay->kind() != identity_kind::individual || !seen.insert(*relay).second) continue;
         if (may_relay(*relay))
           steps.push_back({*relay, i});
         else if (refused.empty())

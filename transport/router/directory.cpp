@@ -96,6 +96,13 @@ expected<route> directory::route_of(const envelope& message) {
 
 route_explanation directory::explain(route_request request) const {
   request.now = scope_.now();
+  std::vector<identity> neighbours; // the router does not know which of them take part in the topic
+  if (options_.policies.topic.order && routing_.kind_of(request.destination, *this) == destination_kind::topic) {
+    for (const auto& [node, load] : connected_)
+      if (std::ranges::any_of(domains_, [&id = node](const auto& d) { return d.second.contains(id); }))
+        neighbours.push_back(node);
+    request.topic_nodes = neighbours;
+  }
   route_explanation why;
   if (auto decided = routing_.decide(request, *this, &why); !decided) why.outcome = decided.error();
   for (auto& c : why.candidates) {
@@ -171,7 +178,10 @@ std::vector<identity> directory::neighbours_through(const identity& relay) const
 
 bool directory::takes_bundles(const identity& node) const {
   const auto* known = store_.node(node);
-  return known && std::ranges::any_of(known->value.protocols, [](auto& p) { return p.name == spool_protocol_name; });
+  return known && std::ranges::any_of(options_.addresses.transports, [&](const transport_traits& t) {
+           return t.reach == transport_reach::courier && options_.addresses.schemes.contains(t.scheme) &&
+                  std::ranges::count(known->value.protocols, t.protocol, &protocol_id::name) > 0;
+         });
 }
 
 const composite_descriptor* directory::group(const identity& id) const {

@@ -1,11 +1,9 @@
-// Owns what a node has besides its router, links and store: relay, spool, datagrams, domains, blocks and topics. The
-// last three start with the node's first domain, so that other nodes need no thread or file for them. Not installed.
+// Owns what a node has besides its router, links and store: its transports, domains, blocks and topics. The last three
+// start with the node's first domain, so that other nodes need no thread or file for them. Not installed.
 #pragma once
 
-#include "hanse/actors/carriers/relays.hpp"
-#include "hanse/actors/carriers/spools.hpp"
 #include "hanse/actors/node_parts.hpp"
-#include "hanse/actors/transport/datagrams.hpp"
+#include "hanse/actors/transport/internal/node_transports.hpp"
 
 #include <atomic>
 #include <mutex>
@@ -31,10 +29,12 @@ struct part_actors {
 /// Thread-safe.
 class part_owner : public std::enable_shared_from_this<part_owner> {
 public:
-  /// Takes the addresses of the carriers out of `options`, and adds what the node must advertise and allow for its
-  /// parts. Errors: `bad_config`, and those of datagram_sockets::open.
-  static expected<std::shared_ptr<part_owner>> make(std::shared_ptr<node_core> core, node_options& options,
-                                                    node_tuning& tuning);
+  /// Adds to `options` what the node must advertise for its parts.
+  static std::shared_ptr<part_owner> make(std::shared_ptr<node_core> core, node_options& options,
+                                          const node_transports& transports);
+
+  /// Keeps the transports, and ends their actors in `stop_others`.
+  void own(node_transports transports) { transports_ = std::move(transports); }
 
   /// Starts what runs from the beginning, once the node listens. Errors: those of the parts and of `on_start`.
   expected<unit> start(node& n);
@@ -66,22 +66,18 @@ public:
 
 private:
   friend std::shared_ptr<part_owner> parts_of(const node_core& core);
-  expected<unit> start_carriers();
   expected<unit> start_parts();
   expected<std::set<identity>> domains_to_leave();
 
   std::shared_ptr<const node_core> core_;
   node_options options_;
   node* node_ = nullptr;
-  std::unique_ptr<datagram_sockets> sockets_; ///< until the node listens
-  bool has_relay_ = false, is_temporary_ = false;
+  node_transports transports_;
+  bool is_temporary_ = false;
   std::atomic<bool> has_stopped_ = false, has_domains_ = false;
 
   std::mutex start_mutex_; ///< held while the parts start
   std::optional<expected<unit>> started_;
-  std::unique_ptr<node_relay> relay_;
-  std::unique_ptr<node_datagrams> datagrams_;
-  std::unique_ptr<node_spool> spool_;
   std::unique_ptr<node_domains> domains_;
   std::unique_ptr<node_topics> topics_;
   part_actors actors_;

@@ -6,7 +6,7 @@
 namespace hanse::test {
 
 /// Lets a node listen in the simulated network. mem://NAME stands for its addresses of built-in transports. Those of
-/// other transports stay in its advert, so routers choose by what these declare, although their code does not run.
+/// other transports stay in its advert, so routers choose by what these declare.
 void simulate_addresses(const std::string& name, node_options& options);
 
 } // namespace hanse::test

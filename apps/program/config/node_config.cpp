@@ -38,7 +38,7 @@ fs::path resolve(const std::string& text, const fs::path& base) {
 
 /// Whether a plug-in may bring the transport of this scheme. The node checks that when it has loaded them.
 bool may_come_from_plugin(const node_config& config, const std::string& scheme) {
-  return !config.plugins.empty() && std::ranges::find(known_schemes, scheme) == known_schemes.end();
+  return !config.plugins.empty() && !find_transport(scheme);
 }
 
 void check_addresses(object_reader& in, const std::string& key, const std::vector<std::string>& addresses,
@@ -69,9 +69,9 @@ void read_schemes(object_reader& in, node_config& config) {
   auto& schemes = config.schemes;
   if (in.find("schemes")) schemes = in.texts("schemes");
   for (std::size_t i = 0; i < schemes.size(); ++i) {
-    if (std::find(known_schemes.begin(), known_schemes.end(), schemes[i]) == known_schemes.end() &&
-        !may_come_from_plugin(config, schemes[i]))
-      in.problem(bracket("schemes", i), "expected tls, unix, relay, spool, dtls or mem, found \"" + schemes[i] + "\"");
+    if (!find_transport(schemes[i]) && !may_come_from_plugin(config, schemes[i]))
+      in.problem(bracket("schemes", i),
+                 "expected tls, unix, relay, spool, dtls, circuit or mem, found \"" + schemes[i] + "\"");
   }
 }
 

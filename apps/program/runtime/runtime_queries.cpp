@@ -272,6 +272,7 @@ control_result why(const node_parts& n, control_request& r) {
   std::string reason = why.outcome.code == errc::none
                            ? std::to_string(candidates.size()) + " candidate(s); " + std::string{to_string(why.pattern)}
                            : to_string(why.outcome);
+  if (!why.policy.empty() && why.outcome.code == errc::none) reason += "; ordered by the routing policy " + why.policy;
   return json{{"destination", destination}, {"kind", to_string(why.kind)},       {"chosen", chosen},
               {"protocol", why.protocol},   {"pattern", to_string(why.pattern)}, {"reason", reason},
               {"constraints", constraints}, {"candidates", candidates}};

@@ -220,7 +220,12 @@ public:
     return checked;
   }
 
-  sim::run_result result() override { return run_.result(); }
+  sim::run_result result() override {
+    for (const auto& scheme : memory_ ? memory_->stand_ins() : std::set<std::string>{})
+      network.note += (network.note.empty() ? "" : "; ") + ("the simulator stood in for " + scheme) +
+                      "://, whose code needs a machine and did not run";
+    return run_.result();
+  }
 
   void set_commit_time(const std::string& name, sim::range ms) override {
     world_.set_commit_time(name, ms.min, ms.max);
@@ -279,6 +284,7 @@ private:
         o.parts = std::move(parts);
       }
       auto& tuning = world_.power_on(name, o);
+      if (o.memory) memory_ = o.memory.get();
       tuning.share_adverts = plan_.scenario.gossip;
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
       auto& environment = tuning.environment;
@@ -406,6 +412,7 @@ private:
   const scenario_file& plan_;
   const std::filesystem::path directory_;
   const std::vector<std::string> names_;
+  const mem_network* memory_ = nullptr; ///< of the world, once a node has started
   std::map<std::string, host> hosts_;
   run_journal* journal_ = nullptr;
   expected<unit> restarted_ = ok(); ///< the first error of a start after a fault

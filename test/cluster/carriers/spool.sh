@@ -71,7 +71,7 @@ says "$f" on a spool ls
 [ "$(value "$(on a --json spool ls)" recipient)" = "$b" ] || fail "for whom: $(on a --json spool ls)"
 [ "$(number "$(on a --json spool ls)" bytes)" = "$(wc -c <"spool-a/$f")" ] || fail "its size: $(on a --json spool ls)"
 { head -c 300 "spool-a/$f"; printf 'x'; tail -c +302 "spool-a/$f"; } >bad
-cp bad "spool-b/$f"
+mv bad "spool-b/$f" # at once, or a scan could count its first part, too
 until_counts b bad_checksum 1
 sleep 0.5
 [ "$(count b bad_checksum)" = 1 ] || fail "counted at every scan: $(on b --json counters)"

@@ -2,7 +2,8 @@
 # Topics by the command line, in three real nodes of one domain: the lines of docs/guide/topics.md, order, history, tags, who
 # may publish, an unknown protocol. Usage: topics.sh HANSE
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
-new_nodes '' a b
+new_nodes '' a
+new_nodes ', "log": {"level": "debug"}' b
 new_nodes ', "testing": true' c
 joined_lab a b c
 
@@ -89,6 +90,7 @@ says 'sent 3' on c inject unauthorised_event leaves --count 3
 until_says '"unauthorised": 3' on b --json topic show leaves
 for _ in $(seq 600); do [ "$(denied)" -ge $((before + 3)) ] && break; sleep 0.1; done
 [ "$(denied)" -ge $((before + 3)) ] || fail "not counted: $(on b --json counters)"
+until_says "permission_denied: events of a publisher that may not publish" grep event=topic_drops b/log
 on b pub leaves --body '["last"]'
 for n in a b; do until_says last cat $n.leaves; done
 says '"unauthorised": 0' on a --json topic show leaves # they would have come before the last one

@@ -40,12 +40,14 @@ struct link_world {
     std::optional<link_up> up;
     std::vector<std::string> data, adverts;
     std::optional<error> closed;
+    std::vector<errc> dropped;
   };
 
   void flush(datagram_path& out, heard& side) {
     out.put(std::move(fx.datagrams), now);
     for (auto& d : fx.data) side.data.emplace_back(as_text(d.view()));
     for (auto& d : fx.adverts) side.adverts.emplace_back(as_text(d.view()));
+    for (const auto& why : fx.dropped) side.dropped.push_back(why.code);
     if (fx.up) side.up = fx.up;
     if (fx.closed) side.closed = fx.closed;
     fx = {};
@@ -143,6 +145,19 @@ TEST_CASE("over a path that loses a third, hello and adverts arrive once and in 
     CHECK(distinct.size() == w.from_a.data.size());
   }
   CHECK(survived >= 12);
+}
+
+TEST_CASE("a datagram link reports a message that lacks a fragment") {
+  link_world w;
+  w.go(w.now + 1000);
+  REQUIRE(w.a.send_data(bytes(3'000, std::byte{1}), w.fx));
+  w.fx.datagrams.pop_back();
+  w.flush(w.to_b, w.from_a);
+  w.go(w.now + 1000);
+  CHECK(w.from_b.dropped.empty());
+  w.go(w.now + partial_age_max_ms);
+  CHECK(w.from_b.data.empty());
+  CHECK(w.from_b.dropped == std::vector{errc::truncated});
 }
 
 TEST_CASE("pings keep a quiet link up, and a link without a peer ends") {

@@ -1,0 +1,93 @@
+// See internal/builtin_transports.hpp.
+#include "hanse/actors/carriers/internal/builtin_transports.hpp"
+
+#include "hanse/actors/carriers/relay_shell.hpp"
+#include "hanse/actors/carriers/spool_shell.hpp"
+#include "hanse/actors/transport/datagram_shell.hpp"
+#include "hanse/actors/transport/internal/memory_transports.hpp"
+
+#include <algorithm>
+#include <unistd.h>
+
+namespace hanse::internal {
+
+namespace {
+
+class tcp_transport final : public stream_transport {
+public:
+  transport_traits traits() const override { return tls_traits; }
+
+  expected<transport_listener> listen(const transport_address& address) override {
+    // "::" takes IPv4, too, so the two wildcards would collide.
+    const auto ipv4 = ipv4_hosts_.find(address.port);
+    const bool has_ipv4 = ipv4 != ipv4_hosts_.end();
+    if (has_ipv4 && ipv4->second == "::" && address.host == "0.0.0.0") return transport_listener{address, {}};
+    HANSE_TRY(auto socket, listen_tcp(address.host, address.port, has_ipv4));
+    auto actual = address;
+    actual.port = local_port(socket);
+    if (takes_ipv4(socket, actual.port)) ipv4_hosts_[actual.port] = local_host(socket);
+    return transport_listener{std::move(actual), std::move(socket)};
+  }
+
+  expected<socket_fd> dial(const transport_address& address, const dial_options& options) override {
+    return connect_tcp(address.host, address.port, options.timeout_ms, options.cancelled, options.private_allowed);
+  }
+
+private:
+  std::map<std::uint16_t, std::string> ipv4_hosts_; ///< of the listeners that take IPv4, by port
+};
+
+class unix_transport final : public stream_transport {
+public:
+  transport_traits traits() const override { return unix_traits; }
+
+  expected<transport_listener> listen(const transport_address& address) override {
+    HANSE_TRY(auto socket, listen_unix(address.host));
+    paths_.push_back(address.host);
+    return transport_listener{address, std::move(socket)};
+  }
+
+  void stop_listening() override {
+    for (const auto& path : std::exchange(paths_, {})) ::unlink(path.c_str());
+  }
+
+  expected<socket_fd> dial(const transport_address& address, const dial_options&) override {
+    return connect_unix(address.host);
+  }
+
+private:
+  std::vector<std::string> paths_;
+};
+
+} // namespace
+
+transport_list builtin_transports_for(const node_options& options, node_tuning& tuning) {
+  const auto allows = [&tuning](const transport_traits& t) { return tuning.schemes.contains(t.scheme); };
+  const auto names = [&options](const transport_traits& t) {
+    return std::ranges::count(options.schemes, t.scheme) > 0;
+  };
+  const auto listens = [&options](const transport_traits& t) { return !options.listen_at(t.scheme).empty(); };
+  transport_list all{std::make_shared<tcp_transport>(), std::make_shared<unix_transport>()};
+
+  if (options.memory || listens(mem_traits)) all.push_back(make_mem_transport(options.memory));
+  // In the simulator, mem:// stands for tls:// and unix://. A node that may only use other transports does not get it.
+  const bool has_own_only = !options.transports.empty() && !allows(tls_traits) && !allows(unix_traits);
+  if (options.memory && !(options.memory->wires && has_own_only)) tuning.schemes.emplace(mem_traits.scheme);
+
+  const auto& relay = options.relay;
+  if (names(circuit_traits)) all.push_back(make_circuit_transport(relay));
+  if (listens(spool_traits))
+    all.push_back(std::make_shared<spool_shell>(
+        spool_options{.life_ms = time_ms{1000} * options.spool.life_s, .scan_ms = options.spool.scan_ms}));
+  if (allows(relay_traits) || relay.forwards || !relay.through.empty()) {
+    const relay_config config{relay.forwards, relay.bytes_per_minute, relay.bytes_per_minute_in_all};
+    all.push_back(std::make_shared<relay_shell>(relay_options{config, relay.through}));
+  }
+  if (names(dtls_traits) || listens(dtls_traits)) {
+    all.push_back(std::make_shared<datagram_shell>(std::make_unique<datagram_sockets>()));
+    tuning.schemes.emplace(dtls_traits.scheme);
+  }
+  return all;
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,46 @@
+// What Hanse's own transports declare. A router gets the traits of its node's transports, and knows none by its name.
+#pragma once
+
+#include "hanse/transport/carriers/relay.hpp"
+#include "hanse/transport/link/datagram_link.hpp"
+#include "hanse/transport/pool/transport_traits.hpp"
+
+namespace hanse {
+
+inline constexpr transport_traits tls_traits{
+    .scheme = "tls", .form = address_form::host_port, .is_stream = true, .is_encrypted = true};
+
+inline constexpr transport_traits unix_traits{
+    .scheme = "unix", .form = address_form::path, .is_stream = true, .is_encrypted = true};
+
+inline constexpr transport_traits mem_traits{
+    .scheme = "mem", .form = address_form::name, .is_stream = true, .is_encrypted = true, .needs_machine = false};
+
+inline constexpr transport_traits circuit_traits{.scheme = "circuit",
+                                                 .form = address_form::name,
+                                                 .is_stream = true,
+                                                 .is_encrypted = true,
+                                                 .protocol = "hanse.circuit"};
+
+inline constexpr transport_traits dtls_traits{.scheme = "dtls",
+                                              .form = address_form::host_port,
+                                              .is_encrypted = true,
+                                              .payload_max = datagram_payload_max,
+                                              .reach = transport_reach::session};
+
+inline constexpr transport_traits relay_traits{.scheme = "relay",
+                                               .form = address_form::name,
+                                               .payload_max = relay_payload_max,
+                                               .reach = transport_reach::relay,
+                                               .protocol = relay_protocol_name,
+                                               .needs_machine = false};
+
+inline constexpr transport_traits spool_traits{.scheme = "spool",
+                                               .form = address_form::path,
+                                               .delay_ms = delay_tolerant_ttl_ms,
+                                               .payload_max = bundle_payload_max,
+                                               .reach = transport_reach::courier,
+                                               .protocol = spool_protocol_name,
+                                               .may_block = true};
+
+} // namespace hanse
