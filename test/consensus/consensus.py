@@ -54,8 +54,9 @@ class Guide(Case):
     """The commands of docs/guide/faulty-replicas.md, with less work."""
 
     def commands(self, block):
-        text = snippets("faulty-replicas", "sh")[block].replace("apps/", f"{ROOT}/apps/").replace("build/dev/bin", str(PLUGINS))
-        return [[HANSE, *line.split()[1:]] for line in text.splitlines()]
+        text = snippets("faulty-replicas", "sh")[block].replace(" jolteon", f" {ROOT}/apps/scenarios/jolteon")
+        lines = text.replace("build/bin", str(PLUGINS)).splitlines()
+        return [[HANSE, *line.split()[1:]] for line in lines if line.startswith("hanse ")]
 
     def test_the_example_runs_in_the_simulator_and_in_processes(self):
         for command in self.commands(0):
@@ -80,7 +81,7 @@ class Guide(Case):
 
 class Search(Case):
     def ends_as_expected(self, *options):
-        self.call(sys.executable, "-B", ROOT / "bench/jolteon_bugs.py", HANSE, "--only", *options)
+        self.call(sys.executable, "-B", ROOT / "bench/planted_bugs.py", HANSE, "--only", *options)
 
     def test_it_finds_a_vote_that_is_not_stored(self):
         self.ends_as_expected("unstored_vote", "--seeds", "300")

@@ -5,9 +5,10 @@
 namespace hanse::sim {
 namespace {
 
-constexpr std::uint64_t misdeeds_per_way_max = 3; ///< more: a faulty replica is hardly ever listened to
-constexpr std::uint64_t length_halvings_max = 5;  ///< of the period, for the shortest misdeeds
-constexpr std::uint64_t delay_halvings_max = 10;  ///< the same for delays, which must also fit into one round
+constexpr std::uint64_t misdeeds_per_way_max = 3;   ///< more: a faulty replica is hardly ever listened to
+constexpr std::uint64_t length_halvings_max = 5;    ///< of the period, for the shortest misdeeds
+constexpr std::uint64_t delay_halvings_max = 10;    ///< the same for delays, which must also fit into one round
+constexpr std::uint64_t misdeeds_in_a_row_max = 64; ///< more: shrinking takes longer
 
 std::vector<misdeed_kind> allowed_ways(const fault_rule& rule) {
   auto ways = rule.ways;
@@ -44,10 +45,29 @@ public:
     a.handler = rule_.handler;
     a.flag = a.handler.empty() && coin();
     a.aim.pick = random_.below(UINT32_MAX);
-    if (coin()) return a;
-    for (const auto receiver : receivers_)
-      if (receiver != node && coin()) a.aim.nodes.push_back(receiver);
+    if (!coin()) a.aim.nodes = some_receivers(node);
     return a;
+  }
+
+  /// All of them hit every receiver or only some, and come in the message's place or after it.
+  std::vector<action> in_a_row(misdeed_kind way, std::uint32_t node) {
+    const bool hits_all = random_.below(4) != 0, is_late = way != misdeed_kind::change || random_.below(4) == 0;
+    const bool has_rounds = !rule_.round.empty();
+    const auto total = has_rounds ? std::uint64_t{rule_.rounds} : to_ - from_;
+    const auto step = 1 + (total - 1) / misdeeds_in_a_row_max;
+    for (std::uint64_t next = 0; next < total; next += step) {
+      auto a = has_rounds
+                   ? for_rounds(next, step)
+                   : action{.at = from_ + next, .what = action_kind::faulty, .y = std::min(to_, from_ + next + step)};
+      a.a = node;
+      a.x = static_cast<std::uint64_t>(way);
+      if (way != misdeed_kind::omit && is_late) a.z = length(delay_halvings_max);
+      a.handler = rule_.handler;
+      a.aim.pick = random_.below(UINT32_MAX);
+      if (!hits_all) a.aim.nodes = some_receivers(node);
+      out_.push_back(std::move(a));
+    }
+    return std::move(out_);
   }
 
 private:
@@ -59,6 +79,13 @@ private:
     return 1 + random_.below(1 + ((to_ - from_) >> random_.below(halvings_max + 1)));
   }
   std::uint64_t some_rounds() { return coin() ? 1 : 1 + random_.below(rule_.rounds); }
+
+  std::vector<std::uint32_t> some_receivers(std::uint32_t sender) {
+    std::vector<std::uint32_t> some;
+    for (const auto receiver : receivers_)
+      if (receiver != sender && coin()) some.push_back(receiver);
+    return some;
+  }
 
   /// A run with few ways of misbehaving gets further in each of them than a run with all (swarm testing).
   std::vector<misdeed_kind> some_ways() {
@@ -153,6 +180,21 @@ const fault_rule* faulty_rule_of(const scenario& s, std::uint32_t node) {
   return rule == s.faults.end() ? nullptr : &*rule;
 }
 
+/// Returns the rule of a node as far as it applies to the messages for `handler` between two times, or nothing if it
+/// allows no misdeed there.
+std::optional<fault_rule> narrowed_rule(const scenario& s, std::uint32_t node, const std::string& handler, time_ms from,
+                                        time_ms to) {
+  const auto* whole = faulty_rule_of(s, node);
+  if (!whole || !(whole->handler.empty() || handler.empty() || whole->handler == handler)) return std::nullopt;
+  auto rule = *whole;
+  if (!handler.empty()) rule.handler = handler;
+  rule.when = {std::max(from, rule.when.from_ms), rule.when.to_ms == 0 ? to : std::min(to, rule.when.to_ms)};
+  rule.ways = allowed_ways(rule);
+  std::erase_if(rule.ways, [](auto way) { return way == misdeed_kind::twins || way == misdeed_kind::forget; });
+  if (rule.ways.empty() || rule.when.from_ms >= rule.when.to_ms) return std::nullopt;
+  return rule;
+}
+
 void exchange_nodes(action& a, std::uint32_t surplus, std::uint32_t faulty) {
   a.a = faulty;
   for (auto* nodes : {&a.aim.nodes, &a.aim.with_twin}) std::ranges::replace(*nodes, faulty, surplus);
@@ -174,19 +216,23 @@ std::vector<action> draw_misdeeds(const scenario& s, const fault_rule& rule, tim
 
 std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& schedule, time_ms at,
                                   std::uint32_t node, const std::string& handler, random_source& random) {
-  const auto* rule = faulty_rule_of(s, node);
-  if (!rule || std::ranges::count(faulty_nodes(schedule), node) == 0) return std::nullopt;
-  const auto end = rule->when.to_ms == 0 ? s.duration_ms : std::min(rule->when.to_ms, s.duration_ms);
-  auto ways = allowed_ways(*rule);
-  std::erase_if(ways, [](auto way) { return way == misdeed_kind::twins || way == misdeed_kind::forget; });
-  if (ways.empty() || at < rule->when.from_ms || at >= end || !(rule->handler.empty() || rule->handler == handler))
-    return std::nullopt;
-  auto aimed = *rule;
-  aimed.round.clear();
-  aimed.handler = handler;
-  auto a = misdeed_drawer{s, aimed, at, end, random}.misdeed(ways[random.below(ways.size())], node);
+  auto rule = narrowed_rule(s, node, handler, at, s.duration_ms);
+  if (!rule || rule->when.from_ms > at || std::ranges::count(faulty_nodes(schedule), node) == 0) return std::nullopt;
+  rule->round.clear();
+  const auto way = rule->ways[random.below(rule->ways.size())];
+  auto a = misdeed_drawer{s, *rule, at, rule->when.to_ms, random}.misdeed(way, node);
   a.at = at;
   return a;
+}
+
+std::vector<action> misdeeds_in_a_row(const scenario& s, std::uint32_t node, const std::string& handler, time_ms from,
+                                      time_ms to, random_source& random) {
+  const auto rule = narrowed_rule(s, node, handler, from, to);
+  if (!rule) return {};
+  // The network also loses and delays messages, but only a faulty replica changes them.
+  const bool changes = std::ranges::count(rule->ways, misdeed_kind::change) > 0 && random.below(8) != 0;
+  const auto way = changes ? misdeed_kind::change : rule->ways[random.below(rule->ways.size())];
+  return misdeed_drawer{s, *rule, rule->when.from_ms, rule->when.to_ms, random}.in_a_row(way, node);
 }
 
 void limit_faulty_nodes(const scenario& s, std::vector<action>& schedule) {

@@ -22,6 +22,12 @@ std::vector<action> draw_misdeeds(const scenario& s, const fault_rule& rule, tim
 std::optional<action> aim_misdeed(const scenario& s, const std::vector<action>& schedule, time_ms at,
                                   std::uint32_t node, const std::string& handler, random_source& random);
 
+/// Returns misdeeds of one way that hit what `node` sends to `handler`, or to any if that is empty, between two times.
+/// Each round, or else each short period, has its own receivers and its own change, as in ByzzFuzz (Winter et al.
+/// 2023).
+std::vector<action> misdeeds_in_a_row(const scenario& s, std::uint32_t node, const std::string& handler, time_ms from,
+                                      time_ms to, random_source& random);
+
 /// Gives the misdeeds of surplus nodes to the first faulty ones, so that no more nodes are faulty than the rules allow.
 /// A schedule that combines those of several seeds needs this.
 void limit_faulty_nodes(const scenario& s, std::vector<action>& schedule);

@@ -75,8 +75,11 @@ std::string value_in_words(const message_value& value) {
     return std::to_string(in.integer());
   case token_kind::real:
     return std::to_string(in.real());
-  case token_kind::text:
-    return '"' + std::string{in.text(message_size_max)} + '"';
+  case token_kind::text: {
+    const std::string text{in.text(message_size_max)};
+    const bool is_hash = text.size() >= 32 && from_hex(text);
+    return '"' + (is_hash ? text.substr(0, 8) + "…" + text.substr(text.size() - 2) : text) + '"';
+  }
   case token_kind::blob: {
     const auto hex = to_hex(in.blob(message_size_max));
     return hex.size() > 8 ? hex.substr(0, 8) + "…" : hex;
@@ -133,7 +136,7 @@ private:
   bytes earlier_one(const std::string& kind) {
     const auto same = earlier_.find(kind);
     if (same == earlier_.end()) return {};
-    return same->second[random_.below(1 + random_.below(same->second.size()))]; // mostly a recent one
+    return same->second[random_.below(same->second.size())];
   }
 
   /// Returns a value that is next to this one.

@@ -6,7 +6,6 @@ namespace hanse::sim {
 namespace {
 
 constexpr std::size_t features_max = 100'000; // bounds the memory if a protocol's messages have random words
-constexpr std::uint64_t fresh_every = 3;      // smaller: more seeds; larger: more depth
 
 /// Returns how many results an attempt depends on. The gap lets attempts run side by side, and grows with the search
 /// so that a long one keeps any number of processors busy.
@@ -16,8 +15,10 @@ std::uint64_t results_before(std::uint64_t attempt) {
 
 } // namespace
 
-explorer::explorer(scenario s, std::uint64_t first_seed, counts events)
-    : scenario_(std::move(s)), first_seed_(first_seed), events_(std::move(events)), random_(first_seed) {}
+explorer::explorer(scenario s, std::uint64_t first_seed, counts events, const std::vector<landmark>& landmarks)
+    : scenario_(std::move(s)), first_seed_(first_seed), events_(std::move(events)), random_(first_seed) {
+  storms_.learn(landmarks);
+}
 
 std::optional<attempt> explorer::next() {
   for (; results_kept_ < results_before(attempts_); ++results_kept_) {
@@ -26,7 +27,10 @@ std::optional<attempt> explorer::next() {
     results_.pop_front();
   }
   const auto seed = first_seed_ + attempts_;
-  if (attempts_++ % fresh_every == 0 || places_.empty()) return attempt{seed, fresh_faults(seed)};
+  // No feature shows whether a lie was believed, so faulty replicas gain less from varied runs.
+  const auto is_faulty = [](const fault_rule& f) { return f.what == fault_kind::faulty && f.count > 0; };
+  const auto varied_every = std::ranges::any_of(scenario_.faults, is_faulty) ? 4U : 2U;
+  if (++attempts_ % varied_every != 0 || places_.empty()) return attempt{seed, fresh_faults(seed)};
   const auto& from = rare_place();
   return attempt{from.run->seed, {variation_.vary(from.run->faults.schedule, from.where), {}}};
 }
@@ -34,9 +38,11 @@ std::optional<attempt> explorer::next() {
 fault_plan explorer::fresh_faults(std::uint64_t seed) {
   auto listed = plan_faults(scenario_, seed);
   // Runs without further faults get far, and bring other orders of the work.
-  if (seed == first_seed_ || random_.below(scenario_.faults.empty() ? 16 : 3) == 0) return listed;
-  if (random_.below(2) == 0) return plan_random_faults(scenario_, seed, events_);
-  listed.schedule = variation_.with_storm(std::move(listed.schedule));
+  if (seed == first_seed_ || random_.below(scenario_.faults.empty() ? 32 : 5) == 0) return listed;
+  if (random_.below(5) == 0) return plan_random_faults(scenario_, seed, events_);
+  const auto begin =
+      !scenario_.faults.empty() || random_.below(2) == 0 ? 0 : random_.below(scenario_.duration_ms / 4 + 1);
+  storms_.add(listed.schedule, begin, calm_from(scenario_));
   return listed;
 }
 
@@ -47,9 +53,9 @@ void explorer::keep(attempt_result result) {
     if (is_disturbance(fault.front())) begins.push_back(fault.front().at);
   begins.erase(std::unique(begins.begin(), begins.end()), begins.end());
   const auto run = std::make_shared<const attempt>(attempt{result.seed, {std::move(result.schedule), {}}});
+  storms_.learn(result.landmarks);
   for (auto& where : result.landmarks) {
     if (places_.size() == features_max && !places_.contains(where.feature)) continue;
-    if (!where.handler.empty()) variation_.add_handler(where.handler);
     auto& known = places_[where.feature];
     if (known.visits++ == 0) steps_[where.step].push_back(&known);
     const auto faults = static_cast<std::size_t>(std::ranges::upper_bound(begins, where.at) - begins.begin());

@@ -1,6 +1,6 @@
 // Chooses the next run of a search from what the runs so far have reached. For each feature it keeps a run that gets
 // there with few faults. It returns to rare features, and varies the run from there (Ecoffet and others, "First return,
-// then explore", Nature 2021). The other runs begin anew, with a random subset of the kinds of faults.
+// then explore", Nature 2021). The other runs begin anew, with a storm or a few kinds of random faults.
 #pragma once
 
 #include "hanse/lab/plan/random_faults.hpp"
@@ -27,8 +27,8 @@ struct attempt_result {
 /// The same scenario and first seed give the same attempts, however many of them run at once.
 class explorer {
 public:
-  /// `events` counts what the engines have reported in a run without faults.
-  explorer(scenario s, std::uint64_t first_seed, counts events);
+  /// `events` and `landmarks` are those of a run without faults.
+  explorer(scenario s, std::uint64_t first_seed, counts events, const std::vector<landmark>& landmarks);
   explorer(const explorer&) = delete;
   explorer& operator=(const explorer&) = delete;
 
@@ -57,7 +57,8 @@ private:
   const std::uint64_t first_seed_;
   const counts events_;
   seeded_random random_;
-  variation variation_{scenario_, random_};
+  storms storms_{scenario_, random_};
+  variation variation_{scenario_, storms_, random_};
   std::uint64_t attempts_ = 0, results_kept_ = 0;
   std::deque<attempt_result> results_;                       ///< those that are too recent to be used
   std::map<std::uint64_t, place> places_;                    ///< by feature

@@ -63,7 +63,7 @@ public:
   std::vector<landmark> landmarks() const {
     std::vector<landmark> all;
     all.reserve(found_.size());
-    for (const auto& [feature, entry] : found_) all.push_back(entry.first);
+    for (const auto& [feature, kept] : found_) all.push_back(kept);
     return all;
   }
 
@@ -96,9 +96,9 @@ private:
     if (at == 0 || at >= calm_from(scenario_)) return;
     const auto note = [&](std::string_view aspect, std::uint64_t detail) {
       const auto feature = feature_hash({step, feature_hash(aspect), detail});
-      auto& [kept, occurrences] = found_[feature];
-      if (random_.below(++occurrences) == 0)
-        kept = {feature, step, at, number, number_of(m.peer), m.what == "sent" ? m.label : ""};
+      auto& kept = found_[feature];
+      if (random_.below(++kept.count) == 0)
+        kept = {feature, step, at, number, number_of(m.peer), m.what == "sent" ? m.label : "", kept.count};
     };
     note("values", shape);
     if (m.what != "received") note("after", before); // arrivals come in any order, even without faults
@@ -142,10 +142,10 @@ private:
   const std::int64_t origin_us_;
   std::map<std::string, std::uint32_t, std::less<>> numbers_; ///< of the nodes
   std::vector<node_memory> nodes_;
-  std::map<std::uint64_t, std::uint64_t> peaks_;                      ///< by field, over all nodes
-  std::map<std::string_view, const app::trace_moment*> sent_;         ///< by key
-  std::vector<const app::trace_moment*> faults_;                      ///< those that last
-  std::map<std::uint64_t, std::pair<landmark, std::uint64_t>> found_; ///< by feature, with its occurrences
+  std::map<std::uint64_t, std::uint64_t> peaks_;              ///< by field, over all nodes
+  std::map<std::string_view, const app::trace_moment*> sent_; ///< by key
+  std::vector<const app::trace_moment*> faults_;              ///< those that last
+  std::map<std::uint64_t, landmark> found_;                   ///< by feature
 };
 
 } // namespace

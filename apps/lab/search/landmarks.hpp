@@ -13,6 +13,7 @@ struct landmark {
   time_ms at = 0;            ///< in the time of the schedule
   std::uint32_t node = 0, peer = any_node;
   std::string handler = {}; ///< of the message that the node has sent, if the step is that
+  std::uint64_t count = 0;  ///< how often the run had the feature
 };
 
 /// Returns when the faults of a search end. A system needs calm time to show what it has lost.

@@ -2,25 +2,10 @@
 
 #include "hanse/lab/plan/misdeeds.hpp"
 
-#include <bit>
-
 namespace hanse::sim {
 namespace {
 
-constexpr time_ms shortest_fault_ms = 20;
-constexpr time_ms rejoining_ms = 150;    // a restarted node has its links again after about this time
 constexpr time_ms before_a_turn_ms = 10; // a crash this long before a step also prevents its commit
-
-action loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms begin, time_ms end) {
-  return {.at = begin, .what = action_kind::loss, .a = from, .b = to, .x = 1000, .y = end};
-}
-
-/// Returns a fault that holds the same messages back until its end.
-action as_delay(action loss) {
-  loss.what = action_kind::reorder;
-  loss.flag = true;
-  return loss;
-}
 
 } // namespace
 
@@ -44,28 +29,21 @@ void set_period(action& a, time_ms begin, time_ms end) {
 std::vector<action> variation::vary(std::vector<action> schedule, const landmark& where) {
   schedule_ = std::move(schedule);
   if (!scenario_.faults.empty() && chance(50) && vary_listed_faults(where)) return take_schedule();
-  if (chance(30)) std::erase_if(schedule_, [&](const action& a) { return is_disturbance(a) && a.at > where.at; });
+  const bool meets = nodes_ > 2 && chance(45);
+  if (meets || chance(30))
+    std::erase_if(schedule_, [&](const action& a) { return is_disturbance(a) && a.at > where.at; });
+  if (meets) {
+    meet_after_crash(where);
+    return take_schedule();
+  }
   if (!chance(15) || !change_a_fault(where)) add_faults(where);
-  if (chance(60)) add_storm(where.at, end_after(where.at, rejoining_ms + long_length()));
-  return take_schedule();
-}
-
-std::vector<action> variation::with_storm(std::vector<action> schedule) {
-  schedule_ = std::move(schedule);
-  add_storm(random_.below(scenario_.duration_ms / 4 + 1), calm_from(scenario_));
+  if (chance(60)) storms_.add(schedule_, where.at, end_after(where.at, rejoining_ms + long_length()));
   return take_schedule();
 }
 
 std::vector<action> variation::take_schedule() {
   std::ranges::stable_sort(schedule_, {}, &action::at);
   return std::move(schedule_);
-}
-
-/// Nothing is known of the protocol's timeouts, so each doubling of the length is as likely as the next.
-time_ms variation::any_length() {
-  const auto doublings = std::bit_width(std::max<time_ms>(1, scenario_.duration_ms / 2 / shortest_fault_ms));
-  const auto least = shortest_fault_ms << random_.below(static_cast<std::uint64_t>(doublings));
-  return least + random_.below(least);
 }
 
 time_ms variation::end_after(time_ms begin, time_ms length) const {
@@ -109,38 +87,6 @@ void variation::add_faults(landmark where) {
   }
 }
 
-void variation::add_storm(time_ms begin, time_ms end) {
-  if (begin >= end) return;
-  const auto any_node_and_time = [&] {
-    return std::pair{static_cast<std::uint32_t>(random_.below(nodes_)), begin + random_.below(end - begin)};
-  };
-  // A storm over the whole run has 3 to 20 crashes.
-  const auto share = [&](std::uint64_t count) { return 1 + count * (end - begin) / scenario_.duration_ms; };
-  for (auto crashes = share(3 + random_.below(20)); crashes > 0; --crashes) {
-    const auto [node, at] = any_node_and_time();
-    schedule_.push_back({.at = at, .what = action_kind::crash, .a = node});
-  }
-  // Each of the other faults is certain and has its own time, so that the shrinker can leave it out.
-  const auto length = long_length();
-  std::vector<std::string> chosen;
-  for (const auto& handler : handlers_)
-    if (chance(40)) chosen.push_back(handler);
-  if (chosen.empty() || chance(30)) chosen = {""};
-  const bool pauses = nodes_ == 1 || chance(25), loses = chance(30);
-  for (auto count = share(pauses ? 2 + random_.below(6) : 4 + random_.below(24)); count > 0; --count) {
-    const auto [node, at] = any_node_and_time();
-    const auto until = end_after(at, length / 2 + random_.below(length));
-    if (pauses) {
-      schedule_.push_back({.at = at, .what = action_kind::pause, .a = node, .y = until});
-      continue;
-    }
-    auto a = loss_of_messages(node, other_than(node), at, until);
-    a.handler = chosen[random_.below(chosen.size())];
-    if (chance(40)) (chance(50) ? a.a : a.b) = any_node;
-    schedule_.push_back(loses ? a : as_delay(a));
-  }
-}
-
 /// Restarts the node just before its step, and keeps the message that caused the step away until the node is back.
 void variation::crash_before(landmark where) {
   where.at -= before_a_turn_ms;
@@ -165,6 +111,15 @@ void variation::crash_after(const landmark& where) {
     for (std::uint32_t node = 0; node < nodes_; ++node)
       if (node != where.node && chance(80)) crash(node, where.at + 1);
   }
+}
+
+/// Lets the node take its step and crash. It then meets a node that may know nothing of the step.
+void variation::meet_after_crash(const landmark& where) {
+  const auto at = where.at + 1;
+  if (chance(85)) end_lasting_faults(at, end_after(at, random_.below(rejoining_ms)));
+  const auto partner = other_than(where.node);
+  const auto end = end_after(at, 2 * rejoining_ms + any_length() / 2);
+  std::ranges::move(crash_and_meet(scenario_, where.node, partner, at, end), std::back_inserter(schedule_));
 }
 
 /// Returns when the node restarts.

@@ -2,11 +2,9 @@
 // too, and a new fault can strike right before or after one message or event, and the commit that lets it out.
 #pragma once
 
-#include "hanse/crypto/random.hpp"
-#include "hanse/lab/search/landmarks.hpp"
+#include "hanse/lab/search/storms.hpp"
 
 #include <algorithm>
-#include <set>
 
 namespace hanse::sim {
 
@@ -22,21 +20,15 @@ void set_period(action& a, time_ms begin, time_ms end);
 /// Changes schedules of one scenario. Its arguments must outlive it.
 class variation {
 public:
-  variation(const scenario& s, random_source& random) : scenario_(s), nodes_(s.node_count()), random_(random) {}
-
-  /// Notes a handler that messages go to, so that storms can choose it.
-  void add_handler(const std::string& name) { handlers_.insert(name); }
+  variation(const scenario& s, storms& weather, random_source& random)
+      : scenario_(s), nodes_(s.node_count()), storms_(weather), random_(random) {}
 
   /// Returns the schedule with a few faults more, fewer or changed.
   std::vector<action> vary(std::vector<action> schedule, const landmark& where);
 
-  /// Returns the schedule with a storm: many short crashes, while chosen messages are late or lost, or nodes pause.
-  /// These let old messages meet a node that has just restarted, which shows what it has failed to store.
-  std::vector<action> with_storm(std::vector<action> schedule);
-
 private:
   bool chance(std::uint64_t percent) { return random_.below(100) < percent; }
-  time_ms any_length();
+  time_ms any_length() { return sim::any_length(scenario_, random_); }
   time_ms long_length() { return std::max({any_length(), any_length()}); }
   time_ms end_after(time_ms begin, time_ms length) const;
   std::uint32_t other_than(std::uint32_t node);
@@ -44,9 +36,9 @@ private:
 
   bool vary_listed_faults(const landmark& where);
   void add_faults(landmark where);
-  void add_storm(time_ms begin, time_ms end);
   void crash_before(landmark where);
   void crash_after(const landmark& where);
+  void meet_after_crash(const landmark& where);
   time_ms crash(std::uint32_t node, time_ms at);
   void disturb(const landmark& where, time_ms end);
   void hinder_messages(const landmark& where, time_ms end);
@@ -56,8 +48,8 @@ private:
 
   const scenario& scenario_;
   const std::uint32_t nodes_;
+  storms& storms_;
   random_source& random_;
-  std::set<std::string> handlers_;
   std::vector<action> schedule_; ///< the one that is being changed
 };
 

@@ -1,17 +1,13 @@
 #include "hanse/program/runtime/engine_watch.hpp"
 
 #include "hanse/actors/engine/internal/type_names.hpp"
-#include "hanse/program/base/text_table.hpp"
-#include "hanse/program/control/body_text.hpp"
-#include "hanse/program/control/json_document.hpp"
+#include "hanse/lab/record/body_in_words.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
 
 #include <algorithm>
 
 namespace hanse::app {
 namespace {
-
-constexpr std::size_t local_message_text_max = 2000; // longer: a trace takes more memory
 
 std::string first_type_of(const handler_types& handler) {
   return std::string{handler.arguments.empty() ? "()" : internal::short_name(compat::type_name(handler.arguments[0]))};
@@ -44,8 +40,7 @@ void engine_watch::handles(caf::scheduled_actor& actor, const caf::mailbox_eleme
   const auto sender = internal::caller_of(message.sender, self);
   if (sender.node != engine.who.node || sender.id == sender.node) return; // a link or a call has shown it
   const auto body = encode_message(message.content());
-  const auto values = body ? body_to_json(*body) : body.error();
-  const auto text = values ? printable(to_line(*values), local_message_text_max) : first_type_of(*handler);
+  const auto text = body ? body_in_words(*body) : first_type_of(*handler);
   journal_.add(trace_moment{.at_us = journal_.now_us(),
                             .what = "local",
                             .node = nodes_.at(engine.who.node),

@@ -80,7 +80,7 @@ private:
     if (!document_.contains("duration_ms") && !document_.contains("duration_s") && t->work_ms > 0)
       plan_.scenario.duration_ms = t->work_ms;
     runs_.set_patience(std::chrono::seconds{60 + static_cast<int>(100 * seconds())});
-    explorer_.emplace(plan_.scenario, a_.from_seed, events_);
+    explorer_.emplace(plan_.scenario, a_.from_seed, events_, t->landmarks);
     return true;
   }
 

@@ -6,11 +6,11 @@ namespace hanse::sim {
 
 // A result comes from another process, as JSON. A run has hundreds of landmarks, so each is a plain list.
 void to_json(nlohmann::json& out, const landmark& l) {
-  out = std::tie(l.feature, l.step, l.at, l.node, l.peer, l.handler);
+  out = std::tie(l.feature, l.step, l.at, l.node, l.peer, l.handler, l.count);
 }
 
 void from_json(const nlohmann::json& in, landmark& l) {
-  l = {in[0], in[1], in[2], in[3], in[4], in[5]};
+  l = {in[0], in[1], in[2], in[3], in[4], in[5], in[6]};
 }
 
 // Faults that follow events have no other fields.

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""Times how long `hanse sim search` needs to break Jolteon with a planted bug or with too many faulty replicas, and
-Fast-HotStuff as it was first published. The correct variants of both have to pass.
+"""Counts the runs and the processor time that `hanse sim search` needs to find the bugs of test/consensus and test/search.
 
-Exit status 1 if a search ends otherwise."""
+No scenario has a hint. The correct variants have to pass. Exit status 1 if a search ends otherwise."""
 
 import argparse
 import json
@@ -18,6 +17,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 JOLTEON = ROOT / "apps/scenarios/jolteon.json"
 FAST_HOTSTUFF = ROOT / "test/consensus/fast_hotstuff.json"
+JOLTEON_BUGS = ["small_quorum", "two_votes", "ignored_lock", "unstored_vote", "unchecked_round"]  # see plant_bugs.cmake
+OTHER_BUGS = {"chain": ["value_is_stored_late", "old_tail_reads", "new_head_is_behind", "view_is_not_stored"],
+              "two_phase": ["commit_is_not_stored", "votes_count_twice", "gives_up_in_doubt", "refusal_is_not_stored"]}
 
 
 @dataclass
@@ -28,13 +30,13 @@ class Search:
     fails: bool = True
 
 
-BUGS = ["small_quorum", "two_votes", "ignored_lock", "unstored_vote", "unchecked_round"]  # see test/consensus/plant_bugs.cmake
-SEARCHES = {bug: Search(JOLTEON, "jolteon_bugs.so", "faulty=1") for bug in BUGS} | {
+SEARCHES = {bug: Search(JOLTEON, "jolteon_bugs.so", "faulty=1") for bug in JOLTEON_BUGS} | {
     "two_faulty": Search(JOLTEON, "jolteon.so", "faulty=2"),
     "correct": Search(JOLTEON, "jolteon.so", "faulty=1", fails=False),
     "fast_hotstuff": Search(FAST_HOTSTUFF, "fast_hotstuff.so", "consecutive=false"),
     "fast_hotstuff_mended": Search(FAST_HOTSTUFF, "fast_hotstuff.so", "consecutive=true", fails=False),
-}
+} | {bug: Search(ROOT / f"test/search/{protocol}.json", "planted.so", f"bug={bug}")
+     for protocol, bugs in OTHER_BUGS.items() for bug in bugs}
 
 
 def processor_seconds() -> float:
@@ -57,7 +59,7 @@ def ends_as_expected(hanse: Path, name: str, options: list[str]) -> bool:
     if "\n{" not in "\n" + said:
         raise SystemExit(said)
     summary = json.loads(said[("\n" + said).index("\n{"):])
-    problem = summary.get("failure", {}).get("problem", "none")
+    problem = summary.get("failure", {}).get("problem", "none").splitlines()[0]
     print(f"| {name} | {summary['seeds']} | {summary['seconds']:.0f} | {processor_seconds() - before:.0f} | {problem[:100]} |", flush=True)
     return ": bad_value: " in problem if search.fails else process.returncode == 0
 

@@ -1,0 +1,53 @@
+#include "hanse/lab/record/body_in_words.hpp"
+
+#include "hanse/program/base/text_table.hpp"
+#include "hanse/program/control/body_text.hpp"
+#include "hanse/program/control/json_document.hpp"
+#include "hanse/protocols/signed/evidence.hpp"
+
+namespace hanse::app {
+namespace {
+
+constexpr std::size_t body_words_max = 2000; // characters; more: a trace takes more memory
+
+/// Does not verify, because that would fill the nodes' caches and so change the run.
+std::optional<std::pair<std::string_view, byte_view>> signed_type_and_content(byte_view wire) {
+  msgpack_reader in{wire, wire.size()};
+  in.array_exactly(6);
+  const auto format = in.text(signed_label_size_max), type = in.text(signed_label_size_max);
+  in.text(signed_label_size_max);
+  const auto content = in.blob(wire.size());
+  if (!in.good() || !format.starts_with("hanse-signed-") || !check_values(content)) return std::nullopt;
+  return std::pair{type, content};
+}
+
+void append_in_words(std::string& out, byte_view value) {
+  msgpack_reader in{value, value.size()};
+  in.allow_arguments();
+  if (in.peek() == token_kind::array) {
+    out += '[';
+    for (std::size_t i = 0, count = in.array(codec_tokens_max); i < count && out.size() <= body_words_max; ++i) {
+      if (i > 0) out += ',';
+      append_in_words(out, in.raw());
+    }
+    out += ']';
+    return;
+  }
+  const auto inside = in.peek() == token_kind::blob ? signed_type_and_content(in.blob(value.size())) : std::nullopt;
+  if (inside && out.size() <= body_words_max) {
+    out += std::string{inside->first} + ' ';
+    return append_in_words(out, inside->second);
+  }
+  if (const auto plain = body_to_json(value)) out += to_line(*plain);
+}
+
+} // namespace
+
+std::string body_in_words(byte_view arguments) {
+  if (!check_values(arguments)) return size_text(arguments.size());
+  std::string words;
+  append_in_words(words, arguments);
+  return printable(words, body_words_max);
+}
+
+} // namespace hanse::app

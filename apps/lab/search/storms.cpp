@@ -1,0 +1,161 @@
+#include "hanse/lab/search/storms.hpp"
+
+#include "hanse/lab/plan/misdeeds.hpp"
+
+#include <algorithm>
+#include <bit>
+
+namespace hanse::sim {
+namespace {
+
+constexpr time_ms shortest_fault_ms = 20;
+constexpr std::size_t routes_max = 1000;        // bounds the memory if messages begin with random words
+constexpr std::size_t storm_nodes_max = 4;      // of one group; more: longer schedules, and less progress
+constexpr std::uint64_t storm_phases_max = 50;  // of one fault that goes on and off
+constexpr std::uint32_t meeting_nodes_max = 10; // silencing more nodes takes too many actions
+
+} // namespace
+
+time_ms any_length(const scenario& s, random_source& random) {
+  const auto doublings = std::bit_width(std::max<time_ms>(1, s.duration_ms / 2 / shortest_fault_ms));
+  const auto least = shortest_fault_ms << random.below(static_cast<std::uint64_t>(doublings));
+  return least + random.below(least);
+}
+
+action loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms begin, time_ms end) {
+  return {.at = begin, .what = action_kind::loss, .a = from, .b = to, .x = 1000, .y = end};
+}
+
+action as_delay(action loss) {
+  loss.what = action_kind::reorder;
+  loss.flag = true;
+  return loss;
+}
+
+std::vector<action> crash_and_meet(const scenario& s, std::uint32_t node, std::uint32_t partner, time_ms at,
+                                   time_ms end) {
+  std::vector<action> faults{{.at = at, .what = action_kind::crash, .a = node}};
+  for (std::uint32_t third = 0; third < std::min(s.node_count(), meeting_nodes_max) && at < end; ++third)
+    if (third != node && third != partner) faults.push_back(loss_of_messages(third, any_node, at, end));
+  return faults;
+}
+
+void storms::learn(const std::vector<landmark>& landmarks) {
+  const bool is_first_run = routes_.empty();
+  for (const auto& sent : landmarks) {
+    if (sent.handler.empty() || sent.peer == any_node || routes_.size() == routes_max) continue;
+    auto& route = routes_[{sent.handler, group_of(sent.node), group_of(sent.peer)}];
+    const auto count = std::max(route.count, is_first_run ? sent.count : 0);
+    route = sent;
+    route.count = count;
+  }
+}
+
+void storms::add(std::vector<action>& schedule, time_ms begin, time_ms end) {
+  if (begin >= end) return;
+  begin_ = begin;
+  end_ = end;
+  const auto faulty = faulty_nodes(schedule);
+  const bool lies = !faulty.empty() && chance(80);
+  if (lies) {
+    const auto handler = chance(50) ? any_route().handler : "";
+    if (chance(80))
+      std::erase_if(schedule, [&](const action& a) { return a.what == action_kind::faulty && a.at >= begin; });
+    faults_ = misdeeds_in_a_row(scenario_, faulty[random_.below(faulty.size())], handler, begin, end, random_);
+  }
+  if (chance(lies ? 20 : 70)) add_crashes();
+  if (nodes_ == 1 || chance(10)) add_pauses();
+  for (auto count = nodes_ == 1 || (lies && chance(20)) ? 0 : chance(70) ? 1 : 2; count > 0; --count) hinder_messages();
+  std::ranges::move(std::exchange(faults_, {}), std::back_inserter(schedule));
+  std::ranges::stable_sort(schedule, {}, &action::at);
+}
+
+/// Returns how many faults this storm gets, if one that lasts for the whole run gets `of_whole_run`.
+std::uint64_t storms::share(std::uint64_t of_whole_run) const {
+  return 1 + of_whole_run * (end_ - begin_) / scenario_.duration_ms;
+}
+
+std::size_t storms::group_of(std::uint32_t node) const {
+  std::size_t group = 0;
+  while (node >= scenario_.groups[group].count) node -= scenario_.groups[group++].count;
+  return group;
+}
+
+/// Returns a few nodes of the group of `node`, in a random order.
+std::vector<std::uint32_t> storms::some_like(std::uint32_t node) {
+  auto nodes = nodes_of(scenario_, scenario_.groups[group_of(node)].name);
+  const auto count = std::min(nodes.size(), storm_nodes_max);
+  for (std::size_t i = 0; i < count; ++i) std::swap(nodes[i], nodes[i + random_.below(nodes.size() - i)]);
+  nodes.resize(count);
+  return nodes;
+}
+
+landmark storms::any_route() {
+  if (routes_.empty()) return {.node = random_node(), .peer = random_node()};
+  const auto any = [this] {
+    return std::next(routes_.begin(), static_cast<std::ptrdiff_t>(random_.below(routes_.size())))->second;
+  };
+  const auto is_rarer = [](const landmark& a, const landmark& b) { return a.count < b.count; };
+  return chance(50) ? any() : std::max({any(), any(), any(), any()}, is_rarer);
+}
+
+void storms::add_crashes() {
+  auto victims = some_like(random_node());
+  const bool hits_all = chance(30), meets = chance(45);
+  if (chance(30)) victims.resize(1);
+  for (auto count = share(3 + random_.below(meets ? 8 : 20)); count > 0; --count) {
+    const auto node = hits_all ? random_node() : victims[random_.below(victims.size())], partner = random_node();
+    const auto at = random_time(), end = meets ? std::min(end_, at + 2 * rejoining_ms) : at;
+    std::ranges::move(crash_and_meet(scenario_, node, partner, at, end), std::back_inserter(faults_));
+  }
+}
+
+void storms::add_pauses() {
+  const auto length = std::max({any_length(scenario_, random_), any_length(scenario_, random_)});
+  for (auto count = share(2 + random_.below(6)); count > 0; --count) {
+    action pause{.at = random_time(), .what = action_kind::pause, .a = random_node()};
+    pause.y = std::min(end_, pause.at + length / 2 + random_.below(length));
+    faults_.push_back(pause);
+  }
+}
+
+void storms::hinder_messages() {
+  auto losses = losses_along(any_route());
+  if (losses.empty()) return;
+  if (chance(40)) { // all the time, but only at some of the nodes
+    losses.resize(1 + random_.below(1 + losses.size() / 2));
+    return void(faults_.insert(faults_.end(), losses.begin(), losses.end()));
+  }
+  const auto on_ms = std::max(any_length(scenario_, random_), scenario_.duration_ms / storm_phases_max);
+  const auto off_ms = on_ms << random_.below(3);
+  const bool delays = chance(35);
+  for (const auto& loss : losses) switch_on_and_off(delays ? as_delay(loss) : loss, on_ms, off_ms);
+}
+
+/// Returns losses for the whole storm, in a random order: one for each sender, each receiver, or each of some links.
+std::vector<action> storms::losses_along(const landmark& route) {
+  const auto senders = some_like(route.node), receivers = some_like(route.peer);
+  const auto how = random_.below(5);
+  const bool by_sender = how < 2 && senders.size() > 1, by_receiver = how >= 2 && how < 4 && receivers.size() > 1;
+  const auto handler = chance(75) ? route.handler : "";
+  std::vector<action> losses;
+  for (const auto from : by_receiver ? std::vector{any_node} : senders)
+    for (const auto to : by_sender ? std::vector{any_node} : receivers) {
+      if (from == to) continue;
+      losses.push_back(loss_of_messages(from, to, begin_, end_));
+      losses.back().handler = handler;
+      std::swap(losses.back(), losses[random_.below(losses.size())]);
+    }
+  losses.resize(std::min(losses.size(), 2 * storm_nodes_max));
+  return losses;
+}
+
+/// The arguments are mean lengths.
+void storms::switch_on_and_off(action fault, time_ms on_ms, time_ms off_ms) {
+  for (fault.at = begin_ + random_.below(off_ms); fault.at < end_; fault.at = fault.y + 1 + random_.below(2 * off_ms)) {
+    fault.y = std::min(end_, fault.at + on_ms / 2 + random_.below(on_ms));
+    faults_.push_back(fault);
+  }
+}
+
+} // namespace hanse::sim

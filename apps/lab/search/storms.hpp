@@ -1,0 +1,67 @@
+// Draws storms: faults that repeat or last for much of a run. A deep bug needs several things to coincide. A storm
+// makes a few of them frequent and leaves the rest of the system alone, so that one run has many chances (Groce and
+// others, "Swarm Testing", ISSTA 2012).
+#pragma once
+
+#include "hanse/crypto/random.hpp"
+#include "hanse/lab/search/landmarks.hpp"
+
+#include <map>
+
+namespace hanse::sim {
+
+inline constexpr time_ms rejoining_ms = 150; ///< a restarted node has its links again after about this time
+
+/// Returns a length for a fault. Nothing is known of the protocol's timeouts, so each doubling is as likely as the
+/// next.
+time_ms any_length(const scenario& s, random_source& random);
+
+action loss_of_messages(std::uint32_t from, std::uint32_t to, time_ms begin, time_ms end);
+
+/// Returns a fault that holds the messages of a loss back until its end.
+action as_delay(action loss);
+
+/// Returns a crash of `node`, after which it and `partner` hear nobody but each other until `end`. If the node has
+/// failed to store something, no third node can then remind it, or tell the partner in its place.
+std::vector<action> crash_and_meet(const scenario& s, std::uint32_t node, std::uint32_t partner, time_ms at,
+                                   time_ms end);
+
+/// Each fault of a storm is certain and has its own time, so that the shrinker can leave it out.
+class storms {
+public:
+  /// The arguments must outlive it.
+  storms(const scenario& s, random_source& random) : scenario_(s), nodes_(s.node_count()), random_(random) {}
+
+  /// Notes the messages of a run, so that storms can aim at their like. They prefer those that are frequent in the
+  /// first run.
+  void learn(const std::vector<landmark>& landmarks);
+
+  /// Adds a storm to a schedule. Messages of one kind are lost or late at some nodes, either all the time or on and
+  /// off. Meanwhile, nodes may crash again and again, and a faulty replica may lie in each message of one kind.
+  void add(std::vector<action>& schedule, time_ms begin, time_ms end);
+
+private:
+  bool chance(std::uint64_t percent) { return random_.below(100) < percent; }
+  std::uint64_t share(std::uint64_t of_whole_run) const;
+  std::uint32_t random_node() { return static_cast<std::uint32_t>(random_.below(nodes_)); }
+  time_ms random_time() { return begin_ + random_.below(end_ - begin_); }
+  std::size_t group_of(std::uint32_t node) const;
+  std::vector<std::uint32_t> some_like(std::uint32_t node);
+  landmark any_route();
+
+  void add_crashes();
+  void add_pauses();
+  void hinder_messages();
+  std::vector<action> losses_along(const landmark& route);
+  void switch_on_and_off(action fault, time_ms on_ms, time_ms off_ms);
+
+  const scenario& scenario_;
+  const std::uint32_t nodes_;
+  random_source& random_;
+  /// A message for each handler and each pair of groups. Its count is 0 unless it is from the first run.
+  std::map<std::tuple<std::string, std::size_t, std::size_t>, landmark> routes_;
+  time_ms begin_ = 0, end_ = 0; ///< of the storm that is being drawn
+  std::vector<action> faults_;  ///< the same
+};
+
+} // namespace hanse::sim
