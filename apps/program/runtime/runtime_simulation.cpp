@@ -4,12 +4,12 @@
 
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
+#include "hanse/lab/record/body_in_words.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/runner/overlapping_faults.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/program/base/text_file.hpp"
-#include "hanse/program/base/text_table.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/control/body_text.hpp"
 #include "hanse/program/runtime/engine_watch.hpp"
@@ -61,10 +61,8 @@ expected<unit> copy_for_twin(const std::filesystem::path& from, const std::files
 
 /// Returns the protocol and the body of a message, for people.
 std::string message_in_words(const envelope& m) {
-  constexpr std::size_t text_max = 2000; // longer: a trace takes more memory
-  const auto body = body_to_json(arguments_of(split_call(m.body.view()).arguments));
   const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
-  return kind + (body ? printable(to_line(*body), text_max) : size_text(m.body.size())) + " " + to_string(m.protocol);
+  return kind + body_in_words(arguments_of(split_call(m.body.view()).arguments)) + " " + to_string(m.protocol);
 }
 
 class simulation final : public simulated_nodes, virtual_time {
