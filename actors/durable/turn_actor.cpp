@@ -179,7 +179,7 @@ private:
   }
 
   caf::resumable::resume_result finalize(compat::host_type* host) {
-    if (!compat::has_ended(caf::strong_actor_ptr{actor_.ctrl()})) {
+    if (!actor_.getf(caf::abstract_actor::is_terminated_flag)) {
       if (engine_->state().is_closed) reason_ = closed_reason();
       actor_.quit(reason_);
       if (reason_) exit_reason_ = reason_; // it may have quit with another one in the turn that was undone

@@ -156,9 +156,13 @@ void name_if_taken_by_another(bytes& body, const handler_types& handler, std::sp
   };
   bool is_ambiguous = as_named(body).has_value();
   if (!is_ambiguous && handler.has_lookalike && body.size() <= body_size_max) {
-    std::optional<internal::handle_scope> trial;
-    if (auto* outer = internal::handle_scope::now) trial.emplace(outer->table, outer->self).is_trial = true;
-    is_ambiguous = std::ranges::any_of(handlers, fits_too);
+    if (const auto* outer = internal::handle_scope::now) {
+      internal::handle_scope trial{outer->table, outer->self};
+      trial.is_trial = true;
+      is_ambiguous = std::ranges::any_of(handlers, fits_too);
+    } else {
+      is_ambiguous = std::ranges::any_of(handlers, fits_too);
+    }
   }
   if (is_ambiguous) body = with_name(internal::names_of(handler.arguments, ","), body);
 }
