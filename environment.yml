@@ -5,6 +5,7 @@ channels:
   - nodefaults
 dependencies:
   - cxx-compiler
+  - gxx 12.* # a wheel needs the C++ library of its compiler, and no distribution has that of the newest
   - cmake >=3.25
   - ninja
   - pkg-config
