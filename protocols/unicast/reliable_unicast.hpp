@@ -6,7 +6,8 @@
 // What an ack means: **an acknowledged message has been handled by the destination engine, and no message is delivered
 // to an engine twice**, even if any node crashes. The receiver makes a mark durable before it delivers a message. A
 // message that was marked but not durably handled when a node crashed is `in_doubt`: its sender is told so, and it is
-// never delivered again.
+// never delivered again. Only an answer may be delivered before its mark is durable: a crash ends its request, so
+// nobody takes a second copy.
 //
 // A stream is (source engine, destination engine) with an *epoch*, which is newer after each restart of the sender: the
 // message id of its first message. Messages are numbered 1, 2, … in the order of `send`.
