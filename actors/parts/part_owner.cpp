@@ -88,10 +88,7 @@ std::shared_ptr<part_owner> part_owner::make(std::shared_ptr<node_core> core, no
   owner->core_ = std::move(core);
   owner->options_ = options;
   owner->is_temporary_ = (!options.key && options.data_dir.empty()) || (options.parts && options.parts->is_temporary);
-  const auto takes_links = [&transports](const std::string& address) {
-    const auto* found = transports.find(address);
-    return found && found->traits.is_stream;
-  };
+  const auto takes_links = [&transports](const std::string& address) { return transports.takes_links(address); };
   // Nobody can dial a node that does not listen, so it keeps links to all members of its domains.
   if (std::ranges::any_of(options.listen, takes_links)) add_protocols(options.speaks, {overlay_protocol()});
   if (options.parts)

@@ -128,6 +128,9 @@ expected<node_transports> node_transports::make(const transport_list& built_in, 
   for (const auto& text : options.listen)
     if (const auto address = parse_transport_address(text); address && !find_transport(address->scheme, result.known))
       return unknown_scheme("listen", address->scheme, result.known);
+  // The address of an engine has the node's first address, so that one must be for links.
+  std::stable_partition(options.listen.begin(), options.listen.end(),
+                        [&result](const std::string& address) { return result.takes_links(address); });
   return result;
 }
 
@@ -152,6 +155,11 @@ const node_transports::entry* node_transports::find(std::string_view address) co
   const auto found =
       std::ranges::find_if(all, [&](const entry& e) { return parsed && e.traits.scheme == parsed->scheme; });
   return found == all.end() ? nullptr : &*found;
+}
+
+bool node_transports::takes_links(std::string_view address) const {
+  const auto* e = find(address);
+  return e && e->traits.is_stream;
 }
 
 bool node_transports::is_public(std::string_view address) const {

@@ -362,9 +362,8 @@ transport_host::byte_sink transport_host::accept_stream(const byte_sink& output)
             s->link = link;
             for (const auto& data : std::exchange(s->early, {})) write_to_link(link, data);
           },
-          [s, output](const caf::error&) {
+          [s](const caf::error&) {
             *s = {caf::strong_actor_ptr{}, {}};
-            output({});
           });
   return [this, s](byte_view data) {
     if (!s->link)
@@ -374,15 +373,17 @@ transport_host::byte_sink transport_host::accept_stream(const byte_sink& output)
   };
 }
 
-/// Returns the actor to which a link writes. It ends when the link lets go of it.
+/// Returns the actor to which a link writes. The stream ends with that actor, so also if no link ever starts on it.
 caf::strong_actor_ptr transport_host::spawn_stream_end(byte_sink output) {
   const auto pass_on = [run = transport_->to_actor_, output = std::move(output)](byte_view data) {
     run([output, copy = to_bytes(data)] { output(copy); });
   };
-  return caf::actor_cast<caf::strong_actor_ptr>(core_->system.spawn([pass_on]() -> caf::behavior {
+  const auto end = core_->system.spawn([pass_on](caf::event_based_actor* self) -> caf::behavior {
     return {[pass_on](const caf::byte_buffer& data) { pass_on(std::as_bytes(std::span{data})); },
-            [pass_on](closed_atom, const std::string&) { pass_on({}); }};
-  }));
+            [self](closed_atom, const std::string&) { self->quit(); }};
+  });
+  compat::on_termination(end, [pass_on](const caf::error&) { pass_on({}); });
+  return caf::actor_cast<caf::strong_actor_ptr>(end);
 }
 
 void transport_host::write_to_link(const caf::strong_actor_ptr& link, byte_view data) {

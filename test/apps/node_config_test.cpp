@@ -121,7 +121,7 @@ TEST_CASE("invalid values are refused") {
   CHECK(has(refusal(with("\"listen\": [\"quic://a:1\"]")), "\"quic\" is not among the allowed schemes"));
   CHECK(has(refusal(with("\"schemes\": [\"tls\"], \"listen\": [\"unix:///x\"]")), "not among the allowed schemes"));
   CHECK(has(refusal(with("\"schemes\": [\"smtp\"]")),
-            "schemes[0]: expected tls, unix, relay, spool, dtls, circuit or mem"));
+            "schemes[0]: expected tls, unix, mem, dtls, relay, spool, circuit, or the scheme of a plug-in"));
   CHECK(has(refusal(with("\"peers\": [\"hticket1xyz\"]")), "peers[0]: expected a ticket"));
   CHECK(has(refusal(with("\"trust\": {\"bob\": 3}")), "trust.bob: expected an identity"));
   CHECK(has(refusal(with("\"trust\": {\"" + to_string(some_key(1).identity()) + "\": 256}")), "from 0 to 255"));

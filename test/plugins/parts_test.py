@@ -13,7 +13,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
 from scenario_kit import HANSE, ROOT, Case, main
 
-WEBSOCKET, NEAREST, PARTS = (str(Path(HANSE).with_name(f"{name}.so")) for name in ("websocket", "nearest_region", "parts"))
+WEBSOCKET, HOP, NEAREST, PARTS = (str(Path(HANSE).with_name(f"{name}.so")) for name in ("websocket", "hop", "nearest_region", "parts"))
 needs_websocket = unittest.skipUnless(os.path.exists(WEBSOCKET), "websocket.so was not built")
 
 
@@ -107,7 +107,7 @@ class Transports(Nodes):
 
     def test_a_transport_that_needs_no_machine_runs_in_the_simulator_and_in_processes(self):
         ends = ["end1", "end2"]
-        scenario = {"defaults": {"config": {"plugins": [PARTS]}}, "nodes": [
+        scenario = {"defaults": {"config": {"plugins": [HOP]}}, "nodes": [
             {"name": "hub"},
             {"name": "end", "count": 2, "engines": [{"name": "e", "type": "echo"}],
              "config": {"listen": ["hop://${identity:hub}"], "permanent_links": ["${identity:hub}"]}}], "steps": [

@@ -8,6 +8,15 @@ namespace hanse {
 
 namespace {
 
+/// Returns the node that an address names, if its transport reaches nodes through relays.
+std::optional<identity> relay_in(std::string_view text, const address_policy& policy) {
+  const auto address = parse_transport_address(text, policy.transports);
+  const auto* traits = address ? find_transport(address->scheme, policy.transports) : nullptr;
+  if (!traits || traits->reach != transport_reach::relay) return std::nullopt;
+  const auto relay = identity::parse(address->host);
+  return relay ? std::optional{*relay} : std::nullopt;
+}
+
 /// Whether the engine's last advert says that it has ended.
 bool has_ended(const advert_store& adverts, const identity& engine) {
   const auto* known = adverts.engine(engine);
@@ -471,7 +480,7 @@ std::vector<bytes> directory::introduction() const {
     if (!known) continue;
     add(known->wire);
     for (const auto& a : known->value.addresses)
-      if (const auto relay = parse_relay_address(a.address); relay && std::ranges::find(nodes, *relay) == nodes.end())
+      if (const auto relay = relay_in(a.address, options_.addresses); relay && std::ranges::count(nodes, *relay) == 0)
         nodes.push_back(*relay);
   }
   for (const auto& engine : local_)

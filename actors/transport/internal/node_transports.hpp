@@ -41,6 +41,9 @@ struct node_transports {
   /// Returns null if no transport in use has the scheme of this address.
   const entry* find(std::string_view address) const;
 
+  /// Whether others can dial a link to an address.
+  bool takes_links(std::string_view address) const;
+
   /// Whether others can use an address. The directory of a courier is only this node's business.
   bool is_public(std::string_view address) const;
 };

@@ -68,11 +68,12 @@ void check_addresses(object_reader& in, const std::string& key, const std::vecto
 void read_schemes(object_reader& in, node_config& config) {
   auto& schemes = config.schemes;
   if (in.find("schemes")) schemes = in.texts("schemes");
-  for (std::size_t i = 0; i < schemes.size(); ++i) {
+  std::string built_in;
+  for (const auto& traits : builtin_transports()) built_in += std::string{traits.scheme} + ", ";
+  for (std::size_t i = 0; i < schemes.size(); ++i)
     if (!find_transport(schemes[i]) && !may_come_from_plugin(config, schemes[i]))
       in.problem(bracket("schemes", i),
-                 "expected tls, unix, relay, spool, dtls, circuit or mem, found \"" + schemes[i] + "\"");
-  }
+                 "expected " + built_in + "or the scheme of a plug-in, found \"" + schemes[i] + "\"");
 }
 
 /// A mistyped identity is no name.

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/transport/datagrams.hpp"
+#include "hanse/protocols/routing/engine_address.hpp"
 
 namespace datagrams_test {
 
@@ -75,6 +76,13 @@ TEST_CASE("typed handles work over datagrams, and answers use the session of the
   REQUIRE_MESSAGE(kept, to_string(kept.error()));
   CHECK(a.n->services().counters.drops().empty());
   CHECK(b.n->services().counters.drops().empty());
+}
+
+TEST_CASE("the address of an engine can be dialled, although its node listens for datagrams first") {
+  node_fixture f;
+  const auto n = node::start(f.system, {.listen = {"dtls://127.0.0.1:0", "tls://127.0.0.1:0"}});
+  REQUIRE(n);
+  CHECK(parse_engine_address((*n)->address_of((*n)->id()).value())->at.starts_with("tls://"));
 }
 
 TEST_CASE("a message that is too large for datagrams, or needs order or reliability, fails with the reason") {
