@@ -19,11 +19,13 @@ std::size_t cost_in_parcel(const outbound& m) {
   return queue_cost(m) + payload_overhead_per_message_max;
 }
 
+/// Lets go of the bodies, except where the router would try a link if the transport gave the message back.
 void sign_parcel(parcel& p, random_source& random) {
   std::vector<const envelope*> messages;
   for (const auto& m : p.messages) messages.push_back(&m.message);
   p.payload = seal(*p.messages.front().signer, messages, random);
-  for (auto& m : p.messages) m.message.body = {};
+  for (auto& m : p.messages)
+    if (!m.message.transport.datagrams) m.message.body = {};
 }
 
 } // namespace

@@ -14,7 +14,7 @@ struct parcel {
   std::vector<identity> relays = {};   ///< nearest first; only for transport_reach::relay
   bytes payload = {};                  ///< the messages with their signature; not encrypted
   std::vector<bytes> adverts = {};     ///< what the receiver needs to check and answer them; none for a session
-  std::vector<outbound> messages = {}; ///< without their bodies
+  std::vector<outbound> messages = {}; ///< for give_back; most have no body any more
   time_ms expires_ms = 0;              ///< when the first of them expires
 };
 

@@ -121,8 +121,8 @@ TEST_CASE("computing: messages, their bytes and commits cost what the table says
 TEST_CASE("computing: work of less than a millisecond delays by its mean") {
   workshop shop{sim::computing_costs{.message_us = 200}};
   double sum_ms = 0;
-  for (int i = 0; i < 200; ++i) sum_ms += shop.time_of("nothing");
-  CHECK(sum_ms / 200 == doctest::Approx(0.4).epsilon(0.3).scale(0));
+  for (int i = 0; i < 1000; ++i) sum_ms += shop.time_of("nothing");
+  CHECK(sum_ms / 1000 == doctest::Approx(0.3).epsilon(0.2).scale(0)); // three halves of a message, as above
 }
 
 TEST_CASE("computing: a crash ends the work that a node was busy with") {

@@ -5,6 +5,7 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/transport/datagrams.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
+#include "hanse/transport/link/datagram_link.hpp"
 
 namespace datagrams_test {
 
@@ -143,7 +144,8 @@ TEST_CASE("a limited number of messages waits for a session, and they fail if th
   udp_node silent{f, {}, {"dtls://127.0.0.1:9"}}; // the discard port: nobody is there
   REQUIRE(a.n->add(silent.n->ticket()));
   std::vector<std::future<answer>> all;
-  for (int i = 0; i < 300; ++i) all.push_back(a.n->send(ping_to(silent.n->id())));
+  const std::string body(datagram_payload_max / 2, 'x'); // the limit counts payloads, and each has room for one
+  for (int i = 0; i < 300; ++i) all.push_back(a.n->send(ping_to(silent.n->id(), body)));
   CHECK(f.eventually([&] { return f.drops(*a.n, errc::queue_full) == 300 - 256; }));
 }
 

@@ -22,13 +22,20 @@ struct link_port {
 
 struct topic_router final : router_observer {
   topic_router() : machine{key, options(), pool(), random, *this, clock} {
+    REQUIRE(machine.restore(std::vector<record>{}).empty());
     domain_members members;
     members.domain = key_pair::generate(random).identity();
-    for (const auto& peer : peers) machine.link_up(*machine.accept(), link_port{&peer}, {peer, 0, 1});
+    for (auto& peer : peers) {
+      const auto theirs = key_pair::generate(random);
+      peer = theirs.identity();
+      machine.link_up(*machine.accept(), link_port{&peer}, {peer, 0, 1});
+      machine.known().learn({sign(node_advert{peer, 1, {}, {}, {}}, theirs).wire}, peer);
+    }
     members.members = {key.identity(), peers[0], peers[1], peers[2]};
     std::ranges::sort(members.members);
     REQUIRE(machine.known().set_domain(members));
     machine.known().set_claimed(topic, true);
+    for (const auto& batch : machine.finish().writes) machine.persisted(batch.token); // its lease of ids
     (void)machine.finish();
   }
 
@@ -65,13 +72,11 @@ struct topic_router final : router_observer {
   void traced(const envelope&, std::string_view, const std::string&) override {}
   void learned(const identity&, std::uint64_t) override {}
 
-  identity new_identity() { return key_pair::generate(random).identity(); }
-
   seeded_random random{1};
   time_us clock = 1'700'000'000'000'000;
   key_pair key = key_pair::generate(random);
-  identity topic = new_identity();
-  std::array<identity, 3> peers{new_identity(), new_identity(), new_identity()};
+  identity topic = key_pair::generate(random).identity();
+  std::array<identity, 3> peers;
   std::vector<identity> wanted;
   std::vector<std::string> drops;
   router machine;
