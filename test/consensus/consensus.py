@@ -3,6 +3,8 @@
 
 Usage: consensus.py HANSE, with the plug-ins beside it"""
 import json
+import signal
+import subprocess
 import sys
 from pathlib import Path
 
@@ -80,15 +82,23 @@ class Guide(Case):
 
 
 class Search(Case):
-    def ends_as_expected(self, *options):
-        self.call(sys.executable, "-B", ROOT / "bench/planted_bugs.py", HANSE, "--only", *options)
-
     def test_it_finds_a_vote_that_is_not_stored(self):
-        self.ends_as_expected("unstored_vote", "--seeds", "300")
+        self.call(sys.executable, "-B", ROOT / "bench/planted_bugs.py", HANSE, "--only", "unstored_vote", "--seeds", "300")
 
     def test_it_finds_the_flaw_of_fast_hotstuff_unless_commits_need_consecutive_views(self):
-        self.ends_as_expected("fast_hotstuff", "--listed-faults", "--seeds", "50")
-        self.ends_as_expected("fast_hotstuff_mended", "--listed-faults", "--seeds", "3")
+        """Partitions that follow a certificate make this quick. bench/planted_bugs.py searches without that hint."""
+        hint = {"do": "partition", "mode": "asymmetric", "on": "certified", "permille": 600, "length_ms": [100, 140]}
+        scenario = json.loads((ROOT / "test/consensus/fast_hotstuff.json").read_text())
+        scenario["set"]["plugin"] = str(PLUGINS / "fast_hotstuff.so")
+        Path("s.json").write_text(json.dumps(scenario | {"faults": [hint], "steps_begin": "with_faults"}))
+        search = self.start(HANSE, "sim", "search", "s.json", "--listed-faults", "--seeds", "300",
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        if any("Ctrl-C stops that" in line for line in search.stderr):
+            search.send_signal(signal.SIGINT)  # shrinking takes longer than finding
+        self.assertRegex(search.communicate()[0], "FAILED: seed .*all commit the same blocks: bad_value")
+        (failure,) = Path().glob("sim-failure-*.json")
+        self.call(HANSE, "sim", "run", failure, status=1)
+        self.assertIn("reports of commit agree", self.call(HANSE, "sim", "run", failure, "--set", "consecutive=true"))
 
 
 class Computing(Case):

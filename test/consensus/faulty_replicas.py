@@ -21,6 +21,10 @@ def replicas(*steps, **more):
             "signatures": "cheap", "duration_ms": 1500, "steps_begin": "after_faults", "steps": steps, **more}
 
 
+def moments(picture):
+    return json.loads(re.search('type="application/json">(.*?)</script>', Path(picture).read_text())[1])["moments"]
+
+
 class FaultyReplicas(Case):
     def test_twins_make_a_replica_vote_twice_only_if_it_has_that_bug(self):
         votes = {"do": "check_events", "event": "voted", "by": ["node", "round"], "same": ["block"]}
@@ -28,7 +32,28 @@ class FaultyReplicas(Case):
         self.assertGreater(self.run_scenario("sim", scenario, "--trace", "run.html")["faults"]["twins"], 0)
         self.assertRegex(Path("run.html").read_text(), r"replica1('|\\u0027)")
         self.env["JOLTEON_BUG"] = "two_votes"
-        self.assertRegex(self.run_scenario("sim", scenario, status=1)["said"], r'voted node="replica[234]" round="\d+": ')
+        said = self.run_scenario("sim", scenario, "--trace", "run.html", status=1)["said"]
+        node, number, *blocks = re.search(r'voted node="(replica[234])" round="(\d+)": .*?="(\w+)".*?="(\w+)"', said).groups()
+        self.assertEqual([(m["node"], m["text"]) for m in moments("run.html") if m.get("evidence")],
+                         [(node, f"voted round={number} block={block}") for block in blocks])
+
+    def test_the_picture_says_what_a_faulty_replica_does(self):
+        def misdeed(way, **keys):
+            return {"at_ms": 0, "do": "faulty", "node": "replica1", "way": way, "until_ms": 200, **keys}
+        told = {
+            "runs twice, for 200 ms: replica1 is with replica2, and replica1' with replica4; cut off: replica3":
+                misdeed("twins", nodes=["replica2", "replica3"], with_twin=["replica3", "replica4"]),
+            "leaves out each vote to replica2 in round 3, for 200 ms":
+                misdeed("omit", handler="vote", nodes=["replica2"], round="round", rounds=[3, 3]),
+            "delays each message by 9 ms in round 4 to 6, for 200 ms": misdeed("delay", late_ms=9, round="round", rounds=[4, 6]),
+            "repeats some kinds of messages after 5 ms, for 200 ms": misdeed("repeat", late_ms=5, some_handlers=True),
+            "changes a field of each message, for 200 ms": misdeed("change"),
+            "restarts after 200 ms, and forgets that time": misdeed("forget")}
+        scenario = replicas({"do": "wait", "duration_ms": 1000}, AGREEMENT, schedule=list(told.values()))
+        self.run_scenario("sim", scenario, "--trace", "run.html")
+        shown = {m["text"] for m in moments("run.html")}
+        self.assertLessEqual({"faulty: replica1 " + words for words in told}, shown)
+        self.assertTrue(any(re.match(r'\["vote",vote \[\d+,"\w+"\]\]', text) for text in shown))
 
     def test_logs_that_differ_are_found(self):
         self.refused("the logs fork at entry 1", replicas({**LOGS, "entry": ["node"]}, schedule=[SPLIT]))

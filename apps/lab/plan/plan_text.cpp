@@ -1,7 +1,59 @@
 // Describes schedules in text: names of nodes, and a line for each action. See plan.hpp.
 #include "hanse/lab/plan/plan.hpp"
 
+#include "hanse/lab/plan/misdeeds.hpp"
+
+#include <algorithm>
+
 namespace hanse::sim {
+namespace {
+
+/// Returns "n1 is with n2 n3, and n1' with n4".
+std::string split_in_words(const action& a, const scenario& s) {
+  std::string first, twin, alone;
+  for (std::uint32_t node = 0; node < s.node_count(); ++node) {
+    if (node == a.a) continue;
+    const bool leaves_first = std::ranges::count(a.aim.with_twin, node) > 0;
+    const bool leaves_twin = std::ranges::count(a.aim.nodes, node) > 0;
+    const auto name = ' ' + node_name(s, node);
+    if (!leaves_first) first += name;
+    if (!leaves_twin) twin += name;
+    if (leaves_first && leaves_twin) alone += name;
+  }
+  const auto name = node_name(s, a.a);
+  return name + " is with" + (first.empty() ? " nobody" : first) + ", and " + name + "' with" +
+         (twin.empty() ? " nobody" : twin) + (alone.empty() ? "" : "; cut off:" + alone);
+}
+
+/// Returns what a faulty node does, such as "leaves out each vote to n2 in round 3, for 500 ms".
+std::string misdeed_in_words(const action& a, const scenario& s) {
+  const auto length = std::to_string(length_of(a)) + " ms", late = std::to_string(a.z) + " ms";
+  const auto [first, last] = a.aim.rounds;
+  auto when = a.aim.round.empty() ? "" : " in " + a.aim.round + ' ' + std::to_string(first);
+  if (!when.empty() && last != first) when += " to " + std::to_string(last);
+  when += ", for " + length;
+  auto messages = !a.handler.empty() ? "each " + a.handler : a.flag ? "some kinds of messages" : "each message";
+  if (!a.aim.nodes.empty()) messages += " to";
+  for (const auto node : a.aim.nodes) messages += ' ' + node_name(s, node);
+  switch (misdeed_of(a)) {
+  case misdeed_kind::twins:
+    return "runs twice" + when + ": " + split_in_words(a, s);
+  case misdeed_kind::omit:
+    return "leaves out " + messages + when;
+  case misdeed_kind::delay:
+    return "delays " + messages + " by " + late + when;
+  case misdeed_kind::repeat:
+    return "repeats " + messages + " after " + late + when;
+  case misdeed_kind::change:
+    return (a.z == 0 ? "changes a field of " + messages : "repeats " + messages + " after " + late + " with a change") +
+           when;
+  case misdeed_kind::forget:
+    break;
+  }
+  return "restarts after " + length + ", and forgets that time";
+}
+
+} // namespace
 
 std::string node_name(const scenario& s, std::uint32_t index) {
   if (index == any_node) return "any";
@@ -47,6 +99,7 @@ std::string describe(const action& a, const scenario& s) {
   const auto& form = form_of(a.what);
   const auto names = names_of_x(a.what, s);
   auto out = std::to_string(a.at) + " " + std::string{to_string(a.what)} + " " + node_name(s, a.a);
+  if (a.what == action_kind::faulty) return out + ' ' + misdeed_in_words(a, s);
   if (form.has_target) out += " to " + node_name(s, a.b);
   const auto add = [&out](std::string_view key, const std::string& value) {
     if (!key.empty()) out += ", " + std::string{key} + " " + value;
@@ -56,13 +109,6 @@ std::string describe(const action& a, const scenario& s) {
   add(form.z, std::to_string(a.z));
   if (!a.protocol.empty()) add("protocol", a.protocol);
   if (!a.handler.empty()) add("handler", a.handler);
-  for (const auto& [key, nodes] : {std::pair{"nodes", &a.aim.nodes}, {"with_twin", &a.aim.with_twin}}) {
-    std::string list;
-    for (const auto node : *nodes) list += (list.empty() ? "" : " ") + node_name(s, node);
-    if (!list.empty()) add(key, list);
-  }
-  add(a.aim.round, std::to_string(a.aim.rounds.min) + " to " + std::to_string(a.aim.rounds.max));
-  if (a.aim.pick != 0) add("pick", std::to_string(a.aim.pick));
   return a.flag ? out + ", " + std::string{form.flag} : out;
 }
 

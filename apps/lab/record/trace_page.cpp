@@ -4,6 +4,7 @@
 #include "hanse/program/control/json_document.hpp"
 
 #include <algorithm>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -14,9 +15,13 @@ constexpr std::ptrdiff_t page_moments_max = 100'000; // about 15 MB; with more, 
 
 } // namespace
 
+std::string event_key(const std::string& name, std::size_t earlier) {
+  return "event " + name + ' ' + std::to_string(earlier);
+}
+
 std::string trace_page(const std::string& title, const std::vector<std::string>& nodes, const run_history& history) {
   std::vector<const trace_moment*> moments;
-  std::set<std::tuple<std::int64_t, std::string_view, std::string_view>> evidence; // by time, node and kind
+  std::set<std::tuple<std::int64_t, std::string_view, std::string_view>> evidence; // by time, node and key
   for (const auto& m : history.moments) {
     if (m.what == "evidence")
       evidence.emplace(m.at_us, m.node, m.key);
@@ -33,6 +38,7 @@ std::string trace_page(const std::string& title, const std::vector<std::string>&
                       {"explanation", violation == moments.end() ? "" : (*violation)->explanation},
                       {"dropped", history.moments_dropped + static_cast<std::size_t>(left_out)},
                       {"moments", nlohmann::json::array()}};
+  std::map<std::tuple<std::int64_t, std::string_view, std::string_view>, std::size_t> events; // by time, node and name
   for (auto i = moments.begin() + left_out; i != end; ++i) {
     const auto& m = **i;
     data["moments"].push_back({{"at_us", m.at_us},
@@ -43,7 +49,8 @@ std::string trace_page(const std::string& title, const std::vector<std::string>&
                                {"key", m.key},
                                {"label", m.label},
                                {"own", m.is_own}});
-    if (evidence.contains({m.at_us, m.node, m.what})) data["moments"].back()["evidence"] = true;
+    const auto key = m.what == "event" ? event_key(m.label, events[{m.at_us, m.node, m.label}]++) : m.what;
+    if (evidence.contains({m.at_us, m.node, key})) data["moments"].back()["evidence"] = true;
   }
   std::string escaped; // so that no text of a message can end the script element
   for (const auto c : to_line(data)) c == '<' ? escaped += "\\u003c" : escaped += c;

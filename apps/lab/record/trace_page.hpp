@@ -5,6 +5,10 @@
 
 namespace hanse::app {
 
+/// Returns the key by which a moment "evidence" marks an event. The node has reported `earlier` events of this name at
+/// the same time. The keys "call" and "answer" mark all of those at that time.
+std::string event_key(const std::string& name, std::size_t earlier);
+
 /// Returns the page. It ends at the first violation, and leaves out the beginning of a long run.
 std::string trace_page(const std::string& title, const std::vector<std::string>& nodes, const run_history& history);
 

@@ -2,6 +2,7 @@
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/lab/checks/replica_checks.hpp"
+#include "hanse/lab/record/trace_page.hpp"
 #include "hanse/program/base/text_table.hpp"
 
 #include <algorithm>
@@ -71,7 +72,13 @@ step_action judge_reports(const std::string& name, const report_check& check) {
     std::int64_t last_us = 0;
     for (const auto& report : found->reports) {
       const auto at_us = static_cast<std::int64_t>(1000 * report.at_ms);
-      w.nodes.journal.add(trace_moment{at_us, "evidence", report.node, "", "", "event"});
+      const auto is_alike = [&](const auto& r) { return r.at_ms == report.at_ms && r.node == report.node; };
+      const auto is_it = [&](const auto& r) { return is_alike(r) && r.fields == report.fields; };
+      const auto earlier = std::count_if(reports.begin(), std::ranges::find_if(reports, is_it), is_alike);
+      w.nodes.journal.add(trace_moment{.at_us = at_us,
+                                       .what = "evidence",
+                                       .node = report.node,
+                                       .key = event_key(name, static_cast<std::size_t>(earlier))});
       last_us = std::max(last_us, at_us);
     }
     w.nodes.journal.add(trace_moment{last_us, "violation", "", text});
