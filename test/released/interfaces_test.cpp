@@ -1,6 +1,7 @@
 // What a program could do with the installed headers of a release, and no example of that release does.
 #include "kit/temporary_directory.hpp"
 
+#include <hanse/actors/carriers/spools.hpp>
 #include <hanse/actors/durable.hpp>
 #include <hanse/actors/plugin.hpp>
 #include <hanse/actors/released/member_node.hpp>
@@ -12,6 +13,8 @@
 #include <caf/actor_system_config.hpp>
 #include <caf/scoped_actor.hpp>
 #include <doctest/doctest.h>
+
+#include <future>
 
 namespace interfaces_test {
 
@@ -146,6 +149,30 @@ TEST_CASE("a program starts the domains of its node itself, at every start") {
     CHECK((*n)->create_domain("lab").code() == errc::already_exists);
     CHECK(!std::filesystem::exists(folder.path / "blocks.db"));
   }
+}
+
+TEST_CASE("a program's own actor carries the messages of a built-in scheme") {
+  init_global_meta_objects();
+  caf::actor_system_config config;
+  caf::actor_system system{config};
+  static_assert(known_schemes[4] == "spool");
+  const auto here = node::start(system, {}).value();
+  const auto there = node::start(system, {.speaks = spool_node_protocols()}).value();
+  const auto carried = std::make_shared<std::promise<identity>>();
+  const carrier_actor courier = system.spawn([carried](carrier_actor::pointer self) -> carrier_actor::behavior_type {
+    return {[carried](const identity& to, const way&, const std::vector<outbound>& messages) {
+              if (as_text(messages.back().message.body.view()) == "letter") carried->set_value(to);
+            },
+            [self](stop_atom) { self->quit(); }};
+  });
+  REQUIRE(here->register_carrier("spool", courier));
+  REQUIRE(here->add(there->ticket()));
+  auto letter = note_to(here->id(), there->id(), {"post", 1, 0}, shared_bytes{to_bytes("letter")}, ttl_max_ms);
+  letter.message.transport.security = security_kind::any;
+  (void)here->send(std::move(letter));
+  auto receiver = carried->get_future();
+  REQUIRE(receiver.wait_for(std::chrono::seconds{30}) == std::future_status::ready);
+  CHECK(receiver.get() == there->id());
 }
 
 TEST_CASE("a program asks its node's store for a backup") {

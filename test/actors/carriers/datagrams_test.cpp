@@ -141,7 +141,8 @@ TEST_CASE("a message that prefers datagrams uses the link if no session can be m
 TEST_CASE("a limited number of messages waits for a session, and they fail if the peer does not answer") {
   node_fixture f;
   udp_node a{f, {}};
-  udp_node silent{f, {}, {"dtls://127.0.0.1:9"}}; // the discard port: nobody is there
+  const auto unread = datagram_sockets::open(anywhere).value();
+  udp_node silent{f, {}, unread->addresses()};
   REQUIRE(a.n->add(silent.n->ticket()));
   std::vector<std::future<answer>> all;
   const std::string body(datagram_payload_max / 2, 'x'); // the limit counts payloads, and each has room for one
