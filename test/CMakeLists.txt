@@ -2,6 +2,11 @@
 add_library(hanse_test_main STATIC main.cpp)
 target_link_libraries(hanse_test_main PUBLIC doctest::doctest hanse_build_options)
 target_compile_definitions(hanse_test_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS) # an eighth less to compile
+if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
+  # There, doctest names tests by their lines, which clash when several files are compiled as one.
+  target_compile_definitions(hanse_test_main PUBLIC DOCTEST_COUNTER=__COUNTER__)
+  target_compile_options(hanse_test_main PUBLIC -Wno-c2y-extensions)
+endif()
 if(HANSE_SANITIZE)
   target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED) # long tests do less
 endif()

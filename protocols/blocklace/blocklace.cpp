@@ -6,7 +6,7 @@
 namespace hanse {
 
 blocklace::blocklace(const identity& domain, key_pair own, block_rules& rules, const lace_config& config)
-    : own_(std::move(own)), config_(config), rules_(rules), graph_(domain, rules), shares_(config.pending_bytes_max) {}
+    : own_(std::move(own)), config_(config), graph_(domain, rules), shares_(config.pending_bytes_max) {}
 
 // --- durability ---
 

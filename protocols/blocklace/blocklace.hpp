@@ -189,7 +189,6 @@ private:
 
   key_pair own_;
   lace_config config_;
-  block_rules& rules_;
   lace_graph graph_;
   bool started_ = false;
   bool waits_ = true; ///< for more answers of peers
