@@ -216,7 +216,6 @@ TEST_CASE("each runner refuses steps and faults that it does not support, and na
     CHECK(has(refused(R"("faults": [{"do": ")" + std::string{fault} + "\"}]", scenario_runner::processes),
               "faults[0].do: processes cannot do \"" + std::string{fault} + "\" yet; `hanse sim run` can"));
   CHECK(has(refused(R"("faults": [{"do": "partition"}])", scenario_runner::processes), "\"network\": \"namespaces\""));
-  CHECK(has(refused(R"("domain": {}, "workload": [{"do": "leave"}])", scenario_runner::processes), "\"leave\""));
   CHECK(
       has(refused(R"("schedule": [{"do": "clog", "node": "a", "to": "b"}])", scenario_runner::processes), "\"clog\""));
 }

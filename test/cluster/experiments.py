@@ -55,7 +55,7 @@ class Faults(Case):
 
     def test_keys_without_effect_are_named(self):
         report = self.run_scenario("sim", protocols({"do": "pause", "at_ms": [5, 9000], "permille": 5},
-                                                    defaults={"config": {"log": {"level": "debug"}}}))
+                                                    defaults={"config": {"metrics": {"port": 9100}}}))
         self.assertEqual([note.split()[0] for note in report["notes"]],
                          ["faults[0].permille", "faults[0].at_ms", "defaults.config"])
 
@@ -326,9 +326,12 @@ class OneLanguage(Case):
     def test_a_failure_that_an_earlier_release_has_saved_keeps_its_defaults(self):
         saved = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 4000, "converge_ms": 120000, "contacts": 0, "gossip": True,
                  "links": [], "seed": 1, "schedule": [{"at_ms": 1000, "do": "crash", "node": "n1", "commits": 3, "down_ms": 100}]}
-        report = self.run_scenario("sim", saved, "--trace", "t.txt")
-        self.assertGreater(report["counters"]["message_p50_ms"], 5)
-        self.assertRegex(Path("t.txt").read_text(), r"(?m)^4\.000 n1 crash")
+        saved["schedule"] += [{"at_ms": at, "do": "send", "node": "n2", "to": "n1", "bytes": 8, "ttl_ms": 1000} for at in range(0, 900, 30)]
+        searched = {key: saved[key] for key in ("nodes", "duration_ms", "seed", "schedule")}
+        for scenario in (saved, searched):
+            report = self.run_scenario("sim", scenario, "--trace", "t.txt")
+            self.assertGreater(report["counters"]["message_p50_ms"], 3)  # 1 ms with today's default
+            self.assertRegex(Path("t.txt").read_text(), r"(?m)^4\.000 n1 crash")
 
     def test_a_text_trace_shows_the_calls_and_messages_of_engines(self):
         self.run_scenario("sim", self.WORK, "--trace", "t.txt")
@@ -358,11 +361,62 @@ class OneLanguage(Case):
                 {"do": "put"}, {"do": "publish", "topic": "news"}]
         scenario = {**self.WORK, "domain": {"introducers": 1}, "topics": [{"name": "news"}], "workload": work}
         self.assertLessEqual({"writes", "deliveries", "calls"}, set(self.run_scenario("sim", scenario)["checked"]))
-        self.refused("the steps or engines use the domain", {**scenario, "steps": [
-            {"do": "topic_publish", "topic": "news", "node": "core1"}]})
+
+    def test_processes_leave_come_back_and_are_expelled(self):
+        schedule = [{"at_ms": 0, "do": "leave", "node": "edge1", "away_ms": 300}, {"at_ms": 0, "do": "expel", "node": "core1", "to": "edge2"},
+                    {"at_ms": 0, "do": "leave", "node": "edge3", "away_ms": 0},
+                    *({"at_ms": 200, "do": "publish", "node": node, "topic": "news", "bytes": 8} for node in ("core1", "edge1"))]
+        report = self.run_scenario("cluster", {
+            "nodes": self.WORK["nodes"], "domain": {"introducers": 1}, "topics": [{"name": "news"}], "duration_ms": 300, "schedule": schedule,
+            "steps": [{"do": "domain_check", "domain": "domain", "nodes": ["core", "edge1"], "members": 3}]})
+        self.assertEqual(report["checked"]["deliveries"], 2)
+
+    SHARED = {**WORK, "domain": {"introducers": 1}, "topics": [{"name": "news"}],
+              "faults": [{"do": "byzantine", "from": "edge", "behaviour": "replay"}],
+              "workload": [{"per_minute": 60}, {"do": "leave", "from": "edge", "per_minute": 20, "away_ms": 500},
+                           {"do": "expel", "to": "edge", "per_minute": 15}, {"do": "put"}, {"do": "publish", "topic": "news"}]}
+
+    def judged(self, scenario):
+        report = self.run_scenario("sim", scenario)
+        self.assertEqual((report["faults"]["byzantine"], report["notes"]), (1, []))
+        self.assertGreater(report["counters"]["removals"], 1)
+        self.assertIn("every invariant held", report["said"])
+        return report
+
+    def test_steps_use_the_domain_and_the_topics_of_the_work(self):
+        steps = [{"do": "spawn_engine", "node": "core2", "name": "sums", "type": "calculator", "serves": ["domain"]},
+                 {"do": "domain_do", "domain": "domain", "node": "core1", "action": "put", "key": "k1", "value": "mine"},
+                 {"do": "topic_publish", "topic": "news", "node": "core1", "count": 3, "every_ms": 500},
+                 {"do": "topic_check", "topic": "news", "nodes": ["core"]},
+                 {"do": "call", "from": "core1", "domain": "domain", "protocol": "calculator/1.0", "body": ["add", 1, 2], "expect": [3]}]
+        for begin in ("after_faults", "with_faults"):
+            self.assertRegex(self.judged({**self.SHARED, "steps_begin": begin, "steps": steps})["said"], r"3 events, ([6-9]|\d\d) deliveries")
+
+    def test_the_invariants_know_who_has_left_and_joined_by_a_step(self):
+        self.judged({**self.SHARED, "nodes": [*self.WORK["nodes"], {"name": "late", "count": 2}], "steps_begin": "with_faults", "steps": [
+            {"do": "domain_do", "domain": "domain", "node": "core2", "action": "leave"},
+            {"do": "domain_do", "domain": "domain", "node": "core1", "action": "expel", "member": "late1"},
+            {"do": "wait_until", "node": "core2", "of": "domain_status", "value": "/domains/0/role", "equals": "outside"},
+            {"do": "domain_join", "domain": "domain", "node": "core2"}]})
+
+    def test_the_faults_that_steps_leave_end_before_the_work_is_judged(self):
+        report = self.judged({**self.SHARED, "steps_begin": "with_faults", "steps": [
+            {"do": "wait", "duration_ms": 2000}, {"do": "restart", "node": "core1"}, {"do": "pause", "node": "edge1"},
+            {"do": "partition", "node": "edge2"}, {"do": "shape_link", "node": "edge3", "loss_permille": 1000},
+            {"do": "wait", "duration_ms": 4000}, {"do": "kill", "node": "core2"}]})
+        self.assertEqual(report["faults"], {"byzantine": 1, "stop": 1, "pause": 1, "partition": 1, "crash": 1})
+
+    def test_a_configuration_holds_without_steps(self):
+        scenario = protocols(workload=[{}], defaults={"config": {"log": {"level": "debug"}}})
+        report = self.run_scenario("sim", scenario, "--logs", "logs")
+        self.assertEqual((report["notes"], report["nodes"]), ([], 3))
+        self.assertIn("debug", "".join(log.read_text() for log in Path("logs").iterdir()))
 
     def test_an_invariant_that_does_not_hold_fails_a_run_with_steps(self):
         self.refused("converges: ", {**self.WORK, "converge_ms": 1000, "links": [{"latency_ms": 1500}]})
+        saved = json.loads(Path("sim-failure-1.json").read_text())
+        self.assertLess(len(saved["schedule"]), 5)
+        self.refused("converges: ", saved)
 
     def test_regions_and_the_direction_of_a_link_set_latencies(self):
         def round_trip_ms(a, b, **more):

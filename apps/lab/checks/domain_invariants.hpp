@@ -10,7 +10,7 @@
 
 namespace hanse::sim {
 
-/// The registers that workloads write: "k0" and so on.
+/// How many registers workloads write.
 inline constexpr std::uint64_t registers_max = 8;
 
 /// How one node sees the domain.

@@ -90,10 +90,10 @@ bool starts_with_engine(const scenario_file& f, const endpoint& e) {
 void check_rules(problem_list& problems, const json& root, const scenario_file& f) {
   const auto& s = f.scenario;
   for (std::size_t i = 0; i < s.faults.size(); ++i)
-    if (s.faults[i].follows_events() && f.nodes.empty())
+    if (s.faults[i].follows_events() && f.is_plain)
       problems.add(item_path("faults", i), "this fault can never happen: no node has engines that could report events");
   for (std::size_t i = 0; i < s.faults.size(); ++i)
-    if (s.faults[i].what == fault_kind::faulty && f.nodes.empty())
+    if (s.faults[i].what == fault_kind::faulty && f.is_plain)
       problems.add(item_path("faults", i), "this fault can never happen: no node has engines; \"byzantine\" makes "
                                            "nodes misbehave in Hanse's own protocols");
   if (f.schedule) return; // it replaces the other rules
@@ -115,26 +115,25 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     const auto path = item_path("faults", i);
     for (const auto& key : keys_beside(s.faults[i])) note(true, path + "." + key, "this fault does not use it");
     note(is_rate_of_partitions(s.faults[i]) && s.node_count() == 1, path, "there is only one node");
-    if (!f.nodes.empty() && (s.faults[i].what == fault_kind::duplicate || s.faults[i].what == fault_kind::replay))
+    if (!f.is_plain && (s.faults[i].what == fault_kind::duplicate || s.faults[i].what == fault_kind::replay))
       notes.push_back(path + " tests the nodes, and no engine can see it: a node drops a message that it has had");
     for (const auto at : s.faults[i].at_ms)
       note(at >= s.duration_ms, path + ".at_ms " + std::to_string(at), "it is not before \"duration_ms\"");
   }
   if (f.nodes.empty()) {
-    const std::string why = "the nodes have no engines to configure, and no step asks them";
-    note(root.contains("defaults") && root["defaults"].contains("config"), "defaults.config", why);
+    const std::string why = "a configuration in this file needs a real machine";
+    const auto has_config = [](const json& part) { return !part.value("config", json{}).empty(); };
+    note(root.contains("defaults") && has_config(root["defaults"]), "defaults.config", why);
     for (std::size_t i = 0; i < s.groups.size(); ++i)
-      note(root["nodes"][i].contains("config"), item_path("nodes", i) + ".config", why);
+      note(has_config(root["nodes"][i]), item_path("nodes", i) + ".config", why);
     return notes;
   }
-  if (f.is_judged) return notes;
-  const auto has_processes = runner == scenario_runner::processes;
-  const std::string why = has_processes ? "only the simulator uses it" : steps_share_work;
-  note(has_processes && root.contains("signatures") && s.signatures != sim::signing_share::real, "signatures",
-       "processes always sign");
-  for (const auto* key : {"expect", "crash_within_ms", "computing"})
-    note(has_processes && root.contains(key) && !root[key].empty(), key, why);
-  note(has_processes && !s.gossip, "gossip", why);
+  if (runner == scenario_runner::simulator) return notes;
+  const std::string why = "only the simulator uses it";
+  note(root.contains("signatures") && s.signatures != sim::signing_share::real, "signatures", "processes always sign");
+  note(root.contains("crash_within_ms") && s.crash_within_ms > 0, "crash_within_ms", why);
+  for (const auto* key : {"expect", "computing"}) note(root.contains(key) && !root[key].empty(), key, why);
+  note(!s.gossip, "gossip", why);
   note(s.domain && root["domain"].contains("enter_ms"), "domain.enter_ms", why);
   for (std::size_t i = 0; i < s.topics.size(); ++i)
     note(s.topics[i].history > 0, item_path("topics", i) + ".history", why);
@@ -144,9 +143,9 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     note(w.what == sim::work_kind::publish && w.reliable_permille < 1000,
          item_path("workload", i) + ".reliable_permille", why);
   }
-  for (std::size_t i = 0; i < s.links.size() && has_processes; ++i) {
-    note(s.links[i].path.spike_permille > 0, item_path("links", i) + ".spike_permille", "only the simulator uses it");
-    note(s.links[i].path.split_permille > 0, item_path("links", i) + ".split_permille", "only the simulator uses it");
+  for (std::size_t i = 0; i < s.links.size(); ++i) {
+    note(s.links[i].path.spike_permille > 0, item_path("links", i) + ".spike_permille", why);
+    note(s.links[i].path.split_permille > 0, item_path("links", i) + ".split_permille", why);
   }
   return notes;
 }

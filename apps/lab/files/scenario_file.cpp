@@ -346,12 +346,29 @@ bool uses_program(const json& root) {
          std::ranges::any_of(root["nodes"], has_engines);
 }
 
+/// Returns whether a scenario configures its nodes, and only in ways that a simulation can follow.
+bool has_simulable_config(const json& root) {
+  auto parts = root["nodes"];
+  if (root.contains("defaults")) parts.push_back(root["defaults"]);
+  bool has_any = false;
+  for (const auto& part : parts) {
+    if (!part.contains("config") || part["config"].empty()) continue;
+    auto config = base_config("node");
+    config.merge_patch(part["config"]);
+    const auto parsed = parse_node_config(provisional_config(config, "/cluster"), "config");
+    if (parsed && setting_for_machines(*parsed)) return false;
+    has_any = true;
+  }
+  return has_any;
+}
+
 /// Gives a simulation the defaults that processes have: a crash comes at once, and a link is as quick as loopback. A
-/// failure that the simulator has saved keeps the defaults of sim::scenario, with which it has happened.
+/// failure of a plain simulation that an earlier release has saved keeps the defaults of sim::scenario, with which it
+/// has happened. Such a file lacks "crash_within_ms", or has all keys.
 void resemble_processes(const json& root, sim::scenario& s) {
   const auto has = [&](const char* key) { return root.contains(key); };
-  constexpr std::array saved_keys{"schedule", "converge_ms", "contacts", "gossip"};
-  if (std::ranges::all_of(saved_keys, has) && !uses_program(root)) return;
+  const auto has_all_keys = has("converge_ms") && has("contacts") && has("gossip");
+  if (has("schedule") && (!has("crash_within_ms") || has_all_keys) && !uses_program(root)) return;
   if (!has("crash_within_ms")) s.crash_within_ms = 0;
   if (std::ranges::none_of(s.links, [](const auto& link) { return link.from == "*" && link.to == "*"; }))
     s.links.insert(s.links.begin(), {.path = {.latency_min = 0, .latency_max = 1}});
@@ -377,7 +394,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     in.each("steps", [&](object_reader& step) { steps.push_back(read_step(step, names)); });
     return steps;
   };
-  if (!has_programs || !f.scenario.workload.empty() || !f.scenario.faults.empty() || f.schedule || f.scenario.domain) {
+  if (f.is_plain || !f.scenario.workload.empty() || !f.scenario.faults.empty() || f.schedule || f.scenario.domain) {
     add_rule_steps(in, f, names, read_own_steps);
   } else {
     in.require("steps", "a list of objects, or a \"workload\"");
@@ -440,6 +457,14 @@ std::string provisional_config(json config, const std::filesystem::path& directo
   return to_line(config);
 }
 
+const char* setting_for_machines(const node_config& config) {
+  return config.metrics.port != 0             ? "metrics"
+         : !config.lan.empty()                ? "lan"
+         : !config.listen_at("spool").empty() ? "spool://"
+         : !config.listen_at("dtls").empty()  ? "dtls://"
+                                              : nullptr;
+}
+
 json read_object(object_reader& in, const std::string& key) {
   const auto object = parse_json(in.object_text(key));
   if (!object) in.problem(key, object.error().detail);
@@ -492,7 +517,8 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
       return error{errc::bad_value,
                    "--nodes: the scenario has " + std::to_string(f.scenario.groups.size()) + " groups"};
     if (nodes != 0) f.scenario = with_nodes(std::move(f.scenario), nodes);
-    const auto has_programs = !names.is_simulated || uses_program(document.root());
+    f.is_plain = names.is_simulated && !uses_program(document.root());
+    const auto has_programs = !f.is_plain || has_simulable_config(document.root());
     if (names.is_simulated) resemble_processes(document.root(), f.scenario);
     read_cluster(in, f, names, has_programs);
     if (has_programs && problems.empty()) check_late_variables(problems, document.root(), names, f);

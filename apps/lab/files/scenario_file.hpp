@@ -32,6 +32,7 @@ struct step_outcome {
   nlohmann::json figures = nullptr; ///< for programs
 };
 
+struct node_config;
 struct step_work;
 using step_result = expected<step_outcome>;
 using step_action = std::function<step_result(step_work&)>;
@@ -62,12 +63,13 @@ struct scenario_file {
   std::vector<sim::action> actions = {}; ///< what this run performs: `schedule`, or that of the seed
   network_kind network = network_kind::loopback;
   bool steps_begin_with_faults = false;
-  bool is_judged = false; ///< the simulation performs the work and checks its invariants; else the work becomes steps
-  bool shapes_links = false;             ///< a step or the start shapes them
-  bool stores_content = false;           ///< a step does
-  milliseconds timeout{300'000};         ///< for the whole run
-  milliseconds ready_timeout{30'000};    ///< for a node to be ready
-  std::vector<scenario_node> nodes = {}; ///< empty if simulated nodes need no program, for lack of steps and engines
+  bool is_judged = false;        ///< a simulation performs work and judges it; for processes, the work becomes steps
+  bool is_plain = false;         ///< a simulation without steps, engines or plug-ins; its output is about the work
+  bool shapes_links = false;     ///< a step or the start shapes them
+  bool stores_content = false;   ///< a step does
+  milliseconds timeout{300'000}; ///< for the whole run
+  milliseconds ready_timeout{30'000};        ///< for a node to be ready
+  std::vector<scenario_node> nodes = {};     ///< empty in a plain simulation without a `config`
   std::set<std::string> named_at_start = {}; ///< NODE or NODE/ENGINE, whose identity a configuration needs
   std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
 };
@@ -108,6 +110,9 @@ sim::scenario with_nodes(sim::scenario s, std::uint32_t nodes);
 /// Returns a node's configuration as text that can be parsed before the identities in it are known. `directory` is the
 /// cluster's.
 std::string provisional_config(nlohmann::json config, const std::filesystem::path& directory);
+
+/// Returns the name of a setting that cannot be simulated, or null.
+const char* setting_for_machines(const node_config& config);
 
 /// Reads an object with any keys, which is empty if `key` is missing.
 nlohmann::json read_object(object_reader& in, const std::string& key);

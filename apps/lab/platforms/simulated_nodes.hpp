@@ -1,12 +1,22 @@
 // Runs the nodes of a cluster inside this process, in virtual time. Steps use them in place of processes.
 #pragma once
 
+#include "hanse/domains/config/domain_advert.hpp"
+#include "hanse/domains/config/psk.hpp"
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/lab/platforms/platform.hpp"
 #include "hanse/lab/record/run_journal.hpp"
 #include "hanse/lab/simulation.hpp"
 
 namespace hanse::app {
+
+/// The domain that a simulation has made for its work. The references last as long as the simulation.
+struct simulated_domain {
+  const key_pair& owner;
+  const signed_domain_advert& advert;
+  const psk_list &keys, &wrong_keys;
+  std::vector<identity> topics; ///< in the order of the scenario
+};
 
 /// What only a simulation can do. While this object exists, its thread has a `virtual_time`.
 class simulated_nodes : public platform {
@@ -19,6 +29,12 @@ public:
 
   /// Tells each node of all others and their engines, without a link. It dials when it has a message.
   virtual void introduce_all() = 0;
+
+  /// Lets these members enter the scenario's domain now, and waits until they agree. Errors: `timed_out`, `cancelled`.
+  virtual expected<simulated_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) = 0;
+
+  /// Tells the invariants that a step is about to enter, leave, promote or expel in that domain.
+  virtual void foresee(sim::action_kind what, const std::string& node, const std::string& member) = 0;
 
   /// Performs the faults of the scenario, and its work if it `is_judged`. Returns when all faults have ended.
   /// Errors: `bad_value` as soon as an invariant does not hold, `cancelled`, `timed_out`, and those of starting a node.

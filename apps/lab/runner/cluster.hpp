@@ -86,6 +86,7 @@ struct cluster_domain {
   std::string ticket;
   std::string key_file, wrong_key_file; ///< only with a pre-shared key
   std::set<std::string> introducers;
+  bool is_judged = false; ///< by the invariants of a simulation
 };
 
 struct checked_topic; ///< steps/topic_steps.cpp

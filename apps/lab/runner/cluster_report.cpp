@@ -69,7 +69,7 @@ void add_simulation(json& document, const run_report& report) {
   if (const auto& v = r.violation)
     document["violation"] = {
         {"invariant", std::string{sim::to_string(v->what)}}, {"step", v->step}, {"at_ms", v->at_ms}, {"text", v->text}};
-  if (report.nodes.empty()) // for light nodes, programs read numbers here
+  if (report.is_plain) // programs read numbers here
     document.update({{"nodes", report.node_count}, {"steps", r.steps}});
 }
 
@@ -102,7 +102,7 @@ void print_evidence(std::ostream& out, const run_report& report) {
   if (!report.problem.empty()) out << report.problem << '\n';
 }
 
-/// Prints a simulation of light nodes, which has no steps to show. Scripts read these lines.
+/// Prints a plain simulation, which has no steps to show. Scripts read these lines.
 void print_without_steps(std::ostream& out, const run_report& report) {
   const auto& r = *report.simulated;
   const auto virtual_ms = static_cast<double>(r.virtual_ms);
@@ -162,7 +162,7 @@ json to_json(const run_report& report) {
 }
 
 void print_summary(std::ostream& out, const run_report& report) {
-  if (report.simulated && report.nodes.empty()) return print_without_steps(out, report);
+  if (report.is_plain) return print_without_steps(out, report);
   if (!report.ok && !report.interrupted) print_logs(out, report);
   out << '\n';
   if (report.simulated) print_simulation(out, report);

@@ -62,6 +62,7 @@ run_report cluster_run::run() {
   run_report report;
   report.scenario = plan_.scenario.name;
   report.notes = plan_.notes;
+  report.is_plain = plan_.is_plain;
   report.seed = plan_.seed.value_or(1);
   report.node_count = plan_.scenario.node_count();
   auto end = bring_up();

@@ -20,6 +20,7 @@ struct run_report {
   bool ok = false;
   bool interrupted = false;
   bool inconclusive = false; ///< it is not ok, because a check had no evidence either way
+  bool is_plain = false;     ///< as in scenario_file
   bool kept = false;         ///< the nodes keep running
   std::string problem;       ///< a problem that no step caused
   std::uint64_t elapsed_us = 0;

@@ -92,6 +92,7 @@ struct workload_rule {
 
 /// The domain that the nodes of one group join.
 struct domain_rule {
+  static constexpr const char* name = "domain";  ///< for steps and engines
   std::string members = "*";                     ///< the group that joins
   std::uint32_t introducers = 2;                 ///< the first nodes of the group are introducers
   bool psk = true;                               ///< newcomers must know a pre-shared key

@@ -15,11 +15,28 @@ using nlohmann::json;
 
 namespace {
 
-expected<std::string> write_key(const std::filesystem::path& file, random_source& random) {
+psk_list new_keys(random_source& random) {
   psk_list keys;
   keys.push_back(make_psk(random));
+  return keys;
+}
+
+std::string file_of(const std::string& domain, const char* ending, step_work& w) {
+  return (w.nodes.directory() / file_name_part(domain)).string() + ending;
+}
+
+expected<std::string> write_keys(const std::string& file, const psk_list& keys, random_source& random) {
   HANSE_CHECK(write_private_file(file, to_psk_text(keys), random));
-  return file.string();
+  return file;
+}
+
+/// Makes a domain known to later steps, and writes its ticket.
+expected<unit> keep_domain(cluster_domain& d, const signed_domain_advert& advert, step_work& w) {
+  d.identity = to_string(advert.value.domain);
+  d.version = advert.value.version;
+  d.ticket = to_ticket(advert);
+  w.nodes.domains.put(advert.value.name, d);
+  return replace_file(file_of(advert.value.name, ".ticket", w), d.ticket + "\n");
 }
 
 /// Creates a domain with these nodes as introducers, and writes its ticket and keys to files in the cluster's
@@ -61,7 +78,7 @@ step_action domain_create(step_reader& r) {
     }
     domain_config config;
     config.domain = d.owner->identity();
-    config.version = ++d.version;
+    config.version = d.version + 1;
     config.name = name;
     config.stack = stack;
     config.own_stacks = !own_stacks.empty();
@@ -83,15 +100,12 @@ step_action domain_create(step_reader& r) {
       if (own_stacks.contains(instance)) config.instances.back().stack = own_stacks.at(instance);
     }
     HANSE_CHECK(check(config));
-    d.identity = to_string(config.domain);
-    d.ticket = to_ticket(sign(config, *d.owner));
-    const auto base = (w.nodes.directory() / file_name_part(name)).string();
+    const auto advert = sign(config, *d.owner);
     if (psk && d.key_file.empty()) {
-      HANSE_TRY(d.key_file, write_key(base + ".psk", random));
-      HANSE_TRY(d.wrong_key_file, write_key(base + ".wrong.psk", random));
+      HANSE_TRY(d.key_file, write_keys(file_of(name, ".psk", w), new_keys(random), random));
+      HANSE_TRY(d.wrong_key_file, write_keys(file_of(name, ".wrong.psk", w), new_keys(random), random));
     }
-    HANSE_CHECK(replace_file(base + ".ticket", d.ticket + "\n"));
-    w.nodes.domains.put(name, d);
+    HANSE_CHECK(keep_domain(d, advert, w));
     if (!publisher.empty())
       HANSE_CHECK(w.nodes.ask(publisher, {{"command", "domain_publish"}, {"advert", d.ticket}}, w.scope));
     return step_outcome{1, name + ": " + std::to_string(count) + " introducers" + (psk ? ", pre-shared key" : "")};
@@ -116,6 +130,7 @@ step_action domain_join(step_reader& r) {
       HANSE_TRY(request["key_file"],
                 w.nodes.platform().send_file(wrong_key ? domain.wrong_key_file : domain.key_file, node, w.scope));
     }
+    if (domain.is_judged && expect_error.empty()) w.nodes.simulation()->foresee(sim::action_kind::enter, node, "");
     HANSE_CHECK(w.nodes.ask(node, request, w.scope));
     return wait_until(w, [&]() -> expected<std::string> {
       HANSE_TRY(const auto status, status_of(w, node, domain));
@@ -173,6 +188,9 @@ step_action domain_do(step_reader& r) {
     if (!member.empty()) {
       HANSE_TRY(filled["member"], w.nodes.identity_of({member, ""}, w.scope));
     }
+    using kind = sim::action_kind;
+    const auto change = action == "leave" ? kind::leave : action == "expel" ? kind::expel : kind::promote;
+    if (domain.is_judged && action != "put") w.nodes.simulation()->foresee(change, node, member);
     // A node that has just started writes once others have confirmed its newest block.
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
       const auto done = w.nodes.ask(node, filled, w.scope);
@@ -187,7 +205,7 @@ step_action domain_do(step_reader& r) {
 step_action domain_check(step_reader& r) {
   const auto name = r.domain();
   const auto nodes = r.required_nodes();
-  const auto members = r.in.count("members", 1, sim::nodes_max, 1);
+  const auto members = r.in.count("members", 0, sim::nodes_max, 1); // 0: any number
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto domain, w.nodes.domains.get(name));
     std::set<std::string> states;
@@ -197,18 +215,42 @@ step_action domain_check(step_reader& r) {
       states.clear();
       for (const auto& node : nodes) {
         HANSE_TRY(const auto d, status_of(w, node, domain));
-        all = all && d.at("members") == members && d.at("role") == "member";
+        all = all && (members == 0 || d.at("members") == members) && d.at("role") == "member";
         states.insert(d.at("state").is_string() ? d.at("state").get<std::string>() : "none");
         seen += (seen.empty() ? "" : ", ") + node + " " + d.at("members").dump();
       }
       if (all && states.size() == 1) return std::string{};
       return "members: " + seen + "; " + std::to_string(states.size()) + " states";
     }));
-    return step_outcome{nodes.size(), std::to_string(members) + " members, one state " + states.begin()->substr(0, 12)};
+    const auto count = members == 0 ? "" : std::to_string(members) + " members, ";
+    return step_outcome{nodes.size(), count + "one state " + states.begin()->substr(0, 12)};
   };
 }
 
 } // namespace
+
+scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> members) {
+  scenario_step step{"open the domain", "domain_create"};
+  step.timeout *= patience_for(s.node_count());
+  step.run = [s, members = std::move(members)](step_work& w) -> step_result {
+    HANSE_TRY(const auto made, w.nodes.simulation()->open_domain(members, w.scope));
+    const std::string name = sim::domain_rule::name;
+    cluster_domain d;
+    d.owner = std::make_shared<const key_pair>(made.owner);
+    d.is_judged = true;
+    const auto all = domain_nodes(s);
+    for (std::uint32_t i = 0; i < s.domain->introducers; ++i) d.introducers.insert(node_name(s, all[i]));
+    if (s.domain->psk) {
+      system_random random; // for the names of temporary files, which are no part of the run
+      HANSE_TRY(d.key_file, write_keys(file_of(name, ".psk", w), made.keys, random));
+      HANSE_TRY(d.wrong_key_file, write_keys(file_of(name, ".wrong.psk", w), made.wrong_keys, random));
+    }
+    HANSE_CHECK(keep_domain(d, made.advert, w));
+    for (std::size_t i = 0; i < s.topics.size(); ++i) offer_topic(s, s.topics[i], made.topics[i], w);
+    return step_outcome{1, members.empty() ? "" : std::to_string(members.size()) + " members have entered"};
+  };
+  return step;
+}
 
 step_kinds domain_steps() {
   return {

@@ -10,8 +10,6 @@ namespace hanse::app {
 
 namespace {
 
-constexpr const char* steps_partition = "step"; // the name of the partition that lasts until `heal`
-
 using node_groups = std::vector<std::vector<std::string>>;
 
 /// Finds the paths of a partition when it begins, and describes them in the outcome.

@@ -11,11 +11,9 @@ using nlohmann::json;
 
 namespace {
 
-constexpr const char* domain_name = "domain";
+constexpr const char* domain_name = sim::domain_rule::name;
 const std::set<std::string> set_up_steps{"add",        "domain_create", "domain_join",     "shape_link",
                                          "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create"};
-constexpr std::array disturbing_steps{"kill",      "stop",       "restart",    "pause",
-                                      "partition", "shape_link", "shape_disk", "inject"};
 
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
 bool has_step(const json& steps, const std::string& kind) {
@@ -24,7 +22,13 @@ bool has_step(const json& steps, const std::string& kind) {
          });
 }
 
+/// Ends the faults that steps have left, and waits for the verdict of the invariants.
 step_result judge_work(step_work& w) {
+  for (const auto& node : w.nodes.nodes()) {
+    if (node.paused) HANSE_CHECK(w.nodes.pause(node.name, false, w.scope));
+    if (!node.running && !node.will_restart) HANSE_CHECK(w.nodes.start(node.name, w.scope));
+  }
+  if (!w.nodes.journal.calm_since_us()) HANSE_CHECK(w.nodes.faults.block(steps_partition, {}));
   HANSE_TRY(const auto checked, w.nodes.simulation()->conclude_work(w.scope));
   for (const auto& [kind, count] : checked) w.nodes.journal.count_checked(kind, count);
   return step_outcome{1, sim::counts_text(checked)};
@@ -36,15 +40,17 @@ public:
       : in_(in), file_(f), rules_(f.scenario), names_(names) {}
 
   void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
-    file_.is_judged = file_.nodes.empty() || (names_.is_simulated && has_work() && !do_steps_share_work());
-    if (!file_.is_judged) refuse();
+    file_.is_judged = names_.is_simulated && (file_.is_plain || has_work());
+    if (!names_.is_simulated) refuse();
     if (!in_.problems().empty()) return;
     if (!file_.nodes.empty() && !has_own_links()) file_.steps.push_back(link_contacts(file_));
+    file_.actions = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
     if (rules_.domain && !file_.is_judged) add_domain();
     const auto schedule = read_schedule();
     if (has_default_timeout() && schedule) file_.timeout += schedule->timeout;
     const auto is_beside = schedule && steps_begin_with_faults();
     file_.steps_begin_with_faults = is_beside;
+    if (rules_.domain && file_.is_judged && !file_.is_plain && in_.has("steps")) share_domain();
     if (is_beside) names_.backgrounds.push_back(schedule->name);
     auto own = read_own_steps();
     auto rest = own.begin();
@@ -55,6 +61,8 @@ public:
       for (auto& step : file_.steps) // it waits for the schedule, too
         if (step.kind == "join") step.timeout += schedule->timeout;
       file_.steps.push_back({"the faults end", "join", 0, schedule->timeout, {}, {}, false, {schedule->name}});
+      if (file_.is_judged && names_.backgrounds.size() > 1) // nothing may disturb the nodes while they settle
+        file_.steps.push_back({"the background steps end", "join", 0, file_.timeout});
     } else if (schedule) {
       file_.steps.push_back(*schedule);
     }
@@ -63,8 +71,8 @@ public:
   }
 
 private:
-  /// Light nodes have no use for "timeout_s", which a file may have for processes.
-  bool has_default_timeout() const { return !in_.has("timeout_s") || file_.nodes.empty(); }
+  /// A plain simulation has no use for "timeout_s", which a file may have for processes.
+  bool has_default_timeout() const { return !in_.has("timeout_s") || file_.is_plain; }
 
   bool has_work() const {
     const auto needs_work = [](const sim::action& a) {
@@ -75,19 +83,21 @@ private:
            (file_.schedule && std::ranges::any_of(*file_.schedule, needs_work));
   }
 
-  /// Returns whether steps or engines may do something that the judges of the work would blame on the nodes.
-  bool do_steps_share_work() {
-    const auto part = [this](const char* key) { return in_.has(key) ? *in_.find(key) : json{}; };
-    const auto steps = part("steps");
-    const auto text = to_line(json::array({steps, part("nodes"), part("defaults")}));
-    const auto mentions = [&](const std::string& word) { return text.find(word) != text.npos; };
-    const auto is_named = [&](const sim::topic_rule& t) { return mentions(to_line(t.name)); };
-    if (rules_.domain && (mentions("domain") || mentions("topic") || std::ranges::any_of(rules_.topics, is_named)))
-      return true;
-    const auto may_overlap = in_.has("steps_begin") ? in_.text("steps_begin") == "with_faults"
-                                                    : rules_.workload.empty() && has_step(steps, "load");
-    return may_overlap &&
-           std::ranges::any_of(disturbing_steps, [&](const char* kind) { return has_step(steps, kind); });
+  /// Lets the steps use the simulation's domain. They can rely on its members unless the file says when these enter.
+  /// A liar enters by the schedule, because it may lack the key.
+  void share_domain() {
+    const auto is_planned = [this](sim::action_kind what, std::uint32_t node) {
+      return std::ranges::any_of(file_.actions, [&](const sim::action& a) { return a.what == what && a.a == node; });
+    };
+    const auto are_needed = file_.steps_begin_with_faults && !in_.find("domain")->contains("enter_ms");
+    auto members = domain_nodes(rules_);
+    std::erase_if(members, [&](std::uint32_t node) {
+      return is_planned(sim::action_kind::byzantine, node) ||
+             (!are_needed && is_planned(sim::action_kind::enter, node));
+    });
+    file_.steps.push_back(offer_domain(rules_, std::move(members)));
+    names_.domains.emplace_back(domain_name);
+    for (const auto& t : rules_.topics) names_.topics.push_back(t.name);
   }
 
   /// Returns whether the faults are only there for steps that link the nodes themselves.
@@ -115,26 +125,26 @@ private:
       return file_.steps.push_back({"the invariants hold", "invariants", 0, timeout, judge_work});
     }
     const auto timeout_s = 1 + rules_.converge_ms / 1000;
-    if (rules_.domain)
-      add({{"do", "domain_check"},
-           {"domain", domain_name},
-           {"nodes", members_},
-           {"members", members_.size()},
-           {"timeout_s", timeout_s}});
+    if (!rules_.domain) return;
+    auto staying = members_;
+    std::erase_if(staying, [this](const std::string& member) { return gone_.contains(member); });
+    for (const auto& member : staying) // a fault may have kept it from coming back
+      if (unsteady_.contains(member)) file_.steps.push_back(come_back(member));
+    add({{"do", "domain_check"},
+         {"domain", domain_name},
+         {"nodes", staying},
+         {"members", gone_.empty() ? members_.size() : 0}, // a fault may have kept one from going
+         {"timeout_s", timeout_s}});
     for (const auto& t : rules_.topics)
-      add({{"do", "topic_check"}, {"topic", t.name}, {"nodes", subscribers_of(t)}, {"timeout_s", timeout_s}});
+      if (const auto nodes = subscribers_of(t); !nodes.empty())
+        add({{"do", "topic_check"}, {"topic", t.name}, {"nodes", nodes}, {"timeout_s", timeout_s}});
   }
 
   void refuse(const std::string& place, std::string_view what) {
-    const auto name = "\"" + std::string{what} + "\"";
-    in_.problem(place, names_.is_simulated ? name + " cannot be simulated here: " + steps_share_work
-                                           : "processes cannot do " + name + " yet; `hanse sim run` can");
+    in_.problem(place, "processes cannot do \"" + std::string{what} + "\" yet; `hanse sim run` can");
   }
 
   void refuse() {
-    for (std::size_t i = 0; i < rules_.workload.size(); ++i)
-      if (const auto what = rules_.workload[i].what; what == sim::work_kind::leave || what == sim::work_kind::expel)
-        refuse("workload[" + std::to_string(i) + "].do", to_string(what));
     for (std::size_t i = 0; i < rules_.faults.size(); ++i) {
       const auto& f = rules_.faults[i];
       if (f.what == sim::fault_kind::faulty && f.count == 0) continue;
@@ -142,8 +152,7 @@ private:
       const auto cuts = f.what == sim::fault_kind::partition || f.what == sim::fault_kind::clog;
       const auto works_anywhere = f.what == sim::fault_kind::crash || f.what == sim::fault_kind::pause ||
                                   f.what == sim::fault_kind::loss || cuts;
-      if (f.what == sim::fault_kind::byzantine || !(works_anywhere || names_.is_simulated))
-        refuse(place + "do", to_string(f.what));
+      if (!works_anywhere) refuse(place + "do", to_string(f.what));
       if (cuts && file_.network == network_kind::loopback)
         in_.problem(place + "do", "processes need \"network\": \"namespaces\" (or \"auto\") for this");
     }
@@ -160,11 +169,29 @@ private:
   std::vector<std::string> subscribers_of(const sim::topic_rule& t) const {
     std::vector<std::string> all;
     for (const auto i : domain_nodes(rules_))
-      if (in_group(rules_, i, t.subscribers)) all.push_back(names_.nodes[i]);
+      if (in_group(rules_, i, t.subscribers) && !unsteady_.contains(names_.nodes[i])) all.push_back(names_.nodes[i]);
     return all;
   }
 
+  /// Notes who goes, and leaves out the work that has no effect in a simulation either. All have entered at the start.
+  void follow_members() {
+    using enum sim::action_kind;
+    std::map<std::uint32_t, time_ms> away_until;
+    std::erase_if(file_.actions, [&](const sim::action& a) {
+      if (a.what != leave && a.what != expel && a.what != promote) return a.what == enter;
+      const auto member = a.what == leave ? a.a : a.b;
+      if (a.what != expel && a.at < away_until[member]) return true;
+      if (a.what == promote) return false;
+      const auto is_for_good = a.what == expel || a.y == 0;
+      away_until[member] = is_for_good ? UINT64_MAX : a.at + a.y;
+      unsteady_.insert(node_name(rules_, member));
+      if (is_for_good) gone_.insert(node_name(rules_, member));
+      return false;
+    });
+  }
+
   void add_domain() {
+    follow_members();
     const auto& d = *rules_.domain;
     for (const auto i : domain_nodes(rules_)) members_.push_back(names_.nodes[i]);
     auto parameters = json::array();
@@ -178,15 +205,13 @@ private:
     add({{"do", "domain_join"}, {"domain", domain_name}, {"nodes", members_}});
     for (const auto& t : rules_.topics) {
       add({{"do", "topic_create"}, {"topic", t.name}, {"domain", domain_name}, {"node", members_.front()}});
-      add({{"do", "topic_subscribe"}, {"topic", t.name}, {"nodes", subscribers_of(t)}});
+      if (const auto nodes = subscribers_of(t); !nodes.empty())
+        add({{"do", "topic_subscribe"}, {"topic", t.name}, {"nodes", nodes}});
     }
   }
 
   /// Returns the step that performs all actions, unless there are none.
   std::optional<scenario_step> read_schedule() {
-    file_.actions = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
-    if (!file_.is_judged) // all have joined at the start
-      std::erase_if(file_.actions, [](const sim::action& a) { return a.what == sim::action_kind::enter; });
     std::vector<scenario_step> work;
     for (const auto& a : file_.actions) {
       if (!in_.problems().empty()) return std::nullopt;
@@ -195,18 +220,53 @@ private:
       else if (!is_possible(a))
         refuse("schedule", to_string(a.what));
       else if (is_work(a.what) && !file_.is_judged)
-        work.push_back(read(step_for(a)));
+        work.push_back(work_step(a));
     }
     if (file_.actions.empty() && !file_.is_judged && !has_faults(file_)) return std::nullopt;
-    return schedule_step(file_, std::move(work), names_.is_simulated);
+    return schedule_step(file_, std::move(work));
   }
 
   bool is_possible(const sim::action& a) const {
     using enum sim::action_kind;
-    if (a.what == leave || a.what == expel || a.what == byzantine) return file_.is_judged;
+    if (names_.is_simulated) return true;
     if (a.what == clog || (a.what == block && a.flag)) return file_.network != network_kind::loopback;
-    return names_.is_simulated || is_work(a.what) || a.what == block || a.what == crash || a.what == pause ||
-           a.what == loss;
+    return is_work(a.what) || a.what == block || a.what == crash || a.what == pause || a.what == loss;
+  }
+
+  /// Returns a step that lets a member join again. It tries until the member has finished leaving.
+  scenario_step come_back(const std::string& member) {
+    auto step = read({{"do", "domain_join"}, {"domain", domain_name}, {"node", member}});
+    step.run = [join = step.run, member](step_work& w) -> step_result {
+      HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
+        const auto joined = join(w);
+        return joined ? "" : to_string(joined.error());
+      }));
+      return step_outcome{1, member};
+    };
+    return step;
+  }
+
+  scenario_step work_step(const sim::action& a) {
+    const auto node = sim::node_name(rules_, a.a);
+    auto step = read(step_for(a));
+    if (a.what == sim::action_kind::leave && !gone_.contains(node)) {
+      const milliseconds away{a.y};
+      step.timeout += away;
+      step.run = [leave = step.run, away, back = come_back(node).run](step_work& w) -> step_result {
+        HANSE_CHECK(leave(w));
+        HANSE_CHECK(wait_for(away, w));
+        return back(w);
+      };
+    } else if (a.what == sim::action_kind::publish && unsteady_.contains(node)) { // no subscriber has to get this
+      const json request{{"command", "topic_publish"},
+                         {"topic", rules_.topics[a.x].name},
+                         {"body", json::array({std::string(a.y, 'x')})}};
+      step.run = [node, request](step_work& w) -> step_result {
+        HANSE_CHECK(w.nodes.ask(node, request, w.scope));
+        return step_outcome{1, node};
+      };
+    }
+    return step;
   }
 
   json step_for(const sim::action& a) const {
@@ -221,7 +281,8 @@ private:
     json step{{"do", "domain_do"}, {"domain", domain_name}, {"node", node}, {"action", to_string(a.what)}};
     if (a.what == sim::action_kind::put)
       step.update({{"key", "k" + std::to_string(a.x)}, {"value", std::to_string(a.at)}});
-    if (a.what == sim::action_kind::promote) step.update({{"member", to}, {"level", a.x}});
+    if (form_of(a.what).has_target) step["member"] = to;
+    if (a.what == sim::action_kind::promote) step["level"] = a.x;
     return step;
   }
 
@@ -230,6 +291,7 @@ private:
   const sim::scenario& rules_;
   scenario_names& names_;
   std::vector<std::string> members_;
+  std::set<std::string> unsteady_, gone_; ///< the members that leave or are expelled, and those that stay away
 };
 
 } // namespace

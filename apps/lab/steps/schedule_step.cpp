@@ -1,5 +1,5 @@
-// The step "work and faults". A simulation has a runner of its own for all that it can do. For the rest, this step runs
-// one in the time of the steps: each action gets a task.
+// The step "work and faults". A simulation performs the schedule itself. For processes, this step gives the runner real
+// time, and each action a task.
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/lab/network/agenda.hpp"
@@ -19,11 +19,11 @@ struct playlist {
   std::uint64_t seed = 1;
   std::vector<sim::action> actions;
   std::vector<scenario_step> work; ///< in the order of `actions`
-  bool has_faults = false;
+  bool may_fail = false;           ///< the work has faults, or members that go
 };
 
-/// A wrong answer ends the schedule, and so does a fault that fails. Other failures do so only if there are no faults
-/// that could be the reason.
+/// A wrong answer ends the schedule, and so does a fault that fails. Other failures do so only if the schedule
+/// has nothing that could be the reason.
 class schedule_player {
 public:
   schedule_player(const playlist& list, step_work& w) : list_(list), w_(w) {}
@@ -156,7 +156,7 @@ private:
     ++failed_;
     const error why{done.code(), name + " after " + std::to_string(at) + " ms: " + done.error().detail};
     if (!first_) first_ = why;
-    if (!wrong_ && (done.code() == errc::bad_value || !list_.has_faults || is_fault)) wrong_ = why;
+    if (!wrong_ && (done.code() == errc::bad_value || !list_.may_fail || is_fault)) wrong_ = why;
     is_wrong_ = wrong_.has_value();
   }
 
@@ -175,14 +175,9 @@ private:
 };
 
 step_result perform_all(const playlist& list, step_work& w) {
-  auto* simulation = w.nodes.simulation();
-  auto simulated = ok();
-  std::optional<task> player;
-  step_result played = step_outcome{0, ""};
-  if (!list.actions.empty() || !simulation) player.emplace([&] { played = schedule_player{list, w}.play(); });
-  if (simulation) simulated = simulation->perform_schedule(w.scope);
-  player.reset();
-  return simulated ? played : simulated.error();
+  if (!w.nodes.simulation()) return schedule_player{list, w}.play();
+  HANSE_CHECK(w.nodes.simulation()->perform_schedule(w.scope));
+  return step_outcome{list.actions.size(), ""};
 }
 
 /// Fails if a rule of faults waits for an event that no engine has reported.
@@ -197,20 +192,21 @@ expected<unit> check_followed_events(const sim::scenario& s, step_work& w) {
 
 } // namespace
 
-scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work, bool is_simulated) {
+scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work) {
   const auto& s = f.scenario;
   auto end = s.duration_ms;
-  for (const auto& a : f.actions) end = std::max(end, a.at + (is_work(a.what) ? 0 : length_of(a)));
+  auto may_fail = has_faults(f);
+  for (const auto& a : f.actions) {
+    const auto leaves = a.what == sim::action_kind::leave;
+    end = std::max(end, a.at + (leaves ? a.y : is_work(a.what) ? 0 : length_of(a)));
+    may_fail = may_fail || leaves || a.what == sim::action_kind::expel;
+  }
   for (const auto& rule : s.faults)
     if (rule.follows_events()) end = std::max(end, s.duration_ms + rule.after_ms.max + rule.length_ms.max);
 
-  playlist list{s, f.seed.value_or(1), {}, std::move(work), has_faults(f)};
-  std::ranges::copy_if(f.actions, std::back_inserter(list.actions),
-                       [&](const sim::action& a) { return !is_simulated || (is_work(a.what) && !f.is_judged); });
-  if (is_simulated) list.rules.faults.clear();
+  playlist list{s, f.seed.value_or(1), f.actions, std::move(work), may_fail};
   list.rules.crash_within_ms = 0; // a process is killed at once
-  const auto others = f.actions.size() - list.actions.size();
-  const auto run = [s, others, list = std::make_shared<playlist>(std::move(list))](step_work& w) -> step_result {
+  const auto run = [list = std::make_shared<playlist>(std::move(list))](step_work& w) -> step_result {
     w.nodes.journal.work_begins();
     const auto begin = steady_now();
     auto outcome = perform_all(*list, w);
@@ -218,9 +214,7 @@ scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> w
       return error{errc::timed_out, "the time is up after " +
                                         std::to_string(std::chrono::ceil<milliseconds>(steady_now() - begin).count()) +
                                         " ms of the schedule; raise \"timeout_s\""};
-    if (!outcome) return outcome;
-    HANSE_CHECK(check_followed_events(s, w));
-    outcome->count += others;
+    if (outcome) HANSE_CHECK(check_followed_events(list->rules, w));
     return outcome;
   };
   return {"work and faults", "schedule", 0, milliseconds{end + s.crash_within_ms} + after_schedule, run};

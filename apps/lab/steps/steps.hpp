@@ -91,10 +91,6 @@ private:
 
 scenario_step read_step(object_reader& in, scenario_names& names);
 
-/// Says why a simulation turns the work into steps, as it is done for processes.
-inline constexpr const char* steps_share_work =
-    "the steps or engines use the domain, or steps disturb the nodes during the work";
-
 /// Adds the steps that follow from the domain, the work, the faults and the schedule of a scenario, and among them
 /// those that `read_own_steps` returns.
 void add_rule_steps(object_reader& in, scenario_file& f, scenario_names& names,
@@ -106,9 +102,16 @@ void link_peers(object_reader& in, scenario_file& f);
 /// Returns the step that links each node to its `contacts`.
 scenario_step link_contacts(const scenario_file& f);
 
+/// Returns the step that offers the domain and the topics of a simulation to the other steps. `members` enter in it.
+scenario_step offer_domain(const sim::scenario& s, std::vector<std::uint32_t> members);
+void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const identity& id, step_work& w);
+
+/// The name of the partition that lasts until the step `heal`.
+inline constexpr const char* steps_partition = "step";
+
 /// Returns the step that performs the work and the faults of `f`. `work` has a step for each piece of work in its
 /// `actions`, unless the simulation does the work.
-scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work, bool is_simulated);
+scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work);
 
 /// These begin a fault, wait, and end it.
 expected<unit> outage_for(milliseconds length, outage_kind kind, const std::vector<std::string>& nodes, step_work& w);

@@ -33,6 +33,7 @@ struct checked_topic {
 
   const std::string identity;
   std::map<std::string, participant> nodes; ///< all nodes of the scenario; fixed
+  std::vector<std::string> awaited;         ///< of a simulation's topic: its subscribers, until a step first publishes
   std::atomic<std::size_t> turn = 0;
   std::mutex mutex; ///< guards the checkers
   sim::checker judge;
@@ -77,6 +78,12 @@ void renew(checked_topic& t, checked_topic::participant& p, std::uint32_t life) 
   p.got.clear();
 }
 
+/// Returns whether a step has published an event with this body. The work and engines may use the same topic.
+bool is_from_step(const checked_topic& t, const json& body) {
+  return body.is_array() && body.size() == 3 && body[0].is_string() && body[1].is_number_unsigned() &&
+         t.nodes.contains(body[0].get<std::string>());
+}
+
 /// Fetches what a node has delivered since the last call, and subscribes it first if necessary. Errors also:
 /// `bad_value` if the checkers find a violation.
 expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) {
@@ -93,17 +100,19 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
     t.events.joined(p.index, 0);
   }
   while (true) {
-    HANSE_TRY(const auto answer,
-              w.nodes.ask(node, {{"command", "topic_events"}, {"subscription", p.subscription}}, w.scope));
+    const auto fetched = w.nodes.ask(node, {{"command", "topic_events"}, {"subscription", p.subscription}}, w.scope);
+    if (!fetched && fetched.code() == errc::not_found) renew(t, p, 0); // the node has dropped an idle subscription
+    HANSE_TRY(const auto answer, fetched);
     if (answer.at("missed") != 0) return error{errc::queue_full, node + " delivered more than was fetched"};
     std::lock_guard judging{t.mutex};
     for (const auto& e : answer.at("events")) {
+      if (!is_from_step(t, e.at("body"))) continue;
+      w.nodes.journal.count_checked("deliveries", 1);
       const auto number = e.at("body").at(1).get<std::uint64_t>();
       p.got_ever.insert(number);
       p.got.insert(number);
       t.events.delivered(p.index, 0, number, t.nodes.at(e.at("body").at(0).get<std::string>()).index, 0);
     }
-    w.nodes.journal.count_checked("deliveries", answer.at("events").size());
     if (const auto& wrong = t.judge.verdict()) return error{errc::bad_value, wrong->text};
     if (answer.at("events").empty()) return ok();
   }
@@ -159,6 +168,9 @@ step_action topic_publish(step_reader& r) {
   const auto bytes = r.in.count("bytes", 0, 512 * 1024, 0);
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto t, w.nodes.topics.get(topic));
+    if (!t->awaited.empty()) // those that are down subscribe when they are checked
+      for (const auto& subscriber : std::exchange(t->awaited, {}))
+        if (!w.nodes.summary_of(subscriber).paused) (void)collect(*t, subscriber, w);
     auto next = steady_now();
     for (std::uint32_t i = 0; i < count; ++i) {
       HANSE_CHECK(publish(*t, node, bytes, w));
@@ -208,6 +220,13 @@ step_action topic_check(step_reader& r) {
 }
 
 } // namespace
+
+void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const identity& id, step_work& w) {
+  auto checked = std::make_shared<checked_topic>(to_string(id), node_names(s));
+  for (const auto i : domain_nodes(s))
+    if (in_group(s, i, topic.subscribers)) checked->awaited.push_back(node_name(s, i));
+  w.nodes.topics.put(topic.name, std::move(checked));
+}
 
 step_kinds topic_steps() {
   return {{"topic_create", {topic_create, "Creates a topic with a key of its own, and tells a node of it."}},

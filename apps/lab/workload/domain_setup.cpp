@@ -36,10 +36,11 @@ domain_setup::domain_setup(const scenario& s, std::uint64_t seed, checker& judge
 }
 
 void domain_setup::seal(const run_state& w) {
+  if (!advert.wire.empty()) return;
   domain_config c;
   c.domain = domain();
   c.version = 1;
-  c.name = "simulated";
+  c.name = domain_rule::name;
   c.auth = rule.psk ? auth_mechanism::psk : auth_mechanism::none;
   const auto slash = rule.dissemination.find('/');
   c.stack.dissemination.id = {rule.dissemination.substr(0, slash), 1, 0};

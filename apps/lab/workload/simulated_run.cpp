@@ -36,6 +36,7 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
                              const run_setup& setup)
     : has_real_signatures_(s.signatures == signing_share::real ||
                            (s.signatures == signing_share::some && seed % 8 == 0)),
+      waits_for_steps_(setup.waits_for_steps),
       world_(setup.switches.crash ? seed : run_stream(seed, 1), path_for_all(s)),
       faults_(world_, host_names(s, setup),
               setup.switches.crash ? setup.switches
@@ -152,10 +153,14 @@ void simulated_run::send(const action& a) {
 
 void simulated_run::heal() {
   run_.healed = true;
-  run_.healed_ms = run_.now();
   run_.record(trace_kind::heal, any_node);
   faults_.heal();
-  if (run_.has_work) world_.after(probes_after_ms, [this] { probe(); });
+  if (run_.has_work && !waits_for_steps_) settle();
+}
+
+void simulated_run::settle() {
+  run_.healed_ms = run_.now();
+  world_.after(probes_after_ms, [this] { probe(); });
 }
 
 /// Makes every honest node send a message to an honest neighbour. Without faults, each has to arrive.

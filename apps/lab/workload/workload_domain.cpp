@@ -10,8 +10,9 @@ namespace {
 
 constexpr time_ms operate_every_ms = 2000; ///< between the operator's checks
 
+/// Steps and engines write other keys.
 std::string register_name(std::uint64_t key) {
-  std::string out{"k"};
+  std::string out{"workload."};
   return out += std::to_string(key);
 }
 
@@ -71,31 +72,38 @@ void workload_node::operate() {
   }
 }
 
-void workload_node::want_membership() {
-  enters_ = true;
-  run_.domain->members.entering(index_);
-  later(0, [this] { operate(); });
+void workload_node::foresee(const action& a) {
+  auto& d = *run_.domain;
+  if (a.what == action_kind::enter) {
+    enters_ = true;
+    d.members.entering(index_);
+  } else if (a.what == action_kind::leave) {
+    enters_ = false;
+    d.members.leaving(index_);
+    d.events.removed(index_);
+  } else if (a.what == action_kind::expel) {
+    d.members.expelling(a.b);
+    d.events.removed(a.b);
+  } else if (!d.members.wants_in(a.b)) { // a promotion admits it
+    d.members.named(a.b);
+  }
 }
 
-void workload_node::leave_domain(time_ms away_ms) {
-  if (!std::exchange(enters_, false)) return;
-  run_.count("removals");
-  run_.domain->members.leaving(index_);
-  run_.domain->events.removed(index_);
-  later(0, [this] { operate(); });
-  if (away_ms == 0) return;
+void workload_node::come_back_after(time_ms away_ms) {
   ++run_.domain->returning;
   run_.world.after(away_ms, [this] {
     --run_.domain->returning;
-    want_membership();
+    act({.what = action_kind::enter});
   });
 }
 
 void workload_node::act(const action& a) {
-  if (a.what == action_kind::enter) {
-    want_membership();
-  } else if (a.what == action_kind::leave) {
-    leave_domain(a.y);
+  if (a.what == action_kind::enter || a.what == action_kind::leave) {
+    if (a.what == action_kind::leave && !enters_) return;
+    foresee(a);
+    later(0, [this] { operate(); });
+    if (a.what == action_kind::leave) run_.count("removals");
+    if (a.what == action_kind::leave && a.y > 0) come_back_after(a.y);
   } else if (a.what == action_kind::put) {
     later(0, [this, key = a.x] { put(key); });
   } else if (a.what == action_kind::publish) {
@@ -115,10 +123,7 @@ void workload_node::rule(const action& a) {
     return count_operation(parts_.domains->promote(d.domain(), target, static_cast<member_level>(a.x)), "promotions",
                            a.what, 0);
   const auto done = parts_.domains->expel(d.domain(), target);
-  if (done) {
-    d.members.expelling(a.b);
-    d.events.removed(a.b);
-  }
+  if (done) foresee(a);
   count_operation(done, "removals", a.what, 0);
 }
 
@@ -190,7 +195,6 @@ void workload_node::accuse(const identity& who) {
 
 void workload_node::performs(const domain_node& machine, const domain_effects& out) {
   domains_ = &machine;
-  if (!run_.domain) return;
   for (const auto& effect : out) {
     if (const auto* role = std::get_if<domain_role_changed>(&effect)) {
       run_.count("role_changes");
@@ -204,9 +208,10 @@ void workload_node::performs(const domain_node& machine, const domain_effects& o
 
 void workload_node::performs(const topics& machine, const topics_effects& out) {
   topics_ = &machine;
-  if (!run_.domain) return;
-  auto& d = *run_.domain;
   for (const auto& effect : out) {
+    if (const auto* fork = std::get_if<topic_forked>(&effect)) accuse(fork->publisher);
+    if (!run_.domain) continue;
+    auto& d = *run_.domain;
     if (const auto* joined = std::get_if<topic_joined>(&effect)) {
       const auto topic = d.topic_of(joined->topic);
       if (!topic) continue;
@@ -219,14 +224,12 @@ void workload_node::performs(const topics& machine, const topics_effects& out) {
       run_.count("gaps");
       run_.record(trace_kind::gap, index_, count, from);
       if (const auto topic = d.topic_of(gap->topic)) d.events.gap(index_, *topic, from, count);
-    } else if (const auto* fork = std::get_if<topic_forked>(&effect)) {
-      accuse(fork->publisher);
     }
   }
 }
 
-void workload_node::topics_follow(const identity&, bool is_member) {
-  if (!run_.domain) return;
+void workload_node::topics_follow(const identity& domain, bool is_member) {
+  if (!run_.domain || domain != run_.domain->domain()) return;
   auto& d = *run_.domain;
   if (std::exchange(takes_part_, is_member) == is_member) return;
   if (!is_member) return d.events.ended(index_);
@@ -237,6 +240,7 @@ void workload_node::topics_follow(const identity&, bool is_member) {
 void workload_node::event_delivered(const topic_delivery& event) {
   const auto from = run_.owner(event.publisher);
   const auto number = number_in(event.body.view());
+  if (run_.is_guest && !is_numbered(event.body.view())) return; // a step or an engine has published it
   run_.record(trace_kind::event, index_, number, from);
   if (number > 0 && number < run_.published_ms.size())
     run_.event_delays.push_back(run_.now() - run_.published_ms[number]);

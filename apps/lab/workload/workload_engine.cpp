@@ -40,6 +40,7 @@ private:
 
   /// A request goes through a typed handle. Other messages are posted, because a handle does not confirm them singly.
   void send(std::uint64_t number, std::uint64_t size) {
+    if (!node_.node_) return; // a step is stopping the node
     auto& m = run_.messages[number];
     m.sent_ms = run_.now();
     const auto& to = run_.nodes[m.to]->engine_id();
@@ -87,7 +88,7 @@ private:
     auto& random = node_.random_;
     auto m = run_.messages[number]; // [0] stands for unknown messages
     const bool fails = !m.probe && random.below(1000) < errors_permille;
-    if (random.below(1000) < m.reply_permille && run_.nodes.size() > 1 && !run_.healed && node_.node_) {
+    if (random.below(1000) < m.reply_permille && run_.nodes.size() > 1 && !run_.healed) {
       m.from = index_;
       m.to = static_cast<std::uint32_t>(random.below(run_.nodes.size() - 1));
       if (m.to >= index_) ++m.to;

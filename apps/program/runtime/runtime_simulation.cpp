@@ -7,6 +7,7 @@
 #include "hanse/lab/record/body_in_words.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/runner/overlapping_faults.hpp"
+#include "hanse/lab/scenario/links.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/program/base/text_file.hpp"
@@ -25,12 +26,7 @@ constexpr sim::range node_start_ms{20, 99}; // as long as a process takes
 /// Returns the configuration of a simulated node. Errors: `bad_config` also for settings that need a real machine.
 expected<node_config> simulated_config(const std::string& text, const std::filesystem::path& directory) {
   HANSE_TRY(auto config, parse_node_config(text, directory / "config.json"));
-  const auto* real = config.metrics.port != 0             ? "metrics"
-                     : !config.lan.empty()                ? "lan"
-                     : !config.listen_at("spool").empty() ? "spool://"
-                     : !config.listen_at("dtls").empty()  ? "dtls://"
-                                                          : nullptr;
-  if (real)
+  if (const auto* real = setting_for_machines(config))
     return error{errc::bad_config,
                  directory.filename().string() + ": \"" + real + "\" needs processes; use `hanse cluster run`"};
   for (const auto* with_sockets : {"dtls", "circuit"}) std::erase(config.schemes, with_sockets);
@@ -69,7 +65,8 @@ class simulation final : public simulated_nodes, virtual_time {
 public:
   simulation(const scenario_file& plan, std::filesystem::path directory)
       : plan_(plan), directory_(std::move(directory)), names_(sim::node_names(plan.scenario)),
-        run_(plan.scenario, plan.seed.value_or(1), plan.actions, {switches(), plan.is_judged}) {
+        run_(plan.scenario, plan.seed.value_or(1), plan.actions,
+             {switches(), plan.is_judged, plan.steps_begin_with_faults}) {
     network.kind = "simulated";
     for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
@@ -162,6 +159,7 @@ public:
 
   expected<unit> shape(const std::string& name, const sim_path& path) override {
     for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path);
+    shaped_.insert(name);
     return ok();
   }
 
@@ -189,6 +187,29 @@ public:
     for (const auto& node : run_.state().nodes) node->meet();
   }
 
+  expected<simulated_domain> open_domain(const std::vector<std::uint32_t>& members, step_scope& scope) override {
+    auto& d = *run_.state().domain;
+    d.seal(run_.state());
+    const auto agree = [&]() -> expected<unit> {
+      while (const auto left = unsettled(run_.state()))
+        if (const auto waited = scope.pause(); !waited) return error{waited.code(), left->text};
+      return ok();
+    };
+    for (const auto member : members) { // introducers that enter at the same time would each found an instance
+      run_.node(member).act({.what = sim::action_kind::enter});
+      if (d.introduces(member)) HANSE_CHECK(agree());
+    }
+    HANSE_CHECK(agree());
+    simulated_domain made{d.owner, d.advert, d.keys, d.wrong_keys, {}};
+    for (const auto& topic : d.topics) made.topics.push_back(topic.value.topic);
+    return made;
+  }
+
+  void foresee(sim::action_kind what, const std::string& node, const std::string& member) override {
+    if (run_.is_dismissed()) return;
+    run_.node(hosts_.at(node).index).foresee({.what = what, .b = member.empty() ? 0 : hosts_.at(member).index});
+  }
+
   expected<unit> perform_schedule(step_scope& scope) override {
     run_.begin();
     const auto is_cut_short = [&] { return run_.verdict() || !restarted_ || scope.abort.is_set(); };
@@ -204,6 +225,10 @@ public:
   }
 
   expected<sim::counts> conclude_work(step_scope& scope) override {
+    if (plan_.steps_begin_with_faults) {
+      undo_shapes();
+      run_.settle();
+    }
     wait([&] { return run_.is_over() || scope.abort.is_set(); }, now() + milliseconds{run_.settling_max_ms()});
     if (scope.abort.is_set()) return errc::cancelled;
     HANSE_CHECK(restarted_);
@@ -227,6 +252,7 @@ public:
 
   void set_commit_time(const std::string& name, sim::range ms) override {
     world_.set_commit_time(name, ms.min, ms.max);
+    slowed_.insert(name);
   }
 
 private:
@@ -251,6 +277,14 @@ private:
     if (!broken) return ok();
     has_told_verdict_ = true;
     return error{errc::bad_value, std::string{to_string(broken->what)} + ": " + broken->text};
+  }
+
+  /// Gives the links and disks that steps have changed their properties back.
+  void undo_shapes() {
+    for (const auto& name : slowed_) world_.set_commit_time(name, 1, 8);
+    for (const auto& name : shaped_)
+      for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path_for_all(plan_.scenario));
+    set_paths(world_.network(), plan_.scenario, names_);
   }
 
   bool is_twin(const std::string& name) { return world_.faulty().is_twin(name); }
@@ -412,6 +446,7 @@ private:
   const std::vector<std::string> names_;
   const mem_network* memory_ = nullptr; ///< of the world, once a node has started
   std::map<std::string, host> hosts_;
+  std::set<std::string> shaped_, slowed_; ///< the nodes whose links or disks a step has changed
   run_journal* journal_ = nullptr;
   expected<unit> restarted_ = ok(); ///< the first error of a start after a fault
   bool is_closing_ = false, is_world_running_ = false, has_told_verdict_ = false;

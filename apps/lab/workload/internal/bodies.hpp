@@ -23,6 +23,12 @@ inline std::uint64_t number_in(byte_view body) {
   return out;
 }
 
+/// Returns whether `body_of` can have made this body in a run.
+inline bool is_numbered(byte_view body) {
+  const auto number = number_in(body);
+  return number <= UINT32_MAX && std::ranges::equal(body, body_of(number, body.size()));
+}
+
 /// The hash by which the checkers recognise bodies.
 inline std::uint64_t fingerprint(byte_view body) {
   return std::hash<std::string_view>{}(as_text(body));

@@ -16,7 +16,7 @@ struct domain_setup {
   /// Precondition: `s.domain`.
   domain_setup(const scenario& s, std::uint64_t seed, checker& judge);
 
-  /// Signs the domain's advert, which contains its introducers' adverts. Precondition: all nodes have started.
+  /// Signs the domain's advert once. It contains its introducers' adverts. Precondition: all nodes have started.
   void seal(const run_state& w);
 
   const identity& domain() const { return owner.identity(); }

@@ -9,6 +9,7 @@ namespace hanse::sim {
 struct run_setup {
   test::node_switches switches = {}; ///< only a guest has them
   bool has_work = true;              ///< false: others do the work, and only the invariants of nodes are checked
+  bool waits_for_steps = false;      ///< they may disturb the nodes after `heal`, so the caller calls `settle`
 };
 
 /// Start all nodes, and call `begin`. Then run the world until `is_over` or for `settling_max_ms` after the faults, and
@@ -29,7 +30,8 @@ public:
   /// Starts the schedule. With work, everything heals after `duration_ms`. Without, call `heal` after the faults.
   void begin();
   bool has_faults_left() const { return run_.has_work ? !run_.healed : faults_.is_running(); }
-  void heal(); ///< ends the work and the faults
+  void heal();   ///< ends the work and the faults
+  void settle(); ///< lets each node try its work once more, after which all must converge
   time_ms settling_max_ms() const;
   bool is_over() const { return done_ || verdict() != nullptr; }
   void conclude();
@@ -55,7 +57,7 @@ private:
   std::uint64_t version_known(std::uint32_t node, std::uint32_t of) const;
   std::string adverts_apart() const;
 
-  const bool has_real_signatures_;
+  const bool has_real_signatures_, waits_for_steps_;
   const std::shared_ptr<void> signatures_ = use_signatures();
   test::world world_;
   test::fault_driver faults_;

@@ -38,7 +38,8 @@ public:
   // --- work ---
   /// Lets the engine send message `number` with a body of this size. Precondition: alive().
   void post(std::uint64_t number, std::uint64_t size);
-  void act(const action& a); ///< precondition: `a` belongs to the domain
+  void act(const action& a);     ///< precondition: `a` belongs to the domain
+  void foresee(const action& a); ///< a step is about to make it enter, leave, promote or expel
   void probe_domain();
 
   // --- for the judges; the strings say what has not settled yet, or are empty ---
@@ -76,8 +77,7 @@ private:
   void start_domain();
   void operate();
   void operate_again();
-  void want_membership();
-  void leave_domain(time_ms away_ms);
+  void come_back_after(time_ms away_ms);
   void rule(const action& a);
   void put(std::uint64_t key);
   void count_operation(const expected<unit>& done, std::string_view counter, action_kind what, std::uint64_t number);

@@ -116,12 +116,12 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     while (!ended.wait_until(steady_now() + milliseconds{50}))
       if (interrupted.is_set()) abort.set();
   }};
-  const auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{plan.nodes.empty() ? 0 : a.interval_ms});
+  const auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{plan.is_plain ? 0 : a.interval_ms});
   ended.set();
   if (!report) return std::nullopt;
   if (!report->network.note.empty() && plan.seed == a.from_seed) c.err << "Network: " << report->network.note << '\n';
-  auto run = plan.nodes.empty() ? measured_run{} : measure_run(report->history, a.interval_ms);
-  if (plan.nodes.empty()) { // without calls to measure, the figures are those of the work
+  auto run = plan.is_plain ? measured_run{} : measure_run(report->history, a.interval_ms);
+  if (plan.is_plain) { // without calls to measure, the figures are those of the work
     for (const auto& [name, value] : report->simulated->counters) run.figures[name] = static_cast<double>(value);
     run.figures["settled_ms"] = static_cast<double>(report->simulated->converged_ms);
   }
@@ -130,7 +130,7 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     if (run.problem.empty() && !step.problem.empty()) run.problem = step.name + ": " + step.problem;
     if (report->ok && step.outcome.skipped) run.problem = step.name + " was skipped: " + step.outcome.detail;
   }
-  if (!report->ok && !plan.nodes.empty()) run.problem += "; the nodes' files are in " + report->directory.string();
+  if (!report->ok && !plan.is_plain) run.problem += "; the nodes' files are in " + report->directory.string();
   if (report->ok || report->interrupted || report->steps.front().problem.empty()) return run;
   c.fail("start the nodes", {errc::bad_config, run.problem});
   return std::nullopt;
@@ -185,7 +185,7 @@ void compare_variants(command_context& c, compare_arguments a) {
       if (!run) return;
       if (interrupts.abort.is_set()) return c.fail("finish the comparison", {errc::cancelled, "it was interrupted"});
       if (!run->problem.empty()) c.exit_code = exit_failed;
-      if (!run->problem.empty() || !plan->nodes.empty())
+      if (!run->problem.empty() || !plan->is_plain)
         c.err << all.variants[i].name << ", seed " << seed << ": "
               << (run->problem.empty() ? "ok" : printable(run->problem)) << '\n'
               << std::flush;

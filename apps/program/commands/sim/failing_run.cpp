@@ -180,7 +180,7 @@ nlohmann::json with_attempt(nlohmann::json document, const sim::scenario& s, con
   scenario_file made{s, a.seed, a.faults.schedule};
   made.scenario.faults = a.faults.event_rules;
   const nlohmann::json keys = to_json(made);
-  for (const auto* key : {"name", "seed", "faults", "schedule"}) document[key] = keys[key];
+  for (const auto* key : {"name", "seed", "faults", "schedule", "crash_within_ms"}) document[key] = keys[key];
   return document;
 }
 

@@ -7,6 +7,8 @@
 #include <csignal>
 #include <cstring>
 #include <fcntl.h>
+#include <malloc.h>
+#include <map>
 #include <poll.h>
 #include <sched.h>
 #include <sys/prctl.h>
@@ -20,20 +22,44 @@ std::size_t usable_processors() {
   return ::sched_getaffinity(0, sizeof set, &set) == 0 ? static_cast<std::size_t>(CPU_COUNT(&set)) : 1;
 }
 
+/// The tasks of a simulation take turns, so they can share one heap. With a heap that grows in large steps, a short run
+/// takes about a tenth less time.
+void tune_heap() {
+#ifdef __GLIBC__
+  ::mallopt(M_ARENA_MAX, 1);
+  ::mallopt(M_TOP_PAD, 4 << 20);
+#endif
+}
+
 } // namespace
 
 forked_runs::forked_runs(std::size_t jobs, const stop_event& abort, std::function<void()> idle)
     : jobs_(jobs == 0 ? usable_processors() : jobs), abort_(abort), idle_(std::move(idle)) {}
 
-forked_runs::~forked_runs() {
+expected<unit> forked_runs::run_all(const std::function<work()>& next, const std::function<bool(result)>& take) {
+  std::map<std::uint64_t, result> early; // these wait for the results of earlier runs
+  std::uint64_t started = 0, taken = 0;
+  auto done = ok();
+  for (bool goes_on = true; goes_on;) {
+    while (done && runs_.size() < jobs_ && !abort_.is_set()) {
+      const auto job = next();
+      if (!job) break;
+      done = start(started++, job);
+    }
+    auto ended = done ? await_one() : std::nullopt;
+    if (!ended) break;
+    early.insert(*std::move(ended));
+    for (; goes_on && early.contains(taken); ++taken) goes_on = take(std::move(early.extract(taken).mapped()));
+  }
   kill_all();
+  return done;
 }
 
 void forked_runs::kill_all() {
   while (!runs_.empty()) finish(runs_.begin(), true);
 }
 
-expected<unit> forked_runs::start(std::uint64_t seed, const std::function<nlohmann::json()>& work) {
+expected<unit> forked_runs::start(std::uint64_t number, const work& job) {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return io_failure("a pipe", errno);
   unique_fd reading{ends[0]};
@@ -42,19 +68,21 @@ expected<unit> forked_runs::start(std::uint64_t seed, const std::function<nlohma
   const auto pid = ::fork();
   if (pid == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+    tune_heap();
     ::setenv("TMPDIR", directory.c_str(), 1);
-    ::_exit(write_all(writing.get(), as_byte_view(to_line(work())), "a pipe") ? 0 : 1);
+    ::_exit(write_all(writing.get(), as_byte_view(to_line(job())), "a pipe") ? 0 : 1);
   }
   if (pid < 0) {
     const auto why = io_failure("a new process", errno);
     ::rmdir(directory.c_str());
     return why;
   }
-  runs_.push_back({seed, pid, std::move(reading), directory, steady_now() + patience});
+  runs_.push_back({number, pid, std::move(reading), directory, steady_now() + patience});
   return ok();
 }
 
-std::optional<forked_runs::result> forked_runs::next() {
+/// Waits until a run ends. Returns nothing if none is under way, and after `abort`.
+std::optional<std::pair<std::uint64_t, forked_runs::result>> forked_runs::await_one() {
   while (!runs_.empty() && !abort_.is_set()) {
     std::vector<pollfd> entries;
     for (const auto& r : runs_) entries.push_back({r.output.get(), POLLIN, 0});
@@ -74,22 +102,22 @@ std::optional<forked_runs::result> forked_runs::next() {
   return std::nullopt;
 }
 
-forked_runs::result forked_runs::finish(std::list<run>::iterator ended, bool kills) {
+std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>::iterator ended, bool kills) {
   if (kills) ::kill(ended->pid, SIGKILL);
   int status = 0;
   while (::waitpid(ended->pid, &status, 0) < 0 && errno == EINTR) {
   }
   std::error_code ignored; // it is a temporary directory
   std::filesystem::remove_all(ended->directory, ignored);
-  result out{ended->seed};
+  std::pair<std::uint64_t, result> out{ended->number, errc::internal};
   if (kills)
-    out.answer = error{errc::timed_out, "the run did not end within " + std::to_string(patience.count()) + " s"};
+    out.second = error{errc::timed_out, "the run did not end within " + std::to_string(patience.count()) + " s"};
   else if (WIFSIGNALED(status))
-    out.answer = error{errc::engine_down, std::string{"the process died: "} + ::strsignal(WTERMSIG(status))};
+    out.second = error{errc::engine_down, std::string{"the process died: "} + ::strsignal(WTERMSIG(status))};
   else if (WEXITSTATUS(status) != 0 || ended->text.empty())
-    out.answer = error{errc::engine_down, "the process exited with status " + std::to_string(WEXITSTATUS(status))};
+    out.second = error{errc::engine_down, "the process exited with status " + std::to_string(WEXITSTATUS(status))};
   else
-    out.answer = parse_json(ended->text);
+    out.second = parse_json(ended->text);
   runs_.erase(ended);
   return out;
 }

@@ -7,37 +7,32 @@
 
 namespace hanse::app {
 
-/// The caller must have no threads but that of an interrupt_watch. The destructor kills the runs under way.
+/// The caller must have no threads but that of an interrupt_watch.
 class forked_runs {
 public:
-  struct result {
-    std::uint64_t seed = 0;
-    /// Errors: `engine_down` (the process died), `timed_out`.
-    expected<nlohmann::json> answer = errc::internal;
-  };
+  using work = std::function<nlohmann::json()>;
 
-  /// `jobs` 0 means one for each processor. `idle` is called about once a second while `next` waits.
+  /// What the work has returned. Errors: `engine_down` (the process died), `timed_out`.
+  using result = expected<nlohmann::json>;
+
+  /// `jobs` 0 means one for each processor. `idle` is called about once a second while `run_all` waits.
   forked_runs(std::size_t jobs, const stop_event& abort, std::function<void()> idle);
-  ~forked_runs();
+  ~forked_runs() { kill_all(); }
   forked_runs(const forked_runs&) = delete;
   forked_runs& operator=(const forked_runs&) = delete;
 
   std::chrono::seconds patience{std::chrono::hours{24}}; ///< real time for one run
 
   std::size_t jobs() const noexcept { return jobs_; }
-  bool has_room() const noexcept { return runs_.size() < jobs_; }
 
-  /// Calls `work` in a new process, whose temporary files are removed afterwards. Errors: `io_error`.
-  expected<unit> start(std::uint64_t seed, const std::function<nlohmann::json()>& work);
-
-  /// Waits until a run ends. Returns nothing if none is under way, and after `abort`.
-  std::optional<result> next();
-
-  void kill_all();
+  /// Does the work that `next` returns, each in a new process, whose temporary files are removed afterwards. Passes the
+  /// results to `take` in the same order. Ends when that returns false, when nothing runs and `next` returns no work,
+  /// and after `abort`. Errors: `io_error`.
+  expected<unit> run_all(const std::function<work()>& next, const std::function<bool(result)>& take);
 
 private:
   struct run {
-    std::uint64_t seed = 0;
+    std::uint64_t number = 0;
     pid_t pid = 0;
     unique_fd output;
     std::filesystem::path directory;
@@ -45,7 +40,10 @@ private:
     std::string text = {};
   };
 
-  result finish(std::list<run>::iterator ended, bool kills);
+  expected<unit> start(std::uint64_t number, const work& job);
+  std::optional<std::pair<std::uint64_t, result>> await_one();
+  void kill_all();
+  std::pair<std::uint64_t, result> finish(std::list<run>::iterator ended, bool kills);
 
   const std::size_t jobs_;
   const stop_event& abort_;

@@ -68,19 +68,21 @@ expected<std::vector<sim::message_spread>> after_failures(const std::vector<doub
                                                           const std::function<sim::message_spread(double)>& measure) {
   const stop_event never;
   forked_runs runs{2, never, [] {}};
-  std::vector<sim::message_spread> results(shares.size());
-  for (std::size_t next = 0;;) {
-    for (; runs.has_room() && next < shares.size(); ++next)
-      HANSE_CHECK(runs.start(next, [&] {
-        const auto m = measure(shares[next]);
-        return nlohmann::json::array({m.reliability, m.redundancy, m.last_hop});
-      }));
-    const auto ended = runs.next();
-    if (!ended) return results;
-    if (!ended->answer) return error{errc::io_error, "a copy of the simulation ended early; is there enough memory?"};
-    const auto& figures = *ended->answer;
-    results[ended->seed] = {figures[0], figures[1], figures[2]};
-  }
+  std::vector<sim::message_spread> results;
+  auto share = shares.begin();
+  const auto next = [&]() -> forked_runs::work {
+    if (share == shares.end()) return {};
+    return [&measure, failed = *share++] {
+      const auto m = measure(failed);
+      return nlohmann::json::array({m.reliability, m.redundancy, m.last_hop});
+    };
+  };
+  HANSE_CHECK(runs.run_all(next, [&](const forked_runs::result& figures) {
+    if (figures) results.push_back({(*figures)[0], (*figures)[1], (*figures)[2]});
+    return figures.has_value();
+  }));
+  if (results.size() == shares.size()) return results;
+  return error{errc::io_error, "a copy of the simulation ended early; is there enough memory?"};
 }
 
 std::string after(double failed) {

@@ -1,13 +1,13 @@
 // hanse sim run, hanse sim soak: options, signals, progress and files. The simulator itself is in apps/lab.
 #include "hanse/lab/files/scenario_file.hpp"
-#include "hanse/lab/plan/shrink.hpp"
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/check_command.hpp"
-#include "hanse/program/commands/sim/forked_runs.hpp"
+#include "hanse/program/commands/sim/failing_run.hpp"
 #include "hanse/program/commands/sim/measure_command.hpp"
+#include "hanse/program/control/old_keys.hpp"
 #include "hanse/program/control/stop_signals.hpp"
 
 #include <CLI/CLI.hpp>
@@ -23,18 +23,15 @@ constexpr auto progress_every = std::chrono::seconds{10};
 
 constexpr std::size_t shown_actions_max = 40; ///< actions that are printed; the file has all of them
 
-/// Prints the seed, the step, the invariant, what happened, the shortest schedule, and the command that replays it.
-void print_failure(std::ostream& out, const scenario_file& file, const sim::shrunk& small,
-                   const std::filesystem::path& written) {
-  const auto& v = *small.result.violation;
-  out << "FAILED: seed " << file.seed.value_or(0) << ", step " << v.step << ", at " << v.at_ms
-      << " ms: " << sim::to_string(v.what) << "\n  " << printable(v.text) << "\n";
-  out << "The shortest schedule found in " << small.runs << " runs has " << small.schedule.size() << " actions:\n";
-  for (std::size_t i = 0; i < small.schedule.size() && i < shown_actions_max; ++i)
-    out << "  " << sim::describe(small.schedule[i], file.scenario) << "\n";
-  if (small.schedule.size() > shown_actions_max)
-    out << "  … and " << small.schedule.size() - shown_actions_max << " more\n";
-  if (!written.empty()) out << "Replay it: hanse sim run " << shell_word(written.string()) << " --trace trace.txt\n";
+/// Prints the seed, the step, the invariant, what happened, and the shortest schedule.
+void print_failure(std::ostream& out, const scenario_file& file, const sim::violation& v, std::size_t runs) {
+  const auto& schedule = *file.schedule;
+  out << "FAILED: seed " << *file.seed << ", step " << v.step << ", at " << v.at_ms << " ms: " << sim::to_string(v.what)
+      << "\n  " << printable(v.text) << "\n";
+  out << "The shortest schedule found in " << runs << " runs has " << schedule.size() << " actions:\n";
+  for (std::size_t i = 0; i < schedule.size() && i < shown_actions_max; ++i)
+    out << "  " << sim::describe(schedule[i], file.scenario) << "\n";
+  if (schedule.size() > shown_actions_max) out << "  … and " << schedule.size() - shown_actions_max << " more\n";
 }
 
 struct run_arguments : cluster_arguments {
@@ -53,21 +50,41 @@ double seconds_since(clock::time_point start) {
   return std::chrono::duration<double>(clock::now() - start).count();
 }
 
-/// Shrinks a failed schedule, writes it to a file and prints it.
-void report_failure(command_context& c, scenario_file file, const std::string& directory, const stop_event& abort) {
-  auto schedule = file.schedule ? *file.schedule : sim::plan(file.scenario, *file.seed);
-  c.err << "An invariant does not hold. Looking for the shortest schedule that shows it; Ctrl-C stops with the "
-           "shortest so far.\n";
-  sim::shrink_options options;
-  options.stop = [&abort] { return abort.is_set(); };
-  const auto small = sim::shrink(file.scenario, *file.seed, std::move(schedule), options);
-  file.schedule = small.schedule;
-  const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
-  const auto written =
-      replace_file(path, to_json(file).dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
-  if (small.result.violation) print_failure(c.err, file, small, written ? path : fs::path{});
-  if (!written) c.fail("write the failing schedule", written.error());
+/// Returns the result of a run that prints nothing and leaves no files.
+std::optional<sim::run_result> simulate_quietly(command_context& c, const scenario_file& file) {
+  cluster_arguments quietly;
+  quietly.quiet = true;
+  stop_event abort;
+  const auto report = run_nodes(c, quietly, file, scenario_runner::simulator, abort);
+  if (!report) return std::nullopt;
+  std::error_code ignored; // it is a temporary directory
+  fs::remove_all(report->directory, ignored);
+  return report->simulated;
+}
+
+/// Shrinks a run in which an invariant does not hold, writes it to a file and prints it. `file` is read from
+/// `document`.
+void report_failure(command_context& c, const cluster_arguments& a, const nlohmann::json& document,
+                    const scenario_file& file, const std::string& directory, const stop_event& abort) {
   c.exit_code = exit_failed;
+  c.err << "An invariant does not hold. Looking for the shortest schedule that shows it; Ctrl-C stops with the "
+           "shortest so far.\n"
+        << std::flush;
+  c.out.flush(); // or each run would print it again
+  failing_run failure{document, {*file.seed, sim::plan_faults(file.scenario, *file.seed)}, {}};
+  if (file.schedule) failure.attempt.faults.schedule = *file.schedule;
+  const auto whole = [&] { return with_attempt(failure.document, file.scenario, failure.attempt); };
+  trial_runs runs{c, a, 0, abort, [] {}};
+  failure.outcome = runs.run_one(whole()).value_or(trial{});
+  const auto taken = failure.outcome.kind.empty() ? 0 : shrink(failure, file.scenario, runs);
+
+  const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
+  const auto written = replace_file(path, to_line(whole(), 1) + "\n");
+  const auto small = runs.parse(whole());
+  const auto result = small ? simulate_quietly(c, *small) : std::nullopt;
+  if (result && result->violation) print_failure(c.err, *small, *result->violation, 1 + taken);
+  if (!written) return c.fail("write the failing schedule", written.error());
+  c.err << "Replay it: hanse sim run " << shell_word(path.string()) << " --trace trace.txt\n";
 }
 
 void write_trace(command_context& c, const std::string& file, const sim::trace_log& log, const sim::scenario& s) {
@@ -81,6 +98,22 @@ void write_trace(command_context& c, const std::string& file, const sim::trace_l
   if (!out) c.fail("write the trace", {errc::io_error, file});
 }
 
+/// Returns the scenario's file with what the command line changes in it, and with the defaults of this run.
+expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_file& file) {
+  HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
+  HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
+  HANSE_TRY(const auto variables, variables_of(a));
+  auto document = upgrade_scenario_keys(original.root());
+  for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
+  const nlohmann::json rules = to_json(file);
+  if (file.is_plain) document["links"] = rules["links"];
+  if (document.contains("contacts")) document["contacts"] = rules["contacts"];
+  if (file.scenario.domain) document["domain"]["introducers"] = file.scenario.domain->introducers;
+  for (std::size_t i = 0; i < file.scenario.groups.size(); ++i)
+    document["nodes"][i]["count"] = file.scenario.groups[i].count;
+  return document;
+}
+
 void run_command(command_context& c, run_arguments a) {
   auto file = read_scenario(c, a, scenario_runner::simulator);
   if (!file) return;
@@ -92,15 +125,32 @@ void run_command(command_context& c, run_arguments a) {
     write_trace(c, a.trace, report->history.log, file->scenario);
   else if (!a.trace.empty())
     write_picture(c, a.trace, *file, *report);
-  if (report->simulated->violation && file->nodes.empty()) // `hanse sim search` shrinks runs with engines
-    report_failure(c, *file, a.failures, interrupt_watch{}.abort);
-  else if (!a.trace.ends_with(".html") && !report->ok && !report->interrupted && !c.json)
+  if (report->simulated->violation) {
+    auto document = document_of(a, *file);
+    if (!document) return c.fail("read the scenario", document.error());
+    report_failure(c, a, *document, *file, a.failures, interrupt_watch{}.abort);
+  } else if (!a.trace.ends_with(".html") && !report->ok && !report->interrupted && !c.json) {
     c.out << "To see what led to it, repeat the command with --trace trace.html\n";
+  }
 }
 
-nlohmann::json soak_run(std::uint64_t seed) {
-  const auto r = sim::run(sim::random_scenario(seed), seed);
-  return {{"ok", !r.violation}, {"steps", r.steps}, {"virtual_ms", r.virtual_ms}};
+nlohmann::json soak_document(std::uint64_t seed) {
+  scenario_file file{sim::random_scenario(seed)};
+  file.schedule = sim::plan(file.scenario, seed);
+  return to_json(file);
+}
+
+expected<scenario_file> soak_scenario(std::uint64_t seed) {
+  HANSE_TRY(auto file, parse_scenario(to_line(soak_document(seed)), "soak", scenario_runner::simulator));
+  file.seed = seed;
+  return file;
+}
+
+nlohmann::json soak_run(command_context& c, std::uint64_t seed) {
+  const auto file = soak_scenario(seed);
+  const auto r = file ? simulate_quietly(c, *file) : std::nullopt;
+  if (!r) return {{"ok", false}};
+  return {{"ok", !r->violation}, {"steps", r->steps}, {"virtual_ms", r->virtual_ms}};
 }
 
 void soak_command(command_context& c, const soak_arguments& a) {
@@ -121,24 +171,26 @@ void soak_command(command_context& c, const soak_arguments& a) {
                               << seed - 1 << "; " << failed.size() << " failed\n"
                               << std::flush;
                       }};
-  while (true) {
-    for (; workers.has_room() && seed < last && clock::now() < end; ++seed)
-      if (const auto started = workers.start(seed, [seed] { return soak_run(seed); }); !started)
-        return c.fail("start a run", started.error());
-    const auto ended = workers.next();
-    if (!ended) break;
-    ++runs;
-    if (ended->answer) {
-      steps += ended->answer->value("steps", std::uint64_t{0});
-      virtual_ms += ended->answer->value("virtual_ms", std::uint64_t{0});
-      if (ended->answer->value("ok", false)) continue;
-      report_failure(c, {sim::random_scenario(ended->seed), ended->seed}, a.failures, abort);
-    } else {
-      c.err << "FAILED: seed " << ended->seed << ": " << ended->answer.error().detail << '\n';
+  const auto next_run = [&]() -> forked_runs::work {
+    if (seed == last || clock::now() >= end) return {};
+    return [&c, own = seed++] { return soak_run(c, own); };
+  };
+  const auto done = workers.run_all(next_run, [&](const forked_runs::result& ended) {
+    const auto own = first + runs++;
+    if (ended) {
+      steps += ended->value("steps", std::uint64_t{0});
+      virtual_ms += ended->value("virtual_ms", std::uint64_t{0});
+      if (ended->value("ok", false)) return true;
     }
-    failed.push_back(ended->seed);
-    c.err << "Repeat it with: hanse sim soak --seeds 1 --from-seed " << ended->seed << "\n" << std::flush;
-  }
+    if (const auto file = ended ? soak_scenario(own) : ended.error())
+      report_failure(c, {}, soak_document(own), *file, a.failures, abort);
+    else
+      c.err << "FAILED: seed " << own << ": " << file.error().detail << '\n';
+    failed.push_back(own);
+    c.err << "Repeat it with: hanse sim soak --seeds 1 --from-seed " << own << "\n" << std::flush;
+    return true;
+  });
+  if (!done) return c.fail("start a run", done.error());
   const nlohmann::json summary{{"from_seed", first},
                                {"runs", runs},
                                {"events", steps},

@@ -57,9 +57,9 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
 }
 
 trial trial_of(const forked_runs::result& ended) {
-  if (ended.answer) return ended.answer->get<trial>();
+  if (ended) return ended->get<trial>();
   trial t;
-  t.kind = t.problem = ended.answer.error().detail;
+  t.kind = t.problem = ended.error().detail;
   return t;
 }
 
@@ -67,7 +67,7 @@ trial trial_of(const forked_runs::result& ended) {
 
 trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs, const stop_event& abort,
                        std::function<void()> idle)
-    : c_(c), a_(std::move(a)), abort_(abort), runs_(jobs, abort, std::move(idle)) {
+    : c_(c), a_(std::move(a)), runs_(jobs, abort, std::move(idle)) {
   a_.quiet = true;
   a_.trace = "landmarks"; // any name makes a run keep its moments
 }
@@ -78,23 +78,13 @@ expected<scenario_file> trial_runs::parse(const nlohmann::json& document) const 
 
 void trial_runs::run(const std::function<std::optional<nlohmann::json>()>& next,
                      const std::function<bool(trial)>& take) {
-  std::map<std::uint64_t, trial> early; // results that wait for those of earlier runs
-  std::uint64_t started = 0, taken = 0;
-  for (bool goes_on = true; goes_on;) {
-    while (runs_.has_room() && !abort_.is_set()) {
-      const auto document = next();
-      if (!document) break;
-      if (const auto done = runs_.start(started++, [&] { return nlohmann::json(simulate(*document)); }); !done) {
-        c_.fail("start a run", done.error());
-        return runs_.kill_all();
-      }
-    }
-    const auto ended = runs_.next();
-    if (!ended) break;
-    early.emplace(ended->seed, trial_of(*ended));
-    for (; goes_on && early.contains(taken); ++taken) goes_on = take(std::move(early.extract(taken).mapped()));
-  }
-  runs_.kill_all();
+  const auto next_work = [&]() -> forked_runs::work {
+    auto document = next();
+    if (!document) return {};
+    return [this, document = std::move(document)] { return nlohmann::json(simulate(*document)); };
+  };
+  const auto done = runs_.run_all(next_work, [&](const forked_runs::result& ended) { return take(trial_of(ended)); });
+  if (!done) c_.fail("start a run", done.error());
 }
 
 std::optional<trial> trial_runs::run_one(const nlohmann::json& document, std::string picture) {

@@ -42,7 +42,6 @@ private:
 
   command_context& c_;
   cluster_arguments a_;
-  const stop_event& abort_;
   forked_runs runs_;
   std::string picture_;
 };
