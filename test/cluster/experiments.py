@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A scenario does what it says or is refused, and its report counts what happened. Usage: experiments.py HANSE"""
 import json
+import re
 from pathlib import Path
 
 from scenario_kit import ECHO, Case, main
@@ -313,25 +314,25 @@ class OneLanguage(Case):
         self.assertEqual(set(reports[0]), set(reports[1]))
         self.assertEqual((reports[0]["nodes"], len(reports[1]["nodes"])), (11, 11))
 
-    def test_the_defaults_do_not_depend_on_steps(self):
-        light = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 4000, "workload": [{"per_minute": 60, "reliable_permille": 0}],
-                 "faults": [{"do": "crash", "from": "n", "at_ms": [1000], "length_ms": 100}]}
-        for scenario in (light, {**light, "steps": [{"do": "wait", "duration_ms": 1}]}):
-            for seed, is_real in (("7", False), ("8", True)):
-                report = self.run_scenario("sim", scenario, "--seed", seed, "--trace", "t.txt")
-                self.assertEqual(report["real_signatures"], is_real)
-                self.assertLessEqual(report["counters"]["message_p50_ms"], 5)
-                self.assertRegex(Path("t.txt").read_text(), r"(?m)^(\S+) n\d fault .*crash.*\n(.*\n)?\1 n\d crash")
+    LIGHT = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 4000, "workload": [{"per_minute": 60, "reliable_permille": 0}],
+             "faults": [{"do": "crash", "from": "n", "at_ms": [1000], "length_ms": 100}]}
+    WAIT = {"steps": [{"do": "wait", "duration_ms": 1}]}
 
-    def test_a_failure_that_an_earlier_release_has_saved_keeps_its_defaults(self):
-        saved = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 4000, "converge_ms": 120000, "contacts": 0, "gossip": True,
-                 "links": [], "seed": 1, "schedule": [{"at_ms": 1000, "do": "crash", "node": "n1", "commits": 3, "down_ms": 100}]}
-        saved["schedule"] += [{"at_ms": at, "do": "send", "node": "n2", "to": "n1", "bytes": 8, "ttl_ms": 1000} for at in range(0, 900, 30)]
-        searched = {key: saved[key] for key in ("nodes", "duration_ms", "seed", "schedule")}
-        for scenario in (saved, searched):
-            report = self.run_scenario("sim", scenario, "--trace", "t.txt")
-            self.assertGreater(report["counters"]["message_p50_ms"], 3)  # 1 ms with today's default
-            self.assertRegex(Path("t.txt").read_text(), r"(?m)^4\.000 n1 crash")
+    def is_quick_and_crashes_at_once(self, scenario):
+        report = self.run_scenario("sim", scenario, "--trace", "t.txt")
+        crash = re.search(r"(?m)^(\S+) n\d fault .*crash.*\n(.*\n)?\1 n\d crash", Path("t.txt").read_text())
+        return report["counters"]["message_p50_ms"] <= 2, bool(crash)
+
+    def test_files_keep_the_defaults_of_earlier_releases(self):
+        self.assertEqual(self.is_quick_and_crashes_at_once(self.LIGHT), (False, False))
+        self.assertEqual(self.is_quick_and_crashes_at_once({**self.LIGHT, **self.WAIT}), (True, True))
+
+    def test_the_keys_behind_these_defaults_mean_the_same_with_and_without_steps(self):
+        for scenario in (self.LIGHT, {**self.LIGHT, **self.WAIT}):
+            for is_quick, latency_ms, within_ms in ((True, [0, 1], 0), (False, [1, 10], 5000)):
+                keys = {"links": [{"latency_ms": latency_ms}], "crash_within_ms": within_ms}
+                self.assertEqual(self.is_quick_and_crashes_at_once({**scenario, **keys}), (is_quick, is_quick))
+            self.assertEqual([self.run_scenario("sim", scenario, "--seed", seed)["real_signatures"] for seed in "78"], [False, True])
 
     def test_a_text_trace_shows_the_calls_and_messages_of_engines(self):
         self.run_scenario("sim", self.WORK, "--trace", "t.txt")

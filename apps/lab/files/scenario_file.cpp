@@ -362,14 +362,10 @@ bool has_simulable_config(const json& root) {
   return has_any;
 }
 
-/// Gives a simulation the defaults that processes have: a crash comes at once, and a link is as quick as loopback. A
-/// failure of a plain simulation that an earlier release has saved keeps the defaults of sim::scenario, with which it
-/// has happened. Such a file lacks "crash_within_ms", or has all keys.
+/// Gives a simulation the defaults that processes have: a crash comes at once, and a link is as quick as loopback.
+/// Released files with steps or engines rely on these, and the others on those of sim::scenario.
 void resemble_processes(const json& root, sim::scenario& s) {
-  const auto has = [&](const char* key) { return root.contains(key); };
-  const auto has_all_keys = has("converge_ms") && has("contacts") && has("gossip");
-  if (has("schedule") && (!has("crash_within_ms") || has_all_keys) && !uses_program(root)) return;
-  if (!has("crash_within_ms")) s.crash_within_ms = 0;
+  if (!root.contains("crash_within_ms")) s.crash_within_ms = 0;
   if (std::ranges::none_of(s.links, [](const auto& link) { return link.from == "*" && link.to == "*"; }))
     s.links.insert(s.links.begin(), {.path = {.latency_min = 0, .latency_max = 1}});
 }
@@ -519,7 +515,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     if (nodes != 0) f.scenario = with_nodes(std::move(f.scenario), nodes);
     f.is_plain = names.is_simulated && !uses_program(document.root());
     const auto has_programs = !f.is_plain || has_simulable_config(document.root());
-    if (names.is_simulated) resemble_processes(document.root(), f.scenario);
+    if (names.is_simulated && !f.is_plain) resemble_processes(document.root(), f.scenario);
     read_cluster(in, f, names, has_programs);
     if (has_programs && problems.empty()) check_late_variables(problems, document.root(), names, f);
     check_rules(problems, document.root(), f);

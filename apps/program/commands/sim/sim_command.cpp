@@ -65,10 +65,11 @@ std::optional<sim::run_result> simulate_quietly(command_context& c, const scenar
 /// Shrinks a run in which an invariant does not hold, writes it to a file and prints it. `file` is read from
 /// `document`.
 void report_failure(command_context& c, const cluster_arguments& a, const nlohmann::json& document,
-                    const scenario_file& file, const std::string& directory, const stop_event& abort) {
+                    const scenario_file& file, std::string_view invariant, const std::string& directory,
+                    const stop_event& abort) {
   c.exit_code = exit_failed;
-  c.err << "An invariant does not hold. Looking for the shortest schedule that shows it; Ctrl-C stops with the "
-           "shortest so far.\n"
+  c.err << "An invariant does not hold (" << invariant
+        << "). Looking for the shortest schedule that shows it; Ctrl-C stops with the shortest so far.\n"
         << std::flush;
   c.out.flush(); // or each run would print it again
   failing_run failure{document, {*file.seed, sim::plan_faults(file.scenario, *file.seed)}, {}};
@@ -98,16 +99,14 @@ void write_trace(command_context& c, const std::string& file, const sim::trace_l
   if (!out) c.fail("write the trace", {errc::io_error, file});
 }
 
-/// Returns the scenario's file with what the command line changes in it, and with the defaults of this run.
+/// Returns the scenario's file with what the command line changes in it.
 expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_file& file) {
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
   auto document = upgrade_scenario_keys(original.root());
   for (const auto& [name, value] : variables) set_variable(document["set"], name, value);
-  const nlohmann::json rules = to_json(file);
-  if (file.is_plain) document["links"] = rules["links"];
-  if (document.contains("contacts")) document["contacts"] = rules["contacts"];
+  if (document.contains("contacts")) document["contacts"] = file.scenario.contacts;
   if (file.scenario.domain) document["domain"]["introducers"] = file.scenario.domain->introducers;
   for (std::size_t i = 0; i < file.scenario.groups.size(); ++i)
     document["nodes"][i]["count"] = file.scenario.groups[i].count;
@@ -125,10 +124,10 @@ void run_command(command_context& c, run_arguments a) {
     write_trace(c, a.trace, report->history.log, file->scenario);
   else if (!a.trace.empty())
     write_picture(c, a.trace, *file, *report);
-  if (report->simulated->violation) {
+  if (const auto& violation = report->simulated->violation) {
     auto document = document_of(a, *file);
     if (!document) return c.fail("read the scenario", document.error());
-    report_failure(c, a, *document, *file, a.failures, interrupt_watch{}.abort);
+    report_failure(c, a, *document, *file, to_string(violation->what), a.failures, interrupt_watch{}.abort);
   } else if (!a.trace.ends_with(".html") && !report->ok && !report->interrupted && !c.json) {
     c.out << "To see what led to it, repeat the command with --trace trace.html\n";
   }
@@ -149,8 +148,9 @@ expected<scenario_file> soak_scenario(std::uint64_t seed) {
 nlohmann::json soak_run(command_context& c, std::uint64_t seed) {
   const auto file = soak_scenario(seed);
   const auto r = file ? simulate_quietly(c, *file) : std::nullopt;
-  if (!r) return {{"ok", false}};
-  return {{"ok", !r->violation}, {"steps", r->steps}, {"virtual_ms", r->virtual_ms}};
+  if (!r) return nullptr;
+  const auto broken = r->violation ? to_string(r->violation->what) : "";
+  return {{"broken", broken}, {"steps", r->steps}, {"virtual_ms", r->virtual_ms}};
 }
 
 void soak_command(command_context& c, const soak_arguments& a) {
@@ -177,15 +177,15 @@ void soak_command(command_context& c, const soak_arguments& a) {
   };
   const auto done = workers.run_all(next_run, [&](const forked_runs::result& ended) {
     const auto own = first + runs++;
-    if (ended) {
+    if (ended && ended->is_object()) {
       steps += ended->value("steps", std::uint64_t{0});
       virtual_ms += ended->value("virtual_ms", std::uint64_t{0});
-      if (ended->value("ok", false)) return true;
+      const auto broken = ended->value("broken", "");
+      if (broken.empty()) return true;
+      report_failure(c, {}, soak_document(own), *soak_scenario(own), broken, a.failures, abort);
+    } else {
+      c.err << "FAILED: seed " << own << ": " << (ended ? "the run could not begin" : ended.error().detail) << '\n';
     }
-    if (const auto file = ended ? soak_scenario(own) : ended.error())
-      report_failure(c, {}, soak_document(own), *file, a.failures, abort);
-    else
-      c.err << "FAILED: seed " << own << ": " << file.error().detail << '\n';
     failed.push_back(own);
     c.err << "Repeat it with: hanse sim soak --seeds 1 --from-seed " << own << "\n" << std::flush;
     return true;
