@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The peer that was written from docs/reference/wire.md works with a real node, and agrees with the vectors. A node counts and logs
 what it drops. Usage: wire_peer_test.py HANSE. Skipped (77) without python3-msgpack and python3-cryptography."""
+import hashlib
 import json
 import os
 import subprocess
@@ -25,6 +26,30 @@ def as_json(value):
     if isinstance(value, bytes):
         return value.hex()
     return [as_json(v) for v in value] if isinstance(value, (list, tuple)) else value
+
+
+def blake2b(data):
+    return hashlib.blake2b(data, digest_size=32).digest()
+
+
+def describe_group(threshold, members):
+    """Returns the descriptor and the identity of a group whose members have the weight 1."""
+    descriptor = b"hanse-group-v1" + threshold.to_bytes(4, "big") + len(members).to_bytes(2, "big")
+    descriptor += b"".join(member + (1).to_bytes(4, "big") for member in sorted(members))
+    return descriptor, b"\2" + blake2b(descriptor)
+
+
+def group_proof(group, descriptors, keys, digest):
+    proof = bytes([3, len(descriptors)]) + b"".join(len(d).to_bytes(2, "big") + d for d in sorted(descriptors, key=blake2b))
+    parts = sorted(key.identity[1:] + key.secret.sign(b"hanse-single-v1\0" + group + digest) for key in keys)
+    return proof + bytes([len(parts)]) + b"".join(parts)
+
+
+def summary_of(adverts):
+    sums = [0] * 64
+    for advert in adverts:
+        sums[advert.identity[1] % 64] ^= int.from_bytes(blake2b(advert.identity + wire.pack(advert.version))[:8], "big")
+    return wire.pack(["advert-summary", 1, b"".join(s.to_bytes(8, "big") for s in sums)])
 
 
 class Vectors(Case):
@@ -54,6 +79,15 @@ class Vectors(Case):
         for payload in alone:
             [message] = wire.read_payload(payload)
             self.assertEqual(wire.sign_payload(keys[message.source], message), payload)
+
+    def test_the_reference_is_enough_to_sign_for_a_nested_group(self):
+        one, two, three = (wire.Key(bytes.fromhex(k["seed"])) for k in VECTORS["keys"])
+        inner, nested = describe_group(1, [two.identity, three.identity])
+        outer, group = describe_group(2, [one.identity, nested])
+        [vector] = [v for v in VECTORS["vectors"] if v["name"] == "a tell of a nested group"]
+        _, _, envelope, proof = wire.unpack(bytes.fromhex(vector["bytes"]))
+        self.assertEqual(wire.read_envelope(envelope).source, group)
+        self.assertEqual(group_proof(group, [outer, inner], [one, three], wire.sha256(envelope)), proof)
 
 
 class WithNode(Case):
@@ -130,6 +164,22 @@ class WithNode(Case):
         self.lose(lambda m: m.stream and m.stream[1] == 1)
         self.assertEqual(self.refusal(counter, COUNTER, ["count", 1], reliably=True, ttl=200), wire.IN_DOUBT)
         self.assertEqual(self.ask(counter, COUNTER, ["count", 7], reliably=True), [7])
+
+    def test_a_node_summarises_its_adverts_and_answers_a_summary_with_those_of_others(self):
+        def next_adverts(peer):
+            while (frame := peer.link.receive(60))[0] != wire.ADVERTS:
+                pass
+            return wire.unpack(frame[1])
+
+        self.ask(self.peer.node.identity, wire.NODE, ["ping"])  # the node has this peer's advert now
+        second = wire.Peer(self.ready["ticket"])
+        self.addCleanup(second.link.socket.close)
+        *own, summary = next_adverts(second)
+        second.link.send(wire.ADVERTS, wire.pack([summary_of([])]))
+        known = {}
+        while self.peer.key.identity not in known:
+            known.update((a.identity, a) for a in map(wire.read_advert, next_adverts(second)))
+        self.assertEqual(summary, summary_of([*map(wire.read_advert, own), known[self.peer.key.identity]]))
 
     def test_a_node_counts_and_logs_each_bad_vector_with_its_error(self):
         bad = [v for v in VECTORS["vectors"] if v["kind"] == "payload" and "error" in v]

@@ -249,6 +249,29 @@ void add_delegations(json& all) {
   add("an empty list of delegations", with({}), errc::bad_value);
 }
 
+/// The source is a group that needs both its members: key 1, and a nested group that needs key 2 or key 3.
+void add_groups(json& all) {
+  const vector_writer add{all, "payload", read_messages, "optional"};
+  const auto inner = make_composite(1, {{key(2).identity()}, {key(3).identity()}}).value();
+  const auto outer = make_composite(2, {{key(1).identity()}, {identity_of(inner)}}).value();
+  auto tell = message(message_kind::tell);
+  tell.source = identity_of(outer);
+  const auto encoded = encode(tell);
+  const auto signed_by = [&](std::vector<composite_descriptor> groups, const std::vector<int>& keys,
+                             const identity& in_name_of) {
+    composite_signature proof{std::move(groups), {}};
+    for (const auto i : keys) proof.members.push_back(sign_member(key(i), in_name_of, message_hash(encoded)));
+    std::ranges::sort(proof.descriptors, {}, [](const auto& group) { return identity_of(group); });
+    std::ranges::sort(proof.members, {}, &member_signature::signer);
+    return wrap(encoded, {proof});
+  };
+  add("a tell of a nested group", signed_by({outer, inner}, {1, 3}, tell.source));
+  add("too few signers of a group", signed_by({outer, inner}, {2, 3}, tell.source), errc::threshold_not_met);
+  add("a signer whose group has no descriptor", signed_by({outer}, {1, 3}, tell.source), errc::wrong_signer);
+  add("a descriptor twice", signed_by({outer, inner, inner}, {1, 3}, tell.source), errc::not_canonical);
+  add("signatures for the nested group", signed_by({outer, inner}, {1, 3}, identity_of(inner)), errc::bad_signature);
+}
+
 void add_adverts(json& all) {
   const vector_writer add{all, "advert", read_advert};
   const node_advert node{
@@ -285,7 +308,7 @@ std::string vectors_as_text() {
     keys.push_back({{"seed", to_hex(seed_of(i))},
                     {"identity", meaning(key(i).identity())},
                     {"text", to_string(key(i).identity())}});
-  for (const auto add : {add_payloads, add_delegations, add_adverts, add_hellos, add_acks}) add(vectors);
+  for (const auto add : {add_payloads, add_delegations, add_groups, add_adverts, add_hellos, add_acks}) add(vectors);
   const auto lines = [](const json& list) {
     std::string text;
     for (const auto& entry : list) text += (text.empty() ? "[\n" : ",\n") + entry.dump();
