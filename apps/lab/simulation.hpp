@@ -34,7 +34,8 @@ struct run_result {
   std::map<std::string, std::uint64_t> counters; ///< "sent", "delivered", "confirmed", "crashes", "drop.expired", …
   counts
       faults; ///< that really happened, of each kind in the scenario; of a fault of messages, the messages that it hit
-  counts checked; ///< operations that the invariants judged
+  counts checked;           ///< operations that the invariants judged
+  counts round_fields = {}; ///< that misdeeds are aimed by: 1 if a message had the field, and otherwise 0
 };
 
 struct run_options {

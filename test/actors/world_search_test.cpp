@@ -98,4 +98,15 @@ TEST_CASE("test kit: a fault that can never happen fails the test") {
   CHECK(problem_with({{.what = crash, .from = "d", .per_minute = 5}}).starts_with("the faults are valid"));
 }
 
+TEST_CASE("test kit: what must happen sometimes fails a search only if it happens in no seed") {
+  const auto search_with = [](int run_that_holds) {
+    int runs = 0;
+    return test::find_failure([&](world& w) { w.sometimes(++runs == run_that_holds, "it happens"); }, {.seeds = 3});
+  };
+  CHECK(!search_with(2));
+  CHECK(search_with(0).value().what == "it happens");
+  world alone{1};
+  CHECK_THROWS_AS(alone.sometimes(false, "it happens"), test::failure);
+}
+
 } // namespace world_search_test

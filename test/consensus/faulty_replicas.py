@@ -88,12 +88,43 @@ class FaultyReplicas(Case):
         self.assertNotEqual(replies[:5], [[1], [2], [3], [4], [5]])
         self.assertEqual(replies[-1], [10])
 
+    def search(self, scenario, *options, status):
+        Path("s.json").write_text(json.dumps(scenario))
+        said = self.call(HANSE, "--json", "sim", "search", "s.json", *options, status=status)
+        return json.loads(said[said.index("{"):])  # after lines of progress
+
+    def test_a_misdeed_that_meets_no_message_with_a_round_is_no_mistake(self):
+        omit = {"at_ms": 700, "do": "faulty", "node": "replica1", "way": "omit", "until_ms": 701, "round": "round", "rounds": [9, 9]}
+        self.run_scenario("sim", replicas(AGREEMENT, schedule=[omit]))
+
+    def test_a_missing_round_is_inconclusive_and_hides_no_failure(self):
+        schedule = [{**SPLIT, "round": "view", "rounds": [1, 2]}]
+        self.assertTrue(self.run_scenario("sim", replicas(AGREEMENT, schedule=schedule), status=1)["inconclusive"])
+        self.refused("the logs fork", replicas({**LOGS, "entry": ["node"]}, schedule=schedule))
+
+    def test_a_search_fails_if_no_run_has_the_round_or_the_event_that_a_fault_needs(self):
+        faults = [{"do": "faulty", "round": "view", "ways": ["omit"]}, {"do": "crash", "on": "votet", "length_ms": 10}]
+        summary = self.search(replicas(AGREEMENT, faults=faults), "--seeds", "6", status=1)
+        self.assertNotIn("failure", summary)
+        self.assertEqual(summary["never"], ["votet", 'a message with a number in a field "view"'])
+
+    def test_shrinking_keeps_the_load_that_a_step_needs(self):
+        load = {"do": "load", "from": ["client"], "to": "server/c", "protocol": "counter/1.0", "per_second": 10, "seconds": 2,
+                "body": ["count", 1], "failed_max": 1000, "call_timeout_ms": 100}
+        last = {"do": "call", "from": "client", "to": "server/c", "protocol": "counter/1.0", "body": ["count", 1], "expect": [21]}
+        scenario = {"nodes": [{"name": "client"}, {"name": "server", "engines": [{"name": "c", "type": "counter"}]}],
+                    "duration_ms": 2000, "faults": [{"do": "crash", "from": "server", "at_ms": [1000], "length_ms": 10}],
+                    "steps": [load, last]}
+        failure = self.search(scenario, status=1)["failure"]
+        self.assertEqual([action["do"] for action in failure["schedule"]], ["crash"])
+        self.assertEqual(json.loads(Path(failure["file"]).read_text())["steps"][0], load)
+
     def test_mistakes_are_named(self):
         self.refused('expected "*", a group or a node', replicas(AGREEMENT, faults=[{"do": "faulty", "from": "replica5"}]))
         self.refused("expected names of ways", replicas(AGREEMENT, faults=[{"do": "faulty", "ways": ["lie"]}]))
         self.refused("no node has engines", {"nodes": [{"name": "n", "count": 4}], "faults": [{"do": "faulty"}]})
         self.refused('processes cannot do "faulty"', replicas(AGREEMENT, faults=[{"do": "faulty"}]), "cluster")
-        self.refused('has a number in a field "view"',
+        self.refused('had a number in a field "view"',
                      replicas(AGREEMENT, schedule=[{**SPLIT, "round": "view", "rounds": [1, 2]}]))
 
 

@@ -109,6 +109,7 @@ void faulty_replicas::prepare(const std::vector<std::string>& names, const std::
     if (a.what != sim::action_kind::faulty || a.a >= names.size()) continue;
     misdeeds_.push_back({a});
     if (a.at == 0) misdeeds_.back().until_ms = UINT64_MAX;
+    if (!a.aim.round.empty()) round_fields_.emplace(a.aim.round, 0);
     auto& state = state_of(names[a.a]);
     is_used_ = state.is_faulty = true;
     state.changes_fields |= misdeed_of(a) == misdeed_kind::change;
@@ -140,12 +141,6 @@ void faulty_replicas::apply(const sim::action& a, std::function<void()> reboot) 
 
 void faulty_replicas::calm() {
   misdeeds_.clear();
-}
-
-std::optional<std::string> faulty_replicas::missing_round() const {
-  for (const auto& [name, was_found] : round_fields_)
-    if (!was_found) return name;
-  return std::nullopt;
 }
 
 void faulty_replicas::started(const std::string& name, const std::shared_ptr<node_core>& core) {
@@ -198,6 +193,8 @@ void faulty_replicas::send(const std::string& name, const key_pair& key, post p,
             p,
             *header,
             p.message.kind == message_kind::reply ? std::span<const handler_types>{} : handlers};
+  for (auto& [field, was_seen] : round_fields_)
+    if (was_seen == 0 && s.fields().number(field)) was_seen = 1;
   auto& replica = state_of(s.node);
   if (replica.changes_fields) s.fields().add_to(replica.earlier);
   s.heard_on = hearing_sides(s);
@@ -224,9 +221,7 @@ bool faulty_replicas::is_in_force(const misdeed& m, sending& s) {
   if (!m.until_ms || world_.now_ms() >= *m.until_ms) return false;
   const auto& aim = m.what.aim;
   if (aim.round.empty()) return true;
-  const auto round = s.fields().number(aim.round);
-  round_fields_[aim.round] |= round.has_value();
-  if (round) s.sender.round = round;
+  if (const auto round = s.fields().number(aim.round)) s.sender.round = round;
   return s.sender.round && *s.sender.round >= aim.rounds.min && *s.sender.round <= aim.rounds.max;
 }
 

@@ -68,8 +68,8 @@ public:
   /// Returns how many messages each kind of misdeed has hit, and how often a node forgot.
   const sim::counts& happened() const noexcept { return happened_; }
 
-  /// Returns the name of a round that messages were searched for, if none of them had such a field.
-  std::optional<std::string> missing_round() const;
+  /// Returns the fields that misdeeds name as their round: 1 if a message has had the field, and otherwise 0.
+  const sim::counts& round_fields() const noexcept { return round_fields_; }
 
   /// Is told what a misdeed has done to a message, perhaps within an actor.
   std::function<void(const std::string& node, const std::string& peer, const std::string& text)> report;
@@ -118,8 +118,7 @@ private:
   std::map<std::string, std::unique_ptr<replica_state>> states_; ///< of all nodes and twins
   std::map<identity, place> places_;
   std::map<digest, std::deque<passage>> passages_; ///< by source, destination and arguments
-  std::map<std::string, bool> round_fields_;       ///< whether a message has had each
-  sim::counts happened_;
+  sim::counts happened_, round_fields_;
   bool is_used_ = false;
 };
 

@@ -29,6 +29,18 @@ sim::counts faults_that_happened(const sim::scenario& s, const run_report& repor
   return faults;
 }
 
+/// Makes a run inconclusive that has passed although its misdeeds had no round to aim at. Other faults may have kept
+/// all such messages away, so one run cannot tell whether the scenario is wrong.
+void doubt_missing_rounds(run_report& report) {
+  for (const auto& [field, was_seen] : report.simulated->round_fields) {
+    if (!report.ok || was_seen > 0) continue;
+    report.ok = false;
+    report.inconclusive = true;
+    report.problem = "inconclusive: no message of an engine had a number in a field \"" + field +
+                     "\"; \"round\" needs the name that the message's `inspect` has for it";
+  }
+}
+
 } // namespace
 
 struct cluster_run::background {
@@ -97,7 +109,10 @@ void cluster_run::conclude(run_report& report) {
   }
   report.kept = keep_ && !report.interrupted;
   report.nodes = cluster_.nodes();
-  if (auto* simulation = cluster_.simulation()) report.simulated = simulation->result();
+  if (auto* simulation = cluster_.simulation()) {
+    report.simulated = simulation->result();
+    doubt_missing_rounds(report);
+  }
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);
   report.checked = report.history.checked;

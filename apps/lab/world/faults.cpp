@@ -95,11 +95,12 @@ void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_m
              has_chance ? "a fault has a `permille`" : "a fault has `per_minute` or `at_ms`");
   }
   run_plan(w, s, sim::plan_faults(s, w.random().below(UINT32_MAX)));
-  if (const auto round = w.faulty().missing_round()) w.expect(false, "a message has the field \"" + *round + '"');
+  for (const auto& [field, was_seen] : w.faulty().round_fields())
+    w.sometimes(was_seen > 0, "a message has the field \"" + field + '"');
   for (const auto& rule : rules)
     for (const auto& event : {rule.on, sim::event_faults{s, rule, 0}.last_event()})
-      w.expect(event.empty() || std::ranges::count(w.events(), event, &engine_report::name) > 0,
-               "an engine reports the event \"" + event + "\", which a fault follows");
+      w.sometimes(event.empty() || std::ranges::count(w.events(), event, &engine_report::name) > 0,
+                  "an engine reports the event \"" + event + "\", which a fault follows");
 }
 
 void run_with_random_faults(world& w, time_ms duration) {

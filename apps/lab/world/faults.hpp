@@ -8,7 +8,7 @@ namespace hanse::test {
 
 /// Runs the world for this time with faults, as docs/reference/scenarios.md describes them. `from` and `to` name nodes,
 /// and a rule with `on` needs `permille`. At the end, the network is healed and all nodes are up. The test fails if a
-/// rule is wrong, or follows an event that no engine reports.
+/// rule is wrong, or needs an event or a round that no engine has in any seed.
 void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_ms duration);
 
 /// The same with faults that the seed chooses, as `hanse sim search` does. Some of them follow the events that the

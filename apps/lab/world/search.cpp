@@ -4,10 +4,12 @@
 #include "hanse/lab/checks/counts.hpp"
 #include "hanse/lab/plan/shrink.hpp"
 
+#include <algorithm>
 #include <cstdlib>
 #include <iostream>
 #include <numeric>
 #include <sstream>
+#include <utility>
 
 namespace hanse::test {
 
@@ -18,37 +20,69 @@ constexpr std::chrono::seconds progress_every{10};
 
 } // namespace
 
-/// Runs a test once and returns how it failed, if it did.
-std::optional<finding> run_once(const std::function<void(world&)>& test, std::uint64_t seed, const sim_path& path,
-                                const kept_faults& kept) {
-  world w{seed, path};
-  w.kept_faults_ = kept;
-  finding f{seed, {}, {}, {}, {}};
-  try {
-    test(w);
-    w.expect(!w.broken_, w.broken_.value_or(""));
+/// Runs a test with several seeds, and remembers what has held in any of them.
+class seed_runs {
+public:
+  seed_runs(std::function<void(world&)> test, const sim_path& path) : test_(std::move(test)), path_(path) {}
+
+  /// Returns the first failure. If there is none, but a `sometimes` has never held, it repeats the seeds until one
+  /// fails for that.
+  std::optional<finding> run(std::uint64_t first, std::uint64_t seeds, const kept_faults& kept) {
+    const auto has_never_held = [](const auto& claim) { return !claim.second; };
+    do {
+      for (auto seed = first; seed < first + seeds; ++seed)
+        if (auto found = run_once(seed, kept)) return found;
+    } while (!std::exchange(has_run_all_, true) && std::ranges::any_of(has_held_, has_never_held));
     return std::nullopt;
-  } catch (const std::exception& e) {
-    f.what = e.what();
   }
-  for (std::size_t number = 1; number <= w.faults_.size(); ++number)
-    if (!kept || kept->contains(number)) {
-      f.faults.insert(number);
-      f.in_words.push_back(w.faults_[number - 1]);
+
+  /// Returns how the test failed, if it did.
+  std::optional<finding> run_once(std::uint64_t seed, const kept_faults& kept) {
+    world w{seed, path_};
+    w.kept_faults_ = kept;
+    w.search_ = this;
+    finding f{seed, {}, {}, {}, {}};
+    try {
+      test_(w);
+      w.expect(!w.broken_, w.broken_.value_or(""));
+      return std::nullopt;
+    } catch (const std::exception& e) {
+      f.what = e.what();
     }
-  f.trace = w.trace();
-  return f;
+    for (std::size_t number = 1; number <= w.faults_.size(); ++number)
+      if (!kept || kept->contains(number)) {
+        f.faults.insert(number);
+        f.in_words.push_back(w.faults_[number - 1]);
+      }
+    f.trace = w.trace();
+    return f;
+  }
+
+  /// Notes a `sometimes`. Returns whether it has held in some seed, or still can.
+  bool may_hold(bool holds, const std::string& what) {
+    has_held_[what] |= holds;
+    return has_held_[what] || !has_run_all_;
+  }
+
+private:
+  const std::function<void(world&)> test_;
+  const sim_path path_;
+  std::map<std::string, bool> has_held_;
+  bool has_run_all_ = false;
+};
+
+void world::sometimes(bool holds, const std::string& what) {
+  expect(search_ ? search_->may_hold(holds, what) : holds, what);
 }
 
 std::optional<finding> find_failure(const std::function<void(world&)>& test, const search_options& options) {
-  std::optional<finding> found;
-  auto seed = options.first;
-  for (; !found && seed < options.first + options.seeds; ++seed) found = run_once(test, seed, options.path, {});
+  seed_runs runs{test, options.path};
+  auto found = runs.run(options.first, options.seeds, {});
   if (!found) return found;
   const auto first_failing = [&](const std::vector<sim::part_numbers>& one) -> std::optional<std::size_t> {
     std::set<std::size_t> kept;
     for (const auto part : one.front()) kept.insert(part + 1); // the numbers of faults begin with 1
-    auto shorter = run_once(test, found->seed, options.path, std::move(kept));
+    auto shorter = runs.run_once(found->seed, std::move(kept));
     if (!shorter || shorter->what != found->what) return std::nullopt;
     found = std::move(shorter);
     return 0;
@@ -85,7 +119,7 @@ int search(const std::function<void(world&)>& test, const search_options& option
     kept_faults kept;
     if (in >> separator) kept.emplace();
     for (std::size_t number = 0; in >> number; in >> separator) kept->insert(number);
-    found = run_once(test, seed, options.path, kept);
+    found = seed_runs{test, options.path}.run(seed, 1, kept);
     if (found)
       for (const auto& line : found->trace) std::cerr << line << '\n';
   } else {

@@ -58,7 +58,7 @@ using sim::engine_report;
 class disk;
 class faulty_replicas;
 class wiring;
-struct finding;
+class seed_runs;
 using kept_faults = std::optional<std::set<std::size_t>>; ///< by number; nullopt: all
 
 class world {
@@ -180,6 +180,9 @@ public:
   /// Checks an invariant whenever an actor has handled a message. It must not call the world or its nodes.
   void always(std::string what, std::function<bool()> holds);
 
+  /// Fails a search unless `holds` in at least one of its seeds. Outside of a search, it is the same as `expect`.
+  void sometimes(bool holds, const std::string& what);
+
   /// Returns what engines have reported so far, in order.
   const std::vector<engine_report>& events() const noexcept { return events_; }
 
@@ -198,8 +201,7 @@ public:
   caf::actor_system& actors() noexcept { return system_.actors(); }
 
 private:
-  friend std::optional<finding> run_once(const std::function<void(world&)>&, std::uint64_t, const sim_path&,
-                                         const kept_faults&);
+  friend class seed_runs;
   struct host;
   class tap;
 
@@ -248,6 +250,7 @@ private:
   std::uint32_t depth_ = 0;
   std::uint64_t steps_ = 0;
   kept_faults kept_faults_;
+  seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;
 };
 

@@ -218,9 +218,6 @@ public:
     wait([this] { return have_switched(); });
     if (scope.abort.is_set()) return errc::cancelled;
     HANSE_CHECK(verdict());
-    if (const auto round = world_.faulty().missing_round())
-      return error{errc::bad_config, "no message of an engine has a number in a field \"" + *round +
-                                         "\"; give \"round\" the name that the message's `inspect` has for it"};
     return is_in_time ? restarted_ : errc::timed_out;
   }
 
@@ -247,7 +244,9 @@ public:
     for (const auto& scheme : memory_ ? memory_->stand_ins() : std::set<std::string>{})
       network.note += (network.note.empty() ? "" : "; ") + ("the simulator stood in for " + scheme) +
                       "://, whose code needs a machine and did not run";
-    return run_.result();
+    auto ran = run_.result();
+    ran.round_fields = world_.faulty().round_fields();
+    return ran;
   }
 
   void set_commit_time(const std::string& name, sim::range ms) override {

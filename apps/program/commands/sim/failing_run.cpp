@@ -64,6 +64,28 @@ private:
     return found;
   }
 
+  /// Returns whether the same failure happens if only the work of `run` is left.
+  bool fails_without_faults(failing_run run) {
+    auto& [work, rules] = run.attempt.faults;
+    if (std::erase_if(work, sim::is_disturbance) == 0 && rules.empty()) return true;
+    rules.clear();
+    ++runs_taken_;
+    const auto t = runs_.run_one(with_attempt(run.document, scenario_, run.attempt));
+    return t && t->kind == run.outcome.kind && !t->is_inconclusive;
+  }
+
+  /// Takes the first of some smaller scenarios that fails for the same reason. One that fails even without faults has
+  /// another reason, such as too little load for what a step expects, unless the larger one did so, too.
+  bool take_smaller_scenario(std::vector<failing_run> candidates) {
+    const auto larger = best_;
+    while (const auto found = take_first_failing(candidates)) {
+      if (!fails_without_faults(best_) || fails_without_faults(larger)) return true;
+      best_ = larger;
+      candidates.erase(candidates.begin(), candidates.begin() + static_cast<std::ptrdiff_t>(*found + 1));
+    }
+    return false;
+  }
+
   /// Turns what these rules have done into actions, which can be left out one by one.
   void replace_event_rules() {
     if (best_.attempt.faults.event_rules.empty()) return;
@@ -147,7 +169,7 @@ private:
       std::vector<failing_run> candidates;
       for (const auto lower : std::set{least, least + (most - least) / 4, (least + most) / 2, most - 1})
         if (auto candidate = with_value(place, lower)) candidates.push_back(*std::move(candidate));
-      if (!take_first_failing(std::move(candidates))) return;
+      if (!take_smaller_scenario(std::move(candidates))) return;
       const auto reached = best_.document[place].get<std::uint64_t>();
       if (reached + 1 == most) return; // further steps of one would take many runs
       most = reached;
@@ -165,7 +187,7 @@ private:
     for (const auto& a : schedule()) end = std::max(end, end_of(a) + 1);
     if (end >= scenario_.duration_ms) return;
     if (auto candidate = with_value(json::json_pointer{"/duration_ms"}, end))
-      take_first_failing({*std::move(candidate)});
+      take_smaller_scenario({*std::move(candidate)});
   }
 
   failing_run& best_;

@@ -1,5 +1,6 @@
 // hanse sim search: runs a scenario again and again, with faults that follow from what the runs so far have reached. It
 // shrinks the first failure. Then it writes a scenario that repeats the failure, and a picture.
+#include "hanse/lab/plan/event_faults.hpp"
 #include "hanse/program/base/quoting.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
@@ -110,6 +111,7 @@ private:
     for (const auto& [kind, n] : t.checked) checked_[kind] += n;
     for (const auto& [name, n] : t.events) events_[name] += n;
     for (const auto& [name, n] : t.handlers) handlers_[name] += n;
+    for (const auto& [name, n] : t.round_fields) round_fields_[name] += n;
     if (t.is_inconclusive) {
       ++inconclusive_;
       inconclusive_example_ = "run " + std::to_string(runs_done_) + ": " + t.problem;
@@ -122,9 +124,22 @@ private:
     if (explorer_) explorer_->learn({attempt.seed, std::move(schedule), std::move(t.landmarks)});
   }
 
+  /// Returns what the scenario needs in at least one seed, but no run has reached. The faults of a single run may
+  /// prevent any of it.
+  std::vector<std::string> never_reached() const {
+    auto events = plan_.sometimes;
+    for (const auto& rule : plan_.scenario.faults)
+      events.insert(events.end(), {rule.on, sim::event_faults{plan_.scenario, rule, 0}.last_event()});
+    std::vector<std::string> never;
+    for (const auto& event : events)
+      if (!event.empty() && !events_.contains(event) && std::ranges::count(never, event) == 0) never.push_back(event);
+    for (const auto& [field, runs] : round_fields_)
+      if (runs == 0) never.push_back("a message with a number in a field \"" + field + '"');
+    return never;
+  }
+
   void report() {
-    auto never = failure_ ? std::vector<std::string>{} : plan_.sometimes;
-    std::erase_if(never, [this](const std::string& event) { return events_.contains(event); });
+    const auto never = failure_ ? std::vector<std::string>{} : never_reached();
     std::vector<std::string> idle_handlers;
     for (const auto& [name, users] : handlers_)
       if (users == 0) idle_handlers.push_back(name);
@@ -200,7 +215,7 @@ private:
   const steady_time began_ = steady_now();
   steady_time shown_ = began_;
   double found_after_ = 0;
-  sim::counts events_, handlers_, faults_, checked_;
+  sim::counts events_, handlers_, round_fields_, faults_, checked_;
   std::uint64_t runs_done_ = 0, inconclusive_ = 0, shrinking_runs_ = 0;
   std::string inconclusive_example_;
   std::optional<failing_run> failure_;

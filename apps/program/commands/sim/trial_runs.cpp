@@ -21,7 +21,7 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(action, at, what, a, b, x, y, flag)
 namespace hanse::app {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, handlers,
-                                   work_ms, event_faults, landmarks)
+                                   round_fields, work_ms, event_faults, landmarks)
 
 namespace {
 
@@ -45,14 +45,16 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   t.event_faults = report.history.event_faults;
   t.landmarks = sim::landmarks_of(report.history, plan.scenario, plan.seed.value_or(1));
   t.handlers = handlers_of(report.history, plan.scenario);
+  if (report.simulated) t.round_fields = report.simulated->round_fields;
   if (report.ok) return t;
   t.kind = t.problem = report.problem;
+  t.is_inconclusive = report.inconclusive;
   const auto step = std::ranges::find(report.steps, step_record::state::failed, &step_record::status);
   if (step == report.steps.end()) return t;
   t.kind = step->name + ' ' + std::to_string(step->line) + ' ' + std::string{to_string(step->code)};
   if (report.simulated && report.simulated->violation) t.kind = to_string(report.simulated->violation->what);
   t.problem = step->name + ": " + step->problem;
-  t.is_inconclusive = report.inconclusive || (step->line == 0 && step->code == errc::not_found);
+  t.is_inconclusive |= step->line == 0 && step->code == errc::not_found;
   return t;
 }
 

@@ -13,7 +13,7 @@ struct trial {
   std::string problem;          ///< in words
   bool is_inconclusive = false; ///< the faults have left nothing to check
   bool is_broken = false;       ///< it could not begin, and has printed why
-  sim::counts faults, checked, events, handlers;
+  sim::counts faults, checked, events, handlers, round_fields;
   time_ms work_ms = 0;                   ///< from the first load to the end
   std::vector<sim::action> event_faults; ///< what the rules that follow events have done
   std::vector<sim::landmark> landmarks;
