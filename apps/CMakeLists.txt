@@ -46,7 +46,8 @@ hanse_embed(engine_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/engine
 hanse_embed(python_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/python NAME.py.in README.md.in test_NAME.py.in)
 hanse_embed(durable_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/durable NAME_engine.hpp.in test.cpp.in NAME.py.in test_NAME.py.in)
 hanse_embed(plugin_templates ${CMAKE_CURRENT_SOURCE_DIR}/templates/plugin CMakeLists.txt.in README.md.in
-  transport.cpp.in transport.json.in policy.cpp.in policy.json.in dissemination.cpp.in dissemination.json.in storage.cpp.in storage.json.in)
+  transport.cpp.in transport.json.in carrier.cpp.in carrier.json.in policy.cpp.in policy.json.in
+  dissemination.cpp.in dissemination.json.in storage.cpp.in storage.json.in)
 hanse_embed(completion_scripts ${CMAKE_CURRENT_SOURCE_DIR}/program/commands/completion bash zsh fish)
 hanse_embed(trace_page_files ${CMAKE_CURRENT_SOURCE_DIR}/lab/record trace_page.html)
 hanse_embed(dashboard_files ${CMAKE_CURRENT_SOURCE_DIR}/program/watch/dashboard

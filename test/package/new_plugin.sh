@@ -3,7 +3,7 @@
 set -euo pipefail
 prefix=$1 work=$2 caf=$3 cxx=$4
 rm -rf "$work" && mkdir -p "$work" && cd "$work"
-for kind in transport policy dissemination storage; do
+for kind in transport carrier policy dissemination storage; do
   "$prefix/bin/hanse" new plugin $kind my_own --out $kind
   if grep -rn '@[A-Z]*@' $kind; then echo "a place was left open"; exit 1; fi
   cmake -S $kind -B $kind/build -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_CXX_FLAGS="-O0 -Wall -Wextra -Werror" \

@@ -33,12 +33,14 @@ struct call_plan {
   step_receiver to;
   std::string protocol;
   bool reliable = false;
+  bool any_security = false;
   std::vector<std::string> no_effect; ///< an error that contains one of these texts says that the call had no effect
   std::shared_ptr<const std::set<std::string>> checked_protocols;
 
   explicit call_plan(step_reader& r)
       : to(r.receiver()), protocol(r.in.protocol("protocol")), reliable(r.in.flag("reliable")),
-        no_effect(r.in.texts("no_effect")), checked_protocols(r.names.checked_protocols) {
+        any_security(r.in.flag("any_security")), no_effect(r.in.texts("no_effect")),
+        checked_protocols(r.names.checked_protocols) {
     if (std::ranges::count(no_effect, "") > 0) r.in.problem("no_effect", "an empty text is part of every error");
     r.names.called_protocols.push_back(protocol);
   }
@@ -85,7 +87,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     }
     is_sent = true;
     if (journal.is_traced) journal.add(trace_moment{journal.now_us(), "call", from.node, "call " + to_line(body)});
-    return call(w, from, identity, plan.protocol, body, plan.reliable);
+    return call(w, from, identity, plan.protocol, body, plan.reliable, plan.any_security);
   };
   auto reply = send();
   line["took_us"] = journal.now_us() - line["at_us"].get<std::int64_t>();

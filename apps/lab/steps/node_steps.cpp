@@ -44,12 +44,16 @@ expected<unit> await_links(step_work& w, const std::string& node, const std::vec
   });
 }
 
-expected<unit> link_pairs(const node_pairs& pairs, step_work& w) {
-  HANSE_CHECK(run_in_parallel(pairs.size(), nodes_at_once, [&](std::size_t i) -> expected<unit> {
+expected<unit> pass_tickets(const node_pairs& pairs, step_work& w) {
+  return run_in_parallel(pairs.size(), nodes_at_once, [&](std::size_t i) -> expected<unit> {
     HANSE_TRY(const auto ticket, w.nodes.tickets.get(pairs[i].second));
     HANSE_CHECK(w.nodes.ask(pairs[i].first, {{"command", "add"}, {"ticket", ticket}}, w.scope));
     return ok();
-  }));
+  });
+}
+
+expected<unit> link_pairs(const node_pairs& pairs, step_work& w) {
+  HANSE_CHECK(pass_tickets(pairs, w));
   std::map<std::string, std::vector<std::string>> peers;
   for (const auto& [one, other] : pairs) {
     peers[one].push_back(other);
@@ -63,10 +67,12 @@ step_action add(step_reader& r) {
   const auto shape = r.in.choice("shape", {"mesh", "line", "star", "ring"});
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
+  const auto awaits_links = r.in.flag("await_links", true);
   return [=](step_work& w) -> step_result {
     const auto pairs = pairs_of(shape, nodes);
-    HANSE_CHECK(link_pairs(pairs, w));
-    return step_outcome{pairs.size(), shape + " of " + std::to_string(nodes.size()) + " nodes, all links up"};
+    HANSE_CHECK(awaits_links ? link_pairs(pairs, w) : pass_tickets(pairs, w));
+    const auto what = shape + " of " + std::to_string(nodes.size()) + " nodes";
+    return step_outcome{pairs.size(), awaits_links ? what + ", all links up" : what};
   };
 }
 

@@ -242,9 +242,10 @@ std::string compact(const json& value) {
 }
 
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
-                    const json& body, bool reliable) {
+                    const json& body, bool reliable, bool any_security) {
   json request{{"command", "send"},    {"destination", to},    {"protocol", protocol},
                {"reliable", reliable}, {"expect_reply", true}, {"timeout_ms", w.scope.left().count()}};
+  if (any_security) request["any_security"] = true;
   if (!from.engine.empty()) request["from"] = from.engine;
   if (protocol == maelstrom_protocol) { // any JSON value has to arrive unchanged
     HANSE_TRY(const auto exact, body_from_text(to_line(body)));

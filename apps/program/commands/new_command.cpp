@@ -112,7 +112,7 @@ expected<unit> write_project(const project_options& o, const fs::path& directory
                                      {"@TYPE@", type},
                                      {"@KIND@", o.kind},
                                      {"@WORD@", replaced(name, {{"_", "-"}})},
-                                     {"@RUNNER@", o.kind == "transport" ? "cluster" : "sim"},
+                                     {"@RUNNER@", o.kind == "transport" || o.kind == "carrier" ? "cluster" : "sim"},
                                      {"@OFFSET@", std::to_string(type_id_offset(name))},
                                      {"@VERSION@", HANSE_VERSION}});
     HANSE_CHECK(write_new_file(path, text, 0644));
@@ -158,9 +158,9 @@ void add_new_commands(CLI::App& program, command_context& context) {
       "Create a project with a transport, a routing policy or a protocol, and its conformance test", new_project,
       "The project builds and passes its test wherever CMake finds Hanse and CAF.\n\n"
       "Example:\n  hanse new plugin dissemination ring");
-  p.add_option("KIND", plugin.kind, "What the plug-in brings")
+  p.add_option("KIND", plugin.kind, "What the plug-in brings; a transport has streams, a carrier sealed messages")
       ->required()
-      ->check(CLI::IsMember({"transport", "policy", "dissemination", "storage"}));
+      ->check(CLI::IsMember({"transport", "carrier", "policy", "dissemination", "storage"}));
   p.add_option("NAME", plugin.name, "Its name: a-z, 0-9 and \"_\"")->required();
   p.add_option("--out", plugin.out, "The directory to make; by default ./NAME")->type_name("DIR");
 }
