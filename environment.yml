@@ -11,7 +11,7 @@ dependencies:
   - pkg-config
   - openssl >=3
   - libsodium
-  - libsqlite
+  - libsqlite 3.53.4 # later builds bring ICU into a wheel, and with it the need for a newer C++ library
   - msgpack-cxx
   - libboost-headers # for msgpack-cxx
   - nlohmann_json >=3.11
