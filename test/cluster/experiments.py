@@ -334,6 +334,12 @@ class OneLanguage(Case):
                 self.assertEqual(self.is_quick_and_crashes_at_once({**scenario, **keys}), (is_quick, is_quick))
             self.assertEqual([self.run_scenario("sim", scenario, "--seed", seed)["real_signatures"] for seed in "78"], [False, True])
 
+    def test_a_partition_loses_unreliable_work_with_and_without_steps(self):
+        cut = {"do": "partition", "at_ms": [1000], "length_ms": 2500}
+        for more in ({}, self.WAIT):
+            calm, parted = (self.run_scenario("sim", {**self.LIGHT, **more, "faults": faults})["counters"] for faults in ([], [cut]))
+            self.assertEqual((calm["sent"] - calm["delivered"], parted["sent"] - parted["delivered"]), (0, 4))
+
     def test_a_text_trace_shows_the_calls_and_messages_of_engines(self):
         self.run_scenario("sim", self.WORK, "--trace", "t.txt")
         self.assertRegex(Path("t.txt").read_text(), r'core1 note call \["x"\]\n(.*\n)*.* core1 note sent \["x"\] echo/1.0 to core2\n')

@@ -47,7 +47,6 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
   set_paths(world_.network(), s, run_.hosts);
   if (s.computing) world_.set_costs(*s.computing);
   world_.faulty().prepare(run_.hosts, schedule_);
-  faults_.loses_messages = run_.is_guest; // light nodes have no engine that would notice
   faults_.report = [this](trace_kind kind, std::uint32_t i, std::uint64_t x) { node(i).suffers(kind, x); };
   world_.after(check_every_ms, [this] { check(); });
 }

@@ -12,6 +12,8 @@ namespace {
 
 constexpr time_ms duplicate_within_ms = 50; ///< a duplicate comes soon, as in real networks
 
+constexpr std::string_view workload_protocol_name = "hanse.unicast.test";
+
 void append_frame(bytes& out, frame_kind kind, byte_view payload) {
   append(out, frame_header(kind, payload.size()));
   append(out, payload);
@@ -56,7 +58,8 @@ bool cut_paths::loses(const std::string& from, const std::string& to, byte_view 
   if (cut == until_.end()) return false;
   bool has_newer = false;
   for (const auto& m : messages_in(payload)) {
-    if (m.stream || m.protocol.name.starts_with("hanse.")) continue;
+    const auto is_from_engine = !m.protocol.name.starts_with("hanse.") || m.protocol.name == workload_protocol_name;
+    if (m.stream || !is_from_engine) continue;
     if (m.sent_ms < cut->second) return true;
     has_newer = true;
   }
