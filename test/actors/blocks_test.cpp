@@ -8,6 +8,7 @@
 #include "hanse/domains/storage/block_exchange.hpp"
 
 #include <filesystem>
+#include <map>
 
 namespace blocks_test {
 
@@ -363,6 +364,24 @@ TEST_CASE_FIXTURE(block_fixture, "messages about blocks from outside of the doma
                    shared_bytes{encode(block_message{blocks_ask{{digest{}}}})});
   (void)b->node->send(std::move(p)); // to the node, not within a domain
   CHECK(eventually([&] { return drops(*a->node, errc::permission_denied) > before; }));
+}
+
+TEST_CASE_FIXTURE(block_fixture, "a malformed message of a member is counted, and the log shows the ban that follows") {
+  std::atomic<int> bans{0};
+  const auto sink = [&bans](log_level, std::string_view event, const log_fields& fields) {
+    const auto line = std::map<std::string_view, std::string>{fields.begin(), fields.end()};
+    if (event == "blocks_peer_faulted" && line.at("who") == to_short_string(key_of(225).identity()) &&
+        line.at("reason").find("it is banned for ") != std::string::npos)
+      ++bans;
+  };
+  auto a = host(224, {.log = log_level::info, .sink = sink}), b = host(225);
+  const auto domain = domain_of(262, {a.get(), b.get()});
+  auto p = note_to(b->node->id(), a->node->id(), blocks_protocol(), shared_bytes{to_bytes("nonsense")});
+  p.message.routing.scope = scope_kind::domain;
+  p.message.routing.domain = domain;
+  (void)b->node->send(std::move(p));
+  REQUIRE(eventually([&] { return bans == 1; }));
+  CHECK(drops(*a->node, errc::bad_type) == 1);
 }
 
 TEST_CASE_FIXTURE(block_fixture, "after a disk failure, the node acknowledges nothing more and stops") {
