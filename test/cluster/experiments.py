@@ -110,6 +110,24 @@ class Faults(Case):
         self.assertLessEqual(set(range(5)), outage())
         self.assertEqual(run(protocol="other")["faults"], {"loss": 0})
 
+    def test_processes_repeat_messages_and_the_receiver_drops_the_copies(self):
+        for kind in ("duplicate", "replay"):
+            report = self.run_scenario("cluster", {
+                "nodes": TWO, "duration_ms": 2000, "faults": [{"do": kind, "permille": 500, "from": "a", "length_ms": 300}],
+                "steps": [ADD, load(seconds=2, per_second=30, call_timeout_ms=30000), {"do": "join"},
+                          {"do": "wait_until", "node": "b", "of": "counters", "value": "/drops/replayed", "at_least": 1}]})
+            self.assertGreater(report["faults"][kind], 0)
+            self.assertEqual(report["checked"]["calls"], 60)
+
+    def test_processes_send_a_held_message_although_no_other_follows(self):
+        held = {"at_ms": 0, "do": "reorder", "node": "a", "to": "b", "permille": 1000, "until_ms": 3000, "held": True,
+                "protocol": "echo"}
+        report = self.run_scenario("cluster", {"nodes": TWO, "schedule": [held], "steps_begin": "with_faults", "steps": [
+            ADD, {"do": "wait", "duration_ms": 1000}, load(seconds=1, per_second=1, call_timeout_ms=30000)]})
+        [call] = history()
+        self.assertEqual((report["faults"], call["outcome"]), ({"reorder": 1}, "ok"))
+        self.assertGreater(call["took_us"], 500_000)
+
     def test_whole_nodes_come_back_after_a_disk_error_and_a_clock_jump(self):
         last = {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "body": ["x"], "reliable": True}
         for kind in ("disk_error", "clock_jump"):

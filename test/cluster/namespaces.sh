@@ -69,6 +69,26 @@ END
 "$hanse" cluster run one_way.json >said 2>&1 || fail "a one-way partition: $(cat said)"
 grep -q 'arrived 1 0' said && grep -q 'arrived 2 1' said || fail "a one-way partition is none, or does not end: $(cat said)"
 
+# A path has the latency of its regions, and of the rule for its direction: 246 ms between a and b, and 400 ms between a and c.
+cat >regions.json <<'END'
+{"name": "s", "network": "namespaces", "links": [{"from": "a", "to": "c", "latency_ms": 400}],
+ "defaults": {"engines": [{"name": "echo", "type": "echo"}]},
+ "nodes": [{"name": "a", "region": "london"}, {"name": "b", "region": "tokyo"}, {"name": "c"}],
+ "steps": [{"do": "add"},
+  {"do": "load", "from": ["a"], "to": "b/echo", "protocol": "echo/1.0", "body": ["hi"], "per_second": 9, "seconds": 1},
+  {"do": "load", "from": ["a"], "to": "c/echo", "protocol": "echo/1.0", "body": ["hi"], "per_second": 9, "seconds": 1},
+  {"do": "load", "from": ["b"], "to": "c/echo", "protocol": "echo/1.0", "body": ["hi"], "per_second": 9, "seconds": 1}]}
+END
+if [ -c /dev/net/tun ]; then
+  "$hanse" cluster run regions.json --report report.json >said 2>&1 || fail "regions: $(cat said)"
+  mapfile -t loads < <(detail load)
+  [ "$(p50_ms "${loads[0]}")" -ge 246 ] || fail "London is too near to Tokyo: ${loads[0]}"
+  [ "$(p50_ms "${loads[1]}")" -ge 400 ] || fail "the rule for one direction has no effect: ${loads[1]}"
+  [ "$(p50_ms "${loads[2]}")" -lt 246 ] || fail "a path without a rule is slow: ${loads[2]}"
+else
+  echo "not tried: regions, as there are no tap devices" >&2
+fi
+
 # Nothing is left of a runner that fails, is interrupted, or is killed: of the last one by the next run.
 scenario() { # scenario NETWORK STEP…
   printf '{"name": "s", "network": "%s", "nodes": [{"name": "a"}, {"name": "b"}], "steps": [' "$1"

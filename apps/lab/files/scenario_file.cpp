@@ -4,6 +4,7 @@
 
 #include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/files/scenario_checks.hpp"
+#include "hanse/lab/scenario/links.hpp"
 #include "hanse/lab/scenario/scenario_keys.hpp"
 #include "hanse/lab/steps/steps.hpp"
 #include "hanse/program/base/text_file.hpp"
@@ -377,14 +378,11 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     return in.problem("nodes", "expected at most " + std::to_string(processes_max) + " processes");
   if (has_programs) read_nodes(in, f, names);
   if (!has_programs) in.object("defaults", read_node_settings);
-  for (const auto& g : f.scenario.groups)
-    if (!names.is_simulated && g.region != sim::cloud_region{}) in.problem("nodes", "only the simulator knows regions");
-  for (const auto& link : f.scenario.links)
-    if (!names.is_simulated && link.from != "*") in.problem("links", "only the simulator knows \"from\"");
-  if (f.network == network_kind::loopback && !f.scenario.links.empty())
-    in.problem("links", "processes need \"network\": \"namespaces\" (or \"auto\") beside it");
   names.network = f.network;
-  names.shapes_links = !f.scenario.links.empty();
+  names.shapes_links = !f.scenario.links.empty() || sim::has_directed_links(f.scenario);
+  if (f.network == network_kind::loopback && names.shapes_links)
+    in.problem(f.scenario.links.empty() ? "nodes" : "links",
+               R"(for links and regions, processes need "network": "namespaces" (or "auto"))");
   const auto read_own_steps = [&] {
     std::vector<scenario_step> steps;
     in.each("steps", [&](object_reader& step) { steps.push_back(read_step(step, names)); });

@@ -1,9 +1,11 @@
 // Creates the namespaces with iproute2. In a partition, each group has a bridge of its own. Packets between groups are
 // lost silently, because no device goes down and no node lacks a route. Links are veth pairs with netem on the bridge's
-// end, because on the node's end it would slow the sender down. Without netem, links are emulated.
+// end, because on the node's end it would slow the sender down. Without netem, and for paths that depend on their
+// sender, links are emulated.
 #include "hanse/lab/platforms/cluster_network.hpp"
 
 #include "hanse/lab/platforms/child_process.hpp"
+#include "hanse/lab/scenario/links.hpp"
 #include "hanse/program/base/text_file.hpp"
 
 #include <algorithm>
@@ -139,15 +141,18 @@ expected<unit> cluster_network::build(const scenario_file& plan, bool keep) {
 expected<unit> cluster_network::choose_links(const scenario_file& plan, bool keep) {
   links_ = "veth";
   if (!plan.shapes_links) return ok();
+  const auto is_directed = sim::has_directed_links(plan.scenario);
   const auto probe = set_netem(prefix_, "lo", {});
-  if (probe) return ok();
+  if (probe && !is_directed) return ok();
   auto tap = make_tap(bridge_.get(), "probe");
   if (tap && !keep) {
     links_ = "emulated";
     emulated_ = std::make_unique<emulated_links>();
     return ok();
   }
-  unshaped_ = "this kernel has no netem (modprobe sch_netem; " + probe.error().detail + "), and to emulate links ";
+  unshaped_ = is_directed ? R"(netem knows no regions and no "from")"
+                          : "this kernel has no netem (modprobe sch_netem; " + probe.error().detail + ")";
+  unshaped_ += ", and to emulate links ";
   unshaped_ +=
       tap ? "the runner would have to go on, which --keep excludes" : "it has no tap devices: " + tap.error().detail;
   if (plan.network == network_kind::automatic) return ok();
@@ -171,10 +176,23 @@ expected<unit> cluster_network::make_links() {
   return ok();
 }
 
+expected<unit> cluster_network::shape_links(const sim::scenario& s) {
+  for (const auto& m : members_) HANSE_CHECK(shape(m.name, path_for_all(s, {0, 0})));
+  for (const auto& rule : special_links(s))
+    for (const auto to : nodes_of(s, rule.to)) {
+      if (rule.from == "*")
+        HANSE_CHECK(shape(members_[to].name, rule.path));
+      else
+        for (const auto from : nodes_of(s, rule.from)) emulated_->shape(from, to, rule.path);
+    }
+  return ok();
+}
+
 expected<unit> cluster_network::shape(const std::string& node, const sim_path& path) {
   const auto& m = find(node);
   if (emulated_) {
-    emulated_->shape(static_cast<std::size_t>(&m - members_.data()), path);
+    for (std::size_t from = 0; from < members_.size(); ++from)
+      emulated_->shape(from, static_cast<std::size_t>(&m - members_.data()), path);
     return ok();
   }
   std::lock_guard lock{mutex_};

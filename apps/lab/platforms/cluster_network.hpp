@@ -26,6 +26,9 @@ public:
   const std::string& links() const noexcept { return links_; }
   const std::string& unshaped_because() const noexcept { return unshaped_; }
 
+  /// Gives all links the paths that the scenario's links and regions say.
+  expected<unit> shape_links(const sim::scenario& s);
+
   /// See `platform`.
   expected<unit> shape(const std::string& node, const sim_path& path);
   expected<unit> block(const node_paths& paths);

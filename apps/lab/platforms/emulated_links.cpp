@@ -25,6 +25,11 @@ constexpr std::size_t frames_at_once = 64; // read from one device before the ne
 constexpr std::size_t broken_max = 100;    // failed reads after which a device is ignored
 constexpr int carrier_niceness = -20;      // the highest priority
 
+/// An Ethernet frame begins with the addresses of its receiver and its sender, of six bytes each.
+std::string sender_of(const char* frame) {
+  return {frame + 6, 6};
+}
+
 } // namespace
 
 std::size_t packets_max(const sim_path& path) noexcept {
@@ -69,9 +74,9 @@ void emulated_links::start() {
   thread_ = std::thread{[this] { work(); }};
 }
 
-void emulated_links::shape(std::size_t link, const sim_path& path) {
+void emulated_links::shape(std::size_t from, std::size_t to, const sim_path& path) {
   std::lock_guard lock{mutex_};
-  links_[link]->path = path;
+  links_[to]->ways[from].path = path;
 }
 
 /// This thread is the network of all nodes. With no more than a fair share of the processors, it would hold packets
@@ -87,14 +92,14 @@ void emulated_links::work() {
       auto events = static_cast<short>(l->broken < broken_max ? POLLIN : 0);
       polled.push_back({events == 0 ? -1 : l->node.get(), events, 0});
       polled.push_back({events == 0 ? -1 : l->port.get(), events, 0});
-      if (!l->waiting.empty()) due = std::min(due, l->waiting.front().due);
+      if (!l->waiting.empty()) due = std::min(due, l->waiting.begin()->first);
     }
     auto left = std::max(clock::duration::zero(), due - clock::now());
     timespec wait{static_cast<time_t>(left / std::chrono::seconds{1}),
                   static_cast<long>((left % std::chrono::seconds{1}) / std::chrono::nanoseconds{1})};
     if (::ppoll(polled.data(), polled.size(), &wait, nullptr) < 0 && errno != EINTR) return;
     for (std::size_t i = 0; i < links_.size(); ++i) {
-      if (polled[1 + 2 * i].revents != 0) carry(*links_[i]);
+      if (polled[1 + 2 * i].revents != 0) carry(i);
       if (polled[2 + 2 * i].revents != 0) receive(*links_[i], buffer);
       deliver(*links_[i], clock::now());
     }
@@ -102,12 +107,14 @@ void emulated_links::work() {
 }
 
 /// Passes packets from the node to the bridge.
-void emulated_links::carry(link& l) {
+void emulated_links::carry(std::size_t number) {
+  auto& l = *links_[number];
   char frame[frame_max];
   for (std::size_t i = 0; i < frames_at_once; ++i) {
     auto n = ::read(l.node.get(), frame, sizeof frame);
     if (n < 0 && errno != EAGAIN && errno != EINTR) ++l.broken;
     if (n <= 0) return;
+    senders_[sender_of(frame)] = number;
     // A port that accepts no more loses the packet, as a full queue does.
     if (::write(l.port.get(), frame, static_cast<std::size_t>(n)) < 0) continue;
   }
@@ -120,7 +127,9 @@ void emulated_links::receive(link& l, std::vector<char>& buffer) {
     if (n < 0 && errno != EAGAIN && errno != EINTR) ++l.broken;
     if (n <= 0) return;
     std::lock_guard lock{mutex_};
-    const auto& p = l.path;
+    const auto sender = senders_.find(sender_of(buffer.data())); // none if the bridge itself has sent it
+    auto& way = l.ways[sender == senders_.end() ? links_.size() : sender->second];
+    const auto& p = way.path;
     if (std::uniform_int_distribution{0U, 999U}(random_) < p.loss_permille) continue;
     if (l.waiting.size() >= packets_max(p)) continue;
     auto at = clock::now();
@@ -129,16 +138,16 @@ void emulated_links::receive(link& l, std::vector<char>& buffer) {
       l.free = at;
     }
     at += std::chrono::microseconds{std::uniform_int_distribution{1000 * p.latency_min, 1000 * p.latency_max}(random_)};
-    if (!l.waiting.empty()) at = std::max(at, l.waiting.back().due);
-    l.waiting.push_back({at, {buffer.begin(), buffer.begin() + n}});
+    way.last = std::max(at, way.last);
+    l.waiting.emplace(way.last, std::vector(buffer.begin(), buffer.begin() + n));
   }
 }
 
 void emulated_links::deliver(link& l, clock::time_point now) {
-  while (!l.waiting.empty() && l.waiting.front().due <= now) {
-    const auto& p = l.waiting.front().bytes;
+  while (!l.waiting.empty() && l.waiting.begin()->first <= now) {
+    const auto& p = l.waiting.begin()->second;
     if (::write(l.node.get(), p.data(), p.size()) < 0 && errno != EAGAIN && errno != EINTR) ++l.broken;
-    l.waiting.pop_front();
+    l.waiting.erase(l.waiting.begin());
   }
 }
 

@@ -1,11 +1,11 @@
-// Links with latency, jitter, loss and a limited rate, for kernels without netem. Each is a pair of tap devices, and a
-// thread of this process passes packets between them. Costs four system calls per packet.
+// Links with latency, jitter, loss and a limited rate, where netem cannot make them. Each is a pair of tap devices, and
+// a thread of this process passes packets between them. Costs four system calls per packet.
 #pragma once
 
 #include "hanse/lab/files/scenario_file.hpp"
 #include "hanse/program/control/line_channel.hpp"
 
-#include <deque>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <random>
@@ -39,29 +39,30 @@ public:
   /// Starts to pass packets. Both devices of every link must be up.
   void start();
 
-  /// Changes a link for packets that are sent from now on.
-  void shape(std::size_t link, const sim_path& path);
+  /// Changes the path from the node of one link to that of another, for packets that are sent from now on.
+  void shape(std::size_t from, std::size_t to, const sim_path& path);
 
 private:
   using clock = std::chrono::steady_clock;
-  struct packet {
-    clock::time_point due;
-    std::vector<char> bytes;
+  struct way {
+    sim_path path{0, 0};
+    clock::time_point last{}; ///< when its last packet is due, because a path does not reorder
   };
   struct link {
     unique_fd node, port;
-    sim_path path{0, 0};        ///< guarded by mutex_
-    clock::time_point free{};   ///< when the last packet has left at the link's rate
-    std::deque<packet> waiting; ///< ascending by `due`, because a link does not reorder
-    std::size_t broken = 0;     ///< reads that failed because the device was removed
+    std::map<std::size_t, way> ways;                             ///< by the sender's link; guarded by mutex_
+    clock::time_point free{};                                    ///< when the last packet has left at the link's rate
+    std::multimap<clock::time_point, std::vector<char>> waiting; ///< by when they are due
+    std::size_t broken = 0;                                      ///< reads that failed because the device was removed
   };
 
   void work();
-  void carry(link& l);
+  void carry(std::size_t number);
   void receive(link& l, std::vector<char>& buffer);
   void deliver(link& l, clock::time_point now);
 
-  std::vector<std::unique_ptr<link>> links_; ///< fixed after `start`; unguarded members belong to the thread
+  std::vector<std::unique_ptr<link>> links_;   ///< fixed after `start`; unguarded members belong to the thread
+  std::map<std::string, std::size_t> senders_; ///< the link of each Ethernet address that has sent
   std::mutex mutex_;
   std::mt19937_64 random_{std::random_device{}()};
   stop_event stopping_;

@@ -62,9 +62,7 @@ expected<unit> local_processes::make_network() {
     network.note = "links are not shaped: " + namespaces_->unshaped_because();
     return ok();
   }
-  for (const auto& link : plan_.scenario.links)
-    for (const auto i : sim::nodes_of(plan_.scenario, link.to)) HANSE_CHECK(shape(plan_.nodes[i].name, link.path));
-  return ok();
+  return plan_.shapes_links ? namespaces_->shape_links(plan_.scenario) : ok();
 }
 
 expected<unit> local_processes::prepare(node_configs configs, step_scope&) {

@@ -94,9 +94,9 @@ void run_journal::count_checked(const std::string& kind, std::uint64_t count) {
   history_.checked[kind] += count;
 }
 
-void run_journal::count_lost(std::uint64_t payloads) {
+void run_journal::count_hits(const std::string& kind, std::uint64_t payloads) {
   std::lock_guard lock{mutex_};
-  history_.lost_payloads += payloads;
+  history_.hit_payloads[kind] += payloads;
 }
 
 run_history run_journal::finish() {

@@ -61,7 +61,7 @@ struct run_history {
   std::size_t moments_dropped = 0;  ///< from the front, to bound the memory
   sim::trace_log log;               ///< after `keep_log`: what the invariants have seen, and the moments
   sim::counts checked;              ///< operations whose results were checked
-  std::uint64_t lost_payloads = 0;  ///< that the fault `loss` has taken from processes
+  sim::counts hit_payloads;         ///< of processes, by the kind of fault
 };
 
 /// Thread-safe.
@@ -84,7 +84,7 @@ public:
   void add(const traffic_sample& traffic);
   void add(trace_moment moment); ///< does nothing unless the run is traced
   void count_checked(const std::string& kind, std::uint64_t count);
-  void count_lost(std::uint64_t payloads);
+  void count_hits(const std::string& kind, std::uint64_t payloads);
 
   /// Returns the whole record, and leaves an empty one.
   run_history finish();

@@ -23,7 +23,8 @@ sim::counts faults_that_happened(const sim::scenario& s, const run_report& repor
   for (const auto& f : s.faults) faults[std::string{to_string(f.what)}] = 0;
   for (const auto& f : report.history.faults) ++faults[f.kind];
   for (const std::string kind : {"loss", "duplicate", "replay", "reorder"})
-    if (faults.contains(kind)) faults[kind] = kind == "loss" ? report.history.lost_payloads : 0;
+    if (faults.contains(kind)) faults[kind] = 0;
+  for (const auto& [kind, payloads] : report.history.hit_payloads) faults[kind] = payloads;
   if (report.simulated)
     for (const auto& [kind, count] : report.simulated->faults) faults[kind] = std::max(faults[kind], count);
   return faults;

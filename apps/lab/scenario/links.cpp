@@ -35,22 +35,31 @@ sim_path path_for_all(const scenario& s, const sim_path& plain) {
   return after == s.links.begin() ? plain : std::prev(after)->path;
 }
 
-void set_paths(sim_network& network, const scenario& s, const std::vector<std::string>& hosts) {
-  const auto set = [&](const link_rule& rule) {
-    const auto receivers = nodes_of(s, rule.to);
-    for (const auto a : nodes_of(s, rule.from))
-      for (const auto b : receivers)
-        if (a != b) network.set_path(hosts[a], hosts[b], rule.path);
-  };
+std::vector<link_rule> special_links(const scenario& s) {
+  std::vector<link_rule> rules;
   for (const auto& from : s.groups)
     for (const auto& to : s.groups) {
       if (from.region == cloud_region{} || to.region == cloud_region{}) continue;
       auto path = path_for_all(s);
       path.latency_min = round_trips[std::size_t(from.region) - 1][std::size_t(to.region) - 1] / 2;
       path.latency_max = path.latency_min + 1;
-      set({from.name, to.name, path});
+      rules.push_back({from.name, to.name, path});
     }
-  std::for_each(after_rule_for_all(s), s.links.end(), set);
+  rules.insert(rules.end(), after_rule_for_all(s), s.links.end());
+  return rules;
+}
+
+bool has_directed_links(const scenario& s) {
+  return std::ranges::any_of(special_links(s), [](const link_rule& rule) { return rule.from != "*"; });
+}
+
+void set_paths(sim_network& network, const scenario& s, const std::vector<std::string>& hosts) {
+  for (const auto& rule : special_links(s)) {
+    const auto receivers = nodes_of(s, rule.to);
+    for (const auto a : nodes_of(s, rule.from))
+      for (const auto b : receivers)
+        if (a != b) network.set_path(hosts[a], hosts[b], rule.path);
+  }
 }
 
 } // namespace hanse::sim

@@ -57,8 +57,8 @@ public:
 
 private:
   static constexpr milliseconds log_poll{5};           // longer: faults come later; shorter: more processor time
-  static constexpr milliseconds loss_poll{100};        // longer: a node that has restarted loses nothing for longer
-  static constexpr milliseconds loss_answer_max{2000}; // longer: a node that is being paused delays the others
+  static constexpr milliseconds rule_poll{100};        // longer: faults of messages begin later, and delay more
+  static constexpr milliseconds rule_answer_max{2000}; // longer: a node that is being paused delays the others
 
   time_ms elapsed_ms() const {
     return static_cast<time_ms>(std::chrono::duration_cast<milliseconds>(steady_now() - begin_).count());
@@ -102,42 +102,49 @@ private:
     --workers_;
   }
 
-  /// Tells the senders of a loss again and again, because a node forgets it in a restart.
-  expected<unit> lose(const sim::action& a, step_work& w) {
-    nlohmann::json request{{"command", "inject"}, {"kind", "loss"},         {"rule", loss_rules_++},
-                           {"permille", a.x},     {"protocol", a.protocol}, {"handler", a.handler}};
+  /// Tells the senders of a fault of messages again and again, because a node forgets it in a restart, and sends late
+  /// payloads when it is told.
+  expected<unit> disturb(const sim::action& a, step_work& w) {
+    const std::string kind{to_string(a.what)};
+    nlohmann::json request{{"command", "inject"},      {"kind", "messages"},     {"do", kind},
+                           {"rule", message_rules_++}, {"permille", a.x},        {"late_ms", a.z},
+                           {"held", a.flag},           {"protocol", a.protocol}, {"handler", a.handler}};
     if (a.b != sim::any_node) {
       HANSE_TRY(request["target"], w.nodes.identity_of({names_[a.b]}, w.scope));
     }
     const auto place = link_in_words(a, names_);
     const auto end = steady_now() + milliseconds{length_of(a)};
-    std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> lost; // by node and life
-    w.nodes.journal.fault_begins("loss", place, place);
-    for (bool is_last = false; !is_last && !w.scope.abort.is_set();) {
-      is_last = steady_now() >= end;
+    const auto latest = end + milliseconds{a.z} + rule_poll; // payloads that wait then are those of other rules
+    std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> hits; // by node and life
+    w.nodes.journal.fault_begins(kind, place, place);
+    for (bool goes_on = true; goes_on && !w.scope.abort.is_set();) {
+      const auto now = steady_now();
+      goes_on = now < end;
       for (const auto& node : w.nodes.nodes()) {
         if (!node.running || node.paused || (a.a != sim::any_node && node.name != names_[a.a])) continue;
         request["length_ms"] = std::max(milliseconds{0}, std::chrono::ceil<milliseconds>(end - steady_now())).count();
-        step_scope briefly{steady_now() + loss_answer_max, w.scope.abort};
+        step_scope briefly{steady_now() + rule_answer_max, w.scope.abort};
         const auto answer = w.nodes.ask(node.name, request, briefly);
-        if (answer) lost[{node.name, node.starts}] = answer->at("lost");
         if (!answer && answer.code() == errc::permission_denied) return answer.error();
+        if (!answer) continue;
+        hits[{node.name, node.starts}] = answer->at("hits");
+        goes_on = goes_on || (answer->at("waiting").get<bool>() && now < latest);
       }
-      w.scope.abort.wait_until(std::min(end, steady_now() + loss_poll));
+      if (goes_on) w.scope.abort.wait_until(std::min(now < end ? end : latest, steady_now() + rule_poll));
     }
-    w.nodes.journal.fault_ends("loss", place);
-    for (const auto& [life, count] : lost) w.nodes.journal.count_lost(count);
+    w.nodes.journal.fault_ends(kind, place);
+    for (const auto& [life, count] : hits) w.nodes.journal.count_hits(kind, count);
     return ok();
   }
 
-  /// Performs a crash, a pause, a loss, or blocked paths with one end.
+  /// Performs a crash, a pause, a fault of messages, or blocked paths with one end.
   void strike(const std::vector<sim::action>& fault) {
     using enum sim::action_kind;
     const auto& a = fault.front();
     const milliseconds length{length_of(a)};
-    const auto timeout = length + scenario_step{}.timeout * patience_for(names_.size());
+    const auto timeout = length + milliseconds{a.z} + scenario_step{}.timeout * patience_for(names_.size());
     attempt(std::string{to_string(a.what)}, timeout, true, [&](step_work& w) {
-      if (a.what == loss) return lose(a, w);
+      if (hits_messages(a.what)) return disturb(a, w);
       if (a.what == crash || a.what == pause)
         return outage_for(length, a.what == crash ? outage_kind::crash : outage_kind::pause, {names_[a.a]}, w);
       if (!w.nodes.platform().controls_network()) return ok(); // the report says why, and counts no such fault
@@ -166,7 +173,7 @@ private:
   const steady_time begin_ = steady_now();
   sim::agenda agenda_;
   std::size_t events_heard_ = 0;
-  std::atomic<std::uint32_t> loss_rules_ = 0;
+  std::atomic<std::uint32_t> message_rules_ = 0;
   std::atomic<bool> is_wrong_ = false;
   std::mutex mutex_; ///< guards the next two lines while tasks run
   std::size_t work_due_ = 0, work_begun_ = 0, workers_ = 0, failed_ = 0;
@@ -198,7 +205,7 @@ scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> w
   auto may_fail = has_faults(f);
   for (const auto& a : f.actions) {
     const auto leaves = a.what == sim::action_kind::leave;
-    end = std::max(end, a.at + (leaves ? a.y : is_work(a.what) ? 0 : length_of(a)));
+    end = std::max(end, a.at + (leaves ? a.y : is_work(a.what) ? 0 : length_of(a) + a.z));
     may_fail = may_fail || leaves || a.what == sim::action_kind::expel;
   }
   for (const auto& rule : s.faults)

@@ -48,6 +48,20 @@ std::vector<envelope> messages_in(byte_view payload) {
   return messages;
 }
 
+bool strike(const message_fault& f, byte_view payload, time_ms now, random_source& random,
+            std::vector<time_ms>& delays) {
+  if (delays.empty() || random.below(1000) >= f.permille || !is_aimed_at(f, payload)) return false;
+  if (f.what == sim::action_kind::loss)
+    delays.clear();
+  else if (f.what == sim::action_kind::duplicate)
+    delays.push_back(random.below(duplicate_within_ms));
+  else if (f.what == sim::action_kind::replay)
+    delays.push_back(random.below(f.late_ms + 1));
+  else
+    delays.front() += f.is_held ? f.until_ms - now : random.below(f.late_ms + 1);
+  return true;
+}
+
 void cut_paths::set(const host_paths& paths, time_ms wall_ms) {
   for (auto& [path, until] : until_) until = std::min(until, wall_ms);
   for (const auto& path : paths) until_[path] = UINT64_MAX;
@@ -233,15 +247,7 @@ std::vector<time_ms> wiring::draw_delays(const stream_end& end, byte_view payloa
   std::vector<time_ms> delays{0};
   for (const auto& f : faults_) {
     if ((!f.from.empty() && f.from != end.here) || (!f.to.empty() && f.to != end.there)) continue;
-    if (random_.below(1000) >= f.permille || !is_aimed_at(f, payload)) continue;
-    ++counts_.hits[f.what];
-    if (f.what == sim::action_kind::loss) return {};
-    if (f.what == sim::action_kind::duplicate)
-      delays.push_back(random_.below(duplicate_within_ms));
-    else if (f.what == sim::action_kind::replay)
-      delays.push_back(random_.below(f.late_ms + 1));
-    else
-      delays.front() += f.is_held ? f.until_ms - now_ : random_.below(f.late_ms + 1);
+    if (strike(f, payload, now_, random_, delays)) ++counts_.hits[f.what];
   }
   return delays;
 }

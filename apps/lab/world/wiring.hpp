@@ -34,6 +34,10 @@ std::string handler_of(const envelope& m);
 /// Returns whether a payload has a message with the fault's protocol and handler.
 bool is_aimed_at(const message_fault& f, byte_view payload);
 
+/// Draws whether a fault hits a payload, and if so, changes the `delays` of its copies. A lost payload has none.
+bool strike(const message_fault& f, byte_view payload, time_ms now, random_source& random,
+            std::vector<time_ms>& delays);
+
 /// Paths from one node to another, by their names.
 using host_paths = std::set<std::pair<std::string, std::string>>;
 

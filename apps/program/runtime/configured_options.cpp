@@ -4,7 +4,7 @@
 #include "hanse/program/base/wall_clock.hpp"
 #include "hanse/program/config/domain_file.hpp"
 #include "hanse/program/control/tasks.hpp"
-#include "hanse/program/runtime/runtime_loss.hpp"
+#include "hanse/program/runtime/message_faults.hpp"
 
 namespace hanse::app {
 
@@ -52,7 +52,7 @@ expected<node_options> configured_options(const node_config& config, const key_p
       return 1000 * begin_ms + static_cast<std::uint64_t>((steady_now() - begin) / std::chrono::microseconds{1});
     };
   }
-  if (may_lose) HANSE_CHECK(allow_loss(*tuning, key));
+  if (may_lose) HANSE_CHECK(allow_message_faults(*tuning, key));
   o.tuning = std::move(tuning);
   return o;
 }

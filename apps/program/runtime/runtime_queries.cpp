@@ -1,11 +1,11 @@
 // The control commands about nodes, engines, routes and traces, and those that send messages.
 #include "hanse/actors/carriers/spool_directory.hpp"
 #include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/message_faults.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/own_messages.hpp"
 #include "hanse/program/runtime/paged_list.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
-#include "hanse/program/runtime/runtime_loss.hpp"
 #include "hanse/protocols/routing/key_rank.hpp"
 #include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
@@ -303,12 +303,12 @@ control_result traces(const node_parts& n) {
 /// Sends forged messages, which the target has to refuse. For tests and the demo.
 control_result inject(const node_parts& n, const node_config& config, control_request& r) {
   const auto kind = r.in.required_choice(
-      "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "loss", "partition"});
-  const bool loses = kind == "loss" || kind == "partition";
-  if (loses && config.control.testing) return kind == "loss" ? lose_messages(n, r) : cut_off_nodes(n, r);
+      "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "messages", "partition"});
+  const bool disturbs = kind == "messages" || kind == "partition";
+  if (disturbs && config.control.testing) return kind == "messages" ? disturb_messages(n, r) : cut_off_nodes(n, r);
   const auto to = r.in.required_text("target"), claimed = r.in.text("claim");
   const auto count = r.in.count("count", 1, 100'000, 1);
-  if (!loses) HANSE_CHECK(r.check());
+  if (!disturbs) HANSE_CHECK(r.check());
   if (!config.control.testing)
     return error{errc::permission_denied, "this node is not for testing; set \"testing\": true in its configuration"};
   if (kind == "unauthorised_event") {
