@@ -54,6 +54,7 @@ case " \$* " in
 esac
 END
 printf '#!/bin/sh\ncase "$*" in *absent) exit 1 ;; esac\necho install ok installed\n' >apt/bin/dpkg-query
+# shellcheck disable=SC2016 # the script expands them
 printf '#!/bin/sh\n[ "$1" != -n ] || shift\nexec "$@"\n' >apt/bin/sudo
 chmod +x apt/bin/*
 PATH=$work/apt/bin:$PATH
