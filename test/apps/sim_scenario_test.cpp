@@ -155,7 +155,7 @@ TEST_CASE("a failure is reduced to fewer actions, written to a file, and replaye
   const auto written = dir / "sim-failure-3.json";
   const auto f = load_scenario(written, scenario_runner::simulator);
   REQUIRE_MESSAGE(f, f.error().detail);
-  CHECK(f->schedule->size() < sim::plan(f->scenario, 3).size());
+  CHECK(f->schedule->size() < sim::plan(load_scenario(file, scenario_runner::simulator)->scenario, 3).size());
   const captured_run replayed{{"--json", "sim", "run", written.string(), "--failures", dir.path.string()}};
   CHECK(replayed.exit_code == exit_failed);
   CHECK(nlohmann::json::parse(replayed.out)["violation"]["invariant"] == "converges");
