@@ -120,7 +120,9 @@ void block_shell::receive(inbound& in) {
   const auto done = is_common
                         ? static_cast<bridged_storage&>(machine).receive_common(in.peer, m.body.view(), now(), out)
                         : machine.receive(in.peer, m.body.view(), now(), out);
-  if (!done) refuse("blocks_refused", in.peer, done.error());
+  const auto is_offence = [](const auto& effect) { return std::holds_alternative<block_misbehaviour>(effect); };
+  if (!done && std::ranges::none_of(out, is_offence)) // `perform` counts and logs those
+    refuse("blocks_refused", in.peer, done.error());
   if (in.credit) in.credit->add_cost(tiny_blocks_cost_ms(offered() - before, m.body.size()));
   go_on(m.routing.domain, std::move(out));
 }

@@ -119,7 +119,10 @@ void topic_shell::receive(inbound& in, topics_effects& out) {
   const auto domain = machine().domain_of(m.body.view());
   if (domain && (m.routing.scope != scope_kind::domain || m.routing.domain != *domain))
     return refuse("topic_body_refused", in.peer, {errc::permission_denied, "it did not keep to the topic's domain"});
-  if (auto done = machine().receive(in.peer, m.body.view(), now(), out); !done)
+  const auto earlier = out.size();
+  const auto done = machine().receive(in.peer, m.body.view(), now(), out);
+  const auto is_offence = [](const auto& effect) { return std::holds_alternative<peer_faulted>(effect); };
+  if (!done && std::ranges::none_of(std::span{out}.subspan(earlier), is_offence)) // `perform` counts and logs those
     refuse("topic_body_refused", in.peer, done.error());
 }
 
