@@ -35,7 +35,7 @@ struct run_result {
   counts
       faults; ///< that really happened, of each kind in the scenario; of a fault of messages, the messages that it hit
   counts checked;           ///< operations that the invariants judged
-  counts round_fields = {}; ///< that misdeeds are aimed by: 1 if a message had the field, and otherwise 0
+  counts round_fields = {}; ///< see faulty_replicas::round_fields
 };
 
 struct run_options {

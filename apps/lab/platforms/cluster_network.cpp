@@ -1,7 +1,7 @@
 // Creates the namespaces with iproute2. In a partition, each group has a bridge of its own. Packets between groups are
 // lost silently, because no device goes down and no node lacks a route. Links are veth pairs with netem on the bridge's
-// end, because on the node's end it would slow the sender down. Without netem, and for paths that depend on their
-// sender, links are emulated.
+// end, because on the node's end it would slow the sender down. Links are emulated if the kernel has no netem, or
+// if a path depends on its sender.
 #include "hanse/lab/platforms/cluster_network.hpp"
 
 #include "hanse/lab/platforms/child_process.hpp"

@@ -39,7 +39,7 @@ public:
   /// Starts to pass packets. Both devices of every link must be up.
   void start();
 
-  /// Changes the path from the node of one link to that of another, for packets that are sent from now on.
+  /// Sets the path between two nodes, given by the numbers of their links. It applies to packets sent from now on.
   void shape(std::size_t from, std::size_t to, const sim_path& path);
 
 private:

@@ -102,8 +102,8 @@ private:
     --workers_;
   }
 
-  /// Tells the senders of a fault of messages again and again, because a node forgets it in a restart, and sends late
-  /// payloads when it is told.
+  /// Makes the senders lose, repeat or delay messages. It repeats the request, because a node forgets the rule when it
+  /// restarts. Each request also makes the node send the delayed payloads that are due.
   expected<unit> disturb(const sim::action& a, step_work& w) {
     const std::string kind{to_string(a.what)};
     nlohmann::json request{{"command", "inject"},      {"kind", "messages"},     {"do", kind},

@@ -36,7 +36,7 @@ public:
     return std::nullopt;
   }
 
-  /// Returns how the test failed, if it did.
+  /// Runs the test with one seed, and returns its failure, if any.
   std::optional<finding> run_once(std::uint64_t seed, const kept_faults& kept) {
     world w{seed, path_};
     w.kept_faults_ = kept;
@@ -58,7 +58,7 @@ public:
     return f;
   }
 
-  /// Notes a `sometimes`. Returns whether it has held in some seed, or still can.
+  /// Records the result of a call of `sometimes`. Returns false only if all seeds have run and it held in none.
   bool may_hold(bool holds, const std::string& what) {
     has_held_[what] |= holds;
     return has_held_[what] || !has_run_all_;

@@ -19,6 +19,15 @@ void append_frame(bytes& out, frame_kind kind, byte_view payload) {
   append(out, payload);
 }
 
+/// Returns whether a payload has a message with the fault's protocol and handler.
+bool is_aimed_at(const message_fault& f, byte_view payload) {
+  if (f.protocol.empty() && f.handler.empty()) return true;
+  return std::ranges::any_of(messages_in(payload), [&](const envelope& m) {
+    return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
+           (f.handler.empty() || f.handler == handler_of(m));
+  });
+}
+
 } // namespace
 
 std::string handler_of(const envelope& m) {
@@ -29,14 +38,6 @@ std::string handler_of(const envelope& m) {
   if (in.peek() == token_kind::text) return std::string{in.text(arguments.size())};
   const auto name = in.peek() == token_kind::blob ? as_text(in.blob(arguments.size())) : "";
   return std::string{name.starts_with("h:") ? name.substr(2) : ""};
-}
-
-bool is_aimed_at(const message_fault& f, byte_view payload) {
-  if (f.protocol.empty() && f.handler.empty()) return true;
-  return std::ranges::any_of(messages_in(payload), [&](const envelope& m) {
-    return (f.protocol.empty() || f.protocol == m.protocol.name || f.protocol == to_string(m.protocol)) &&
-           (f.handler.empty() || f.handler == handler_of(m));
-  });
 }
 
 std::vector<envelope> messages_in(byte_view payload) {

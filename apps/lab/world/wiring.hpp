@@ -31,10 +31,8 @@ std::vector<envelope> messages_in(byte_view payload);
 /// Returns the name that a message's arguments begin with, or the name of its handler (actors/engine/body.hpp).
 std::string handler_of(const envelope& m);
 
-/// Returns whether a payload has a message with the fault's protocol and handler.
-bool is_aimed_at(const message_fault& f, byte_view payload);
-
-/// Draws whether a fault hits a payload, and if so, changes the `delays` of its copies. A lost payload has none.
+/// Applies a fault to a payload at random, and returns whether it hit. `delays` has one entry for each copy that will
+/// be sent, so a loss empties it.
 bool strike(const message_fault& f, byte_view payload, time_ms now, random_source& random,
             std::vector<time_ms>& delays);
 

@@ -35,7 +35,7 @@ expected<unit> add_named_quotas(const node_config& config, const std::vector<enr
 
 } // namespace
 
-expected<node_options> configured_options(const node_config& config, const key_pair& key, bool may_lose) {
+expected<node_options> configured_options(const node_config& config, const key_pair& key, bool allows_faults) {
   node_options o = config;
   o.key = key;
   if (!config.lan.empty()) o.allow_private = true; // a local network has private addresses
@@ -52,7 +52,7 @@ expected<node_options> configured_options(const node_config& config, const key_p
       return 1000 * begin_ms + static_cast<std::uint64_t>((steady_now() - begin) / std::chrono::microseconds{1});
     };
   }
-  if (may_lose) HANSE_CHECK(allow_message_faults(*tuning, key));
+  if (allows_faults) HANSE_CHECK(allow_message_faults(*tuning, key));
   o.tuning = std::move(tuning);
   return o;
 }

@@ -5,8 +5,9 @@
 
 namespace hanse::app {
 
-/// Reads the files of groups and domains that `config` names. With `may_lose`, the node obeys `disturb_messages`.
-/// Errors: `bad_config`, and those of these files.
-expected<node_options> configured_options(const node_config& config, const key_pair& key, bool may_lose);
+/// Returns the options of a node, with the groups and domains from the files that `config` names. With `allows_faults`,
+/// a test cluster can make the node lose, repeat and delay messages. Errors: `bad_config`, or why a file cannot be
+/// read.
+expected<node_options> configured_options(const node_config& config, const key_pair& key, bool allows_faults);
 
 } // namespace hanse::app

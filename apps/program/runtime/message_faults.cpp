@@ -98,8 +98,8 @@ fault_table& faults() {
   return table;
 }
 
-/// Leaves frames out and adds late ones before they are encrypted. Until there is a rule, it copies nothing, and only
-/// follows the lengths of the frames.
+/// Drops frames and inserts delayed ones before they are encrypted. Until the first rule arrives, it copies nothing and
+/// only tracks where each frame ends.
 class disturbed_session final : public secure_session {
 public:
   explicit disturbed_session(std::unique_ptr<secure_session> inner) : inner_(std::move(inner)) {}

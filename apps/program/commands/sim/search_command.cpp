@@ -124,8 +124,8 @@ private:
     if (explorer_) explorer_->learn({attempt.seed, std::move(schedule), std::move(t.landmarks)});
   }
 
-  /// Returns what the scenario needs in at least one seed, but no run has reached. The faults of a single run may
-  /// prevent any of it.
+  /// Returns the events and round fields that the scenario needs but no run has had. Only the whole search can tell,
+  /// because the faults of one run may suppress them.
   std::vector<std::string> never_reached() const {
     auto events = plan_.sometimes;
     for (const auto& rule : plan_.scenario.faults)
