@@ -1,5 +1,5 @@
 // Datagram links with each other over paths that lose, copy and reorder, in virtual time.
-#include "transport/link/datagram_path.hpp"
+#include "kit/network_fixture.hpp"
 
 #include "hanse/transport/link/datagram_link.hpp"
 
@@ -28,12 +28,12 @@ datagram_link_config config_of(std::uint64_t n) {
   return c;
 }
 
-struct link_world {
-  explicit link_world(path_faults faults = {}, std::uint64_t seed = 1)
-      : to_b(faults, seed), to_a(faults, seed + 1'000'000),
+struct link_world : network_fixture {
+  explicit link_world(const sim_path& path = {5, 5}, std::uint64_t seed = 1)
+      : network_fixture(seed, path, 1'000),
         a(dtls_context::make(key_of(1), 1000)->dial(key_of(2).identity()), config_of(1), random) {
     a.start(now, fx);
-    flush(to_b, from_a);
+    flush(from_a);
   }
 
   struct heard {
@@ -43,8 +43,9 @@ struct link_world {
     std::vector<errc> dropped;
   };
 
-  void flush(datagram_path& out, heard& side) {
-    out.put(std::move(fx.datagrams), now);
+  void flush(heard& side) {
+    const bool is_a = &side == &from_a;
+    for (const auto& d : fx.datagrams) net.send_datagram(is_a ? "a" : "b", is_a ? "b" : "a", d, now);
     for (auto& d : fx.data) side.data.emplace_back(as_text(d.view()));
     for (auto& d : fx.adverts) side.adverts.emplace_back(as_text(d.view()));
     for (const auto& why : fx.dropped) side.dropped.push_back(why.code);
@@ -53,50 +54,36 @@ struct link_world {
     fx = {};
   }
 
-  void at_b(const bytes& d) {
+  void on_event(const sim_event& e) override {
+    if (e.host == "a") {
+      a.received(e.bytes, now, fx);
+      return flush(from_a);
+    }
     if (b) {
-      b->received(d, now, fx);
-      return flush(to_a, from_b);
+      b->received(e.bytes, now, fx);
+      return flush(from_b);
     }
     dtls_effects session_fx;
-    if (auto s = listener.receive(as_byte_view("a"), d, now, session_fx))
+    if (auto s = listener.receive(as_byte_view("a"), e.bytes, now, session_fx))
       b = std::make_unique<datagram_link>(std::move(s), config_of(2), random);
-    to_a.put(std::move(session_fx.datagrams), now);
+    for (const auto& d : session_fx.datagrams) net.send_datagram("b", "a", d, now);
   }
 
-  void go(time_ms until) {
-    for (;;) {
-      auto next =
-          std::min({to_a.next().value_or(UINT64_MAX), to_b.next().value_or(UINT64_MAX),
-                    a.next_timer().value_or(UINT64_MAX), b ? b->next_timer().value_or(UINT64_MAX) : UINT64_MAX});
-      if (next > until) {
-        now = until;
-        return;
-      }
-      now = std::max(now, next);
-      if (!cut_off)
-        for (auto& d : to_b.take(now)) at_b(d);
-      else
-        (void)to_b.take(now);
-      for (auto& d : to_a.take(now)) {
-        a.received(d, now, fx);
-        flush(to_b, from_a);
-      }
-      a.tick(now, fx);
-      flush(to_b, from_a);
-      if (!b) continue;
-      b->tick(now, fx);
-      flush(to_a, from_b);
-    }
+  time_ms next_timer() const override {
+    return std::min(a.next_timer().value_or(UINT64_MAX), b ? b->next_timer().value_or(UINT64_MAX) : UINT64_MAX);
+  }
+
+  void tick() override {
+    a.tick(now, fx);
+    flush(from_a);
+    if (b) b->tick(now, fx);
+    flush(from_b);
   }
 
   bool up() const { return a.state() == link_state::up && b && b->state() == link_state::up; }
 
-  time_ms now = 1'000;
-  bool cut_off = false;
   seeded_random random{7};
   datagram_link_effects fx;
-  datagram_path to_b, to_a;
   heard from_a, from_b; // what each side's machine reported
   dtls_listener listener{*dtls_context::make(key_of(2), 1000), random};
   datagram_link a;
@@ -107,7 +94,7 @@ struct link_world {
 
 TEST_CASE("a datagram link exchanges hellos and carries small and large payloads") {
   link_world w;
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.up());
   CHECK(w.from_a.up->peer == key_of(2).identity());
   CHECK(w.from_a.up->theirs.life == 2);
@@ -117,8 +104,8 @@ TEST_CASE("a datagram link exchanges hellos and carries small and large payloads
   REQUIRE(w.a.send_data(as_byte_view(large), w.fx));
   CHECK(w.a.send_data(bytes(datagram_payload_max + 1), w.fx).code() == errc::too_long);
   CHECK(w.a.send_data({}, w.fx).code() == errc::bad_value);
-  w.flush(w.to_b, w.from_a);
-  w.go(3'000);
+  w.flush(w.from_a);
+  w.run_until(3'000);
   CHECK(w.from_b.data == std::vector<std::string>{"small", large});
 }
 
@@ -126,18 +113,18 @@ TEST_CASE("over a path that loses a third, hello and adverts arrive once and in 
   int survived = 0;
   for (std::uint64_t seed = 1; seed <= 15; ++seed) {
     CAPTURE(seed);
-    link_world w{{25, 15, 5, 50}, seed};
-    w.go(12'000);
+    link_world w{{.latency_min = 5, .latency_max = 50, .loss_permille = 250, .duplicate_permille = 150}, seed};
+    w.run_until(12'000);
     if (!w.up()) continue;
     std::vector<std::string> sent;
     for (int i = 0; i < 10; ++i) {
       sent.push_back("advert " + std::to_string(i) + std::string(2'000, 'a'));
       REQUIRE(w.a.send_adverts(as_byte_view(sent.back()), w.now, w.fx));
-      w.flush(w.to_b, w.from_a);
+      w.flush(w.from_a);
       REQUIRE(w.b->send_data(as_byte_view("data " + std::to_string(i)), w.fx));
-      w.flush(w.to_a, w.from_b);
+      w.flush(w.from_b);
     }
-    w.go(w.now + 60'000);
+    w.run(60'000);
     if (w.from_b.closed || w.from_a.closed) continue; // fifteen seconds without a word: rare at this loss
     ++survived;
     CHECK(w.from_b.adverts == sent);
@@ -149,25 +136,25 @@ TEST_CASE("over a path that loses a third, hello and adverts arrive once and in 
 
 TEST_CASE("a datagram link reports a message that lacks a fragment") {
   link_world w;
-  w.go(w.now + 1000);
+  w.run(1000);
   REQUIRE(w.a.send_data(bytes(3'000, std::byte{1}), w.fx));
   w.fx.datagrams.pop_back();
-  w.flush(w.to_b, w.from_a);
-  w.go(w.now + 1000);
+  w.flush(w.from_a);
+  w.run(1000);
   CHECK(w.from_b.dropped.empty());
-  w.go(w.now + partial_age_max_ms);
+  w.run(partial_age_max_ms);
   CHECK(w.from_b.data.empty());
   CHECK(w.from_b.dropped == std::vector{errc::truncated});
 }
 
 TEST_CASE("pings keep a quiet link up, and a link without a peer ends") {
   link_world w;
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.up());
-  w.go(62'000);
+  w.run_until(62'000);
   CHECK(w.up());
-  w.cut_off = true;
-  w.go(w.now + 40'000);
+  w.net.partition({"a"}, {"b"}, true, w.now);
+  w.run(40'000);
   CHECK(w.a.state() == link_state::closed);
   REQUIRE(w.from_b.closed);
   CHECK(w.from_b.closed->code == errc::timed_out);
@@ -175,11 +162,11 @@ TEST_CASE("pings keep a quiet link up, and a link without a peer ends") {
 
 TEST_CASE("a bye from the peer ends the link with its reason") {
   link_world w;
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.up());
   w.a.close({errc::untrusted, "banned"}, w.fx);
-  w.flush(w.to_b, w.from_a);
-  w.go(3'000);
+  w.flush(w.from_a);
+  w.run_until(3'000);
   REQUIRE(w.from_b.closed);
   CHECK(w.from_b.closed->code == errc::untrusted);
   CHECK(w.b->send_data(as_byte_view("x"), w.fx).code() == errc::link_closed);
@@ -188,7 +175,7 @@ TEST_CASE("a bye from the peer ends the link with its reason") {
 
 TEST_CASE("the number of unacknowledged adverts is limited") {
   link_world w;
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.up());
   std::size_t taken = 0;
   for (int i = 0; i < 200; ++i)

@@ -14,18 +14,22 @@ using namespace hanse::test;
 
 namespace {
 
-struct pair_of_nodes {
+struct pair_of_nodes : network_fixture {
   seeded_random random;
-  sim_network net;
   shell a, b;
-  time_ms now = 1'000'000;
 
   explicit pair_of_nodes(std::uint64_t seed, sim_path path = {1, 60, 50, 400, 0, 0, 300}, pool_config config = {})
-      : random(seed), net(seed * 2 + 1, path), a("a", 1, net, random, config), b("b", 2, net, random, config) {
+      : network_fixture(seed * 2 + 1, path, 1'000'000), random(seed), a("a", 1, *this, random, config),
+        b("b", 2, *this, random, config) {
     a.knows(b, now);
     b.knows(a, now);
   }
-  void run(time_ms for_ms) { run_until(now + for_ms, now, net, {&a, &b}); }
+  void on_event(const sim_event& e) override { (e.host == a.name() ? a : b).on_event(e); }
+  time_ms next_timer() const override { return std::min(a.next_timer(), b.next_timer()); }
+  void tick() override {
+    a.tick(now);
+    b.tick(now);
+  }
 };
 
 std::vector<std::uint64_t> sorted(std::vector<std::uint64_t> v) {

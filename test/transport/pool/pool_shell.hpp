@@ -2,9 +2,9 @@
 // Not the real shell (actors/): sealing is a number, and it takes a random time, as signing does.
 #pragma once
 
+#include "kit/network_fixture.hpp"
 #include "transport/link/link_pair.hpp"
 
-#include "hanse/sim/sim_network.hpp"
 #include "hanse/transport/pool/pool.hpp"
 
 namespace hanse::test {
@@ -20,8 +20,8 @@ inline outbound message_of(std::uint64_t id, time_ms now, std::uint32_t ttl = 30
 
 class shell {
 public:
-  shell(std::string name, std::uint8_t key, sim_network& net, random_source& random, pool_config config = {})
-      : name_(std::move(name)), self_(key_of(key).identity()), net_(net), random_(random),
+  shell(std::string name, std::uint8_t key, network_fixture& world, random_source& random, pool_config config = {})
+      : name_(std::move(name)), self_(key_of(key).identity()), net_(world.net), agenda_(world.agenda), random_(random),
         pool_(with_self(std::move(config)), random), life_(key) {
     net_.listen(name_);
   }
@@ -76,11 +76,6 @@ public:
       it->second.machine->tick(now, it->second.fx);
       settle(id, now);
     }
-    while (!sealing_.empty() && sealing_.begin()->first <= now) {
-      auto work = std::move(sealing_.begin()->second);
-      sealing_.erase(sealing_.begin());
-      sealed(std::move(work), now);
-    }
     pool_effects fx;
     pool_.tick(now, fx);
     perform(fx, now);
@@ -89,7 +84,6 @@ public:
   time_ms next_timer() const {
     auto at = pool_.next_timer();
     for (const auto& [id, c] : connections_) at = std::min(at, c.machine->next_timer());
-    if (!sealing_.empty()) at = std::min(at, sealing_.begin()->first);
     return at;
   }
 
@@ -187,7 +181,8 @@ private:
     for (const auto& d : todo.dropped) dropped.emplace_back(d.message.message.id, d.why);
     for (const auto& t : todo.transmit) {
       peers_of_links_[t.link] = *pool_.peer_of(t.link);
-      sealing_.emplace(now + random_.below(20), t);
+      const auto when = now + random_.below(20);
+      agenda_.at(when, [this, t, when] { sealed(t, when); });
     }
     for (const auto& c : todo.close) {
       const auto it = connections_.find(c.link);
@@ -209,28 +204,13 @@ private:
   std::string name_;
   identity self_;
   sim_network& net_;
+  sim::agenda& agenda_;
   random_source& random_;
   pool pool_;
   std::uint64_t life_;
   std::map<link_id, connection> connections_;
   std::map<endpoint_id, link_id> by_endpoint_;
   std::map<link_id, identity> peers_of_links_;
-  std::multimap<time_ms, pool_effects::transmission> sealing_;
 };
-
-/// Runs shells and network until `until`.
-inline void run_until(time_ms until, time_ms& now, sim_network& net, std::initializer_list<shell*> shells) {
-  for (;;) {
-    time_ms next = net.next_event_time();
-    for (const auto* s : shells) next = std::min(next, s->next_timer());
-    if (next > until) break;
-    now = std::max(now, next);
-    for (const auto& e : net.advance(now))
-      for (auto* s : shells)
-        if (s->name() == e.host) s->on_event(e);
-    for (auto* s : shells) s->tick(now);
-  }
-  now = until;
-}
 
 } // namespace hanse::test

@@ -1,7 +1,9 @@
 // DTLS sessions with each other over paths that lose, copy and reorder; cookies; strangers. Virtual time: OpenSSL's own
 // clock plays no part. Only keys and nonces differ between runs.
-#include "transport/link/datagram_path.hpp"
+#include "kit/network_fixture.hpp"
 #include "transport/session/tls_peer.hpp"
+
+#include "hanse/transport/session/dtls_session.hpp"
 
 #include <doctest/doctest.h>
 
@@ -25,79 +27,66 @@ dtls_context context_of(std::uint64_t n) {
 
 const auto source = as_byte_view("192.0.2.1:4000");
 
-/// A dialer and a listener, a path each way, and a clock.
-struct world {
-  explicit world(path_faults faults = {}, std::uint64_t seed = 1, std::optional<identity> expected = {})
-      : to_b(faults, seed), to_a(faults, seed + 1'000'000), a(context_of(1).dial(expected)) {
-    run(a->start(now, fx), to_b);
+/// A dialer at host "a" and a listener at host "b".
+struct world : network_fixture {
+  explicit world(const sim_path& path = {5, 5}, std::uint64_t seed = 1, std::optional<identity> expected = {})
+      : network_fixture(seed, path, 1'000), a(context_of(1).dial(expected)) {
+    perform("a", a->start(now, fx));
   }
 
-  void run(const expected<unit>& result, datagram_path& out) {
+  void perform(const std::string& host, const expected<unit>& result) {
     if (!result && why.code == errc::none) why = result.error();
-    for (const auto& d : fx.datagrams) CHECK(d.size() <= dtls_datagram_max);
-    out.put(std::exchange(fx.datagrams, {}), now);
-    auto& into = &out == &to_a ? at_b : at_a;
-    for (auto& m : std::exchange(fx.messages, {})) into.emplace_back(as_text(m));
-  }
-
-  void at_listener(byte_view d) {
-    if (b) return run(b->receive(d, now, fx), to_a);
-    b = listener.receive(source, d, now, fx);
-    run(ok(), to_a);
-  }
-
-  /// Goes on until nothing is under way and no timer is set, or until `until`.
-  void go(time_ms until) {
-    for (;;) {
-      std::optional<time_ms> next;
-      const auto consider = [&](std::optional<time_ms> t) {
-        if (t && (!next || *t < *next)) next = t;
-      };
-      consider(to_a.next());
-      consider(to_b.next());
-      consider(a->next_timer());
-      if (b) consider(b->next_timer());
-      if (!next || *next > until) {
-        now = until;
-        return;
-      }
-      now = std::max(now, *next);
-      for (auto& d : to_b.take(now)) at_listener(d);
-      for (auto& d : to_a.take(now)) run(a->receive(d, now, fx), to_b);
-      run(a->tick(now, fx), to_b);
-      if (b) run(b->tick(now, fx), to_a);
+    for (const auto& d : std::exchange(fx.datagrams, {})) {
+      CHECK(d.size() <= dtls_datagram_max);
+      ++sent[host];
+      net.send_datagram(host, host == "a" ? "b" : "a", d, now);
     }
+    for (auto& m : std::exchange(fx.messages, {})) got[host].emplace_back(as_text(m));
+  }
+
+  void on_event(const sim_event& e) override {
+    if (const auto& session = e.host == "a" ? a : b) return perform(e.host, session->receive(e.bytes, now, fx));
+    b = listener.receive(source, e.bytes, now, fx);
+    perform("b", ok());
+  }
+
+  time_ms next_timer() const override {
+    return std::min(a->next_timer().value_or(UINT64_MAX), b ? b->next_timer().value_or(UINT64_MAX) : UINT64_MAX);
+  }
+
+  void tick() override {
+    perform("a", a->tick(now, fx));
+    if (b) perform("b", b->tick(now, fx));
   }
 
   bool established() const {
     return a->state() == session_state::established && b && b->state() == session_state::established;
   }
 
-  time_ms now = 1'000;
   seeded_random random{7};
   dtls_effects fx;
-  datagram_path to_b, to_a;
   dtls_listener listener{context_of(2), random};
   std::unique_ptr<dtls_session> a, b;
-  std::vector<std::string> at_a, at_b;
+  std::map<std::string, std::size_t> sent;             ///< datagrams, by host
+  std::map<std::string, std::vector<std::string>> got; ///< messages, by host
   error why;
 };
 
 } // namespace
 
 TEST_CASE("two nodes agree on identities and on an encrypted suite with forward secrecy") {
-  world w{{}, 1, key_of(2).identity()};
-  w.go(2'000);
+  world w{{5, 5}, 1, key_of(2).identity()};
+  w.run_until(2'000);
   REQUIRE(w.established());
   CHECK(w.a->peer() == key_of(2).identity());
   CHECK(w.b->peer() == key_of(1).identity());
   CHECK(w.a->cipher() == "ECDHE-ECDSA-CHACHA20-POLY1305");
-  CHECK(w.to_b.sent + w.to_a.sent <= 10); // hello, cookie, hello, two flights, the last one
+  CHECK(w.sent["a"] + w.sent["b"] <= 10); // hello, cookie, hello, two flights, the last one
 }
 
 TEST_CASE("a dialler refuses a peer with another identity than expected, and the peer gets the reason") {
-  world w{{}, 1, key_of(3).identity()};
-  w.go(2'000);
+  world w{{5, 5}, 1, key_of(3).identity()};
+  w.run_until(2'000);
   CHECK(w.a->state() == session_state::closed);
   CHECK(w.why.code == errc::wrong_peer);
   REQUIRE(w.b);
@@ -134,17 +123,17 @@ TEST_CASE("despite loss, duplicates and reordering, nothing arrives twice or alt
   std::size_t established = 0, delivered = 0;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     CAPTURE(seed);
-    world w{{20, 20, 5, 60}, seed};
-    w.go(10'000);
+    world w{{.latency_min = 5, .latency_max = 60, .loss_permille = 200, .duplicate_permille = 200}, seed};
+    w.run_until(10'000);
     if (!w.established()) continue; // ten seconds were not enough: dialled again in real life
     ++established;
     for (int i = 0; i < 50; ++i) {
-      w.run(w.a->send(as_byte_view("m" + std::to_string(i)), w.fx), w.to_b);
-      w.go(w.now + 10);
+      w.perform("a", w.a->send(as_byte_view("m" + std::to_string(i)), w.fx));
+      w.run(10);
     }
-    w.go(w.now + 1'000);
-    std::set<std::string> distinct{w.at_b.begin(), w.at_b.end()};
-    CHECK(distinct.size() == w.at_b.size());
+    w.run(1'000);
+    std::set<std::string> distinct{w.got["b"].begin(), w.got["b"].end()};
+    CHECK(distinct.size() == w.got["b"].size());
     delivered += distinct.size();
   }
   CHECK(established >= 38);
@@ -153,46 +142,37 @@ TEST_CASE("despite loss, duplicates and reordering, nothing arrives twice or alt
 
 TEST_CASE("a lost last flight is sent again") {
   world w;
-  // By hand: drop everything the listener says once it is established.
-  while ((!w.b || w.b->state() != session_state::established) && w.now < 2'000) {
-    w.now += 5;
-    for (auto& d : w.to_b.take(w.now)) w.at_listener(d);
-    if (w.b && w.b->state() == session_state::established) break;
-    for (auto& d : w.to_a.take(w.now)) w.run(w.a->receive(d, w.now, w.fx), w.to_b);
-  }
-  w.now += 5;
-  CHECK(w.to_a.take(w.now).size() >= 1); // lost
+  while (!w.b || w.b->state() != session_state::established) REQUIRE(w.step(2'000));
+  CHECK(w.net.advance(w.now += 5).size() >= 1); // lost
   REQUIRE(w.a->state() == session_state::handshaking);
-  w.go(w.now + 1'000);
+  w.run(1'000);
   CHECK(w.established());
 }
 
 TEST_CASE("a handshake without answers times out after few datagrams") {
-  world w{{100, 0, 5, 5}};
-  w.go(20'000);
+  world w{{.loss_permille = 1000}};
+  w.run_until(20'000);
   CHECK(w.a->state() == session_state::closed);
   CHECK(w.why.code == errc::timed_out);
-  CHECK(w.to_b.sent <= 8);
+  CHECK(w.sent["a"] <= 8);
 }
 
 TEST_CASE("the number of bytes in a handshake over datagrams is limited, repetitions included") {
   world w;
-  w.now = 2'000;
-  for (auto& d : w.to_b.take(w.now)) w.at_listener(d);
-  w.now = 3'000;
-  const auto answers = w.to_a.take(w.now);
+  REQUIRE(w.step(2'000)); // the hello arrives
+  const auto answers = w.net.advance(w.now = 3'000);
   REQUIRE(!answers.empty());
   std::size_t received = 0;
   expected<unit> result = ok();
-  for (; result && received <= 2 * dtls_handshake_input_max; received += answers[0].size())
-    result = w.a->receive(answers[0], w.now, w.fx);
+  for (; result && received <= 2 * dtls_handshake_input_max; received += answers[0].bytes.size())
+    result = w.a->receive(answers[0].bytes, w.now, w.fx);
   CHECK(result.code() == errc::too_long);
-  CHECK(received <= dtls_handshake_input_max + answers[0].size());
+  CHECK(received <= dtls_handshake_input_max + answers[0].bytes.size());
 }
 
 TEST_CASE("a duplicate record is delivered once, whenever it arrives") {
   world w;
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.established());
   dtls_effects fx;
   std::vector<bytes> datagrams;
@@ -205,7 +185,7 @@ TEST_CASE("a duplicate record is delivered once, whenever it arrives") {
 
 TEST_CASE("altered and forged datagrams are ignored, and the session continues") {
   world w;
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.established());
   dtls_effects fx;
   REQUIRE(w.a->send(as_byte_view("good"), fx));
@@ -228,7 +208,7 @@ TEST_CASE("a session refuses messages that are empty, too long, too early or too
   world w;
   dtls_effects fx;
   CHECK(w.a->send(as_byte_view("early"), fx).code() == errc::unauthenticated);
-  w.go(2'000);
+  w.run_until(2'000);
   REQUIRE(w.established());
   CHECK(w.a->send({}, fx).code() == errc::bad_value);
   CHECK(w.a->send(bytes(dtls_message_max + 1), fx).code() == errc::too_long);
@@ -244,14 +224,11 @@ TEST_CASE("a session refuses messages that are empty, too long, too early or too
 TEST_CASE("a repeated last flight is answered a limited number of times, with fewer bytes than it has") {
   world w;
   std::vector<bytes> flights;
-  while (!w.established() && w.now < 2'000) {
-    w.now += 5;
-    for (auto& d : w.to_b.take(w.now)) {
-      flights.push_back(d);
-      w.at_listener(d);
+  while (!w.established() && w.now < 2'000)
+    for (const auto& e : w.net.advance(w.now += 5)) {
+      if (e.host == "b") flights.push_back(e.bytes);
+      w.on_event(e);
     }
-    for (auto& d : w.to_a.take(w.now)) w.run(w.a->receive(d, w.now, w.fx), w.to_b);
-  }
   std::size_t in = 0, out = 0, answers = 0;
   for (int i = 0; i < 1'000; ++i) {
     dtls_effects fx;
