@@ -1,6 +1,8 @@
 // The topics of a node: adverts, rosters, subscriptions by identity and tag, several domains, permissions. Several
-// nodes run in one process, and the test delivers or drops their messages.
+// nodes run on the simulated network.
 #include "hanse/protocols/topics/topics.hpp"
+
+#include "kit/network_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -30,10 +32,12 @@ topic_advert advert_of(int key, const identity& domain = domain_a) {
 }
 
 /// Nodes 0..n-1, members of all domains, and the network between them.
-struct cluster {
-  explicit cluster(int n, const std::string& protocol = "full-mesh/1") {
+struct cluster : test::network_fixture {
+  explicit cluster(int n, const std::string& protocol = "full-mesh/1", const sim_path& path = {})
+      : network_fixture(5, path, 1'000'000) {
     for (int i = 0; i < n; ++i) {
-      nodes.push_back(std::make_unique<topics>(key_of(i + 1).identity(), verifier, random));
+      ids.push_back(key_of(i + 1).identity());
+      nodes.push_back(std::make_unique<topics>(ids.back(), verifier, random));
       out.emplace_back();
       got.emplace_back();
     }
@@ -41,7 +45,7 @@ struct cluster {
       for (int i = 0; i < n; ++i) {
         topic_domain view;
         view.dissemination = protocol;
-        for (int j = 0; j < n; ++j) view.members.push_back(key_of(j + 1).identity());
+        view.members = ids;
         REQUIRE(nodes[i]->domain_changed(domain, view, now, out[i]));
       }
   }
@@ -68,12 +72,20 @@ struct cluster {
     run(3000);
     publish(0, 50, "before");
   }
-  void run(time_ms ms) {
-    for (const auto until = now + ms; now < until; now += 10) {
-      for (std::size_t i = 0; i < nodes.size(); ++i)
-        if (const auto due = nodes[i]->next_timer(); due && *due <= now) nodes[i]->tick(now, out[i]);
-      pass();
-    }
+  void on_event(const sim_event& e) override {
+    const auto to = std::stoul(e.host);
+    if (to < nodes.size()) static_cast<void>(nodes[to]->receive(ids[std::stoul(e.from)], e.bytes, now, out[to]));
+  }
+  time_ms next_timer() const override {
+    time_ms next = UINT64_MAX;
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      next = std::min(next, out[i].empty() ? nodes[i]->next_timer().value_or(UINT64_MAX) : now);
+    return next;
+  }
+  void tick() override {
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      if (const auto due = nodes[i]->next_timer(); due && *due <= now) nodes[i]->tick(now, out[i]);
+    pass();
   }
   void pass() {
     for (std::size_t i = 0; i < nodes.size(); ++i)
@@ -83,10 +95,8 @@ struct cluster {
             got[i].push_back(std::to_string(token) + ":" + std::string{as_text(d->event.body.view())});
         } else if (const auto* m = std::get_if<peer_message>(&effect)) {
           ++messages;
-          if (loss_permille > 0 && random.below(1000) < loss_permille) continue;
-          for (std::size_t j = 0; j < nodes.size(); ++j)
-            if (m->to == key_of(static_cast<int>(j) + 1).identity())
-              static_cast<void>(nodes[j]->receive(key_of(static_cast<int>(i) + 1).identity(), m->body, now, out[j]));
+          net.send_datagram(std::to_string(i), std::to_string(std::ranges::find(ids, m->to) - ids.begin()), m->body,
+                            now);
         }
       }
   }
@@ -94,8 +104,8 @@ struct cluster {
 
   key_event_verifier verifier;
   seeded_random random{5};
-  time_ms now = 1'000'000;
-  std::uint64_t loss_permille = 0, messages = 0;
+  std::uint64_t messages = 0;
+  std::vector<identity> ids;
   std::vector<std::unique_ptr<topics>> nodes;
   std::vector<topics_effects> out;
   std::vector<texts> got;
@@ -143,8 +153,7 @@ TEST_CASE("topics: events go only to nodes that take part in the topic") {
 TEST_CASE("topics: all events arrive although 30% of the messages are lost, over Plumtree as well") {
   for (const auto* protocol : {"full-mesh/1", "plumtree/1"}) {
     CAPTURE(protocol);
-    cluster c{6, protocol};
-    c.loss_permille = 300;
+    cluster c{6, protocol, {.loss_permille = 300}};
     c.advertise(0, advert_of(50), 50);
     c.run(10'000);
     for (int i = 0; i < 6; ++i) c.subscribe(i, 50, 1);

@@ -20,7 +20,9 @@ bytes number_body(std::uint64_t n) {
 
 } // namespace
 
-world::world(const world_options& options) : options_(options), rng_(options.seed), nodes_(options.nodes) {
+world::world(const world_options& options)
+    : network_fixture(options.seed, {}, 1'700'000'000'000), options_(options), rng_(options.seed),
+      nodes_(options.nodes) {
   for (int e = 0; e < options_.engines; ++e) {
     engines_.push_back(name_of(e));
     engine_numbers_[engines_.back()] = e;
@@ -29,10 +31,26 @@ world::world(const world_options& options) : options_(options), rng_(options.see
     nodes_[n].skew_ms = static_cast<std::int64_t>(below(2 * options_.skew_max_ms + 1)) - options_.skew_max_ms;
     start(n);
   }
+  set_paths();
+}
+
+/// The paths between different nodes have faults until the world is healed.
+void world::set_paths() {
+  for (int from = 0; from < options_.nodes; ++from)
+    for (int to = 0; to < options_.nodes; ++to) {
+      sim_path path{1, options_.delay_max_ms};
+      if (!healed_ && from != to) {
+        path.spike_permille = options_.late_permille;
+        path.spike_ms = below(4000);
+        path.loss_permille = options_.loss_permille;
+        path.duplicate_permille = options_.duplicate_permille;
+      }
+      net.set_path(std::to_string(from), std::to_string(to), path);
+    }
 }
 
 void world::in_life(int n, time_ms when, std::function<void()> action) {
-  at(when, [this, n, life = nodes_[n].life, action = std::move(action)] {
+  agenda.at(when, [this, n, life = nodes_[n].life, action = std::move(action)] {
     if (nodes_[n].machine && nodes_[n].life == life) action();
   });
 }
@@ -43,7 +61,6 @@ void world::start(int n) {
   node.machine = std::make_unique<reliable_unicast>(*node.random, options_.config);
   for (const auto& [key, value] : node.disk)
     if (!node.machine->restore(key, value)) oracle_.violate("a record did not restore", 0);
-  plan_timer(n);
 }
 
 /// Stops a node between two steps. Of the commits under way, any number of the first ones may have reached the disk.
@@ -57,11 +74,10 @@ void world::crash(int n) {
   retransmissions += node.machine->stats().retransmitted;
   node.machine.reset();
   ++node.life;
-  node.timer_at = 0;
   node.flush_planned = false;
   for (int e = 0; e < options_.engines; ++e)
     if (node_of(e) == n) oracle_.crashed(e);
-  at(now_ + 1 + below(3000), [this, n] {
+  agenda.at(now + 1 + below(3000), [this, n] {
     if (!nodes_[n].machine) start(n);
   });
 }
@@ -77,11 +93,10 @@ void world::partition() {
       if (node_of(e) == other) nodes_[n].machine->destination_reachable(engines_[e], local(n), out);
     after_input(n, std::move(out));
   };
-  parted_.insert({a, b});
-  parted_.insert({b, a});
-  at(now_ + 100 + below(5000), [=, this] {
-    parted_.erase({a, b});
-    parted_.erase({b, a});
+  const auto until = now + 100 + below(5000);
+  net.clog(std::to_string(a), std::to_string(b), until, now);
+  net.clog(std::to_string(b), std::to_string(a), until, now);
+  agenda.at(until, [=] {
     if (!noticed) return;
     reach(a, b);
     reach(b, a);
@@ -102,23 +117,20 @@ void world::commit(int n) {
   const auto p = std::move(node.commits.front());
   node.commits.pop_front();
   apply(node, p);
-  if (!node.commits.empty()) in_life(n, now_ + below(options_.commit_max_ms + 1), [this, n] { commit(n); });
+  if (!node.commits.empty()) in_life(n, now + below(options_.commit_max_ms + 1), [this, n] { commit(n); });
   unicast_effects out;
   node.machine->persisted(p.token, local(n), out);
   after_input(n, std::move(out));
 }
 
 void world::carry(int from, int to, std::function<void(int)> arrive) {
-  const bool lossy = !healed_ && from != to;
-  if (lossy && (chance(options_.loss_permille) || parted_.contains({from, to}))) return;
-  const int copies = lossy && chance(options_.duplicate_permille) ? 2 : 1;
-  for (int i = 0; i < copies; ++i) {
-    const auto delay = 1 + below(options_.delay_max_ms) +
-                       (lossy && chance(options_.late_permille) ? below(4000) : 0); // some messages arrive very late
-    at(now_ + delay, [this, to, arrive] {
-      if (nodes_[to].machine) arrive(to);
-    });
-  }
+  net.send_datagram(std::to_string(from), std::to_string(to), number_body(on_arrival_.size()), now);
+  on_arrival_.push_back(std::move(arrive));
+}
+
+void world::on_event(const sim_event& e) {
+  const int to = std::stoi(e.host);
+  if (nodes_[to].machine) on_arrival_[std::stoull(std::string{as_text(e.bytes)})](to);
 }
 
 void world::deliver(int n, const envelope& m) {
@@ -132,7 +144,7 @@ void world::deliver(int n, const envelope& m) {
     send(self, static_cast<int>(below(options_.engines)), 0);
   const stream_ref ref{m.source, m.destination, m.stream->epoch, m.stream->seq};
   const bool fails = !is_answer && chance(options_.handler_error_permille);
-  in_life(n, now_ + below(options_.handling_max_ms + 1), [=, this] {
+  in_life(n, now + below(options_.handling_max_ms + 1), [=, this] {
     if (is_taken || !oracle_.was_handled(number))
       oracle_.handled(number, fails ? static_cast<int>(errc::schema_mismatch) : 0);
     unicast_effects out;
@@ -174,7 +186,7 @@ void world::perform(int n, unicast_effects effects) {
       });
     } else if (auto* p = std::get_if<unicast_persist>(&effect)) {
       node.commits.push_back(std::move(*p));
-      if (node.commits.size() == 1) in_life(n, now_ + below(options_.commit_max_ms + 1), [this, n] { commit(n); });
+      if (node.commits.size() == 1) in_life(n, now + below(options_.commit_max_ms + 1), [this, n] { commit(n); });
     } else if (auto* d = std::get_if<unicast_deliver>(&effect)) {
       deliver(n, d->message);
     } else if (auto* k = std::get_if<unicast_confirmed>(&effect)) {
@@ -198,33 +210,30 @@ void world::after_input(int n, unicast_effects effects) {
   check_bounds(n);
   if (!node.flush_planned) { // the flush follows a little later, as after a burst of messages
     node.flush_planned = true;
-    in_life(n, now_ + below(3), [this, n] {
+    in_life(n, now + below(3), [this, n] {
       nodes_[n].flush_planned = false;
       unicast_effects out;
       nodes_[n].machine->flush(local(n), out);
       perform(n, std::move(out));
-      plan_timer(n);
     });
   }
-  plan_timer(n);
 }
 
-void world::plan_timer(int n) {
-  auto& node = nodes_[n];
-  const auto due = node.machine->next_timer();
-  if (!due) return;
-  const auto ahead = *due > local(n) ? *due - local(n) : 0;
-  const auto when = now_ + ahead;
-  if (node.timer_at != 0 && node.timer_at <= when && node.timer_at >= now_) return;
-  node.timer_at = when;
-  in_life(n, when, [this, n, when] {
-    if (nodes_[n].timer_at != when) return;
-    nodes_[n].timer_at = 0;
+time_ms world::next_timer() const {
+  time_ms next = UINT64_MAX;
+  for (int n = 0; n < options_.nodes; ++n)
+    if (const auto due = nodes_[n].machine ? nodes_[n].machine->next_timer() : std::nullopt)
+      next = std::min(next, now + (std::max(*due, local(n)) - local(n)));
+  return next;
+}
+
+void world::tick() {
+  for (int n = 0; n < options_.nodes; ++n) {
+    if (!nodes_[n].machine || nodes_[n].machine->next_timer().value_or(UINT64_MAX) > local(n)) continue;
     unicast_effects out;
     nodes_[n].machine->tick(local(n), out);
     perform(n, std::move(out));
-    plan_timer(n);
-  });
+  }
 }
 
 std::uint64_t world::send(int engine, int to, std::uint32_t ttl) {
@@ -252,17 +261,10 @@ std::uint64_t world::send(int engine, int to, std::uint32_t ttl) {
   if (!nodes_[n].machine->send(std::move(m), local(n), out)) {
     senders_.erase(number); // refused because of a limit, so there will be no outcome
     oracle_.refused(number);
-    if (healed_) in_life(n, now_ + 200, [=, this] { send(engine, to, ttl); });
+    if (healed_) in_life(n, now + 200, [=, this] { send(engine, to, ttl); });
   }
   after_input(n, std::move(out));
   return number;
-}
-
-bool world::step(time_ms until) {
-  if (events_.next() > until || !oracle_.verdict().empty()) return false;
-  now_ = events_.next();
-  events_.take()();
-  return true;
 }
 
 /// Checks that every sender that has not crashed was told all outcomes, and that messages sent after the faults were
@@ -283,23 +285,24 @@ void world::settle_down() {
 }
 
 std::string world::run() {
-  const auto begin = now_;
+  const auto begin = now;
   for (int e = 0; e < options_.engines; ++e)
     for (int i = 0; i < options_.sends_per_engine; ++i)
-      at(begin + below(options_.faults_ms), [this, e] { send(e, static_cast<int>(below(options_.engines)), 0); });
+      agenda.at(begin + below(options_.faults_ms),
+                [this, e] { send(e, static_cast<int>(below(options_.engines)), 0); });
   for (int i = 0; i < options_.crashes; ++i)
-    at(begin + below(options_.faults_ms), [this] { crash(static_cast<int>(below(options_.nodes))); });
-  for (int i = 0; i < options_.partitions; ++i) at(begin + below(options_.faults_ms), [this] { partition(); });
-  while (step(begin + options_.faults_ms + 6000)) {
+    agenda.at(begin + below(options_.faults_ms), [this] { crash(static_cast<int>(below(options_.nodes))); });
+  for (int i = 0; i < options_.partitions; ++i) agenda.at(begin + below(options_.faults_ms), [this] { partition(); });
+  while (oracle_.verdict().empty() && step(begin + options_.faults_ms + 6000)) {
   } // longer than any partition or downtime
   healed_ = true;
-  parted_.clear();
+  set_paths();
   for (int round = 0; round < 2; ++round) {
     for (int a = 0; a < options_.engines; ++a)
       for (int b = 0; b < options_.engines; ++b) send(a, b, 120'000);
-    now_ += round == 0 ? 50 : 0;
+    if (round == 0) run_until(now + 50);
   }
-  while (step(now_ + 300'000) && now_ < begin + options_.faults_ms + 600'000) {
+  while (oracle_.verdict().empty() && step(now + 300'000) && now < begin + options_.faults_ms + 600'000) {
   }
   if (oracle_.verdict().empty()) settle_down();
   return oracle_.verdict();

@@ -2,9 +2,9 @@
 // commit late, and nodes crash between any two steps. The same seed gives the same run.
 #pragma once
 
+#include "kit/network_fixture.hpp"
 #include "protocols/unicast/reliable_unicast_oracle.hpp"
 
-#include "hanse/lab/network/agenda.hpp"
 #include "hanse/protocols/unicast/reliable_unicast.hpp"
 
 #include <deque>
@@ -18,10 +18,10 @@ struct world_options {
   std::uint64_t seed = 1;
   int nodes = 3;
   int engines = 5;
-  int loss_permille = 0;
-  int duplicate_permille = 0;
-  int delay_max_ms = 40;
-  int late_permille = 0; ///< messages that take up to 4 s longer
+  std::uint32_t loss_permille = 0;
+  std::uint32_t duplicate_permille = 0;
+  time_ms delay_max_ms = 40;
+  std::uint32_t late_permille = 0; ///< messages that take up to 4 s longer
   int commit_max_ms = 8;
   int handling_max_ms = 30;
   int handler_error_permille = 50;
@@ -37,7 +37,7 @@ struct world_options {
   reliable_config config;
 };
 
-class world {
+class world : network_fixture {
 public:
   explicit world(const world_options& options);
 
@@ -55,19 +55,20 @@ private:
     std::deque<unicast_persist> commits; ///< written, not yet durable
     int life = 0;
     std::int64_t skew_ms = 0;
-    time_ms timer_at = 0; ///< by the world's clock; 0: none
     bool flush_planned = false;
   };
 
   std::uint64_t below(std::uint64_t n) { return n == 0 ? 0 : rng_() % n; }
   bool chance(int permille) { return static_cast<int>(below(1000)) < permille; }
-  time_ms local(int n) const { return static_cast<time_ms>(static_cast<std::int64_t>(now_) + nodes_[n].skew_ms); }
+  time_ms local(int n) const { return static_cast<time_ms>(static_cast<std::int64_t>(now) + nodes_[n].skew_ms); }
   int node_of(int engine) const { return engine % options_.nodes; }
   int engine_of(const identity& id) const { return engine_numbers_.at(id); }
 
-  void at(time_ms when, std::function<void()> action) { events_.at(when, std::move(action)); }
   void in_life(int n, time_ms when, std::function<void()> action); ///< unless the node crashes before
-  bool step(time_ms until);
+  void on_event(const sim_event& e) override;
+  time_ms next_timer() const override;
+  void tick() override;
+  void set_paths();
 
   void start(int n);
   void crash(int n);
@@ -76,7 +77,6 @@ private:
   void commit(int n);
   void apply(node& n, const unicast_persist& p);
   void after_input(int n, unicast_effects effects);
-  void plan_timer(int n);
   std::uint64_t send(int engine, int to, std::uint32_t ttl);
   void deliver(int n, const envelope& m);
   void carry(int from, int to, std::function<void(int)> arrive);
@@ -89,9 +89,7 @@ private:
   std::vector<node> nodes_;
   std::vector<identity> engines_;
   std::map<identity, int> engine_numbers_;
-  std::set<std::pair<int, int>> parted_; ///< pairs of nodes that can't reach each other
-  sim::agenda events_;
-  time_ms now_ = 1'700'000'000'000;
+  std::deque<std::function<void(int)>> on_arrival_; ///< by the number that a datagram holds
   std::uint64_t messages_ = 0;
   std::map<message_id, std::uint64_t> numbers_;          ///< message number by id
   std::map<std::uint64_t, std::pair<int, int>> senders_; ///< node and its life, by message number
