@@ -1,4 +1,4 @@
-// Complete domains of several nodes without a network: founding, joining, leaving, merging, restarts.
+// Complete domains of several nodes: founding, joining, leaving, merging, restarts.
 #include "domains/domain_world.hpp"
 
 #include <doctest/doctest.h>
@@ -39,7 +39,7 @@ void start_two(domain_world& w) {
   REQUIRE(w.enter(12, two_instances(), good, "west"));
   REQUIRE(w.enter(13, two_instances(), good, "west"));
   REQUIRE(w.enter(15, two_instances(), good, "east"));
-  w.advance(5000);
+  w.run(5000);
 }
 
 } // namespace
@@ -76,7 +76,7 @@ TEST_CASE("a wrong pre-shared key is refused, and the refusal says why") {
   REQUIRE(w.enter(11, two_instances(), good));
   w.link(11, 12);
   REQUIRE(w.enter(12, two_instances(), wrong));
-  w.advance(60'000);
+  w.run(60'000);
   const auto r = w.report(12);
   CHECK(r.role == domain_role::joining); // 14 has not answered yet, so the node goes on trying
   auto c = two_instances();
@@ -87,7 +87,7 @@ TEST_CASE("a wrong pre-shared key is refused, and the refusal says why") {
   REQUIRE(only.enter(11, c, good));
   only.link(11, 12);
   REQUIRE(only.enter(12, c, wrong));
-  only.advance(1000);
+  only.run(1000);
   CHECK(only.report(12).role == domain_role::outside);
   CHECK(only.report(12).why.code == errc::bad_proof);
   CHECK(only.members(11).size() == 1);
@@ -103,14 +103,14 @@ TEST_CASE("two instances that started separately merge when one link connects th
   REQUIRE(w.with(14, [&](auto& m, auto& out) { return m.put(id(1), "colour", to_bytes("blue"), w.now, out); }));
   REQUIRE(w.with(14, [&](auto& m, auto& out) { return m.put(id(1), "shape", to_bytes("round"), w.now, out); }));
   REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(13), 5, w.now, out); }));
-  w.advance(3000);
+  w.run(3000);
   CHECK(w.report(11).state != w.report(14).state);
   w.link(11, 14);
-  w.advance(5000);
+  w.run(5000);
   for (const auto n : {12, 15}) // all nodes can connect now
     for (const auto m : {14, 15, 12, 13})
       if (n != m) w.link(n, m);
-  w.advance(30'000);
+  w.run(30'000);
   for (const auto n : {11, 12, 13, 14, 15}) {
     CAPTURE(n);
     CHECK(w.report(n).state == w.report(11).state);
@@ -129,18 +129,18 @@ TEST_CASE("a restart restores a member's role, its view and its permission to wr
   start_two(w);
   const auto before = w.report(12);
   w.restart(12, good);
-  w.advance(15'000);
+  w.run(15'000);
   const auto after = w.report(12);
   CHECK(after.role == domain_role::member);
   CHECK(after.state == before.state);
   CHECK(after.may_write);
   w.restart(11, good);
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(11).may_write);
   w.add(16);
   w.link(11, 16);
   REQUIRE(w.enter(16, two_instances(), good, "west"));
-  w.advance(3000);
+  w.run(3000);
   CHECK(w.report(16).role == domain_role::member);
 }
 
@@ -152,7 +152,7 @@ TEST_CASE("a node that was joining continues after a restart") {
   w.restart(12, good);
   REQUIRE(w.enter(11, two_instances(), good));
   w.link(11, 12);
-  w.advance(60'000);
+  w.run(60'000);
   CHECK(w.report(12).role == domain_role::member);
 }
 
@@ -164,10 +164,10 @@ TEST_CASE("a node that asks an introducer too early asks again") {
   auto c = two_instances();
   c.instances.erase(c.instances.begin()); // only the instance of 11 remains
   REQUIRE(w.enter(12, c, good));
-  w.advance(1000);
+  w.run(1000);
   CHECK(w.report(12).role == domain_role::joining);
   REQUIRE(w.enter(11, c, good));
-  w.advance(10'000);
+  w.run(10'000);
   CHECK(w.report(12).role == domain_role::member);
 }
 
@@ -177,16 +177,16 @@ TEST_CASE("an expelled member learns of it, and can return only after an introdu
   CHECK(w.with(12, [&](auto& m, auto& out) { return m.expel(id(1), id(13), w.now, out); }).code() ==
         errc::permission_denied);
   REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.expel(id(1), id(13), w.now, out); }));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(13).role == domain_role::expelled);
   CHECK(w.members(12).size() == 3);
   CHECK(w.node(13).views.at(id(1)).members.empty());
   REQUIRE(w.enter(13, two_instances(), good, "west"));
-  w.advance(3000);
+  w.run(3000);
   CHECK(w.report(13).role != domain_role::member);
   CHECK(w.members(11).size() == 3);
   REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(13), 20, w.now, out); }));
-  w.advance(30'000);
+  w.run(30'000);
   CHECK(w.report(13).role == domain_role::member);
 }
 
@@ -212,12 +212,12 @@ TEST_CASE("a member that leaves is removed everywhere, and can come back") {
   domain_world w;
   start_two(w);
   REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.leave(id(1), w.now, out); }));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(12).role == domain_role::outside);
   CHECK(w.members(11).size() == 3);
   CHECK(w.members(13).size() == 3);
   REQUIRE(w.enter(12, two_instances(), good, "west"));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(12).role == domain_role::member);
   CHECK(w.report(12).may_write);
   CHECK(w.members(13).size() == 4);
@@ -230,7 +230,7 @@ TEST_CASE("a newer advert reaches every member, and an older one is refused") {
   next.name = "laboratory";
   next.instances[1].introducers.push_back(introducer_of(12)); // node 12 introduces from now on
   REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.publish(sign(next, key(1)), w.now, out); }));
-  w.advance(5000);
+  w.run(5000);
   for (const auto n : {11, 12, 13}) CHECK(w.report(n).version == 2);
   CHECK(w.report(12).introduces);
   CHECK(w.report(12).level == level_introducer);
@@ -239,7 +239,7 @@ TEST_CASE("a newer advert reaches every member, and an older one is refused") {
   w.add(17);
   w.link(12, 17);
   REQUIRE(w.enter(17, next, good, "west"));
-  w.advance(60'000);
+  w.run(60'000);
   CHECK(w.report(17).role == domain_role::member);
 }
 
@@ -258,7 +258,7 @@ TEST_CASE("a new advert can replace the introducers while some members are away"
   link_all({11, 12, 13, 14});
   for (std::uint64_t n = 11; n <= 14; ++n) {
     REQUIRE(w.enter(n, c));
-    w.advance(5000);
+    w.run(5000);
   }
   for (const auto away : {11, 13}) // separate 11 and 13 from 12 and 14
     for (const auto here : {12, 14})
@@ -267,21 +267,21 @@ TEST_CASE("a new advert can replace the introducers while some members are away"
   next.version = 2;
   next.introducers = {introducer_of(14)};
   REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.publish(sign(next, key(1)), w.now, out); }));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(14).level == level_introducer);
   CHECK(w.report(12).level == level_default);
   CHECK(w.report(12).role == domain_role::member);
   CHECK(w.with(12, [&](auto& m, auto& out) { return m.put(id(1), "still", to_bytes("writes"), w.now, out); }));
   w.link(11, 15); // an introducer that does not know of the removal admits somebody
   REQUIRE(w.enter(15, c));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(15).role == domain_role::member);
   w.link(14, 16);
   REQUIRE(w.enter(16, next));
-  w.advance(5000);
+  w.run(5000);
   CHECK(w.report(16).role == domain_role::member);
   link_all({11, 12, 13, 14, 15, 16});
-  w.advance(60'000);
+  w.run(60'000);
   for (std::uint64_t n = 11; n <= 16; ++n) {
     CAPTURE(n);
     CHECK(w.report(n).role == domain_role::member); // 15 has joined again by itself
@@ -291,7 +291,7 @@ TEST_CASE("a new advert can replace the introducers while some members are away"
     CHECK(w.report(n).level == (n == 14 ? level_introducer : level_default));
   }
   CHECK(w.with(14, [&](auto& m, auto& out) { return m.expel(id(1), id(12), w.now, out); }));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(12).role == domain_role::expelled);
 }
 
@@ -306,18 +306,18 @@ TEST_CASE("members move by themselves to the domain that the owner names as the 
   w.link(11, 12);
   w.link(11, 13);
   for (std::uint64_t n = 11; n <= 13; ++n) REQUIRE(w.enter(n, old, good));
-  w.advance(5000);
+  w.run(5000);
   auto last = old;
   last.version = 2;
   last.successor = id(2);
   REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.publish(sign(last, key(1)), w.now, out); }));
-  w.advance(5000);
+  w.run(5000);
   CHECK(w.report(12).role == domain_role::member);
   CHECK_FALSE(w.machine(12).report(id(2))); // no other node knows that domain yet
   auto next = old;
   next.domain = id(2);
   REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.enter({sign(next, key(2)), good}, w.now, out); }));
-  w.advance(90'000);
+  w.run(90'000);
   for (std::uint64_t n = 11; n <= 13; ++n) CHECK(w.members(n, id(2)).size() == 3);
 }
 
@@ -329,7 +329,7 @@ TEST_CASE("a member that continued from an old backup is marked, can still write
   };
   const auto backup = w.node(13).disk;
   REQUIRE(put("before"));
-  w.advance(3000);
+  w.run(3000);
   w.node(13).disk = backup;
   for (const auto other : {11, 12}) w.unlink(w.node(13), w.node(static_cast<std::uint64_t>(other)));
   w.boot(w.node(13), good);
@@ -337,7 +337,7 @@ TEST_CASE("a member that continued from an old backup is marked, can still write
   REQUIRE(put("after"));
   w.link(13, 11);
   w.link(13, 12);
-  w.advance(30'000);
+  w.run(30'000);
   for (const auto n : {11, 12, 13}) {
     CHECK(w.report(n).forked == std::vector{id(13)});
     CHECK(w.report(n).state == w.report(11).state);
@@ -347,7 +347,7 @@ TEST_CASE("a member that continued from an old backup is marked, can still write
   }));
   CHECK(put("again"));
   REQUIRE(w.with(11, [&](auto& m, auto& out) { return m.promote(id(1), id(13), level_default, w.now, out); }));
-  w.advance(15'000);
+  w.run(15'000);
   CHECK(w.report(12).forked.empty());
 }
 
@@ -359,9 +359,9 @@ TEST_CASE("an introducer that restarts admits nodes, even if the other introduce
   w.link(11, 12);
   w.restart(11, good);
   REQUIRE(w.enter(12, two_instances(), good));
-  w.advance(8'000);
+  w.run(8'000);
   CHECK_FALSE(w.report(11).may_write); // 14 may know of newer blocks
-  w.advance(60'000);
+  w.run(60'000);
   CHECK(w.report(11).may_write);
   CHECK(w.report(12).role == domain_role::member);
 }
@@ -378,7 +378,7 @@ TEST_CASE("a member that its introducer has forgotten joins again") {
   w.node(11).disk = before; // a backup
   w.restart(11, good);
   CHECK(w.members(11).size() == 2);
-  w.advance(120'000);
+  w.run(120'000);
   CHECK(w.report(12).role == domain_role::member);
   CHECK(w.members(11).size() == 3);
   CHECK(w.members(12) == w.members(11));
@@ -401,7 +401,7 @@ TEST_CASE("a node can be in several domains with different protocols, and an unk
   REQUIRE(enter_other(11));
   REQUIRE(w.enter(12, c));
   REQUIRE(enter_other(12));
-  w.advance(25'000); // the node may have asked 14 first
+  w.run(25'000); // the node may have asked 14 first
   CHECK(w.report(12, id(1)).role == domain_role::member);
   CHECK(w.report(12, id(2)).role == domain_role::member);
   CHECK(w.report(12, id(1)).stack != w.report(12, id(2)).stack);
@@ -419,10 +419,10 @@ TEST_CASE("a domain can be found by its identity alone, by asking other nodes") 
   w.link(11, 12);
   w.link(12, 13);
   REQUIRE(w.enter(11, two_instances(auth_mechanism::none)));
-  w.advance(20'000);
+  w.run(20'000);
   REQUIRE(w.with(13, [&](auto& m, auto& out) { return m.find(id(1), w.now, out); }));
   w.link(11, 13); // the host connects to the node that 12 named
-  w.advance(5'000);
+  w.run(5'000);
   REQUIRE(w.machine(13).advert(id(1)));
   CHECK(w.node(13).views.at(id(1)).introducers == std::vector{id(14), id(11)});
   CHECK(w.node(13).all<domain_found>().size() == 1);
@@ -443,12 +443,12 @@ TEST_CASE("nodes near a domain's identity keep its newest advert, and others do 
     return count;
   };
   REQUIRE(w.enter(11, two_instances(auth_mechanism::none)));
-  w.advance(30'000);
+  w.run(30'000);
   const auto first = w.machine(11).advert(id(1))->value.version;
   CHECK(keepers(first) >= 1);
   CHECK(keepers(first) <= 2);
   REQUIRE(w.enter(11, two_instances(auth_mechanism::none, first + 1)));
-  w.advance(30'000);
+  w.run(30'000);
   CHECK(keepers(first) == 0);
   CHECK(keepers(first + 1) >= 1);
 }
@@ -456,8 +456,8 @@ TEST_CASE("nodes near a domain's identity keep its newest advert, and others do 
 TEST_CASE("strangers hear nothing of a private domain, but refer a node that has its identity to an introducer") {
   domain_world w;
   std::set<identity> told;
-  w.observe = [&told](const domain_world::packet& p) {
-    if (as_text(p.body).find(as_text(id(1).bytes())) != std::string_view::npos) told.insert(p.to);
+  w.observe = [&told](const identity& to, byte_view body) {
+    if (as_text(body).find(as_text(id(1).bytes())) != std::string_view::npos) told.insert(to);
   };
   for (const auto n : {11, 12, 66, 67}) w.add(n);
   w.link(11, 12);
@@ -466,10 +466,10 @@ TEST_CASE("strangers hear nothing of a private domain, but refer a node that has
   REQUIRE(w.enter(12, two_instances(), good, "west"));
   w.link(12, 66);
   w.link(12, 67);
-  w.advance(60'000);
+  w.run(60'000);
   w.restart(11, good);
   REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.find(id(1), w.now, out); }));
-  w.advance(60'000);
+  w.run(60'000);
   CHECK(w.members(12).size() == 3); // with the introducer that never starts
   CHECK(told == std::set{id(11), id(12)});
 
@@ -480,7 +480,7 @@ TEST_CASE("strangers hear nothing of a private domain, but refer a node that has
   w.links.insert({{id(11), id(13)}, {id(13), id(11)}}); // a link that is dialled when it is needed
   REQUIRE(w.with(13, [&](auto& m, auto& out) { return m.find(id(1), w.now, out); }));
   CHECK_FALSE(w.machine(13).advert(id(1)));
-  w.advance(5'000);
+  w.run(5'000);
   CHECK(w.machine(13).advert(id(1)));
   CHECK_FALSE(w.machine(66).advert(id(1)));
 }

@@ -179,7 +179,7 @@ TEST_CASE("a domain can use a custom membership protocol, through joining, leavi
   REQUIRE(w.enter(11, with_roll()));
   for (std::uint64_t n = 12; n <= 14; ++n) {
     REQUIRE(w.enter(n, with_roll()));
-    w.advance(1000);
+    w.run(1000);
   }
   const auto all = std::vector{id(11), id(12), id(13), id(14)};
   for (std::uint64_t n = 11; n <= 14; ++n) {
@@ -189,7 +189,7 @@ TEST_CASE("a domain can use a custom membership protocol, through joining, leavi
     CHECK(w.report(n).state == w.report(11).state);
   }
   REQUIRE(w.with(13, [&](auto& m, auto& out) { return m.leave(id(1), w.now, out); }));
-  w.advance(1000);
+  w.run(1000);
   CHECK(w.members(12).size() == 3);
   w.restart(12);
   CHECK(w.report(12).role == domain_role::member);
