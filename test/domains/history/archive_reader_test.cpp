@@ -3,6 +3,7 @@
 #include "hanse/domains/history/archive_reader.hpp"
 
 #include "domains/history/archive_kit.hpp"
+#include "kit/network_fixture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -217,41 +218,41 @@ namespace {
 
 /// Four nodes with a publisher each receive all parcels in different orders. Node 1 keeps an archive. At some moment, a
 /// fifth node joins through node 2.
-class archive_run_world {
+class archive_run_world : network_fixture {
 public:
   using clock = std::map<chain_key, std::uint64_t>;
 
-  explicit archive_run_world(std::uint64_t seed) : random_(seed) {
+  explicit archive_run_world(std::uint64_t seed) : network_fixture(seed + 2000, {1, 30}, 1'000'000), random_(seed) {
     for (int n = 0; n < 4; ++n) {
       add_node();
-      multicast(n).resume({}, now_, out_);
+      multicast(n).resume({}, now, out_);
       out_.clear();
       begin_life(n);
     }
   }
-  void step() {
-    ++now_;
+  void act() {
+    run(1);
     const auto n = static_cast<int>(random_.below(nodes_.size()));
     if (n < 4 && random_.below(4) == 0) publish(n);
     if (n < 4 && random_.below(60) == 0) begin_life(n);
-    if (!inbox_[n].empty()) offer_one(n);
   }
   void join(std::uint32_t history) {
     add_node();
-    inbox_[joiner] = parcels_; // replaces repair, because some parcels may still wait at the introducer
-    multicast(joiner).start(history, now_);
-    now_ += 10;
+    // This replaces repair, because some parcels may still wait at the introducer.
+    for (const auto& parcel : parcels_) send(joiner, parcel);
+    // The join began so long ago that it times out now, since the other members do not answer.
+    const auto asked = now - multicast_config{}.join_timeout_ms;
+    multicast(joiner).start(history, asked - 10);
     multicast_effects out, back;
-    multicast(joiner).tick(now_, out);
+    multicast(joiner).tick(asked, out);
     for (auto& e : out)
       if (const auto* m = std::get_if<peer_message>(&e))
-        static_cast<void>(multicast(2).receive(id(joiner), m->body, now_, back));
+        static_cast<void>(multicast(2).receive(id(joiner), m->body, now, back));
     out.clear();
     for (auto& e : back)
       if (const auto* m = std::get_if<peer_message>(&e))
-        if (m->to == id(joiner)) REQUIRE(multicast(joiner).receive(id(2), m->body, now_, out));
-    now_ += multicast_config{}.join_timeout_ms; // the other members do not answer the join
-    multicast(joiner).tick(now_, out);
+        if (m->to == id(joiner)) REQUIRE(multicast(joiner).receive(id(2), m->body, asked, out));
+    multicast(joiner).tick(now, out);
     REQUIRE(multicast(joiner).joined());
     note(joiner, std::move(out));
     auto marks = multicast(joiner).marks();
@@ -273,10 +274,7 @@ public:
     reader_->offer(id(1), answer_of(archived_, 5, store));
     history_ = read_all(*reader_, store);
   }
-  void finish() {
-    for (int n = 0; n < static_cast<int>(nodes_.size()); ++n)
-      while (!inbox_[n].empty()) offer_one(n);
-  }
+  void finish() { run(100); }
   /// The events that the subscriber at the fifth node received, in order.
   std::vector<topic_event> got() const {
     auto all = history_;
@@ -305,12 +303,11 @@ private:
   void add_node() {
     const auto n = static_cast<int>(nodes_.size());
     nodes_.push_back(std::make_unique<causal_multicast>(archived_topic, id(n), verifier_, random_));
-    inbox_[n];
     for (int i = 0; i <= n; ++i) {
       std::vector<identity> others;
       for (int j = 0; j <= joiner; ++j)
         if (j != i) others.push_back(id(j));
-      multicast(i).peers_changed(others, {id(2)}, now_);
+      multicast(i).peers_changed(others, {id(2)}, now);
     }
   }
   void begin_life(int n) {
@@ -321,26 +318,24 @@ private:
   void publish(int n) {
     for (auto count = 1 + random_.below(3); count > 0; --count)
       REQUIRE(multicast(n).publish(fake_identity(200 + static_cast<std::uint64_t>(n)), shared_bytes{to_bytes("x")},
-                                   event_mode::causal, now_));
+                                   event_mode::causal, now));
     multicast_effects out;
-    multicast(n).flush(now_, out);
+    multicast(n).flush(now, out);
     note(n, std::move(out));
   }
-  void offer_one(int n) {
-    auto& box = inbox_[n];
-    const auto i = static_cast<std::ptrdiff_t>(random_.below(std::min<std::size_t>(box.size(), 6)));
-    const auto parcel = box[static_cast<std::size_t>(i)];
-    box.erase(box.begin() + i);
+  void send(int to, const shared_bytes& parcel) { net.send_datagram("", std::to_string(to), parcel.view(), now); }
+  void on_event(const sim_event& e) override {
+    const int n = std::stoi(e.host);
     multicast_effects out;
-    multicast(n).offer(id(2), parcel, now_, out);
+    multicast(n).offer(id(2), shared_bytes{e.bytes}, now, out);
     note(n, std::move(out));
   }
   void note(int n, multicast_effects out) {
     for (auto& effect : out) {
       if (const auto* b = std::get_if<multicast_broadcast>(&effect)) {
         parcels_.push_back(b->parcel);
-        for (auto& [other, box] : inbox_)
-          if (other != n) box.push_back(b->parcel);
+        for (int other = 0; other < static_cast<int>(nodes_.size()); ++other)
+          if (other != n) send(other, b->parcel);
       } else if (auto* d = std::get_if<multicast_deliver>(&effect)) {
         note_past(d->event);
         published_.emplace(d->event.chain, d->event.seq);
@@ -369,12 +364,10 @@ private:
 
   seeded_random random_;
   cheap_verifier verifier_;
-  time_ms now_ = 1'000'000;
   std::uint64_t epoch_ = 0;
   std::map<chain_key, std::map<std::uint64_t, clock>> pasts_; ///< by event; joins included
   std::set<std::pair<chain_key, std::uint64_t>> archived_then_, published_;
   std::vector<std::unique_ptr<causal_multicast>> nodes_;
-  std::map<int, std::vector<shared_bytes>> inbox_;
   std::vector<shared_bytes> parcels_;
   multicast_effects out_;
   std::vector<archived_event> archived_;
@@ -391,11 +384,11 @@ TEST_CASE("archive_reader: archive and multicast together deliver each event onc
     CAPTURE(seed);
     archive_run_world w{seed};
     seeded_random when{seed + 1000};
-    for (auto steps = 20 + when.below(300); steps > 0; --steps) w.step();
+    for (auto steps = 20 + when.below(300); steps > 0; --steps) w.act();
     w.join(static_cast<std::uint32_t>(when.below(30)));
-    for (auto steps = when.below(40); steps > 0; --steps) w.step();
+    for (auto steps = when.below(40); steps > 0; --steps) w.act();
     w.read();
-    for (auto steps = when.below(100); steps > 0; --steps) w.step();
+    for (auto steps = when.below(100); steps > 0; --steps) w.act();
     w.finish();
     from_archives += w.from_archive();
     would_come_twice += w.left_out();

@@ -31,7 +31,7 @@ struct block_world {
     bool trusted = true;
     std::vector<std::pair<identity, error>> reported;
     std::uint64_t fetched_before = 0;     ///< before the last crash
-    std::uint64_t uplink_bytes_per_s = 0; ///< the node sends in order at this rate; 0: no limit
+    std::uint64_t uplink_bytes_per_s = 0; ///< the node sends at this rate; 0: no limit
     std::uint64_t sent_bytes = 0;
     time_ms longest_wait_ms = 0; ///< the longest queueing delay of a message
   };
@@ -74,13 +74,7 @@ public:
     perform(p, out);
   }
 
-  void timer(sim::port& p, std::uint64_t token) override {
-    if (token != 0) { // the next message has left the uplink
-      auto& next = uplink.front();
-      p.send(next.first, std::move(next.second));
-      uplink.pop_front();
-      return;
-    }
+  void timer(sim::port& p, std::uint64_t) override {
     block_effects out;
     exchange->tick(now(p), out);
     perform(p, out);
@@ -112,8 +106,7 @@ public:
   std::optional<content_replication> replication;
   bytes content;
   std::optional<error> get_failed;
-  std::deque<std::pair<std::uint32_t, bytes>> uplink;
-  time_ms uplink_free = 0;
+  time_ms uplink_free = 0; ///< only for measuring `longest_wait_ms`
 
 private:
   /// Performs effects until the machines produce no more.
@@ -134,11 +127,11 @@ private:
   void on(sim::port& p, peer_message& m) {
     if (me.lies) corrupt(m.body);
     me.sent_bytes += m.body.size();
-    if (me.uplink_bytes_per_s == 0) return p.send(world.number(m.to), std::move(m.body));
-    uplink_free = std::max(uplink_free, p.now()) + 1000 * m.body.size() / me.uplink_bytes_per_s;
-    me.longest_wait_ms = std::max(me.longest_wait_ms, uplink_free - p.now());
-    uplink.emplace_back(world.number(m.to), std::move(m.body));
-    p.after(uplink_free - p.now(), 1);
+    if (me.uplink_bytes_per_s != 0) {
+      uplink_free = std::max(uplink_free, p.now()) + 1000 * m.body.size() / me.uplink_bytes_per_s;
+      me.longest_wait_ms = std::max(me.longest_wait_ms, uplink_free - p.now());
+    }
+    p.send(world.number(m.to), std::move(m.body));
   }
   void on(sim::port&, const block_arrived& e) {
     if (get) get->on(e);
@@ -165,10 +158,16 @@ private:
 };
 
 inline std::unique_ptr<sim::test_network> make_network(block_world& world, std::uint64_t seed,
-                                                       const sim_path& path = {1, 10}) {
-  return std::make_unique<sim::test_network>(
+                                                       sim_path path = {1, 10}) {
+  auto made = std::make_unique<sim::test_network>(
       seed, static_cast<std::uint32_t>(world.ids.size()), path,
       [&world](std::uint32_t node) { return std::make_unique<block_node>(world, node); });
+  for (std::uint32_t from = 0; from < made->nodes(); ++from) {
+    path.bytes_per_second = world.nodes[from].uplink_bytes_per_s;
+    for (std::uint32_t to = 0; to < made->nodes(); ++to)
+      made->network().set_path(network_host(from), network_host(to), path);
+  }
+  return made;
 }
 
 inline bytes sample(std::size_t size, std::uint64_t seed = 7) {
