@@ -1,6 +1,5 @@
 // See encodings.hpp.
 #include "formats/encodings.hpp"
-#include "kit/frames.hpp"
 
 #include "domains/samples.hpp"
 

@@ -28,6 +28,12 @@ enum class frame_kind : std::uint8_t {
 /// The five bytes before a payload. Precondition: `payload_size` <= frame_payload_max.
 std::array<std::byte, frame_header_size> frame_header(frame_kind kind, std::size_t payload_size) noexcept;
 
+/// Appends a whole frame. Precondition: as for `frame_header`.
+inline void append_frame(bytes& out, frame_kind kind, byte_view payload) {
+  append(out, frame_header(kind, payload.size()));
+  append(out, payload);
+}
+
 /// A complete frame; the payload is borrowed from the reader.
 struct frame_view {
   frame_kind kind{};

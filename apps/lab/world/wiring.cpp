@@ -14,11 +14,6 @@ constexpr time_ms duplicate_within_ms = 50; ///< a duplicate comes soon, as in r
 
 constexpr std::string_view workload_protocol_name = "hanse.unicast.test";
 
-void append_frame(bytes& out, frame_kind kind, byte_view payload) {
-  append(out, frame_header(kind, payload.size()));
-  append(out, payload);
-}
-
 /// Returns whether a payload has a message with the fault's protocol and handler.
 bool is_aimed_at(const message_fault& f, byte_view payload) {
   if (f.protocol.empty() && f.handler.empty()) return true;

@@ -114,15 +114,11 @@ public:
     std::ranges::copy(plaintext, frames_->prepare(plaintext.size()).begin());
     frames_->commit(plaintext.size());
     bytes kept;
-    const auto keep = [&kept](frame_kind kind, byte_view payload) {
-      append(kept, frame_header(kind, payload.size()));
-      append(kept, payload);
-    };
     for (auto next = frames_->next(); next && *next; next = frames_->next()) {
       const auto [kind, payload] = **next;
       if (kind == frame_kind::data || kind == frame_kind::adverts) // so never before the hello, or after the bye
-        for (const auto& late : faults().take_due(peer())) keep(frame_kind::data, late);
-      if (kind != frame_kind::data || faults().passes(peer(), payload)) keep(kind, payload);
+        for (const auto& late : faults().take_due(peer())) append_frame(kept, frame_kind::data, late);
+      if (kind != frame_kind::data || faults().passes(peer(), payload)) append_frame(kept, kind, payload);
     }
     return kept.empty() ? ok() : inner_->send(kept, output);
   }

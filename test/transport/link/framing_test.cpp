@@ -1,6 +1,5 @@
 // Tests of the frame reader: any split, limits, sharing of memory, linear work. Not links (link_test.cpp).
 #include "hanse/transport/link/framing.hpp"
-#include "kit/frames.hpp"
 
 #include "hanse/crypto/random.hpp"
 
@@ -11,7 +10,6 @@
 namespace framing_test {
 
 using namespace hanse;
-using hanse::test::append_frame;
 
 namespace {
 

@@ -1,5 +1,4 @@
 // Tests of the link machine: coming up, carrying frames, ending. Not its timers (link_timing_test.cpp).
-#include "kit/frames.hpp"
 #include "transport/link/link_pair.hpp"
 
 #include <doctest/doctest.h>
