@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint64_t measure_every_ms = 1000;
 constexpr std::uint64_t measure_quiet_ms = 30'000; ///< the same for a link without messages
 constexpr std::uint64_t quiet_bytes_max = 1024;    ///< what the pings of such a link take meanwhile, at most
-constexpr std::int64_t clock_step_min_ms = 1000;   ///< a step of a clock that such a link reports at once
+constexpr std::int64_t clock_step_min_ms = 1000;   ///< a step of a clock that a link reports at once
 /// What an advert counts as until the router has verified it. Smaller: messages of other links wait behind more
 /// adverts.
 constexpr std::size_t advert_weight_bytes = link_under_way_max / 64;
@@ -197,6 +197,7 @@ void link_shell::perform(link_effects& effects) {
     if (!messages.empty()) deliver(std::move(messages), size);
   }
   pause_if_due();
+  if (has_clock_moved()) measure();
   if (effects.closed) end(*effects.closed);
   schedule_tick();
 }
@@ -391,16 +392,19 @@ bool link_shell::has_news() const {
   return was_busy_ || !outbox_.empty() || messages_in_ + messages_out_ != measured_messages_;
 }
 
+/// The router must know this at once. Otherwise it sends messages that the peer refuses, and whose refusal is refused.
+bool link_shell::has_clock_moved() const {
+  return std::abs(link_.metrics().clock_ahead_ms.value_or(0) - measured_ahead_ms_) >= clock_step_min_ms;
+}
+
 void link_shell::measure() {
-  auto now = services_->now_ms();
-  if (!up_ || now - measured_ms_ < measure_every_ms) return;
-  const auto ahead_ms = link_.metrics().clock_ahead_ms.value_or(0);
-  const bool has_clock_moved = std::abs(ahead_ms - measured_ahead_ms_) >= clock_step_min_ms;
+  const auto now = services_->now_ms();
   const auto traffic = link_.metrics().bytes_in + link_.metrics().bytes_out;
-  const bool is_quiet = !has_news() && !has_clock_moved && traffic - measured_bytes_ <= quiet_bytes_max;
-  if (is_quiet && now - measured_ms_ < measure_quiet_ms) return;
+  const bool is_quiet = !has_news() && traffic - measured_bytes_ <= quiet_bytes_max;
+  const bool is_due = now - measured_ms_ >= (is_quiet ? measure_quiet_ms : measure_every_ms);
+  if (!up_ || (!is_due && !has_clock_moved())) return;
   measured_bytes_ = traffic;
-  measured_ahead_ms_ = ahead_ms;
+  measured_ahead_ms_ = link_.metrics().clock_ahead_ms.value_or(0);
   measured_ms_ = now;
   was_busy_ = std::exchange(measured_messages_, messages_in_ + messages_out_) != messages_in_ + messages_out_;
   compare_clocks();

@@ -81,6 +81,7 @@ private:
   void resume_if_due();
   void schedule_tick();
   bool has_news() const;
+  bool has_clock_moved() const;
   void measure();
   void compare_clocks();
   void end(const error& why);

@@ -27,6 +27,16 @@ bool has_note(world& w, const std::string& node) {
 
 } // namespace
 
+TEST_CASE("test kit: a node knows of a peer's wrong clock as soon as their link is up") {
+  world w{1};
+  w.set_clock("b", 180'000);
+  for (const auto* name : {"a", "b"}) w.start(name);
+  REQUIRE(w["a"].add(w["b"].ticket()));
+  REQUIRE(w.run_until([&] { return w["a"].peers()->at(0).connected; }));
+  w.run_for(100);
+  CHECK(w["a"].peers()->at(0).load.clock_ahead_ms > 179'000);
+}
+
 TEST_CASE("test kit: a commit takes its time, and a crash meanwhile loses it") {
   world w{1};
   w.start("a");

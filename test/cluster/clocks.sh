@@ -20,6 +20,7 @@ done
 until_says '+60.0' on a peers
 until_says 'set the wrong clock' cat a/log
 until_says 'its clock is 180 s ahead of this node' on a why c/echo
+until_says 'its clock is 180 s behind this node' on c why a/echo
 refused 'set the wrong one' say a c/echo
 refused 'behind this node' say c a/echo
 until_says 'Let this machine set its clock' on b node doctor

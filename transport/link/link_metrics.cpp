@@ -10,6 +10,7 @@ namespace {
 constexpr time_ms window_ms = 1000; // of the rate
 /// How long the best sample of the clock counts. With a larger value, clocks drift apart by more in that time.
 constexpr time_ms clock_window_ms = 300'000;
+constexpr time_ms clock_max_ms = time_ms{1} << 53; ///< bounds what a peer says, so that no difference overflows
 } // namespace
 
 void link_metrics::sample_rtt(time_ms rtt) {
@@ -23,12 +24,9 @@ void link_metrics::sample_loss(bool lost) {
 
 void link_metrics::sample_clock(time_ms theirs, time_ms sent, time_ms now) {
   const auto half = static_cast<std::int64_t>(now - sent) / 2;
-  const auto ahead = static_cast<std::int64_t>(theirs - now) + half;
-  // A larger difference than both errors means that a clock was set. Unsigned, because the peer's number may be any.
-  const auto margin = static_cast<std::uint64_t>(clock_error_ms + half + 1);
-  const auto agrees =
-      clock_ahead_ms &&
-      static_cast<std::uint64_t>(ahead) - static_cast<std::uint64_t>(*clock_ahead_ms) + margin <= 2 * margin;
+  const auto ahead = static_cast<std::int64_t>(std::min(theirs, clock_max_ms) - now) + half;
+  // A larger difference than both errors means that a clock was set.
+  const auto agrees = clock_ahead_ms && std::abs(ahead - *clock_ahead_ms) <= clock_error_ms + half + 1;
   if (agrees && half >= clock_error_ms && now < clock_sampled_ + clock_window_ms) return;
   clock_ahead_ms = ahead;
   clock_error_ms = half + 1; // clocks are read in whole milliseconds

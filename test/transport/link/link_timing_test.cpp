@@ -1,6 +1,5 @@
 // Tests of a link's timers in virtual time: handshake, drips, heartbeats, stalls, measurement.
 // Not frames (link_test.cpp).
-#include "kit/frames.hpp"
 #include "transport/link/link_pair.hpp"
 
 #include <doctest/doctest.h>
@@ -219,6 +218,15 @@ TEST_CASE("a link measures how far the peer's clock is ahead, and a delayed ping
   link_pair q{older};
   q.up();
   CHECK_FALSE(q.a.machine->metrics().clock_ahead_ms);
+}
+
+TEST_CASE("no time that a peer claims makes the difference of the clocks overflow") {
+  for (const time_ms claimed : {time_ms{1} << 63, UINT64_MAX, time_ms{0}}) {
+    link_metrics m;
+    m.sample_clock(1000, 1000, 1000);
+    m.sample_clock(claimed, 2000, 2000);
+    CHECK((*m.clock_ahead_ms > 0) == (claimed > 0));
+  }
 }
 
 TEST_CASE("the first ping tells the peer's clock, with an error of half the link's age") {
