@@ -55,7 +55,7 @@ public:
     else if (content.match_elements<caf::strong_actor_ptr>()) // the engine was restarted
       replace(content.get_as<caf::strong_actor_ptr>(0));
     else if (content.match_elements<stop_atom, caf::error>())
-      stop();
+      stop(host);
     else if (content.match_elements<tick_atom>())
       requests.expire(is_for_references() || engine(), host);
     return true;
@@ -108,8 +108,11 @@ private:
     if (const auto core = core_.lock()) core->forget_local(id_, engine);
   }
 
-  void stop() {
-    if (options_.durable) options_.durable->close();
+  void stop(compat::host_type* host) {
+    if (options_.durable)
+      options_.durable->close();
+    else
+      requests.abandon(host);
     replace(nullptr);
   }
 

@@ -53,6 +53,17 @@ void request_book::forget(std::uint64_t number) {
   open_.erase(number);
 }
 
+void request_book::abandon(compat::host_type* host) {
+  std::vector<open_request> unanswered;
+  {
+    const std::lock_guard guard{mutex_};
+    for (auto i = open_.begin(); i != open_.end();)
+      if (const auto here = i++; here->second.message.kind == message_kind::ask && !here->second.message.stream)
+        unanswered.push_back(std::move(open_.extract(here).mapped()));
+  }
+  for (const auto& r : unanswered) fail(r, engine_removed(), host);
+}
+
 std::size_t request_book::size() {
   const std::lock_guard guard{mutex_};
   return open_.size();

@@ -130,9 +130,11 @@ void join_requester::end_round(attempts::iterator i, time_ms now, requester_effe
     attempts_.erase(i);
     return;
   }
-  // An introducer that has just restarted can admit within seconds, so the pauses grow more slowly for it.
+  // An introducer that has just restarted can admit within 10 s, so the pauses grow more slowly for it. With shorter
+  // ones, this node would have used up the five tries that it has in a minute by then.
   const bool is_starting = std::ranges::any_of(a.tries, [](const auto& t) { return t.why == errc::in_doubt; });
-  auto pause = config_.pause_min_ms << std::min((a.round - 1) / (is_starting ? 4 : 1), 16U);
+  auto pause =
+      is_starting ? config_.pause_min_ms * (a.round + 1) / 2 : config_.pause_min_ms << std::min(a.round - 1, 16U);
   pause = std::min(pause, config_.pause_max_ms);
   pause += random_.below(pause / 2 + 1); // jitter: nodes that failed together should not come back together
   a.pause_until = now + std::max(pause, a.retry_after_ms);

@@ -178,6 +178,22 @@ TEST_CASE("when a member dies, only the reliable calls that it has are in doubt,
   CHECK(in_doubt <= 5);
 }
 
+TEST_CASE("a call whose engine is stopped meanwhile goes to the next member, or is in doubt if it is reliable") {
+  for (const bool reliable : {false, true}) {
+    CAPTURE(reliable);
+    job_service s;
+    for (const auto& name : s.workers) s.work_ms[name] = 200;
+    const auto answer = s.call({.reliable = reliable});
+    s.w.run_for(100);
+    for (const auto& name : s.workers)
+      if (!s.done[name].empty()) REQUIRE(s.w[name].release(s.w.key(name).identity(), false));
+    s.w.run_for(1000);
+    REQUIRE(answer->has_value());
+    CHECK((reliable ? !**answer && (*answer)->error() == errc::in_doubt : static_cast<bool>(**answer)));
+    CHECK(s.times_handled(1) == (reliable ? 1 : 2));
+  }
+}
+
 TEST_CASE("a reliable call that takes long is not given to a second member") {
   job_service s;
   for (const auto& name : s.workers) s.work_ms[name] = 8000;

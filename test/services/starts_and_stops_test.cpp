@@ -11,7 +11,7 @@ using namespace hanse;
 using journal = std::vector<std::string>;
 
 struct newsroom {
-  newsroom() {
+  explicit newsroom(std::uint64_t seed = 1) : w{seed} {
     w.start("listener");
     w.start("job");
     ticket = w["listener"].create_domain("lab")->ticket();
@@ -29,7 +29,7 @@ struct newsroom {
   }
 
   journal heard, late, latest;
-  test::world w{1};
+  test::world w;
   std::string ticket;
 };
 
@@ -120,15 +120,18 @@ TEST_CASE("two engines of one node join the same domain at the same time") {
 }
 
 TEST_CASE("a founder that restarts while its other members are gone admits a newcomer in time") {
-  newsroom r;
-  r.news_at("job");
-  r.w.run_for(5000);
-  r.w.crash("job");
-  r.w.crash("listener");
-  r.w.restart("listener");
-  const auto lab = r.w["listener"].create_domain("lab");
-  const auto joined = r.w.start("guest").node->join(lab->ticket());
-  CHECK_MESSAGE(joined, to_string(joined.error()));
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) { // the newcomer's pauses are random
+    CAPTURE(seed);
+    newsroom r{seed};
+    r.news_at("job");
+    r.w.run_for(5000);
+    r.w.crash("job");
+    r.w.crash("listener");
+    r.w.restart("listener");
+    const auto lab = r.w["listener"].create_domain("lab");
+    const auto joined = r.w.start("guest").node->join(lab->ticket());
+    CHECK_MESSAGE(joined, to_string(joined.error()));
+  }
 }
 
 } // namespace starts_and_stops_test

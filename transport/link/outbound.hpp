@@ -14,7 +14,8 @@ struct outbound {
   envelope message;
   std::optional<key_pair> signer; ///< the key of message.source
   std::size_t count = 1;          ///< above 1: a burst (protocols/wire/burst.hpp), which only links carry
-  bool dials = true;              ///< false: dropped if there is no link to the node
+  bool dials = true;              ///< false: dropped unless the node has a link, or is changing to a better one
+  identity node = {};             ///< the next hop of a message that does not dial
 };
 
 /// The bytes that a queue counts for a message: at least as many as it has on the wire.

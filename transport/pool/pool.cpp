@@ -40,7 +40,7 @@ void pool::send(const identity& peer, outbound message, time_ms now, pool_effect
   if (it == peers_.end() || stopped_)
     return drop(std::move(message), stopped_ ? errc::cancelled : errc::no_address, fx);
   auto& p = it->second;
-  if (p.current == 0 && !message.dials) return drop(std::move(message), errc::link_closed, fx);
+  if (p.current == 0 && p.grace_until == 0 && !message.dials) return drop(std::move(message), errc::unreachable, fx);
   p.last_active = now;
   if (p.current != 0) return hand_over(p, std::move(message), fx);
   enqueue(p, std::move(message), fx);
@@ -276,7 +276,6 @@ void pool::lost(peer_ref peer, const link_entry& entry, const error& why, time_m
   if (why == errc::duplicate_link) {
     // The peer already uses a better link, which is about to come up here.
     p.grace_until = now + config_.grace_ms;
-    p.redial_at = p.grace_until;
     return;
   }
   report_down(peer, why, fx);

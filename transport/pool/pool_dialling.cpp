@@ -16,7 +16,8 @@ constexpr unsigned doublings_max = 20;
 } // namespace
 
 bool pool::wants_link(const peer_entry& p) const {
-  return !stopped_ && p.current == 0 && p.dialling == 0 && !p.waiting && (p.permanent || !p.queue.empty());
+  return !stopped_ && p.current == 0 && p.dialling == 0 && !p.waiting && p.grace_until == 0 &&
+         (p.permanent || !p.queue.empty());
 }
 
 // Whether nothing is going on with the peer, so that its entry may be forgotten.
@@ -190,7 +191,10 @@ void pool::rearm(peer_ref peer) {
 void pool::on_timer(peer_ref peer, time_ms now, pool_effects& fx) {
   auto& p = peer.second;
   if (p.sweep_at != 0 && p.sweep_at <= now) sweep(p, now, fx);
-  if (p.grace_until != 0 && p.grace_until <= now) report_down(peer, p.last_error, fx);
+  if (p.grace_until != 0 && p.grace_until <= now) {
+    report_down(peer, p.last_error, fx);
+    for (auto& m : take_queue(p)) m.dials ? enqueue(p, std::move(m), fx) : drop(std::move(m), errc::unreachable, fx);
+  }
   if (wants_link(p)) want_link(peer, now, fx);
   if (!closes_idle(p) || idle_at(p) > now) return;
   const error why{errc::link_closed, "idle"};

@@ -159,7 +159,8 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   }
   if (g.is_for_one_member()) {
     if (!a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
-    if (a.fault && has_left && !is_from_node) return end(group, outcome_after_delivery(std::move(a)));
+    if (a.fault && has_left && (!is_from_node || a.fault->code == errc::in_doubt))
+      return end(group, outcome_after_delivery(std::move(a)));
   }
   group_effects effects;
   if (a.fault)

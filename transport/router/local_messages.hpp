@@ -133,6 +133,11 @@ inline post refusal_of(const identity& self, const envelope& request, const erro
   return p;
 }
 
+/// The outcome of a request whose engine was removed while it had the request.
+inline error engine_removed() {
+  return {errc::in_doubt, "the engine was removed before it could answer; the request may have been handled"};
+}
+
 /// Identifies one link to protocols that run inside it (channel_binding in transport/session/secure_session.hpp).
 using channel_ptr = std::shared_ptr<const std::array<std::byte, 32>>;
 

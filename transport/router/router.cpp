@@ -78,6 +78,7 @@ router_effects router::finish() {
     follow_directory();
     run<unicast_effects>([&](auto& fx) { unicast_.flush(scope_.now(), fx); });
   } while (dial_for_messages());
+  renew_ids();
   persist_ids();
   address_adverts();
   return std::exchange(scope_.out, {});
@@ -179,7 +180,7 @@ void router::wind_down() {
 bool router::may_stop(bool posts_wait) const {
   if (last_.wound_down_ms == 0) return false;
   if (scope_.now() >= last_.wound_down_ms + stop_patience_ms) return true;
-  return !posts_wait && streams().open == 0 && without_id_.empty() && undelivered() == 0;
+  return !posts_wait && streams().open == 0 && without_id_.empty() && without_new_ids_.empty() && undelivered() == 0;
 }
 
 std::size_t router::undelivered() const {
@@ -218,6 +219,8 @@ void router::persist_ids() {
     stored_.lease = std::max(stored_.lease, *lease);
     save({clock_record(lease_key, stored_.lease)}, [this, lease = *lease] {
       clock_.persisted(lease);
+      for (auto& batch : std::exchange(without_new_ids_, {}))
+        scope_.out.to_links.push_back({batch.node, link_to(batch.node), std::move(batch.messages)});
       for (auto& p : std::exchange(without_id_, {})) accept(std::move(p));
     });
   }

@@ -144,6 +144,7 @@ private:
     channel_ptr channel;
     time_ms used_ms = 0;          ///< the last use that the pool knows of
     bool serves_programs = false; ///< it has carried more than the protocols of the node's services
+    message_id id_floor = 0;      ///< the peer refuses ids up to this one; all new ids are above it
   };
   struct unrouted_message {
     envelope message;
@@ -162,6 +163,7 @@ private:
   void post_by_topic_policy(const identity& topic, std::vector<post> posts);
   bool post_burst(post& p);
   void accept(post p);
+  void answer_for_removed(const post& p);
   void admit(post&& p);
   void start_group(post p);
   void send_copies();
@@ -216,6 +218,8 @@ private:
   void peer_down(const identity& peer);
   void find_addresses(const identity& peer, pool_effects& fx);
   bool dial_for_messages();
+  void renew_ids();
+  bool renew_id(outbound& out, message_id floor);
   void address_adverts();
   void perform(pool_effects fx);
 
@@ -262,6 +266,7 @@ private:
   std::uint64_t last_write_ = 0;
 
   std::deque<post> without_id_;
+  std::vector<link_batch> without_new_ids_; ///< see `renew_ids`
   std::vector<inbound> without_mark_;
   std::vector<inbound> without_engine_;
   std::deque<unrouted_message> unrouted_; ///< in order of since_ms

@@ -26,12 +26,12 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   pool_effects fx;
   pool_.link_up(id, peer, far.life, scope_.now(), fx);
   if (pool_.link_of(peer) == id) {
-    links_[peer] = {link, id, far.channel, scope_.now()};
+    raise_ids(far.id_floor);
+    links_[peer] = {link, id, far.channel, scope_.now(), false, std::min(far.id_floor, clock_.last())};
     auto greeting = directory_.greeting();
     for (const auto& engine : departed_) greeting.insert(greeting.end() - 1, engine.last_advert); // the summary is last
     auto& adverts = scope_.out.adverts; // ours first: no message may overtake the advert of its source
     adverts.insert(adverts.begin(), {std::move(greeting), {}, peer, {link}});
-    raise_ids(far.id_floor);
     requests_.link_up(peer);
   }
   perform(std::move(fx));
@@ -144,6 +144,34 @@ bool router::dial_for_messages() {
   }
   std::erase_if(batches, std::not_fn(is_linked));
   perform(std::move(fx));
+  return true;
+}
+
+/// Messages that have waited for a node while it restarted have ids that it now refuses as replayed. They have never
+/// left this node, so they get new ones. If the lease of ids is used up, their batch waits for the next one.
+void router::renew_ids() {
+  std::erase_if(scope_.out.to_links, [this](link_batch& batch) {
+    const auto link = links_.find(batch.node);
+    if (link == links_.end()) return false;
+    if (std::ranges::all_of(batch.messages, [&](outbound& m) { return renew_id(m, link->second.id_floor); }))
+      return false;
+    without_new_ids_.push_back(std::move(batch));
+    return true;
+  });
+}
+
+/// Returns false if the message needs a new id, and there is none yet. Streams and bursts never need one: the receiver
+/// does not check the ids of the former, and the latter get theirs only while there is a link.
+bool router::renew_id(outbound& out, message_id floor) {
+  auto& e = out.message;
+  if (e.id > floor || e.stream || out.count > 1) return true;
+  const auto id = clock_.next(scope_.now_us);
+  if (!id) return false;
+  if (auto r = requests_.take(e.id)) {
+    if (r->group) groups_.sent(r->group, r->member, *id);
+    requests_.add(*id, *std::move(r));
+  }
+  e.id = *id;
   return true;
 }
 

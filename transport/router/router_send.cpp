@@ -103,6 +103,7 @@ void router::accept(post p) {
   if (!key_of(source) ||
       (p.reliable && source != scope_.self && !engines_.contains(source))) { // streams need an engine
     scope_.observer.dropped(&p.message, errc::not_hosted);
+    answer_for_removed(p);
     return fail_post(p, {errc::engine_down, "the sending engine is not on this node"});
   }
   if (const auto id = clock_.next(scope_.now_us)) {
@@ -112,6 +113,20 @@ void router::accept(post p) {
   if (without_id_.size() < unresolved_posts_max) return without_id_.push_back(std::move(p));
   scope_.observer.dropped(&p.message, errc::queue_full);
   fail_post(p, {errc::queue_full, "the node has no ids yet"});
+}
+
+/// A removed engine must be silent, so the node tells the caller that waits for its answer. The stream of a reliable
+/// request has done so.
+void router::answer_for_removed(const post& p) {
+  const auto& e = p.message;
+  const bool is_answer = e.kind == message_kind::reply || (e.kind == message_kind::fault && !e.body.empty());
+  if (!is_answer || p.reliable) return;
+  post instead;
+  instead.message = e;
+  instead.message.source = scope_.self;
+  instead.message.kind = message_kind::fault;
+  instead.message.body = shared_bytes{encode(fault_of(engine_removed()))};
+  accept(std::move(instead));
 }
 
 void router::admit(post&& p) {
@@ -305,6 +320,7 @@ void router::hand_to_link(const identity& node, envelope&& e, bool dials, std::s
   if (!out) return;
   out->count = count;
   out->dials = dials;
+  if (!dials) out->node = node;
   auto& batches = scope_.out.to_links;
   for (auto& batch : batches)
     if (batch.node == node) return batch.messages.push_back(std::move(*out));
@@ -395,8 +411,8 @@ void router::unsent(std::vector<outbound> messages, const error& why) {
       continue;
     }
     auto& e = out.message;
-    if (!out.dials) {
-      refuse(e, why);
+    if (!out.dials) { // a better link may take over, and then its receiver is not told of any loss
+      why.code == errc::link_closed ? hand_to_link(out.node, std::move(e), false) : refuse(e, why);
       continue;
     }
     const bool wished = std::exchange(e.transport.datagrams, false);

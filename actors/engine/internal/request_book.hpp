@@ -45,6 +45,9 @@ public:
   /// `is_working`: the engine has not ended.
   void expire(bool is_working, compat::host_type* host);
 
+  /// Tells the callers of all open requests that no answer will come. Streams do that for reliable ones.
+  void abandon(compat::host_type* host);
+
   std::size_t size();
 
 private:

@@ -339,7 +339,9 @@ struct far_node {
     near.machine.finish();
   }
   identity id() const { return key.identity(); }
-  void link_up(link_id link, std::uint64_t life) { near.machine.link_up(link, port{this}, {id(), 0, life}); }
+  void link_up(link_id link, std::uint64_t life, message_id id_floor = 0) {
+    near.machine.link_up(link, port{this}, {id(), id_floor, life});
+  }
 
   test_node& near;
   seeded_random random{78};
@@ -372,6 +374,40 @@ TEST_CASE("a node without a link is dialled, and gets our adverts before the wai
   CHECK(out.peers[0].is_up);
 }
 
+TEST_CASE("messages that wait for a node while it restarts get ids above its floor, and their answers arrive") {
+  for (const auto ahead_us : {replay_mark_step_us, 3 * message_lease_us}) { // the second needs a new lease
+    CAPTURE(ahead_us);
+    router_pair nodes;
+    auto& near = nodes.a;
+    far_node far{near};
+    near.send(far.engine.identity(), false, message_kind::tell, 0, "first");
+    near.send(far.engine.identity(), false, message_kind::ask, 0, "second");
+    const auto dials = near.machine.finish().dial;
+    REQUIRE(dials.size() == 1);
+    const auto floor = nodes.clock + ahead_us;
+    far.link_up(dials[0].link, 1, floor);
+
+    std::vector<envelope> sent;
+    for (auto out = near.machine.finish(); !out.empty(); out = near.machine.finish()) {
+      for (const auto& batch : out.writes) near.machine.persisted(batch.token);
+      for (const auto& batch : out.to_links)
+        for (const auto& m : batch.messages) sent.push_back(m.message);
+    }
+    REQUIRE(sent.size() == 2);
+    CHECK(as_text(sent[0].body.view()) == "first");
+    CHECK(sent[0].id > floor);
+    CHECK(sent[1].id > sent[0].id);
+
+    auto reply = reply_to(far.engine.identity(), sent[1], shared_bytes{to_bytes("answer")}).message;
+    reply.id = nodes.clock;
+    reply.sent_ms = nodes.clock / 1000;
+    near.machine.received(far.id(), {{reply}});
+    nodes.run();
+    REQUIRE_FALSE(near.answers.empty());
+    CHECK(as_text(near.answers.back().body.view()) == "answer");
+  }
+}
+
 TEST_CASE("a better link replaces the old one, and services are told only if messages may be lost") {
   for (const std::uint64_t life : {1, 2}) {
     router_pair nodes;
@@ -392,6 +428,34 @@ TEST_CASE("a better link replaces the old one, and services are told only if mes
     near.machine.link_closed(out.close[0].link, errc::duplicate_link);
     CHECK(near.machine.finish().peers.empty());
     CHECK(near.machine.link_to(far.id()) == receiver{port{&again}});
+  }
+}
+
+TEST_CASE("a refusal survives the change to a better link, but causes no dial if none comes") {
+  for (const bool comes : {true, false}) {
+    CAPTURE(comes);
+    router_pair nodes;
+    auto& near = nodes.a;
+    far_node far{near};
+    const auto first = *near.machine.accept();
+    far.link_up(first, 1);
+    auto request = note_to(far.engine.identity(), far.id(), protocol, {}).message; // no engine here has this identity
+    request.kind = message_kind::ask;
+    request.id = nodes.clock;
+    request.sent_ms = nodes.clock / 1000;
+    near.machine.received(far.id(), {{request}});
+    auto refusals = near.machine.finish().to_links.at(0).messages;
+
+    near.machine.link_closed(first, errc::duplicate_link);
+    near.machine.unsent(std::move(refusals), errc::link_closed);
+    CHECK(near.machine.finish().to_links.empty());
+    if (comes) far.link_up(*near.machine.accept(), 1);
+    near.machine.set_time(nodes.clock + 1000 * pool_config{}.grace_ms);
+    near.machine.tick();
+    const auto out = near.machine.finish();
+    CHECK(out.dial.empty());
+    REQUIRE(out.to_links.size() == (comes ? 1 : 0));
+    if (comes) CHECK(out.to_links[0].messages.at(0).message.in_reply_to == request.id);
   }
 }
 
