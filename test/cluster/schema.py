@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """The schema that `hanse cluster schema` prints accepts the scenarios of this tree, refuses mistakes, and says of each step
-what it does. Usage: schema.py HANSE. Skipped (77) without jsonschema (apt: python3-jsonschema)."""
+what it does. That of `hanse node schema` does the same for configurations. Usage: schema.py HANSE. Skipped (77) without jsonschema (apt: python3-jsonschema)."""
 import json
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 try:
@@ -40,4 +41,16 @@ for part in ("steps", "workload", "faults"):
     for kind in schema["properties"][part]["items"]["allOf"]:
         word = kind["if"]["properties"]["do"]["const"]
         assert kind["then"].get("description"), f"scenario_schema.cpp does not describe {word} in {part}"
+
+keys = schema["properties"]
+assert (keys["signatures"]["default"], keys["seed"]["default"]) == ("some", 1), "a default is what the runner takes"
+
+settings = json.loads(subprocess.check_output([sys.argv[1], "node", "schema"]))
+Draft7Validator.check_schema(settings)
+with tempfile.TemporaryDirectory() as folder:
+    subprocess.run([sys.argv[1], "node", "init", folder + "/a", "--no-passphrase"], check=True, stdout=subprocess.DEVNULL)
+    config = {**json.loads(Path(folder, "a/config.json").read_text()), "$schema": "schema.json", "limits": {"queue_bytes": "2 MiB"}}
+Draft7Validator(settings).validate(config)
+for wrong in ({"lisen": []}, {"log": {"level": "loud"}}, {"engines": [{"name": "e"}]}, {"limits": {"links": 0}}):
+    assert not Draft7Validator(settings).is_valid({**config, **wrong}), f"this is valid: {wrong}"
 print(f"{len(scenarios)} scenarios are valid")

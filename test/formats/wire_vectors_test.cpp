@@ -333,10 +333,10 @@ TEST_CASE("the published vectors are what the code writes, reads and refuses") {
 
 TEST_CASE("the specification names every error code with its number") {
   std::ostringstream page;
-  page << std::ifstream{HANSE_SOURCE_DIR "/docs/reference/wire.md"}.rdbuf();
+  page << std::ifstream{HANSE_SOURCE_DIR "/docs/reference/errors.md"}.rdbuf();
   for (int number = 1; number <= UINT8_MAX; ++number) {
     if (!is_known_errc(static_cast<std::uint8_t>(number))) continue;
-    const auto entry = " " + std::to_string(number) + " `" + std::string{to_string(static_cast<errc>(number))} + "`";
+    const auto entry = " " + std::to_string(number) + " | `" + std::string{to_string(static_cast<errc>(number))} + "`";
     CHECK_MESSAGE((page.str().find(entry) != std::string::npos), "add" << entry << " to the error codes");
   }
 }

@@ -10,6 +10,6 @@ add_test(NAME tidy_bounds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bounds.sh ${PROJEC
 set_tests_properties(tidy_bounds PROPERTIES LABELS tidy)
 find_program(PYTHON_PROGRAM python3)
 if(PYTHON_PROGRAM)
-  add_test(NAME tidy_figures COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/figures.py)
-  set_tests_properties(tidy_figures PROPERTIES LABELS tidy)
+  add_test(NAME tidy_names COMMAND ${PYTHON_PROGRAM} -B ${CMAKE_CURRENT_SOURCE_DIR}/names.py)
+  set_tests_properties(tidy_names PROPERTIES LABELS tidy)
 endif()

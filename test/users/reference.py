@@ -1,16 +1,17 @@
 #!/usr/bin/env python3
 """The reference has the settings, requests and scenario keys that the program knows, and no others. Usage: reference.py HANSE
 
-The program lists what it knows whenever it refuses an unknown word. Scenarios have a schema.
+The program lists what it knows whenever it refuses an unknown word. scripts/reference writes what a schema tells.
 """
 
 import json
 import re
 import socket
+import subprocess
 import unittest
 from pathlib import Path
 
-from lab import SOURCES, Lab, all_settings, ok, run, said, write
+from lab import HANSE, SOURCES, Lab, ok, run, said, write
 
 UNKNOWN = "zzzzzzzz"  # unlike any known word, so that the program suggests none
 
@@ -42,27 +43,10 @@ def refusal_at(path, **request):
             return json.loads(lines.readline())["error"]["detail"]
 
 
-def words_of(schema):
-    """Returns all keys and all words to choose from."""
-    if isinstance(schema, list):
-        return set().union(*map(words_of, schema))
-    if not isinstance(schema, dict):
-        return set()
-    keys = schema.get("properties", {})
-    inner = [*keys.values(), *(schema.get(part) for part in ("items", "allOf", "anyOf", "then"))]
-    return {*keys, *schema.get("enum", [])} | words_of(inner)
-
-
 class Reference(Lab):
-    def test_the_settings_of_a_node(self):
-        documented = set()
-        for keys, *_ in rows(section("configuration")):
-            parent = ""
-            for key in re.findall("`(.*?)`", keys):  # `.level` lies beside the key before it
-                path = parent + key if key.startswith(".") else key
-                parent = path.rpartition(".")[0]
-                documented.add(path)
-        self.assertEqual(documented, all_settings())
+    def test_the_generated_parts_are_up_to_date(self):
+        done = subprocess.run([SOURCES / "scripts/reference", "--check", HANSE], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_the_settings_of_a_domain(self):
         def known(settings):
@@ -91,20 +75,10 @@ class Reference(Lab):
         known = listed_in(refusal_at(Path(self.node.socket).with_name("client.sock"), command=UNKNOWN))
         self.assertEqual(names_in(documented), known)
 
-    def test_the_keys_of_scenarios(self):
-        schema = json.loads(ok("cluster", "schema"))
-        documented = names_in(section("scenarios") + (SOURCES / "docs/guide/faulty-replicas.md").read_text())
-        self.assertEqual(words_of(schema) - documented, {"none"})  # the region of nodes that have none
-
-    def test_the_steps_of_scenarios(self):
-        schema = json.loads(ok("cluster", "schema"))["properties"]["steps"]["items"]["allOf"]
-        known = {step["if"]["properties"]["do"]["const"]: step["then"]["properties"] for step in schema}
-        table = rows(section("scenarios", "Steps").split("\n| `do` |")[1])
-        self.assertEqual({name for names, *_ in table for name in names_in(names)}, set(known))
-        for names, _, keys, *_ in table:
-            for name in names_in(names):
-                for key, default in re.findall(r"`(\w+)` \((\d+)[,)]", keys):
-                    self.assertEqual(known[name][key].get("default"), int(default), f"{key} of {name}")
+    def test_the_faults_of_scenarios(self):
+        known = json.loads(ok("cluster", "schema"))["properties"]["faults"]["items"]["properties"]["do"]["anyOf"][0]["enum"]
+        table = section("scenarios", "Faults").split("| what happens |")[1].split("\n\n")[0]
+        self.assertEqual({name for names, *_ in rows(table) for name in names_in(names)}, set(known))
 
     def test_the_invariants_of_the_simulator(self):
         refusal = said(run("sim", "run", write("s.json", json.dumps({"nodes": [{"name": "a"}], "expect": [UNKNOWN]}))))

@@ -94,13 +94,13 @@ class Settings(Lab):
         self.assertEqual(Path("quiet.log").read_text(), "")
         self.assertIn("domain_role", Path("loud.log").read_text())
 
-    @shows("metrics.port", "metrics.address", "testing", "operators", "trust", "peers", "clock_ahead_s")
+    @shows("metrics.port", "metrics.address", "testing", "operators", "trust", "peers", "clock_ahead_s", "$schema")
     def test_what_others_see_and_may_do(self):
         with socket.create_server(("127.0.0.2", 0)) as free:
             port = free.getsockname()[1]
         boss = self.node.ready["identity"]
         node = self.start("b", metrics={"port": port, "address": "127.0.0.2"}, testing=True, operators=[boss],
-                          trust={boss: 200}, peers=[self.ticket], clock_ahead_s=20)
+                          trust={boss: 200}, peers=[self.ticket], clock_ahead_s=20, **{"$schema": "for editors"})
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.2:{port}/healthz") as health:
             self.assertEqual(health.read(), b"ok\n")
         until(lambda: (peer(self.node, node).get("clock_ahead_ms") or 0) > 15_000)

@@ -51,11 +51,12 @@ struct key_reader {
   void number(const char* key, Number& value, std::uint64_t least, std::uint64_t most) {
     value = static_cast<Number>(in.number(key, least, most, value));
   }
-  void range(const char* key, std::uint64_t& from, std::uint64_t& to, std::uint64_t, std::uint64_t) {
+  void range(const char* key, std::uint64_t& from, std::uint64_t& to, std::uint64_t least, std::uint64_t most) {
     const auto* found = in.find(key);
-    in.note_schema(
-        key,
-        {{"type", json::array({"integer", "array", "string"})}, {"items", {{"type", "integer"}}}, {"maxItems", 2}});
+    json form{{"type", "integer"}, {"minimum", least}, {"maximum", most}};
+    form.update({{"items", form}, {"maxItems", 2}, {"default", json::array({from, to})}});
+    form["type"] = json::array({"integer", "array", "string"});
+    in.note_schema(key, form);
     if (!found) return;
     const auto both = found->is_array() ? *found : json::array({*found, *found});
     if (both.size() != 2 || !both[0].is_number_unsigned() || !both[1].is_number_unsigned())
@@ -71,6 +72,7 @@ struct key_reader {
   template <class E>
   requires std::is_enum_v<E>
   void key(const char* key, E& value) {
+    in.note_schema(key, {{"default", std::string{sim::to_string(value)}}});
     if (in.has(key)) value = value_of<E>(in.choice(key, all_words<E>()));
     (void)in.find(key);
   }
@@ -327,7 +329,7 @@ void read_common(object_reader& in, scenario_file& f) {
   f.scenario.duration_ms = 1000 * in.number("duration_s", 1, 86'400, f.scenario.duration_ms / 1000);
   key_reader::read(in, f.scenario);
   f.sometimes = in.texts("sometimes");
-  if (in.has("seed")) f.seed = in.number("seed", 0, wire_number_max, 0);
+  if (in.has("seed")) f.seed = in.number("seed", 0, wire_number_max, 1);
   const auto network = in.choice("network", {"loopback", "namespaces", "auto"});
   if (network != "loopback") f.network = network == "auto" ? network_kind::automatic : network_kind::namespaces;
   f.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 300 * patience_for(f.scenario.node_count()))};

@@ -334,7 +334,7 @@ step_action load_step(step_reader& r) {
   plan.failed_max = r.in.number("failed_max", 0, 1'000'000, 0);
   r.in.object("at_most", [&](object_reader& limits) {
     for (const auto& [name, part] : load_percentiles)
-      if (limits.has(name)) plan.at_most[name] = limits.number(name, 1, wire_number_max, 1);
+      if (limits.has(name)) plan.at_most[name] = limits.number(name, 1, wire_number_max, 0);
   });
   if (plan.calls() * plan.from.size() > calls_max)
     r.in.problem("per_second", "more than 1000000 calls in all: fewer, or not so long");

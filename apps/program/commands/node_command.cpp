@@ -147,6 +147,7 @@ expected<unit> run_node(command_context& c, const node_config& config) {
 struct node_run_options {
   std::string file;
   bool lan = false;
+  std::int64_t clock_ahead_ms = 0;
 };
 
 void node_run(command_context& c, const node_run_options& o) {
@@ -158,6 +159,7 @@ void node_run(command_context& c, const node_run_options& o) {
     return c.fail("read the configuration", {config.error().code, config.error().detail + advice});
   }
   if (o.lan && config->lan.empty()) config->lan = "0.0.0.0";
+  config->control.clock_ahead_ms += o.clock_ahead_ms;
   raise_descriptor_limit(); // every link needs one
   if (const auto end = run_node(c, *config); !end) c.fail("run the node", end.error());
 }
@@ -260,6 +262,13 @@ void add_node_commands(CLI::App& program, command_context& context) {
                               "control_socket.\n\nExample:\n  hanse node run ~/.config/hanse/config.json");
   run.add_option("CONFIG.json", r.file, "The configuration, or its directory; by default ~/.config/hanse/config.json");
   run.add_flag("--lan", r.lan, "Find the nodes of the local network that are started with --lan, too");
+  run.add_option("--clock-ahead", r.clock_ahead_ms,
+                 "For tests: set the node's clock ahead by so many milliseconds, or back if they are negative")
+      ->check(CLI::Range(-86'400'000, 86'400'000));
+  add_command(
+      node, context, "schema", "Print the JSON Schema of configurations, for editors",
+      [](command_context& c) { c.out << node_config_schema().dump(2) << '\n'; },
+      "Example:\n  hanse node schema >config.schema.json");
 
   request_command(node, context, "status", "Show identity, addresses, ticket and counts of a running node",
                   "hanse node status --json", "ask the node", {{"command", "status"}}, print_members);

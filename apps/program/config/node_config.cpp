@@ -200,8 +200,8 @@ void read_spool(object_reader& in, node_config& config) {
 void read_log_and_metrics(object_reader& in, node_config& config, const fs::path& base) {
   const std::vector<std::string> levels{"quiet", "error", "warning", "info", "debug", "trace"};
   in.object("log", [&](object_reader& log) {
-    if (log.find("level"))
-      config.log = static_cast<log_level>(std::ranges::find(levels, log.choice("level", levels)) - levels.begin());
+    const auto level = log.choice("level", levels);
+    if (log.has("level")) config.log = static_cast<log_level>(std::ranges::find(levels, level) - levels.begin());
     config.log_file = resolve(log.text("file"), base);
   });
   in.object("metrics", [&](object_reader& metrics) {
@@ -244,18 +244,12 @@ void read_paths(object_reader& in, node_config& config, const fs::path& base) {
   if (config.control.socket.empty()) config.control.socket = config.data_path() / "control.sock";
 }
 
-} // namespace
-
-expected<node_config> parse_node_config(std::string_view text, const fs::path& file) {
-  HANSE_TRY(const auto original, json_document::parse(text, file));
-  const auto document = original.with_root(upgrade_config_keys(original.root()));
-  problem_list problems{document};
-  object_reader in{problems, document.root(), ""};
+node_config read_config(object_reader& in, const fs::path& file) {
   std::error_code ec;
-  auto base = fs::absolute(file, ec).parent_path();
-
+  const auto base = fs::absolute(file, ec).parent_path();
   node_config config;
   config.file = file;
+  in.text("$schema"); // for editors
   // Released files rely on these two values, and released C++ programs on those of node_options.
   config.log = log_level::info;
   if (const auto* given = in.find("allow_private"); !given || *given != "auto")
@@ -273,7 +267,7 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   config.lan = in.text("lan");
   config.is_temporary = in.flag("temporary");
   config.control.testing = in.flag("testing");
-  config.control.clock_ahead_s = in.number("clock_ahead_s", 0, 86'400, 0);
+  config.control.clock_ahead_ms = std::int64_t{1000} * in.count("clock_ahead_s", 0, 86'400, 0);
   read_trust(in, config.trust);
   for (const auto& group : in.texts("groups")) config.group_files.push_back(resolve(group, base));
   config.engines = read_engines(in, base);
@@ -285,6 +279,26 @@ expected<node_config> parse_node_config(std::string_view text, const fs::path& f
   read_spool(in, config);
   read_limits(in, config.limits);
   read_blocks(in, config);
+  return config;
+}
+
+} // namespace
+
+nlohmann::json node_config_schema() {
+  auto schema = object_reader::schema_of([](object_reader& in) { read_config(in, "config.json"); });
+  auto& keys = schema["properties"];
+  keys["allow_private"] = {{"enum", {false, true, "auto"}}, {"default", false}};
+  keys["log"]["properties"]["level"]["default"] = "info";
+  keys["schemes"] = {{"type", "array"}, {"items", {{"type", "string"}}}, {"default", node_config{}.schemes}};
+  return schema;
+}
+
+expected<node_config> parse_node_config(std::string_view text, const fs::path& file) {
+  HANSE_TRY(const auto original, json_document::parse(text, file));
+  const auto document = original.with_root(upgrade_config_keys(original.root()));
+  problem_list problems{document};
+  object_reader in{problems, document.root(), ""};
+  auto config = read_config(in, file);
   in.finish();
   if (!problems.empty()) return problems.to_error();
   return config;

@@ -7,6 +7,7 @@
 
 #include <filesystem>
 #include <map>
+#include <nlohmann/json_fwd.hpp>
 
 namespace hanse::app {
 
@@ -42,7 +43,7 @@ struct control_config {
   std::filesystem::path socket;    ///< for the owner, on this machine; default `<data_dir>/control.sock`
   std::vector<identity> operators; ///< nodes that may send the same commands
   bool testing = false;            ///< allows the command `inject`
-  std::uint64_t clock_ahead_s = 0; ///< for tests: the node believes that it is later by so much
+  std::int64_t clock_ahead_ms = 0; ///< for tests: the node believes that it is later by so much
 };
 
 /// Metrics for Prometheus, over HTTP.
@@ -72,6 +73,9 @@ struct node_config : node_options {
 
   std::filesystem::path data_path() const { return data_dir; }
 };
+
+/// Returns the JSON Schema of configurations.
+nlohmann::json node_config_schema();
 
 /// Reads and checks a configuration file. Errors: `io_error`; `bad_config` with every problem on a line of its own, as
 /// "FILE:LINE: key.path: what is wrong; what was expected".

@@ -45,6 +45,7 @@ json object_reader::schema_of(const std::function<void(object_reader&)>& use, co
     if (!has_all) required = in.required_;
     std::erase_if(required, [&](const auto& key) { return std::ranges::count(in.required_, key) == 0; });
   }
+  for (const auto& key : required) keys[key].erase("default");
   const auto any = keys.empty();
   if (!kind.empty()) keys["do"] = json::object(); // the condition below checks it
   if (!path.ends_with("[]") || !kind.empty() || !keys.contains("do"))
@@ -53,7 +54,7 @@ json object_reader::schema_of(const std::function<void(object_reader&)>& use, co
   json schema{{"type", "object"}, {"properties", {{"do", choices}}}, {"required", required}};
   for (const auto& choice : choices["anyOf"][0]["enum"]) {
     json condition{{"properties", {{"do", {{"const", choice}}}}}};
-    if (choice != choices["default"]) condition["required"] = json::array({"do"});
+    if (choice != choices.value("default", json{})) condition["required"] = json::array({"do"});
     schema["allOf"].push_back({{"if", condition}, {"then", schema_of(use, path, choice)}});
   }
   return schema;
@@ -62,7 +63,9 @@ json object_reader::schema_of(const std::function<void(object_reader&)>& use, co
 void object_reader::note_schema(const std::string& key, const json& form) {
   if (!schema_) return;
   auto& known = (*schema_)[key];
+  const auto first_default = known.contains("default") ? known["default"] : json{}; // later ones depend on other keys
   known.update(form);
+  if (!first_default.is_null()) known["default"] = first_default;
   if (const auto type = known.value("type", json{}); type.is_string() && type != "string")
     known.update({{"type", json::array({type, "string"})}, {"pattern", variable_pattern}});
 }
@@ -109,6 +112,7 @@ const json* object_reader::take(const std::string& key, const json& form, const 
 
 std::string object_reader::text(const std::string& key, std::string fallback) {
   const auto* value = take(key, {{"type", "string"}}, "a string", &json::is_string);
+  if (schema_ && !fallback.empty()) note_schema(key, {{"default", fallback}});
   return value ? value->get<std::string>() : fallback;
 }
 
@@ -128,9 +132,9 @@ std::string object_reader::file_name(const std::string& key, bool required) {
 }
 
 std::string object_reader::choice(const std::string& key, const std::vector<std::string>& choices) {
-  auto value = text(key, has_all_ ? choices.back() : choices.front());
   if (schema_)
     note_schema(key, {{"anyOf", {{{"enum", choices}}, {{"pattern", variable_pattern}}}}, {"default", choices.front()}});
+  auto value = text(key, has_all_ ? choices.back() : choices.front());
   if (std::find(choices.begin(), choices.end(), value) != choices.end()) return value;
   problem(key, "expected " + join(choices) + ", found \"" + value + "\"" + suggestion(value, choices));
   return choices.front();
@@ -162,7 +166,8 @@ std::string object_reader::protocol(const std::string& key, const std::string& f
 std::uint64_t object_reader::number(const std::string& key, std::uint64_t min, std::uint64_t max,
                                     std::uint64_t fallback, std::optional<number_unit> unit) {
   if (!unit) unit = unit_of_key(key);
-  json form{{"type", "integer"}, {"minimum", min}, {"maximum", max}, {"default", fallback}};
+  json form{{"type", "integer"}, {"minimum", min}, {"maximum", max}};
+  if (fallback >= min) form["default"] = fallback; // a smaller one stands for none
   if (unit != number_unit::none)
     form.update({{"type", json::array({"integer", "string"})}, {"pattern", quantity_pattern}});
   const auto* value = find(key);
