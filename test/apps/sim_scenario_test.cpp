@@ -147,12 +147,12 @@ TEST_CASE("hanse sim run gives the same trace hash for the same seed") {
 TEST_CASE("a failure is reduced to fewer actions, written to a file, and replayed from it") {
   test::temporary_directory dir;
   const auto file = dir.write("hopeless.json", hopeless).string();
-  const captured_run failed{{"sim", "run", file, "--seed", "3", "--failures", dir.path.string()}};
+  const captured_run failed{{"sim", "run", file, "--seed", "3", "--failures", (dir / "new").string()}};
   CHECK(failed.exit_code == exit_failed);
   CHECK(has(failed.err, "FAILED: seed 3, step "));
   CHECK(has(failed.err, "converges"));
   CHECK(has(failed.err, "hanse sim run "));
-  const auto written = dir / "sim-failure-3.json";
+  const auto written = dir / "new/sim-failure-3.json";
   const auto f = load_scenario(written, scenario_runner::simulator);
   REQUIRE_MESSAGE(f, f.error().detail);
   CHECK(f->schedule->size() < sim::plan(load_scenario(file, scenario_runner::simulator)->scenario, 3).size());

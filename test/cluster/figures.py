@@ -70,6 +70,7 @@ class Figures(Case):
         Path("s.json").write_text(small())
         said = self.call(HANSE, "sim", "compare", "s.json", "--vary", 'steps.1.expect=["y"],["x"]', "--repeat", "1", status=1)
         self.assertIn("seed 1: load: bad_value: 5 of 5 calls failed", said)
+        self.assertNotIn("±", said)  # one seed says nothing about the spread
         self.assertEqual([(run["ok"], run["p50_ms"] != "") for run in rows("compare-runs.csv")], [("0", False), ("1", True)])
 
     def test_mistakes_are_found_before_the_first_run(self):

@@ -25,6 +25,7 @@ constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50
 struct mean_estimate {
   double mean = 0, half = 0;
   bool is_significant = false; ///< the interval excludes 0
+  bool has_interval = false;   ///< one value says nothing about the spread
 };
 
 /// Leaves out the values that are not numbers.
@@ -42,6 +43,7 @@ mean_estimate estimate_mean(std::vector<double> values) {
   const auto freedom = values.size() - 1;
   const auto t = freedom <= quantiles.size() ? quantiles[freedom - 1] : 1.96 + 2.5 / static_cast<double>(freedom);
   e.half = t * std::sqrt(squares / static_cast<double>(freedom) / count);
+  e.has_interval = true;
   e.is_significant = std::abs(e.mean) > e.half;
   return e;
 }
@@ -51,7 +53,7 @@ std::string figure_text(double value) {
 }
 
 std::string estimate_text(const mean_estimate& e) {
-  return std::isnan(e.mean) ? "-" : figure_text(e.mean) + " ± " + figure_text(e.half);
+  return std::isnan(e.mean) ? "-" : figure_text(e.mean) + (e.has_interval ? " ± " + figure_text(e.half) : "");
 }
 
 std::string csv_number(double value) {
@@ -181,7 +183,8 @@ nlohmann::json comparison::means() const {
     rows.push_back({{"figure", name}});
     for (const auto& v : variants) {
       const auto e = estimate_mean(figures_of(v, name));
-      rows.back()["variants"].push_back({{"variant", v.name}, {"mean", e.mean}, {"half_width", e.half}});
+      rows.back()["variants"].push_back(
+          {{"variant", v.name}, {"mean", e.mean}, {"half_width", e.has_interval ? e.half : NAN}});
     }
   }
   return rows;

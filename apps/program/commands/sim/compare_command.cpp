@@ -203,7 +203,8 @@ void compare_variants(command_context& c, compare_arguments a) {
   }
   c.print({{"scenario", a.scenario}, {"from_seed", a.from_seed}, {"seeds", a.seeds}, {"figures", all.means()}}, [&] {
     all.table().print(c.out);
-    c.out << "± is the 95 % confidence interval; * marks a significant difference\n"
+    c.out << (a.seeds > 1 ? "± is the 95 % confidence interval; * marks a significant difference\n"
+                          : "One seed gives no confidence interval; use more with --repeat\n")
           << "Written to " << a.out << ": " << joined(names) << '\n';
   });
 }

@@ -80,6 +80,8 @@ void report_failure(command_context& c, const cluster_arguments& a, const nlohma
   const auto taken = failure.outcome.kind.empty() ? 0 : shrink(failure, file.scenario, runs);
 
   const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
+  std::error_code ignored; // writing the file says more
+  fs::create_directories(directory, ignored);
   const auto written = replace_file(path, to_line(whole(), 1) + "\n");
   const auto small = runs.parse(whole());
   const auto result = small ? simulate_quietly(c, *small) : std::nullopt;
