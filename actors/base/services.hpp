@@ -41,6 +41,8 @@ struct node_environment {
   /// Exports the node's counters as part of one sum for all such nodes. CAF needs linear time to find a metric, so
   /// thousands of nodes with metrics of their own would take minutes to start.
   bool shares_metrics = false;
+  /// Called in the store's thread before each commit. It may wait, as for a slow disk, and its error fails the commit.
+  std::function<expected<unit>()> before_commit = {};
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -89,6 +91,8 @@ public:
     if (environment_.run_actors) environment_.run_actors(done);
     return static_cast<bool>(environment_.run_actors);
   }
+
+  expected<unit> before_commit() const { return environment_.before_commit ? environment_.before_commit() : ok(); }
 
   /// Sends a tick_atom to an actor without a mailbox after `delay_ms`, from a worker. Never blocks.
   ///

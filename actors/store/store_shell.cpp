@@ -52,7 +52,8 @@ expected<std::vector<record>> store_shell::load(const std::string& table) {
 
 void store_shell::commit() {
   if (waiting_.empty()) return;
-  auto written = db_ ? db_->write(pending_) : ok();
+  auto written = services_->before_commit();
+  if (written && db_) written = db_->write(pending_);
   for (auto& promise : waiting_) {
     if (written)
       promise.deliver();

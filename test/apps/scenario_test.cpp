@@ -212,7 +212,7 @@ TEST_CASE("each runner refuses steps and faults that it does not support, and na
   };
   CHECK(has(refused(R"("steps": [{"do": "run", "command": "true"}])", scenario_runner::simulator),
             "steps[0].do: the simulator cannot do the step \"run\"; `hanse cluster run` can"));
-  for (const auto* fault : {"clock_jump", "disk_error", "byzantine"})
+  for (const auto* fault : {"byzantine", "faulty"})
     CHECK(has(refused(R"("faults": [{"do": ")" + std::string{fault} + "\"}]", scenario_runner::processes),
               "faults[0].do: processes cannot do \"" + std::string{fault} + "\" yet; `hanse sim run` can"));
   CHECK(has(refused(R"("faults": [{"do": "partition"}])", scenario_runner::processes), "\"network\": \"namespaces\""));

@@ -8,6 +8,7 @@ from scenario_kit import ECHO, Case, main
 
 TWO = [{"name": "a"}, {"name": "b", "engines": ECHO}]
 ADD = {"do": "add"}
+LAST_CALL = {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "body": ["x"], "reliable": True}
 
 
 def load(**more):
@@ -129,12 +130,11 @@ class Faults(Case):
         self.assertGreater(call["took_us"], 500_000)
 
     def test_whole_nodes_come_back_after_a_disk_error_and_a_clock_jump(self):
-        last = {"do": "call", "from": "a", "to": "b/e", "protocol": "echo/1.0", "body": ["x"], "reliable": True}
         for kind in ("disk_error", "clock_jump"):
             Path("calls.jsonl").unlink(missing_ok=True)
             report = self.run_scenario("sim", {"nodes": TWO, "duration_ms": 2000, "faults": [
                 {"do": kind, "from": "b", "at_ms": [500], "length_ms": 500}], "steps": [
-                    ADD, load(seconds=1, reliable=True), {"do": "join"}, {"do": "wait", "duration_ms": 20000}, last]})
+                    ADD, load(seconds=1, reliable=True), {"do": "join"}, {"do": "wait", "duration_ms": 20000}, LAST_CALL]})
             self.assertEqual(report["faults"], {kind: 1})
             self.assertEqual(min(outage()), 5)
 
@@ -150,8 +150,32 @@ class Faults(Case):
     def test_a_slow_disk_delays_reliable_calls(self):
         scenario = {"nodes": TWO, "steps": [ADD, {"do": "shape_disk", "node": "b", "commit_ms": 400},
                                             load(per_second=1, seconds=1, reliable=True, call_timeout_ms=9000)]}
-        self.assertGreaterEqual(self.run_scenario("sim", scenario)["steps"][-1]["figures"]["p50_us"], 400_000)
-        self.refused('processes cannot do the step "shape_disk"', scenario, "cluster")
+        for runner in ("sim", "cluster"):
+            self.assertGreaterEqual(self.run_scenario(runner, scenario)["steps"][-1]["figures"]["p50_us"], 400_000)
+
+    def test_a_slow_disk_stays_slow_after_a_restart(self):
+        steps = [ADD, {"do": "shape_disk", "node": "b", "commit_ms": 200}, {"do": "restart", "node": "b"}, ADD,
+                 load(per_second=1, seconds=2, reliable=True, call_timeout_ms=9000)]
+        for runner in ("sim", "cluster"):
+            self.assertGreaterEqual(self.run_scenario(runner, {"nodes": TWO, "steps": steps})["steps"][-1]["figures"]["p50_us"], 200_000)
+
+    def test_a_process_ends_when_its_disk_fails_and_comes_back(self):
+        report = self.run_scenario("cluster", {"nodes": TWO, "duration_ms": 6000, "faults": [
+            {"do": "disk_error", "from": "b", "at_ms": [0], "length_ms": 200}], "steps": [
+                ADD, load(seconds=6, reliable=True), {"do": "join"}, LAST_CALL]}, "--logs", "logs")
+        self.assertEqual(report["faults"], {"disk_error": 1})
+        self.assertIn("event=store_failed", Path("logs/b.log").read_text())
+
+    def test_a_process_has_a_wrong_clock_until_the_faults_end(self):
+        def clock(**bound):
+            return {"do": "wait_until", "node": "a", "of": "peers", "value": "/peers/0/clock_ahead_ms", **bound}
+
+        for behind, wrong in (True, clock(at_most=-50_000)), (False, clock(at_least=50_000)):
+            jump = {"do": "clock_jump", "node": "b", "at_ms": 0, "by_ms": 60_000, "behind": behind}
+            right = clock(at_least=-5000) if behind else clock(at_most=5000)
+            report = self.run_scenario("cluster", {"nodes": TWO, "duration_ms": 8000, "schedule": [jump], "steps_begin": "with_faults",
+                                                   "steps": [ADD, wrong, {"do": "join"}, right, LAST_CALL]})
+            self.assertEqual(report["faults"], {"clock_jump": 1})
 
     def test_only_faults_of_messages_can_hit_any_node(self):
         for kind in ("crash", "clock_jump"):

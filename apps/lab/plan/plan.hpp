@@ -99,9 +99,9 @@ constexpr bool hits_messages(action_kind k) noexcept {
   return k >= action_kind::loss && k <= action_kind::reorder;
 }
 
-/// Returns how long a crash lasts, or a fault with `until_ms`.
+/// Returns how long a fault with `down_ms` or `until_ms` lasts.
 inline time_ms length_of(const action& a) noexcept {
-  return a.what == action_kind::crash ? a.y : std::max(a.at, a.y) - a.at;
+  return a.what == action_kind::crash || a.what == action_kind::disk_error ? a.y : std::max(a.at, a.y) - a.at;
 }
 
 /// Returns whether two neighbours in a schedule are paths of the same partition.

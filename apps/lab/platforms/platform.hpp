@@ -71,6 +71,14 @@ public:
   /// too, and do not arrive afterwards. Packets that are already on their way may still arrive.
   virtual expected<unit> block(const node_paths& paths, const node_paths& losing) = 0;
 
+  /// Makes each commit of a node take this long from now on, also after restarts. A real disk adds its own time.
+  virtual expected<unit> set_commit_time(const std::string& node, time_ms ms) = 0;
+
+  /// These two are for the schedule, which a simulation performs by itself. The clock is wrong from the next start on.
+  /// `fail_commit` returns true when the node has ended because of that, and false if it had no commit before `until`.
+  virtual void set_clock(const std::string& /*node*/, std::int64_t /*ahead_ms*/) {}
+  virtual expected<bool> fail_commit(const std::string& /*node*/, steady_time /*until*/, step_scope&) { return false; }
+
   /// Fails if a node or a program has ended by itself, or has violated an invariant. After a failure, `grace` is how
   /// long to wait for that.
   virtual expected<unit> check_alive(milliseconds /*grace*/, step_scope&) { return ok(); }

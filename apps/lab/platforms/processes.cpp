@@ -15,9 +15,9 @@ using nlohmann::json;
 
 namespace {
 
-constexpr std::chrono::seconds exit_grace{1};     // for a process to end after it has closed its output
-constexpr std::chrono::seconds stop_grace{5};     // between SIGTERM and SIGKILL
-constexpr std::chrono::seconds cut_answer_max{2}; // longer: a node that is being paused delays a partition
+constexpr std::chrono::seconds exit_grace{1};       // for a process to end after it has closed its output
+constexpr std::chrono::seconds stop_grace{5};       // between SIGTERM and SIGKILL
+constexpr std::chrono::seconds fault_answer_max{2}; // longer: a node that is being paused delays a fault
 constexpr std::size_t ready_line_max = 1 << 16;
 constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are under way
 
@@ -83,8 +83,10 @@ fs::path local_processes::socket_of(const std::string& name) const {
   return control_socket_of(directory_, name);
 }
 
-process_spec local_processes::node_command(const std::string& name) const {
-  return {{program_.string(), "node", "run", "--json", (directory_ / name / "config.json").string()}, {}, {}};
+process_spec local_processes::node_command(const std::string& name, const std::string& option) const {
+  process_spec spec{{program_.string(), "node", "run", "--json", (directory_ / name / "config.json").string()}, {}, {}};
+  if (!option.empty()) spec.arguments.push_back(option);
+  return spec;
 }
 
 process_spec local_processes::program_command(const std::string&, const std::vector<std::string>& words) const {
@@ -101,15 +103,16 @@ expected<child_process> local_processes::launch(const std::string& name, process
 control_result local_processes::start(const std::string& name, const std::vector<program_launch>& programs,
                                       step_scope& scope) {
   auto& n = nodes_.at(name);
-  auto spec = node_command(name);
-  spec.directory = directory_ / name; // files that an engine writes without a path stay there
   {
     std::lock_guard lock{n.mutex};
+    auto spec = node_command(name, n.clock_ahead_ms == 0 ? "" : "--clock-ahead=" + std::to_string(n.clock_ahead_ms));
+    spec.directory = directory_ / name; // files that an engine writes without a path stay there
     HANSE_TRY(auto process, launch(name, std::move(spec)));
     n.process.emplace(std::move(process));
     n.programs.clear(); // of a node that ended by itself
     n.wanted = true;
     n.paused = false;
+    n.disk = disk_state::good;
     ++n.starts;
   }
   HANSE_TRY(auto ready, read_ready_line(name, scope));
@@ -118,6 +121,7 @@ control_result local_processes::start(const std::string& name, const std::vector
     identities_[name] = ready.at("identity");
   }
   tell_cut(name);
+  HANSE_CHECK(tell_commit_time(name));
   for (const auto& program : programs) HANSE_CHECK(start_program(name, program, scope));
   return ready;
 }
@@ -223,6 +227,7 @@ void local_processes::pause(const std::string& name, bool paused) {
     for (const auto& [engine, program] : n.programs) program.signal(paused ? SIGSTOP : SIGCONT);
   }
   tell_cut(name);
+  (void)tell_commit_time(name); // a node that refuses this does so at each start, too
 }
 
 control_result local_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
@@ -275,8 +280,61 @@ void local_processes::tell_cut(const std::string& name) {
     for (const auto& [from, to] : losing_)
       if (from == name) request["targets"].push_back(identities_[to]);
   }
-  const auto told = ask_node(socket_of(name), request, cut_answer_max);
+  const auto told = ask_node(socket_of(name), request, fault_answer_max);
   if (!told && told.code() == errc::permission_denied) only_delays_ = true;
+}
+
+expected<unit> local_processes::set_commit_time(const std::string& name, time_ms ms) {
+  {
+    auto& n = nodes_.at(name);
+    std::lock_guard lock{n.mutex};
+    n.commit_ms = ms;
+  }
+  return tell_commit_time(name);
+}
+
+/// A node that is down or paused is told when it runs again.
+expected<unit> local_processes::tell_commit_time(const std::string& name) {
+  auto& n = nodes_.at(name);
+  std::unique_lock lock{n.mutex};
+  if (!n.commit_ms || !n.process || n.process->ended() || n.paused) return ok();
+  const json request{{"command", "inject"}, {"kind", "disk"}, {"commit_ms", *n.commit_ms}};
+  lock.unlock();
+  const auto told = ask_node(socket_of(name), request, fault_answer_max);
+  return !told && told.code() == errc::permission_denied ? told.error() : ok();
+}
+
+void local_processes::set_clock(const std::string& name, std::int64_t ahead_ms) {
+  auto& n = nodes_.at(name);
+  std::lock_guard lock{n.mutex};
+  n.clock_ahead_ms = ahead_ms;
+}
+
+/// Asks again and again, because the node may be starting or paused. Of several faults that wait, only one takes
+/// effect.
+expected<bool> local_processes::fail_commit(const std::string& name, steady_time until, step_scope& scope) {
+  auto& n = nodes_.at(name);
+  const auto life = state_of(name).starts;
+  bool has_failed = false, is_mine = false, is_withdrawn = false;
+  while (true) {
+    {
+      std::lock_guard lock{n.mutex};
+      if (!n.wanted || n.starts != life) return is_mine; // something else has ended the node
+      const bool has_ended = n.disk != disk_state::good && n.process->ended();
+      if ((has_failed || has_ended) && std::exchange(n.disk, disk_state::failed) != disk_state::failed) is_mine = true;
+      if (n.disk != disk_state::failed) n.disk = is_withdrawn ? disk_state::good : disk_state::failing;
+      if (n.disk != disk_state::failing && !is_mine) return false;
+      if (has_ended) return std::exchange(n.wanted, false);
+    }
+    if (!is_mine) {
+      const json request{{"command", "inject"}, {"kind", "disk"}, {"fails", steady_now() < until}};
+      const auto answer = ask_node(socket_of(name), request, fault_answer_max, &scope.abort);
+      if (!answer && answer.code() == errc::permission_denied) return answer.error();
+      has_failed = answer && answer->at("has_failed").get<bool>();
+      is_withdrawn = answer && !request.at("fails").get<bool>();
+    }
+    HANSE_CHECK(scope.pause());
+  }
 }
 
 expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scope) {
@@ -284,7 +342,7 @@ expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scop
   do {
     for (auto& [name, n] : nodes_) {
       std::lock_guard lock{n.mutex};
-      if (!n.wanted) continue;
+      if (!n.wanted || n.disk != disk_state::good) continue;
       if (n.process->ended()) {
         n.wanted = false;
         return error{errc::unreachable, name + " " + n.process->how_it_ended() + " by itself"};

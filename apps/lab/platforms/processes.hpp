@@ -22,6 +22,9 @@ public:
   bool controls_network() const override { return namespaces_ || cuts_only_programs_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
   expected<unit> block(const node_paths& paths, const node_paths& losing) override;
+  expected<unit> set_commit_time(const std::string& name, time_ms ms) override;
+  void set_clock(const std::string& name, std::int64_t ahead_ms) override;
+  expected<bool> fail_commit(const std::string& name, steady_time until, step_scope& scope) override;
   expected<unit> check_alive(milliseconds grace, step_scope& scope) override;
   void stop_all() override;
   void keep_running() override;
@@ -31,7 +34,7 @@ protected:
   expected<unit> write_config(const std::string& name, nlohmann::json config, const std::string& address) const;
 
   virtual std::filesystem::path socket_of(const std::string& name) const;
-  virtual process_spec node_command(const std::string& name) const;
+  virtual process_spec node_command(const std::string& name, const std::string& option) const;
   virtual process_spec program_command(const std::string& name, const std::vector<std::string>& words) const;
   virtual std::vector<std::string> own_program() const { return {program_.string()}; }
 
@@ -40,6 +43,8 @@ protected:
   process_starter starter_; ///< must outlive the nodes, so it is declared before them
 
 private:
+  enum class disk_state : std::uint8_t { good, failing, failed };
+
   /// Requests to a node do not lock its mutex, so that a hanging node can be killed.
   struct node {
     std::mutex mutex; ///< guards everything below
@@ -47,7 +52,10 @@ private:
     std::map<std::string, child_process> programs; ///< by the name of their engine
     bool wanted = false;                           ///< it should be running
     bool paused = false;
+    disk_state disk = disk_state::good; ///< otherwise the node may end by itself
     std::uint32_t starts = 0;
+    std::optional<time_ms> commit_ms;
+    std::int64_t clock_ahead_ms = 0;
   };
 
   expected<unit> make_network();
@@ -56,6 +64,7 @@ private:
   expected<unit> start_program(const std::string& name, const program_launch& program, step_scope& scope);
   void cut(node_paths losing);
   void tell_cut(const std::string& name);
+  expected<unit> tell_commit_time(const std::string& name);
 
   const bool keep_;
   std::unique_ptr<cluster_network> namespaces_;   ///< fixed after `prepare`
@@ -91,7 +100,9 @@ private:
   std::filesystem::path socket_of(const std::string& name) const override {
     return (directory_ / name).string() + ".sock"; // which leads to the one on the host
   }
-  process_spec node_command(const std::string& name) const override { return hosts_->command_for(name); }
+  process_spec node_command(const std::string& name, const std::string& option) const override {
+    return hosts_->node_command(name, option);
+  }
   process_spec program_command(const std::string& name, const std::vector<std::string>& words) const override {
     return hosts_->command_for(name, words);
   }

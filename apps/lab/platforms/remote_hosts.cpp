@@ -294,9 +294,9 @@ control_result remote_hosts::ask(const std::string& node, const nlohmann::json& 
   return error{errc::io_error, "no answer came back: " + printable(said.errors, 1024)};
 }
 
-process_spec remote_hosts::command_for(const std::string& node) const {
-  return command_for(node, {"sh", "-c", R"(cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json config.json)",
-                            "sh", directory_ / program_folder, directory_ / node});
+process_spec remote_hosts::node_command(const std::string& node, const std::string& option) const {
+  const auto* script = R"(cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json config.json $3)";
+  return command_for(node, {"sh", "-c", script, "sh", directory_ / program_folder, directory_ / node, option});
 }
 
 process_spec remote_hosts::command_for(const std::string& node, const std::vector<std::string>& program) const {

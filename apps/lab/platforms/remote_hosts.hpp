@@ -52,8 +52,8 @@ public:
   /// Where other hosts reach the node: an IP address as it stands in a URL.
   const std::string& address_of(const std::string& node) const { return host_of(node).address; }
 
-  /// What starts the node at its host. Login scripts may print lines before the node does.
-  process_spec command_for(const std::string& node) const;
+  /// What starts the node at its host, with one more option. Login scripts may print lines before the node does.
+  process_spec node_command(const std::string& node, const std::string& option) const;
 
   /// What runs a program at the node's host.
   process_spec command_for(const std::string& node, const std::vector<std::string>& program) const;

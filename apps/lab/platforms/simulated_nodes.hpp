@@ -46,8 +46,6 @@ public:
 
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once
 
-  virtual void set_commit_time(const std::string& node, sim::range ms) = 0;
-
   std::set<std::string> faulty_nodes; ///< their engines are Byzantine
 };
 

@@ -37,8 +37,11 @@ expected<unit> overlapping_faults::begin_outage(outage_kind kind, const std::str
   auto& all = nodes_.at(node).of(kind);
   ++all.count;
   if (all.has_begun) return ok();
+  if (kind == outage_kind::reboot) cluster_.journal.fault_ends("pause", node);
   HANSE_CHECK(kind == outage_kind::pause ? cluster_.pause(node, true, scope)
-                                         : cluster_.end(node, kind == outage_kind::crash ? SIGKILL : SIGTERM, scope));
+              : kind == outage_kind::reboot
+                  ? cluster_.platform().end(node, SIGKILL, scope)
+                  : cluster_.end(node, kind == outage_kind::crash ? SIGKILL : SIGTERM, scope));
   all.has_begun = true;
   return ok();
 }

@@ -18,7 +18,8 @@ node_paths paths_of(const std::vector<sim::action>& fault, const std::vector<std
 /// Returns "a to all" for a fault of messages.
 std::string link_in_words(const sim::action& fault, const std::vector<std::string>& names);
 
-enum class outage_kind : std::uint8_t { crash, stop, pause };
+/// A `reboot` is part of another fault, so the report does not count it. Its node may have ended already.
+enum class outage_kind : std::uint8_t { crash, stop, pause, reboot };
 
 /// Thread-safe.
 class overlapping_faults {

@@ -102,13 +102,12 @@ step_action process(step_reader& r) {
 }
 
 step_action shape_disk(step_reader& r) {
-  if (!r.names.is_simulated) r.in.problem("do", "processes cannot do the step \"shape_disk\"; `hanse sim run` can");
   const auto names = r.required_nodes(true);
   r.in.require("commit_ms", "how long a commit takes");
   const auto commit_ms = r.in.number("commit_ms", 0, 60'000, 0);
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto nodes, choose_nodes(names, w));
-    for (const auto& node : nodes) w.nodes.simulation()->set_commit_time(node, {commit_ms, commit_ms});
+    for (const auto& node : nodes) HANSE_CHECK(w.nodes.platform().set_commit_time(node, commit_ms));
     return step_outcome{nodes.size(), joined(nodes)};
   };
 }
@@ -262,7 +261,7 @@ step_kinds node_steps() {
           {"restart", {process, "Stops nodes if they run, starts them, and waits until they are ready."}},
           {"pause", {process, "Stops the processes of nodes for a while (SIGSTOP)."}},
           {"resume", {process, "Lets paused nodes go on (SIGCONT)."}},
-          {"shape_disk", {shape_disk, "Sets how long the commits of simulated nodes take from now on."}},
+          {"shape_disk", {shape_disk, "Sets how long the commits of nodes take from now on."}},
           {"move_engine", {move_engine, "Moves an engine to another node."}},
           {"spawn_engine", {spawn_engine, "Starts an engine at nodes."}},
           {"stop_engine", {stop_engine, "Stops an engine."}}};

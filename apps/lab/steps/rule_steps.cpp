@@ -150,9 +150,8 @@ private:
       if (f.what == sim::fault_kind::faulty && f.count == 0) continue;
       const auto place = "faults[" + std::to_string(i) + "].";
       const auto cuts = f.what == sim::fault_kind::partition || f.what == sim::fault_kind::clog;
-      const auto works_anywhere = f.what == sim::fault_kind::crash || f.what == sim::fault_kind::pause ||
-                                  f.what <= sim::fault_kind::reorder || cuts;
-      if (!works_anywhere) refuse(place + "do", to_string(f.what));
+      if (f.what == sim::fault_kind::byzantine || f.what == sim::fault_kind::faulty)
+        refuse(place + "do", to_string(f.what));
       if (cuts && file_.network == network_kind::loopback)
         in_.problem(place + "do", "processes need \"network\": \"namespaces\" (or \"auto\") for this");
     }
@@ -230,7 +229,7 @@ private:
     using enum sim::action_kind;
     if (names_.is_simulated) return true;
     if (a.what == clog || (a.what == block && a.flag)) return file_.network != network_kind::loopback;
-    return is_work(a.what) || a.what == block || a.what == crash || a.what == pause || hits_messages(a.what);
+    return a.what != byzantine && a.what != faulty;
   }
 
   /// Returns a step that lets a member join again. It tries until the member has finished leaving.

@@ -59,6 +59,9 @@ private:
   static constexpr milliseconds log_poll{5};           // longer: faults come later; shorter: more processor time
   static constexpr milliseconds rule_poll{100};        // longer: faults of messages begin later, and delay more
   static constexpr milliseconds rule_answer_max{2000}; // longer: a node that is being paused delays the others
+  static constexpr milliseconds reboot_time{100};      // as in a simulation
+
+  steady_time end_of_faults() const { return begin_ + milliseconds{list_.rules.duration_ms}; }
 
   time_ms elapsed_ms() const {
     return static_cast<time_ms>(std::chrono::duration_cast<milliseconds>(steady_now() - begin_).count());
@@ -137,14 +140,43 @@ private:
     return ok();
   }
 
-  /// Performs a crash, a pause, a fault of messages, or blocked paths with one end.
+  /// Restarts a node with a wrong clock, and again with the right one when the faults end.
+  expected<unit> jump_clock(const sim::action& a, step_work& w) const {
+    const auto& node = names_[a.a];
+    const auto set_clock = [&](std::int64_t ahead_ms) {
+      w.nodes.platform().set_clock(node, ahead_ms);
+      return w.nodes.summary_of(node).running ? outage_for(reboot_time, outage_kind::reboot, {node}, w) : ok();
+    };
+    w.nodes.journal.fault_begins("clock_jump", node);
+    HANSE_CHECK(set_clock((a.flag ? -1 : 1) * static_cast<std::int64_t>(a.x)));
+    if (w.scope.abort.wait_until(end_of_faults())) return errc::cancelled;
+    HANSE_CHECK(set_clock(0));
+    w.nodes.journal.fault_ends("clock_jump", node);
+    return ok();
+  }
+
+  /// Lets the next commit of a node fail. The node ends then, and is started later.
+  expected<unit> fail_disk(const sim::action& a, step_work& w) const {
+    const auto& node = names_[a.a];
+    HANSE_TRY(const auto has_failed, w.nodes.platform().fail_commit(node, end_of_faults(), w.scope));
+    if (!has_failed) return ok();
+    w.nodes.journal.fault_begins("disk_error", node);
+    HANSE_CHECK(outage_for(milliseconds{length_of(a)}, outage_kind::reboot, {node}, w));
+    w.nodes.journal.fault_ends("disk_error", node);
+    return ok();
+  }
+
+  /// Performs one fault, with all its paths.
   void strike(const std::vector<sim::action>& fault) {
     using enum sim::action_kind;
     const auto& a = fault.front();
     const milliseconds length{length_of(a)};
-    const auto timeout = length + milliseconds{a.z} + scenario_step{}.timeout * patience_for(names_.size());
+    const milliseconds beyond{a.what == clock_jump || a.what == disk_error ? list_.rules.duration_ms : a.z};
+    const auto timeout = length + beyond + scenario_step{}.timeout * patience_for(names_.size());
     attempt(std::string{to_string(a.what)}, timeout, true, [&](step_work& w) {
       if (hits_messages(a.what)) return disturb(a, w);
+      if (a.what == clock_jump) return jump_clock(a, w);
+      if (a.what == disk_error) return fail_disk(a, w);
       if (a.what == crash || a.what == pause)
         return outage_for(length, a.what == crash ? outage_kind::crash : outage_kind::pause, {names_[a.a]}, w);
       if (!w.nodes.platform().controls_network()) return ok(); // the report says why, and counts no such fault
@@ -205,6 +237,7 @@ scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> w
   auto may_fail = has_faults(f);
   for (const auto& a : f.actions) {
     const auto leaves = a.what == sim::action_kind::leave;
+    if (a.what == sim::action_kind::disk_error) end = std::max(end, s.duration_ms + length_of(a));
     end = std::max(end, a.at + (leaves ? a.y : is_work(a.what) ? 0 : length_of(a) + a.z));
     may_fail = may_fail || leaves || a.what == sim::action_kind::expel;
   }

@@ -4,6 +4,7 @@
 #include "hanse/program/base/wall_clock.hpp"
 #include "hanse/program/config/domain_file.hpp"
 #include "hanse/program/control/tasks.hpp"
+#include "hanse/program/runtime/disk_faults.hpp"
 #include "hanse/program/runtime/message_faults.hpp"
 
 namespace hanse::app {
@@ -46,13 +47,16 @@ expected<node_options> configured_options(const node_config& config, const key_p
   with_parts->is_temporary = config.is_temporary;
   o.parts = std::move(with_parts);
   auto tuning = std::make_shared<node_tuning>();
-  if (config.control.clock_ahead_s > 0) {
-    const auto begin_ms = wall_clock_ms() + 1000 * config.control.clock_ahead_s;
+  if (config.control.clock_ahead_ms != 0) {
+    const auto begin_ms = wall_clock_ms() + static_cast<time_ms>(config.control.clock_ahead_ms);
     tuning->environment.now_us = [begin_ms, begin = steady_now()] {
       return 1000 * begin_ms + static_cast<std::uint64_t>((steady_now() - begin) / std::chrono::microseconds{1});
     };
   }
-  if (allows_faults) HANSE_CHECK(allow_message_faults(*tuning, key));
+  if (allows_faults) {
+    HANSE_CHECK(allow_message_faults(*tuning, key));
+    allow_disk_faults(*tuning);
+  }
   o.tuning = std::move(tuning);
   return o;
 }

@@ -1,5 +1,6 @@
 // The control commands about nodes, engines, routes and traces, and those that send messages.
 #include "hanse/actors/carriers/spool_directory.hpp"
+#include "hanse/program/runtime/disk_faults.hpp"
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/program/runtime/message_faults.hpp"
 #include "hanse/program/runtime/names.hpp"
@@ -300,12 +301,13 @@ control_result traces(const node_parts& n) {
   return json{{"traces", list}};
 }
 
-/// Sends forged messages, which the target has to refuse. For tests and the demo.
+/// Disturbs the node's messages or its disk, or sends forgeries that the target has to refuse. For tests and the demo.
 control_result inject(const node_parts& n, const node_config& config, control_request& r) {
   const auto kind = r.in.required_choice(
-      "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "messages", "partition"});
-  const bool disturbs = kind == "messages" || kind == "partition";
-  if (disturbs && config.control.testing) return kind == "messages" ? disturb_messages(n, r) : cut_off_nodes(n, r);
+      "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "messages", "partition", "disk"});
+  const bool disturbs = kind == "messages" || kind == "partition" || kind == "disk";
+  if (disturbs && config.control.testing)
+    return kind == "messages" ? disturb_messages(n, r) : kind == "disk" ? disturb_disk(r) : cut_off_nodes(n, r);
   const auto to = r.in.required_text("target"), claimed = r.in.text("claim");
   const auto count = r.in.count("count", 1, 100'000, 1);
   if (!disturbs) HANSE_CHECK(r.check());

@@ -249,9 +249,10 @@ public:
     return ran;
   }
 
-  void set_commit_time(const std::string& name, sim::range ms) override {
-    world_.set_commit_time(name, ms.min, ms.max);
+  expected<unit> set_commit_time(const std::string& name, time_ms ms) override {
+    world_.set_commit_time(name, ms, ms);
     slowed_.insert(name);
+    return ok();
   }
 
 private:
@@ -320,7 +321,7 @@ private:
       if (is_judged(name)) run_.node(h.index).equip(o, tuning);
       auto& environment = tuning.environment;
       environment.now_us = [&h, clock = environment.now_us] {
-        return clock() + 1'000'000 * h.config.control.clock_ahead_s;
+        return clock() + static_cast<std::uint64_t>(1000 * h.config.control.clock_ahead_ms);
       };
       environment.run_actors = [this, name, run_world = environment.run_actors](const condition& done) {
         if (is_world_running_) return run_world(done); // the work calls nodes from there, and no task may interrupt it
