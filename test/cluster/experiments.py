@@ -159,6 +159,10 @@ class Faults(Case):
         for runner in ("sim", "cluster"):
             self.assertGreaterEqual(self.run_scenario(runner, {"nodes": TWO, "steps": steps})["steps"][-1]["figures"]["p50_us"], 200_000)
 
+    def test_a_process_that_cannot_slow_its_disk_fails_the_step(self):
+        nodes = [{"name": "a", "config": {"testing": False}}]
+        self.refused("a has not slowed its commits", {"nodes": nodes, "steps": [{"do": "shape_disk", "node": "a", "commit_ms": 5}]}, "cluster")
+
     def test_a_process_ends_when_its_disk_fails_and_comes_back(self):
         report = self.run_scenario("cluster", {"nodes": TWO, "duration_ms": 6000, "faults": [
             {"do": "disk_error", "from": "b", "at_ms": [0], "length_ms": 200}], "steps": [

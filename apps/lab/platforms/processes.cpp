@@ -297,11 +297,15 @@ expected<unit> local_processes::set_commit_time(const std::string& name, time_ms
 expected<unit> local_processes::tell_commit_time(const std::string& name) {
   auto& n = nodes_.at(name);
   std::unique_lock lock{n.mutex};
-  if (!n.commit_ms || !n.process || n.process->ended() || n.paused) return ok();
+  if (!n.commit_ms || !n.wanted || n.paused) return ok();
+  const auto life = n.starts;
   const json request{{"command", "inject"}, {"kind", "disk"}, {"commit_ms", *n.commit_ms}};
   lock.unlock();
   const auto told = ask_node(socket_of(name), request, fault_answer_max);
-  return !told && told.code() == errc::permission_denied ? told.error() : ok();
+  lock.lock();
+  const bool was_interrupted = !n.wanted || n.paused || n.starts != life || n.disk != disk_state::good;
+  if (told || was_interrupted) return ok();
+  return error{told.code(), name + " has not slowed its commits: " + told.error().detail};
 }
 
 void local_processes::set_clock(const std::string& name, std::int64_t ahead_ms) {

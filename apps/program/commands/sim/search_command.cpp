@@ -182,8 +182,6 @@ private:
                  {"problem", outcome.problem},
                  {"shrinking_runs", shrinking_runs_},
                  {"schedule", document.value("schedule", json::array())}};
-    std::error_code ignored; // writing the file says more
-    std::filesystem::create_directories(a_.failures, ignored);
     if (const auto done = replace_file(stem + ".json", to_line(document, 1) + '\n'); !done) {
       c_.fail("write the failing scenario", done.error());
       return written;
@@ -258,7 +256,9 @@ void add_search_command(CLI::App& sim, command_context& context) {
   s->add_option("--jobs", a->jobs, "How many runs at once; by default one for each processor")
       ->check(CLI::Range(1, 1024));
   s->add_flag("--listed-faults", a->listed_faults, "Add no faults to those that the scenario lists");
-  s->add_option("--failures", a->failures, "Directory for sim-failure-SEED.json and .html")->capture_default_str();
+  s->add_option("--failures", a->failures, "Directory for sim-failure-SEED.json and .html")
+      ->check(CLI::ExistingDirectory)
+      ->capture_default_str();
   s->footer("Exit status 1 if a run fails, or if none checked anything.\n\nExample:\n  hanse sim search raft.json");
   s->callback([&context, a] { search_scenario(context, *a); });
 }
