@@ -41,7 +41,7 @@ struct node_environment {
   /// Exports the node's counters as part of one sum for all such nodes. CAF needs linear time to find a metric, so
   /// thousands of nodes with metrics of their own would take minutes to start.
   bool shares_metrics = false;
-  /// Called in the store's thread before each commit. It may wait, as for a slow disk, and its error fails the commit.
+  /// Runs in the store's thread before each commit. It can sleep to slow the commit, or return an error to fail it.
   std::function<expected<unit>()> before_commit = {};
 };
 

@@ -392,7 +392,8 @@ bool link_shell::has_news() const {
   return was_busy_ || !outbox_.empty() || messages_in_ + messages_out_ != measured_messages_;
 }
 
-/// The router must know this at once. Otherwise it sends messages that the peer refuses, and whose refusal is refused.
+/// Returns whether the peer's clock has moved since the last report. The router must know that at once, or its calls
+/// time out instead of being refused.
 bool link_shell::has_clock_moved() const {
   return std::abs(link_.metrics().clock_ahead_ms.value_or(0) - measured_ahead_ms_) >= clock_step_min_ms;
 }

@@ -104,7 +104,7 @@ TEST_CASE("crashes and a partition delay the members of a domain, but they still
     CAPTURE(seed);
     busy_domain w{seed, lossy(), 7, {100, 103}, 2000};
     w.writes_until = 60'000;
-    // Two instances found themselves apart.
+    // The partition makes each side start an instance of its own.
     for (const auto a : {103U, 104U, 105U})
       for (const auto b : {100U, 101U, 102U, 106U}) w.net.partition({w.host(id(a))}, {w.host(id(b))}, false, w.now);
     w.agenda.at(30'000, [&w] { w.net.heal(w.now); });

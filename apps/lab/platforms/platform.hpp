@@ -74,9 +74,11 @@ public:
   /// Makes each commit of a node take this long from now on, also after restarts. A real disk adds its own time.
   virtual expected<unit> set_commit_time(const std::string& node, time_ms ms) = 0;
 
-  /// These two are for the schedule, which a simulation performs by itself. The clock is wrong from the next start on.
-  /// `fail_commit` returns true when the node has ended because of that, and false if it had no commit before `until`.
+  /// Makes a node's clock wrong from its next start on. A simulation does this in its own schedule.
   virtual void set_clock(const std::string& /*node*/, std::int64_t /*ahead_ms*/) {}
+
+  /// Makes a node's next commit fail, and waits until the node has ended. Returns false if the node made no commit
+  /// before `until`. A simulation does this in its own schedule.
   virtual expected<bool> fail_commit(const std::string& /*node*/, steady_time /*until*/, step_scope&) { return false; }
 
   /// Fails if a node or a program has ended by itself, or has violated an invariant. After a failure, `grace` is how

@@ -68,7 +68,7 @@ public:
   /// Returns how many messages each kind of misdeed has hit, and how often a node forgot.
   const sim::counts& happened() const noexcept { return happened_; }
 
-  /// Maps each field that a misdeed uses as its round to 1 if some message had that field, and to 0 if none had.
+  /// Returns the fields from which misdeeds read the round. A field's count is 1 if any message had it, otherwise 0.
   const sim::counts& round_fields() const noexcept { return round_fields_; }
 
   /// Is told what a misdeed has done to a message, perhaps within an actor.

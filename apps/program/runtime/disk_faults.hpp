@@ -1,5 +1,5 @@
-// Lets the commits of a node that is for testing be slow or fail, as those of a simulated disk do. A process has one
-// such node.
+// Makes the commits of a test node slow, or makes them fail. The state is global, so a process can have only one such
+// node.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
@@ -7,7 +7,7 @@
 
 namespace hanse::app {
 
-/// Makes the commits of a node obey the command below.
+/// Lets `disturb_disk` control the node's commits.
 void allow_disk_faults(node_tuning& tuning);
 
 /// The command `inject` with the kind "disk". It changes only what the request names.

@@ -301,7 +301,7 @@ control_result traces(const node_parts& n) {
   return json{{"traces", list}};
 }
 
-/// Disturbs the node's messages or its disk, or sends forgeries that the target has to refuse. For tests and the demo.
+/// Injects a fault for tests and the demo: into the node's messages, into its disk, or as a forgery to another node.
 control_result inject(const node_parts& n, const node_config& config, control_request& r) {
   const auto kind = r.in.required_choice(
       "kind", {"broken_signature", "replay", "impostor", "unauthorised_event", "messages", "partition", "disk"});

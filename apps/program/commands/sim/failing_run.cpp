@@ -74,8 +74,8 @@ private:
     return t && t->kind == run.outcome.kind && !t->is_inconclusive;
   }
 
-  /// Takes the first candidate that fails for the same reason. If the failure needs faults, it skips candidates that
-  /// fail without any. Those have another cause, such as too little load for what a step expects.
+  /// Takes the first candidate that fails for the same reason. If the original failure needs faults, a candidate that
+  /// fails without faults is skipped. It has a different cause, such as too little load for a step.
   bool take_smaller_scenario(std::vector<failing_run> candidates) {
     const auto larger = best_;
     while (const auto found = take_first_failing(candidates)) {

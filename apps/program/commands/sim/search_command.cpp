@@ -124,8 +124,8 @@ private:
     if (explorer_) explorer_->learn({attempt.seed, std::move(schedule), std::move(t.landmarks)});
   }
 
-  /// Returns the events and round fields that the scenario needs but no run has had. Only the whole search can tell,
-  /// because the faults of one run may suppress them.
+  /// Returns the events and round fields that the scenario requires, but that appeared in no run. A single run cannot
+  /// decide this, because its faults may suppress them.
   std::vector<std::string> never_reached() const {
     auto events = plan_.sometimes;
     for (const auto& rule : plan_.scenario.faults)
