@@ -2,10 +2,26 @@ foreach(part CORE NODES PROGRAM)
   list(TRANSFORM HANSE_LAB_${part} PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/lab/ OUTPUT_VARIABLE lab_${part})
 endforeach()
 
+# hanse_gather(TARGET FUNCTION NAMESPACE TYPE HEADER FILES…) makes a function that returns one TYPE for each file. The file
+# NAME.cpp defines `TYPE NAME()`. So a new fault or step needs no line outside of its own file.
+function(hanse_gather target function namespace type header)
+  list(TRANSFORM ARGN REPLACE "^.*/(.*)\\.cpp$" "\\1()")
+  list(JOIN ARGN ", " calls)
+  set(output ${CMAKE_CURRENT_BINARY_DIR}/${function}.cpp)
+  file(CONFIGURE OUTPUT ${output} CONTENT "#include \"hanse/lab/${header}\"
+namespace ${namespace} {
+${type} ${calls};
+std::vector<${type}> ${function}() { return {${calls}}; }
+}\n")
+  target_sources(${target} PRIVATE ${output})
+endfunction()
+
 # The parts of the simulator that need neither nodes nor CAF: the network, scenarios, judges, and trials of protocols.
 hanse_layer(sim_core
   FOLDERS ${lab_CORE}
   USES hanse::crypto hanse::protocols hanse::transport hanse::domains)
+file(GLOB files CONFIGURE_DEPENDS lab/faults/*_faults.cpp)
+hanse_gather(hanse_sim_core fault_files hanse::sim fault_types faults/fault_type.hpp ${files})
 
 # The simulator: whole nodes under a seed, for scenarios and for tests of engines. hanse::test is another name for it.
 hanse_layer(sim
@@ -29,6 +45,9 @@ hanse_layer(app
   USES hanse::sim_core $<LINK_ONLY:hanse::sim> hanse::crypto hanse::protocols hanse::transport hanse::domains nlohmann_json::nlohmann_json
   USES_PRIVATE CLI11::CLI11 OpenSSL::Crypto httplib::httplib Threads::Threads)
 target_compile_definitions(hanse_app PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
+file(GLOB files CONFIGURE_DEPENDS lab/steps/*_steps.cpp)
+list(FILTER files EXCLUDE REGEX "/rule_steps.cpp$") # no scenario names these
+hanse_gather(hanse_app step_files hanse::app step_kinds steps/steps.hpp ${files})
 
 # hanse_embed(FUNCTION ROOT FILES…) makes a function that returns these files, which are built into the program.
 function(hanse_embed function root)

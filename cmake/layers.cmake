@@ -35,7 +35,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
 endif()
 
 # The folders of apps/lab, by the library that they belong to.
-set(HANSE_LAB_CORE scenario plan network checks trials)
+set(HANSE_LAB_CORE scenario faults plan network checks trials)
 set(HANSE_LAB_NODES world workload replicas)
 set(HANSE_LAB_PROGRAM files runner steps platforms record figures search)
 

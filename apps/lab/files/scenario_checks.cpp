@@ -1,5 +1,6 @@
 #include "hanse/lab/files/scenario_checks.hpp"
 
+#include "hanse/lab/faults/fault_type.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
@@ -10,13 +11,14 @@ namespace {
 
 using nlohmann::json;
 using sim::fault_kind;
+using sim::fault_timing;
 
 std::string item_path(const char* list, std::size_t index) {
   return std::string{list} + "[" + std::to_string(index) + "]";
 }
 
 bool hits_messages(const sim::fault_rule& f) {
-  return f.what <= fault_kind::reorder;
+  return type_of(f.what).timing == fault_timing::share;
 }
 
 bool is_rate_of_partitions(const sim::fault_rule& f) {
@@ -31,9 +33,10 @@ std::string why_empty(const sim::period& p, const sim::scenario& s) {
 
 /// Returns why a fault can never happen, or nothing. `given` is the rule as the file has it.
 std::string why_never(const sim::fault_rule& f, const json& given, const sim::scenario& s, bool has_steps) {
-  if (f.what == fault_kind::faulty) return why_empty(f.when, s);
-  if (f.what == fault_kind::byzantine)
-    return s.domain && nodes_of(s, f.from) == std::vector{domain_nodes(s).front()}
+  const auto& type = type_of(f.what);
+  if (type.timing == fault_timing::period) return why_empty(f.when, s);
+  if (type.timing == fault_timing::always)
+    return f.what == fault_kind::byzantine && s.domain && nodes_of(s, f.from) == std::vector{domain_nodes(s).front()}
                ? "the domain's first introducer never misbehaves; name other nodes in \"from\""
                : "";
   if (hits_messages(f) && !given.contains("permille")) return "expected \"permille\", the share of messages";
@@ -42,16 +45,14 @@ std::string why_never(const sim::fault_rule& f, const json& given, const sim::sc
   const auto senders = nodes_of(s, f.from);
   // A scenario with partitions at a rate may be run with any number of nodes. unused_keys says so for one.
   if (is_rate_of_partitions(f) && s.node_count() == 1 && has_steps) return "";
-  if ((hits_messages(f) || f.what == fault_kind::clog) && senders.size() == 1 && senders == nodes_of(s, f.to))
+  if ((hits_messages(f) || type.has_receivers) && senders.size() == 1 && senders == nodes_of(s, f.to))
     return "\"from\" and \"to\" are the same single node";
   if (f.what == fault_kind::partition && s.node_count() == 1) return "there is only one node";
   if (f.what == fault_kind::partition && s.node_count() < sim::nodes_needed(f.mode))
     return "this \"mode\" needs at least " + std::to_string(sim::nodes_needed(f.mode)) + " nodes";
   if (f.follows_events() && f.mode == sim::partition_mode::flapping)
     return "a partition that follows events cannot be \"flapping\"";
-  const auto needs_length =
-      f.what == fault_kind::reorder || (f.what >= fault_kind::clog && f.what <= fault_kind::clock_jump);
-  if (needs_length && f.length_ms.max == 0) return "\"length_ms\" is 0";
+  if (type.needs_length && f.length_ms.max == 0) return "\"length_ms\" is 0";
   if (hits_messages(f) || !f.on.empty()) return why_empty(f.when, s);
   if (std::ranges::any_of(f.at_ms, [&](time_ms at) { return at < s.duration_ms; })) return "";
   if (f.per_minute > 0) return why_empty(f.when, s);
@@ -60,13 +61,13 @@ std::string why_never(const sim::fault_rule& f, const json& given, const sim::sc
 
 /// Returns the keys with a value that this kind of fault does not use.
 std::vector<std::string> keys_beside(const sim::fault_rule& f) {
-  const auto has_paths = hits_messages(f) || f.what == fault_kind::faulty;
-  const auto has_times = !has_paths && f.what != fault_kind::byzantine && f.on.empty();
-  const auto has_period = has_paths || !f.on.empty() || (has_times && f.per_minute > 0);
+  const auto& type = type_of(f.what);
+  const auto has_times = type.timing == fault_timing::moments && f.on.empty();
+  const auto has_period = has_times ? f.per_minute > 0 : type.timing != fault_timing::always;
   std::vector<std::string> keys;
   if (!hits_messages(f) && f.on.empty() && f.permille > 0) keys.emplace_back("permille");
   if (f.on.empty() && f.after_ms.max > 0) keys.emplace_back("after_ms");
-  if (!has_paths && f.what != fault_kind::clog && f.to != "*") keys.emplace_back("to");
+  if (!hits_messages(f) && !type.has_receivers && f.to != "*") keys.emplace_back("to");
   if (!has_times && f.per_minute > 0) keys.emplace_back("per_minute");
   if (!has_times && !f.at_ms.empty()) keys.emplace_back("at_ms");
   if (!has_period && f.when.from_ms > 0) keys.emplace_back("from_ms");

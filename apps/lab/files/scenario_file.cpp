@@ -26,8 +26,16 @@ std::vector<std::string> all_words() {
   return {sim::words<E>.begin(), sim::words<E>.end()};
 }
 
+template <>
+std::vector<std::string> all_words<sim::fault_kind>() {
+  std::vector<std::string> names;
+  for (const auto& type : sim::all_fault_types()) names.emplace_back(type.name);
+  return names;
+}
+
 template <class E>
 E value_of(const std::string& word) {
+  if constexpr (std::same_as<E, sim::fault_kind>) return sim::fault_called(word).value_or(E{});
   return static_cast<E>(std::ranges::find(sim::words<E>, word) - sim::words<E>.begin());
 }
 

@@ -1,6 +1,6 @@
 #include "hanse/lab/plan/event_faults.hpp"
 
-#include "hanse/lab/plan/partitions.hpp"
+#include "hanse/lab/faults/fault_type.hpp"
 
 #include <algorithm>
 
@@ -33,15 +33,7 @@ std::optional<time_ms> event_faults::take(const std::string& event, std::uint32_
 }
 
 std::vector<action> event_faults::strike(std::uint32_t node, time_ms now) {
-  const auto length = draw(rule.length_ms);
-  if (rule.what == fault_kind::crash) return {{.at = now, .what = action_kind::crash, .a = node, .y = length}};
-  if (rule.what == fault_kind::pause) return {{.at = now, .what = action_kind::pause, .a = node, .y = now + length}};
-  const bool one_way = rule.mode == partition_mode::asymmetric;
-  std::vector<action> blocks;
-  for (const auto& [from, to] : partition_around(node, scenario_.node_count(), rule.mode, random_))
-    if (one_way || from < to)
-      blocks.push_back({.at = now, .what = action_kind::block, .a = from, .b = to, .y = now + length, .flag = one_way});
-  return blocks;
+  return type_of(rule.what).draw({scenario_, rule, random_, now, draw(rule.length_ms), node});
 }
 
 } // namespace hanse::sim

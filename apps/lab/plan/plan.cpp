@@ -2,8 +2,7 @@
 #include "hanse/lab/plan/plan.hpp"
 
 #include "hanse/lab/checks/domain_invariants.hpp"
-#include "hanse/lab/plan/misdeeds.hpp"
-#include "hanse/lab/plan/partitions.hpp"
+#include "hanse/lab/faults/fault_type.hpp"
 
 #include <algorithm>
 
@@ -14,9 +13,6 @@ namespace {
 constexpr std::uint64_t enter_stream = 3000;
 constexpr std::uint64_t level_first = 2, level_count = 18; ///< levels that promotions assign, below introducers
 constexpr std::uint64_t contacts_stream = 4000;            ///< rules have the streams from 1 and from 1000 on
-constexpr time_ms flap_ms = 500;                           ///< a flapping partition is on for about this long, then off
-constexpr time_ms replay_late_ms = 120'000;                ///< longest delay of a replay
-constexpr std::uint64_t commits_before_crash = 4;          ///< a crash happens at one of this many next commits
 
 std::uint64_t in_range(random_source& random, range r) {
   return r.min + random.below(r.max - r.min + 1);
@@ -24,7 +20,7 @@ std::uint64_t in_range(random_source& random, range r) {
 
 class planner {
 public:
-  planner(const scenario& s, std::uint64_t seed) : scenario_(s), seed_(seed), nodes_(s.node_count()) {}
+  planner(const scenario& s, std::uint64_t seed) : scenario_(s), seed_(seed) {}
 
   std::vector<action> make() {
     for (std::size_t i = 0; i < scenario_.faults.size(); ++i) {
@@ -155,126 +151,26 @@ private:
   }
 
   void add(const fault_rule& f, random_source& random) {
-    const auto victims = members(f.from);
+    const auto& type = type_of(f.what);
+    const auto occur = [&](time_ms at, time_ms length, std::uint32_t node) {
+      std::ranges::move(type.draw({scenario_, f, random, at, length, node}), std::back_inserter(out_));
+    };
     const auto [from, to] = span(f.when);
-    if (f.what == fault_kind::faulty)
-      std::ranges::move(draw_misdeeds(scenario_, f, from, to, random), std::back_inserter(out_));
-    if (victims.empty() || f.follows_events() || f.what == fault_kind::faulty) return;
-    if (f.what == fault_kind::byzantine) return add_byzantine(f, victims, random);
-    if (f.what <= fault_kind::reorder) return add_condition(f, from, to);
+    if (type.timing != fault_timing::moments) return occur(from, to - from, any_node);
+    const auto victims = members(f.from);
+    if (victims.empty() || f.follows_events()) return;
     auto times = f.at_ms;
     for (auto n = from < to ? occurrences(f.per_minute, to - from, random) : 0; n > 0; --n)
       times.push_back(from + random.below(to - from));
     std::sort(times.begin(), times.end());
-    for (const auto at : times) occur(f, at, victims, random);
-  }
-
-  /// Loss and similar faults hold for a period, between two groups of nodes.
-  void add_condition(const fault_rule& f, time_ms from, time_ms to) {
-    if (from >= to) return;
-    static constexpr std::array kinds{action_kind::loss, action_kind::duplicate, action_kind::replay,
-                                      action_kind::reorder};
-    action a;
-    a.at = from;
-    a.what = kinds[static_cast<std::size_t>(f.what)];
-    a.x = f.permille;
-    a.y = to;
-    a.protocol = f.protocol;
-    a.handler = f.handler;
-    if (f.what == fault_kind::replay) a.z = std::min(f.length_ms.max, replay_late_ms);
-    if (f.what == fault_kind::reorder) a.z = f.length_ms.max;
-    const auto one = [](const std::string& group, const std::vector<std::uint32_t>& nodes) {
-      return group == "*" ? std::vector<std::uint32_t>{any_node} : nodes;
-    };
-    for (const auto sender : one(f.from, members(f.from)))
-      for (const auto receiver : one(f.to, members(f.to))) {
-        a.a = sender;
-        a.b = receiver;
-        out_.push_back(a);
-      }
-  }
-
-  void add_byzantine(const fault_rule& f, std::vector<std::uint32_t> victims, random_source& random) {
-    if (scenario_.domain) std::erase(victims, domain_nodes(scenario_).front()); // this introducer lets others in
-    for (std::uint32_t i = 0; i < f.count && !victims.empty(); ++i) {
-      const auto victim = pick(victims, random);
-      std::erase(victims, victim);
-      out_.push_back({.what = action_kind::byzantine, .a = victim, .x = static_cast<std::uint64_t>(f.behaviour)});
+    for (const auto at : times) {
+      const auto node = pick(victims, random); // drawn first: arguments have no order
+      occur(at, in_range(random, f.length_ms), node);
     }
-  }
-
-  void occur(const fault_rule& f, time_ms at, const std::vector<std::uint32_t>& victims, random_source& random) {
-    action a;
-    a.at = at;
-    a.a = pick(victims, random);
-    const auto length = in_range(random, f.length_ms);
-    switch (f.what) {
-    case fault_kind::clog: {
-      auto others = members(f.to);
-      std::erase(others, a.a);
-      if (others.empty()) return;
-      a.what = action_kind::clog;
-      a.b = pick(others, random);
-      a.y = at + length;
-      break;
-    }
-    case fault_kind::partition:
-      if (f.mode < partition_mode::one) return part(f, at, length, victims, random);
-      for (const auto& [from, to] : partition_around(a.a, nodes_, f.mode, random))
-        if (from < to) out_.push_back({.at = at, .what = action_kind::block, .a = from, .b = to, .y = at + length});
-      return;
-    case fault_kind::pause:
-      a.what = action_kind::pause;
-      a.y = at + length;
-      break;
-    case fault_kind::clock_jump:
-      a.what = action_kind::clock_jump;
-      a.x = std::min<time_ms>(length, clock_jump_max_ms);
-      a.flag = random.below(2) != 0;
-      break;
-    case fault_kind::crash:
-      a.what = action_kind::crash;
-      a.x = random.below(commits_before_crash);
-      a.y = length;
-      a.flag = random.below(2) == 0;
-      break;
-    default:
-      a.what = action_kind::disk_error;
-      a.y = length;
-      break;
-    }
-    out_.push_back(a);
-  }
-
-  /// Cuts a random part of the victims, at most half of all nodes, off from the rest.
-  void part(const fault_rule& f, time_ms at, time_ms length, std::vector<std::uint32_t> victims,
-            random_source& random) {
-    const auto count =
-        1 + random.below(std::max<std::uint64_t>(1, std::min<std::uint64_t>(victims.size(), nodes_ / 2)));
-    for (std::size_t i = 0; i < count; ++i) std::swap(victims[i], victims[i + random.below(victims.size() - i)]);
-    victims.resize(count);
-    std::sort(victims.begin(), victims.end());
-    const bool one_way = f.mode == partition_mode::asymmetric, inward = random.below(2) == 0;
-    std::vector<std::pair<time_ms, time_ms>> spans{{at, at + length}};
-    if (f.mode == partition_mode::flapping) {
-      spans.clear();
-      for (auto t = at; t < at + length; t += 2 * flap_ms) {
-        const auto begin = t + random.below(flap_ms / 2); // drawn first: arguments have no order
-        spans.emplace_back(begin, t + flap_ms + random.below(flap_ms / 2));
-      }
-    }
-    for (const auto& [begin, end] : spans)
-      for (const auto victim : victims)
-        for (std::uint32_t other = 0; other < nodes_; ++other) {
-          if (std::binary_search(victims.begin(), victims.end(), other)) continue;
-          const auto [a, b] = inward ? std::pair{other, victim} : std::pair{victim, other};
-          out_.push_back({.at = begin, .what = action_kind::block, .a = a, .b = b, .y = end, .flag = one_way});
-        }
   }
 
   const scenario& scenario_;
   std::uint64_t seed_;
-  std::uint32_t nodes_;
   std::vector<action> out_;
 };
 

@@ -68,7 +68,16 @@ void plan_runner::strike(event_faults& faults, std::uint32_t reporter) {
     if (last == last_reporters_.end()) return; // there is no leader yet, for example
     reporter = last->second;
   }
-  if (const auto actions = faults.strike(reporter, elapsed_ms()); !actions.empty()) perform(actions, true);
+  const auto now = elapsed_ms();
+  for (const auto& fault : whole_faults(faults.strike(reporter, now))) {
+    const auto at = fault.front().at;
+    if (at == now) {
+      perform(fault, true);
+    } else if (at < scenario_.duration_ms) {
+      later(at - now, [this, fault] { perform(fault, true); });
+      last_until(at);
+    }
+  }
 }
 
 } // namespace hanse::sim

@@ -1,6 +1,8 @@
 // Each background step has a thread. Everything else happens in the thread that called run().
 #include "hanse/lab/runner/cluster_run.hpp"
 
+#include "hanse/lab/faults/fault_type.hpp"
+
 #include <algorithm>
 
 namespace hanse::app {
@@ -20,7 +22,7 @@ std::uint64_t micros(std::chrono::steady_clock::duration d) {
 /// hit.
 sim::counts faults_that_happened(const sim::scenario& s, const run_report& report) {
   sim::counts faults;
-  for (const auto& f : s.faults) faults[std::string{to_string(f.what)}] = 0;
+  for (const auto& f : s.faults) faults[std::string{type_of(f.what).counted_as}] = 0;
   for (const auto& f : report.history.faults) ++faults[f.kind];
   for (const std::string kind : {"loss", "duplicate", "replay", "reorder"})
     if (faults.contains(kind)) faults[kind] = 0;

@@ -109,6 +109,7 @@ struct topic_rule {
 };
 inline constexpr std::size_t topics_max = 16; ///< of one scenario
 
+/// Other faults have no enumerator; `fault_called` in faults/fault_type.hpp returns their kinds.
 enum class fault_kind : std::uint8_t {
   loss,       ///< messages between two nodes are lost
   duplicate,  ///< messages arrive twice
@@ -127,6 +128,11 @@ template <>
 inline constexpr std::array<std::string_view, 12> words<fault_kind>{"loss",  "duplicate",  "replay",    "reorder",
                                                                     "clog",  "partition",  "pause",     "clock_jump",
                                                                     "crash", "disk_error", "byzantine", "faulty"};
+
+std::string_view name_of_fault(fault_kind kind) noexcept;
+constexpr std::string_view to_string(fault_kind kind) noexcept {
+  return std::is_constant_evaluated() ? words<fault_kind>[static_cast<std::size_t>(kind)] : name_of_fault(kind);
+}
 
 enum class partition_mode : std::uint8_t {
   symmetric,  ///< a random part of the nodes is cut off

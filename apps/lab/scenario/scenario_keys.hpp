@@ -2,7 +2,7 @@
 // key needs one line here.
 #pragma once
 
-#include "hanse/lab/scenario/scenario.hpp"
+#include "hanse/lab/faults/fault_type.hpp"
 
 #include "hanse/protocols/topics/topic_event.hpp"
 
@@ -72,8 +72,8 @@ void visit_keys(auto& v, some<workload_rule> auto& w) {
 
 void visit_keys(auto& v, some<fault_rule> auto& f) {
   v.key("do", f.what);
-  const auto may_follow_events =
-      f.what == fault_kind::crash || f.what == fault_kind::pause || f.what == fault_kind::partition;
+  const auto timing = type_of(f.what).timing;
+  const auto may_follow_events = timing == fault_timing::moments;
   if ((may_follow_events && f.from.starts_with(last_reporter_prefix)) || f.what == fault_kind::faulty)
     v.key("from", f.from);
   else
@@ -84,7 +84,7 @@ void visit_keys(auto& v, some<fault_rule> auto& f) {
     v.range("after_ms", f.after_ms.min, f.after_ms.max, 0, duration_max_ms);
   }
   v.number("permille", f.permille, 0, !f.on.empty() || f.what == fault_kind::loss ? 1000 : 500);
-  if (f.what <= fault_kind::reorder) {
+  if (timing == fault_timing::share) {
     v.key("protocol", f.protocol);
     v.key("handler", f.handler);
   }

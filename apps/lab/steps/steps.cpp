@@ -83,15 +83,15 @@ step_action wait_a_while(step_reader& r) {
 
 } // namespace
 
+std::vector<step_kinds> step_files(); // the build writes this function
+
 const step_kinds& all_step_kinds() {
   static const auto kinds = [] {
     step_kinds all{{"parallel", {parallel, "Performs steps at the same time, and ends with the last."}},
                    {"background", {background, "Performs steps beside the following ones."}},
                    {"join", {join, "Waits for background steps."}},
                    {"wait", {wait_a_while, "Waits for a fixed time."}}};
-    for (auto more : {call_steps(), load_steps(), history_steps(), event_steps(), node_steps(), domain_steps(),
-                      topic_steps(), content_steps(), network_steps()})
-      all.merge(more);
+    for (auto& more : step_files()) all.merge(more);
     return all;
   }();
   return kinds;

@@ -137,17 +137,8 @@ struct step_kind {
 };
 using step_kinds = std::map<std::string, step_kind>;
 
-/// Returns the kinds of all files below.
+/// Returns the kinds of all files. Each file NAME_steps.cpp defines `step_kinds NAME_steps()`.
 const step_kinds& all_step_kinds();
-step_kinds call_steps();
-step_kinds load_steps();
-step_kinds history_steps();
-step_kinds event_steps();
-step_kinds node_steps();
-step_kinds domain_steps();
-step_kinds topic_steps();
-step_kinds content_steps();
-step_kinds network_steps();
 
 /// Returns `value` on one line, short enough for a message.
 std::string compact(const nlohmann::json& value);

@@ -1,6 +1,7 @@
 // See internal/simulated_run.hpp.
 #include "hanse/lab/workload/internal/simulated_run.hpp"
 
+#include "hanse/lab/faults/fault_type.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"
 #include "hanse/lab/scenario/links.hpp"
@@ -98,7 +99,7 @@ run_result simulated_run::result() {
   r.faults = faults_.happened();
   if (const auto liars = std::ranges::count_if(run_.nodes, [](const auto& n) { return !n->honest(); }))
     r.faults["byzantine"] = static_cast<std::uint64_t>(liars);
-  for (const auto& f : run_.what.faults) r.faults.try_emplace(std::string{to_string(f.what)}, 0);
+  for (const auto& f : run_.what.faults) r.faults.try_emplace(std::string{type_of(f.what).counted_as}, 0);
 
   const auto& wires = world_.wires().counts();
   const auto count_of = [&](const char* fault) { return r.faults.contains(fault) ? r.faults[fault] : 0; };

@@ -1,5 +1,6 @@
 #include "hanse/lab/world/faults.hpp"
 
+#include "hanse/lab/faults/fault_type.hpp"
 #include "hanse/lab/plan/random_faults.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/world/fault_driver.hpp"
@@ -89,8 +90,9 @@ void run_with_faults(world& w, const std::vector<sim::fault_rule>& rules, time_m
   for (const auto& problem : sim::problems_of(s)) w.expect(false, "the faults are valid: " + problem);
   for (const auto& rule : rules) {
     w.expect(rule.what != sim::fault_kind::byzantine, "only a scenario without engines has byzantine nodes");
-    if (rule.what == sim::fault_kind::faulty) continue;
-    const bool has_chance = rule.what <= sim::fault_kind::reorder || !rule.on.empty();
+    const auto timing = type_of(rule.what).timing;
+    if (timing >= sim::fault_timing::period) continue;
+    const bool has_chance = timing == sim::fault_timing::share || !rule.on.empty();
     w.expect(has_chance ? rule.permille > 0 : rule.per_minute > 0 || !rule.at_ms.empty(),
              has_chance ? "a fault has a `permille`" : "a fault has `per_minute` or `at_ms`");
   }
