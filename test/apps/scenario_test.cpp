@@ -212,9 +212,6 @@ TEST_CASE("each runner refuses steps and faults that it does not support, and na
   };
   CHECK(has(refused(R"("steps": [{"do": "run", "command": "true"}])", scenario_runner::simulator),
             "steps[0].do: the simulator cannot do the step \"run\"; `hanse cluster run` can"));
-  for (const auto* fault : {"byzantine", "faulty"})
-    CHECK(has(refused(R"("faults": [{"do": ")" + std::string{fault} + "\"}]", scenario_runner::processes),
-              "faults[0].do: processes cannot do \"" + std::string{fault} + "\" yet; `hanse sim run` can"));
   CHECK(has(refused(R"("faults": [{"do": "partition"}])", scenario_runner::processes), "\"network\": \"namespaces\""));
   CHECK(
       has(refused(R"("schedule": [{"do": "clog", "node": "a", "to": "b"}])", scenario_runner::processes), "\"clog\""));
@@ -227,7 +224,9 @@ TEST_CASE("for processes, work and faults become steps that start, run and check
   REQUIRE_MESSAGE(s, s.error().detail);
   std::string kinds;
   for (const auto& step : s->steps) kinds += step.kind + " ";
-  CHECK(kinds == "add domain_create domain_join topic_create topic_subscribe schedule domain_check topic_check ping ");
+  CHECK(
+      kinds ==
+      "add domain_create domain_join topic_create topic_subscribe schedule domain_check topic_check invariants ping ");
   CHECK(s->nodes[2].config["engines"][0]["type"] == "echo");
 }
 

@@ -123,9 +123,37 @@ class FaultyReplicas(Case):
         self.refused('expected "*", a group or a node', replicas(AGREEMENT, faults=[{"do": "faulty", "from": "replica5"}]))
         self.refused("expected names of ways", replicas(AGREEMENT, faults=[{"do": "faulty", "ways": ["lie"]}]))
         self.refused("no node has engines", {"nodes": [{"name": "n", "count": 4}], "faults": [{"do": "faulty"}]})
-        self.refused('processes cannot do "faulty"', replicas(AGREEMENT, faults=[{"do": "faulty"}]), "cluster")
         self.refused('had a number in a field "view"',
                      replicas(AGREEMENT, schedule=[{**SPLIT, "round": "view", "rounds": [1, 2]}]))
+
+
+class FaultyProcesses(Case):
+    VOTES = {"do": "check_events", "event": "voted", "by": ["node", "round"], "same": ["block"]}
+
+    def commit(self, *misdeeds, status=0):
+        """Lets replica1 commit these misdeeds, and judges the others once they have some blocks."""
+        commits = {"do": "wait_for_event", "event": "commit", "count": 30, "timeout_s": 120}
+        schedule = [{"at_ms": 0, "do": "faulty", "node": "replica1", "until_ms": 3000, **keys} for keys in misdeeds]
+        return self.run_scenario("cluster", replicas(commits, self.VOTES, LOGS, schedule=schedule), "--logs", "logs", status=status)
+
+    def test_the_twin_of_a_process_makes_a_replica_vote_twice_only_if_it_has_that_bug(self):
+        self.assertGreater(self.commit({"way": "twins"})["faults"]["twins"], 0)
+        self.env["JOLTEON_BUG"] = "two_votes"
+        self.assertRegex(self.commit({"way": "twins"}, status=1)["said"], 'voted node="replica[234]"')
+
+    def test_a_split_parts_correct_processes(self):
+        self.commit({**SPLIT, "until_ms": 3000})
+        self.assertEqual(set(re.findall(r"to (\w+) lost in the split", Path("logs/replica4.log").read_text())), {"replica2", "replica3"})
+
+    def test_a_process_omits_delays_repeats_changes_and_forgets(self):
+        report = self.commit({"way": "omit", "nodes": ["replica2"]}, {"way": "delay", "late_ms": 5}, {"way": "repeat", "late_ms": 5},
+                                {"way": "change", "pick": 1, "round": "round", "rounds": [0, 100000]}, {"way": "forget", "until_ms": 1500})
+        self.assertEqual({kind for kind, count in report["faults"].items() if count}, {"faulty", "omit", "delay", "repeat", "change", "forget"})
+        self.assertEqual(report["nodes"][0]["starts"], 2)
+        self.assertRegex(Path("logs/replica1.log").read_text(), r"to replica\d with \w+\.\w+")
+
+    def test_a_missing_round_makes_processes_inconclusive(self):
+        self.assertTrue(self.commit({"way": "omit", "round": "view", "rounds": [1, 2], "until_ms": 1}, status=1)["inconclusive"])
 
 
 main()

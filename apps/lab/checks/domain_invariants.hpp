@@ -13,6 +13,12 @@ namespace hanse::sim {
 /// How many registers workloads write.
 inline constexpr std::uint64_t registers_max = 8;
 
+/// Returns the key of a register. Steps and engines write other keys.
+inline std::string register_name(std::uint64_t key) {
+  std::string out{"workload."};
+  return out += std::to_string(key);
+}
+
 /// How one node sees the domain.
 struct domain_view_at {
   std::uint32_t node = 0;
@@ -46,6 +52,7 @@ public:
 
   /// Reports what `apart` finds as a violation, and checks `values_kept`. Called at the end of a run.
   void finish(const std::vector<domain_view_at>& domain_views);
+  void check_values(const domain_view_at& sight); ///< only `values_kept`, for one member
 
 private:
   struct node_state {
@@ -58,7 +65,6 @@ private:
   };
 
   std::string compare(const domain_view_at& first, const domain_view_at& other) const;
-  void check_values(const domain_view_at& sight);
 
   checker& judge_;
   std::vector<node_state> nodes_;

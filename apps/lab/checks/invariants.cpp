@@ -21,7 +21,7 @@ void checker::expect(const std::vector<invariant>& only) {
 }
 
 void checker::violate(invariant what, std::string text) {
-  if (!verdict_ && (checked_ >> static_cast<unsigned>(what) & 1U)) verdict_ = broken{what, std::move(text)};
+  if (!verdict_ && checks(what)) verdict_ = broken{what, std::move(text)};
 }
 
 void checker::join(vector_clock& into, const vector_clock& from) {

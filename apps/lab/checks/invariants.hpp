@@ -73,6 +73,8 @@ public:
   /// Returns the first violation of an invariant that is checked.
   const std::optional<broken>& verdict() const noexcept { return verdict_; }
   void expect(const std::vector<invariant>& only);
+  void ignore(invariant what) { checked_ &= ~(1U << static_cast<unsigned>(what)); }
+  bool checks(invariant what) const { return (checked_ >> static_cast<unsigned>(what) & 1U) != 0; }
   void violate(invariant what, std::string text);
 
 private:

@@ -133,14 +133,12 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
   const std::string why = "only the simulator uses it";
   note(root.contains("signatures") && s.signatures != sim::signing_share::real, "signatures", "processes always sign");
   note(root.contains("crash_within_ms") && s.crash_within_ms > 0, "crash_within_ms", why);
-  for (const auto* key : {"expect", "computing"}) note(root.contains(key) && !root[key].empty(), key, why);
-  note(!s.gossip, "gossip", why);
+  note(root.contains("computing") && !root["computing"].empty(), "computing", why);
   note(s.domain && root["domain"].contains("enter_ms"), "domain.enter_ms", why);
   for (std::size_t i = 0; i < s.topics.size(); ++i)
     note(s.topics[i].history > 0, item_path("topics", i) + ".history", why);
   for (std::size_t i = 0; i < s.workload.size(); ++i) {
     const auto& w = s.workload[i];
-    note(w.reply_permille > 0, item_path("workload", i) + ".reply_permille", why);
     note(w.what == sim::work_kind::publish && w.reliable_permille < 1000,
          item_path("workload", i) + ".reliable_permille", why);
   }

@@ -406,6 +406,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     link_peers(in, f);
   }
   f.shapes_links = names.shapes_links;
+  f.runs_commands = names.runs_commands;
   f.stores_content = !names.contents.empty();
 }
 

@@ -63,10 +63,11 @@ struct scenario_file {
   std::vector<sim::action> actions = {}; ///< what this run performs: `schedule`, or that of the seed
   network_kind network = network_kind::loopback;
   bool steps_begin_with_faults = false;
-  bool is_judged = false;        ///< a simulation performs work and judges it; for processes, the work becomes steps
+  bool is_judged = false;        ///< a simulation performs work and judges it; processes have agents and steps for that
   bool is_plain = false;         ///< a simulation without steps, engines or plug-ins; its output is about the work
   bool shapes_links = false;     ///< a step or the start shapes them
   bool stores_content = false;   ///< a step does
+  bool runs_commands = false;    ///< a step does
   milliseconds timeout{300'000}; ///< for the whole run
   milliseconds ready_timeout{30'000};        ///< for a node to be ready
   std::vector<scenario_node> nodes = {};     ///< empty in a plain simulation without a `config`

@@ -67,6 +67,9 @@ public:
   /// Shapes what arrives at a node from now on. Precondition: `network` has no note. Error: `io_error`.
   virtual expected<unit> shape(const std::string& node, const sim_path& path) = 0;
 
+  /// Gives the links and disks that steps have changed their properties back.
+  virtual expected<unit> undo_shapes() = 0;
+
   /// Drops all packets on `paths`, and on no others. On those in `losing`, the unreliable messages of engines are lost,
   /// too, and do not arrive afterwards. Packets that are already on their way may still arrive.
   virtual expected<unit> block(const node_paths& paths, const node_paths& losing) = 0;

@@ -84,7 +84,8 @@ fs::path local_processes::socket_of(const std::string& name) const {
 }
 
 process_spec local_processes::node_command(const std::string& name, const std::string& option) const {
-  process_spec spec{{program_.string(), "node", "run", "--json", (directory_ / name / "config.json").string()}, {}, {}};
+  process_spec spec{
+      {program_.string(), "node", "run", "--json", "--agent", (directory_ / name / "config.json").string()}, {}, {}};
   if (!option.empty()) spec.arguments.push_back(option);
   return spec;
 }
@@ -243,6 +244,15 @@ node_state local_processes::state_of(const std::string& name) {
 
 expected<unit> local_processes::shape(const std::string& name, const sim_path& path) {
   return namespaces_->shape(name, path);
+}
+
+expected<unit> local_processes::undo_shapes() {
+  const bool are_shaped = namespaces_ && plan_.shapes_links && namespaces_->unshaped_because().empty();
+  for (const auto& [name, n] : nodes_) {
+    if (n.commit_ms) HANSE_CHECK(set_commit_time(name, 0));
+    if (are_shaped) HANSE_CHECK(shape(name, {0, 0}));
+  }
+  return are_shaped ? namespaces_->shape_links(plan_.scenario) : ok();
 }
 
 /// TCP would deliver everything afterwards, so the senders drop their unreliable messages. They begin before the

@@ -21,6 +21,7 @@ public:
   node_state state_of(const std::string& name) override;
   bool controls_network() const override { return namespaces_ || cuts_only_programs_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
+  expected<unit> undo_shapes() override;
   expected<unit> block(const node_paths& paths, const node_paths& losing) override;
   expected<unit> set_commit_time(const std::string& name, time_ms ms) override;
   void set_clock(const std::string& name, std::int64_t ahead_ms) override;

@@ -295,7 +295,7 @@ control_result remote_hosts::ask(const std::string& node, const nlohmann::json& 
 }
 
 process_spec remote_hosts::node_command(const std::string& node, const std::string& option) const {
-  const auto* script = R"(cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json config.json $3)";
+  const auto* script = R"(cd "$2" && LD_LIBRARY_PATH=$1 exec "$1/hanse" node run --json --agent config.json $3)";
   return command_for(node, {"sh", "-c", script, "sh", directory_ / program_folder, directory_ / node, option});
 }
 

@@ -45,8 +45,6 @@ public:
   virtual expected<sim::counts> conclude_work(step_scope& scope) = 0;
 
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once
-
-  std::set<std::string> faulty_nodes; ///< their engines are Byzantine
 };
 
 /// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;

@@ -50,6 +50,7 @@ struct faulty_replicas::sending : faulty_message {
     if (!read_fields) read_fields = fields_of(split_call(original.message.body.view()).arguments);
     return *read_fields;
   }
+  field_reader reader() { return std::bind_front(&sending::fields, this); }
 };
 
 namespace {
@@ -72,9 +73,21 @@ bool picks_handler(std::uint64_t pick, const std::string& handler) {
   return blake2b_256({as_byte_view(std::to_string(pick)), as_byte_view(handler)}).bytes[0] < std::byte{128};
 }
 
+replica_stage stage_in(world& w) {
+  const auto save_table = [&w](const std::string& node, const std::string& table) {
+    return [&w, node, table, rows = w.disk_of(node).tables[table]] { w.disk_of(node).tables[table] = rows; };
+  };
+  const auto clog = [&w](const std::string& from, const std::string& to, time_ms length) {
+    w.network().clog(from, to, w.now_ms() + length, w.now_ms());
+  };
+  return {std::bind_front(&world::now_ms, &w), std::bind_front(&world::after, &w),
+          std::bind_front(&world::has_power, &w), save_table, clog};
+}
+
 } // namespace
 
-faulty_replicas::faulty_replicas(world& w) : world_(w) {}
+faulty_replicas::faulty_replicas(replica_stage stage) : stage_(std::move(stage)) {}
+faulty_replicas::faulty_replicas(world& w) : faulty_replicas(stage_in(w)) {}
 faulty_replicas::~faulty_replicas() = default;
 
 // --- who is faulty ---
@@ -117,24 +130,23 @@ void faulty_replicas::prepare(const std::vector<std::string>& names, const std::
     auto& twin = state_of(twin_name(names[a.a]));
     state.has_twin = twin.is_faulty = true;
     twin.original = names[a.a];
-    world_.set_clock(twin_name(names[a.a]), 1); // so that what it proposes differs, even if only by a timestamp
   }
 }
 
-void faulty_replicas::apply(const sim::action& a, std::function<void()> reboot) {
+void faulty_replicas::apply(const sim::action& a, std::function<void()> reboot, time_ms past_ms) {
   const auto m = std::ranges::find_if(misdeeds_, [&a](const misdeed& x) { return !x.is_applied && x.what == a; });
   if (m == misdeeds_.end()) return;
   const auto length = std::max(a.y, a.at) - a.at;
   m->is_applied = true;
-  m->until_ms = world_.now_ms() + length;
+  m->until_ms = stage_.now_ms() + length - std::min(length, past_ms);
   if (misdeed_of(a) != misdeed_kind::forget) return;
-  const std::string table{hanse::internal::state_table};
   const auto& node = names_[a.a];
-  world_.after(length, [this, node, table, length, earlier = world_.disk_of(node).tables[table], reboot] {
-    if (misdeeds_.empty() || !world_.has_power(node)) return;
+  const auto put_back = stage_.save_table(node, std::string{hanse::internal::state_table});
+  stage_.after(length, [this, node, length, put_back, reboot] {
+    if (misdeeds_.empty() || !stage_.has_power(node)) return;
     ++happened_[std::string{to_string(misdeed_kind::forget)}];
     if (report) report(node, "", "forgets the last " + std::to_string(length) + " ms");
-    world_.disk_of(node).tables[table] = earlier;
+    put_back();
     reboot();
   });
 }
@@ -157,6 +169,7 @@ const faulty_replicas::place& faulty_replicas::place_of(const identity& id) {
     if (const auto engine = core ? core->local(id) : nullptr)
       return places_[id] = {name, hanse::internal::engine_info_of(engine).handlers};
   }
+  if (auto node = stage_.find_elsewhere(id); !node.empty()) return places_[id] = {std::move(node), {}, true};
   return unknown;
 }
 
@@ -186,8 +199,9 @@ void faulty_replicas::send(const std::string& name, const key_pair& key, post p,
   auto& sender = state_of(name);
   const auto header = header_of_call(p.message);
   if (!header) return sender.original.empty() ? now.push_back(std::move(p)) : give_up(p);
-  const auto& [to, handlers] = place_of(p.message.destination);
-  sending s{{name, to, handler_of(p.message), key, {{to_bytes(split_call(p.message.body.view()).arguments)}}},
+  const auto& to = place_of(p.message.destination);
+  const auto handlers = to.is_elsewhere ? place_of(p.message.source).handlers : to.handlers; // replicas are alike
+  sending s{{name, to.node, handler_of(p.message), key, {{to_bytes(split_call(p.message.body.view()).arguments)}}},
             sender,
             sender.original.empty() ? name : sender.original,
             p,
@@ -217,37 +231,46 @@ void faulty_replicas::send(const std::string& name, const key_pair& key, post p,
 }
 
 /// A message without the field of the round belongs to the round of the sender's last message that had it.
-bool faulty_replicas::is_in_force(const misdeed& m, sending& s) {
-  if (!m.until_ms || world_.now_ms() >= *m.until_ms) return false;
+bool faulty_replicas::is_in_force(const misdeed& m, replica_state& sender, const field_reader& fields) const {
+  if (!m.until_ms || stage_.now_ms() >= *m.until_ms) return false;
   const auto& aim = m.what.aim;
   if (aim.round.empty()) return true;
-  if (const auto round = s.fields().number(aim.round)) s.sender.round = round;
-  return s.sender.round && *s.sender.round >= aim.rounds.min && *s.sender.round <= aim.rounds.max;
+  if (const auto round = fields().number(aim.round)) sender.round = round;
+  return sender.round && *sender.round >= aim.rounds.min && *sender.round <= aim.rounds.max;
+}
+
+/// Returns the latest split that is in force for a message, or null.
+const faulty_replicas::misdeed* faulty_replicas::split_for(replica_state& sender, const field_reader& fields) const {
+  const auto split = std::find_if(misdeeds_.rbegin(), misdeeds_.rend(), [&](const misdeed& m) {
+    return misdeed_of(m.what) == misdeed_kind::twins && is_in_force(m, sender, fields);
+  });
+  return split == misdeeds_.rend() ? nullptr : &*split;
+}
+
+/// A node with a twin has a copy on each side.
+faulty_replicas::sides faulty_replicas::sides_of(const std::string& node, const misdeed& split) const {
+  if (has_twin(node)) return both_sides;
+  const auto is_node = [&](std::uint32_t index) { return index < names_.size() && names_[index] == node; };
+  return (std::ranges::any_of(split.what.aim.with_twin, is_node) ? 0 : first_side) |
+         (std::ranges::any_of(split.what.aim.nodes, is_node) ? 0 : twin_side);
 }
 
 /// Returns the sides on which the receiver hears a message. Between correct nodes, a split acts like a partition: it
 /// loses unreliable messages, and blocks the path of reliable ones, so that they keep their order.
 faulty_replicas::sides faulty_replicas::hearing_sides(sending& s) {
   const bool is_from_twin = s.from != s.node;
-  const auto split = std::find_if(misdeeds_.rbegin(), misdeeds_.rend(), [&](const misdeed& m) {
-    return misdeed_of(m.what) == misdeed_kind::twins && is_in_force(m, s);
-  });
-  if (split == misdeeds_.rend()) return is_from_twin ? 0 : both_sides;
-  const auto sides_of = [&](const std::string& node) -> sides {
-    const auto is_node = [&](std::uint32_t index) { return index < names_.size() && names_[index] == node; };
-    return (std::ranges::any_of(split->what.aim.with_twin, is_node) ? 0 : first_side) |
-           (std::ranges::any_of(split->what.aim.nodes, is_node) ? 0 : twin_side);
-  };
-  const sides from = is_from_twin ? twin_side : has_twin(s.node) ? first_side : sides_of(s.node);
-  const sides heard_on = from & (has_twin(s.to) ? both_sides : sides_of(s.to));
+  const auto* split = split_for(s.sender, s.reader());
+  if (!split) return is_from_twin ? 0 : both_sides;
+  const sides from = is_from_twin ? twin_side : has_twin(s.node) ? first_side : sides_of(s.node, *split);
+  const sides heard_on = from & sides_of(s.to, *split);
   if (heard_on != 0) {
     if (is_from_twin) ++happened_[std::string{to_string(misdeed_kind::twins)}];
     return heard_on;
   }
   if (s.sender.is_faulty || has_twin(s.to)) return 0;
-  const auto now = world_.now_ms();
+  const auto now = stage_.now_ms();
   const auto late_ms = split->what.z > 0 ? split->what.z : split->what.y - split->what.at;
-  if (s.original.reliable) world_.network().clog(s.node, s.to, std::min(*split->until_ms, now + late_ms), now);
+  if (s.original.reliable) stage_.clog(s.node, s.to, std::min(std::max(*split->until_ms, now) - now, late_ms));
   note(misdeed_kind::twins, s, s.original.reliable ? "held by the split" : "lost in the split");
   return 0;
 }
@@ -256,7 +279,9 @@ void faulty_replicas::misbehave(misdeed& m, sending& s) {
   const auto& a = m.what;
   const auto way = misdeed_of(a);
   const auto is_receiver = [&](std::uint32_t index) { return index < names_.size() && names_[index] == s.to; };
-  if (way == misdeed_kind::twins || way == misdeed_kind::forget || !is_in_force(m, s) || s.copies.empty()) return;
+  if (way == misdeed_kind::twins || way == misdeed_kind::forget || !is_in_force(m, s.sender, s.reader()) ||
+      s.copies.empty())
+    return;
   if (!a.aim.nodes.empty() && std::ranges::none_of(a.aim.nodes, is_receiver)) return;
   if (a.handler.empty() ? a.flag && !picks_handler(a.aim.pick, s.handler) : a.handler != s.handler) return;
   const auto later = std::to_string(a.z) + " ms later";
@@ -285,7 +310,7 @@ void faulty_replicas::misbehave(misdeed& m, sending& s) {
 /// A twin has no network, so the router of its node sends for it.
 void faulty_replicas::pass_on(const sending& s, post p, time_ms late_ms, std::vector<post>& now) {
   const passage way{s.from != s.node, false, s.heard_on};
-  const bool is_noted = has_twin(s.node) || has_twin(s.to);
+  const bool is_noted = (has_twin(s.node) || has_twin(s.to)) && !place_of(p.message.destination).is_elsewhere;
   const auto note_passage = [this, way, is_noted](const post& sent) {
     if (is_noted) passages_[passage_key(sent.message)].push_back(way);
   };
@@ -294,13 +319,13 @@ void faulty_replicas::pass_on(const sending& s, post p, time_ms late_ms, std::ve
     return now.push_back(std::move(p));
   }
   const auto hand_over = [this, node = s.node, p = std::move(p), note_passage] {
-    if (!world_.has_power(node)) return give_up(p);
+    if (!stage_.has_power(node)) return give_up(p);
     note_passage(p);
     state_of(node).due.push_back(p);
     wake(node);
   };
   if (late_ms == 0) return hand_over();
-  world_.after(late_ms, hand_over);
+  stage_.after(late_ms, hand_over);
 }
 
 /// Tells the engine that a one-way message has arrived, or later that a request has had no answer.
@@ -310,7 +335,7 @@ void faulty_replicas::give_up(const post& p) {
   auto outcome = failed(p.token, fault_of({errc::timed_out, "no answer came"}));
   if (!is_request) outcome.fault.reset();
   outcome.acknowledged = !is_request && p.reliable;
-  world_.after(is_request ? p.message.ttl_ms : 0, [to = p.reply_to.as<caf::strong_actor_ptr>(), outcome] {
+  stage_.after(is_request ? p.message.ttl_ms : 0, [to = p.reply_to.as<caf::strong_actor_ptr>(), outcome] {
     compat::deliver(to, nullptr, caf::make_message_id(), caf::make_message(std::vector{outcome}), nullptr);
   });
 }
@@ -340,16 +365,22 @@ void faulty_replicas::intercept(const std::string& name, std::vector<inbound>& m
     for (auto& in : singles_of(std::move(burst))) {
       const auto& m = in.message;
       const auto header = header_of_call(m);
-      if (header && state.changes_fields)
-        message_fields{split_call(m.body.view()).arguments, place_of(m.destination).handlers, header->handler}.add_to(
-            state.earlier);
+      std::optional<message_fields> read;
+      const field_reader fields = [&]() -> const message_fields& {
+        if (!read) read.emplace(split_call(m.body.view()).arguments, place_of(m.destination).handlers, header->handler);
+        return *read;
+      };
+      if (header && state.changes_fields) fields().add_to(state.earlier);
       sides heard_on = header ? both_sides : first_side;
+      if (header && state.has_twin)
+        if (const auto from = stage_.find_elsewhere(m.source); !from.empty()) // it could not leave a passage
+          if (const auto* split = split_for(state_of(from), fields)) heard_on = sides_of(from, *split);
       if (const auto known = passages_.find(passage_key(m)); known != passages_.end()) {
         if (state.has_twin) heard_on = known->second.front().heard_on;
         known->second.pop_front();
         if (known->second.empty()) passages_.erase(known);
       }
-      if (state.has_twin && (heard_on & twin_side) != 0 && world_.has_power(twin_name(name))) {
+      if (state.has_twin && (heard_on & twin_side) != 0 && stage_.has_power(twin_name(name))) {
         state_of(twin_name(name)).unheard.push_back({.message = m, .peer = in.peer});
         wake(twin_name(name));
       }

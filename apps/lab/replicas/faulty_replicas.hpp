@@ -1,4 +1,4 @@
-// Makes the engines of a world's nodes Byzantine, without code in them. README.md explains how.
+// Makes the engines of nodes Byzantine, without code in them. README.md explains how.
 #pragma once
 
 #include "hanse/lab/checks/counts.hpp"
@@ -15,6 +15,7 @@ struct node_core;
 
 namespace hanse::test {
 
+class message_fields;
 class world;
 struct replica_state;
 
@@ -40,8 +41,29 @@ struct faulty_message {
 /// Runs within an actor, so it must not call the world or its nodes.
 using strategy = std::function<void(faulty_message&)>;
 
+/// What faulty replicas need of the place where they run: a world, or the process of one node.
+struct replica_stage {
+  std::function<time_ms()> now_ms;
+  std::function<void(time_ms delay, std::function<void()>)> after;
+  std::function<bool(const std::string& node)> has_power;
+
+  /// Copies a table of a node's disk. The result puts the copy back, for the node's next start.
+  std::function<std::function<void()>(const std::string& node, const std::string& table)> save_table;
+
+  /// Holds back what one node sends to another for so long.
+  std::function<void(const std::string& from, const std::string& to, time_ms length)> clog;
+
+  /// Returns the node of another process that has this identity or engine, or an empty text.
+  std::function<std::string(const identity&)> find_elsewhere = [](const identity&) { return std::string{}; };
+};
+
+/// A twin's clock is ahead, so that what it proposes differs, even if only by a timestamp.
+inline constexpr std::int64_t twin_ahead_ms = 1;
+
+/// Not thread-safe.
 class faulty_replicas {
 public:
+  explicit faulty_replicas(replica_stage stage);
   explicit faulty_replicas(world& w);
   ~faulty_replicas();
   faulty_replicas(const faulty_replicas&) = delete;
@@ -61,7 +83,8 @@ public:
   void prepare(const std::vector<std::string>& names, const std::vector<sim::action>& schedule);
 
   /// Begins a prepared misdeed. At the end of a `forget`, it calls `reboot` to crash and restart the node.
-  void apply(const sim::action& misdeed, std::function<void()> reboot);
+  /// `past_ms` of its time are over already.
+  void apply(const sim::action& misdeed, std::function<void()> reboot, time_ms past_ms = 0);
 
   void calm(); ///< ends all misdeeds, and no twin is heard any more
 
@@ -74,7 +97,7 @@ public:
   /// Is told what a misdeed has done to a message, perhaps within an actor.
   std::function<void(const std::string& node, const std::string& peer, const std::string& text)> report;
 
-  // --- for the world ---
+  // --- for the stage ---
 
   void started(const std::string& name, const std::shared_ptr<node_core>& core);
   void intercept(const std::string& name, const router& at, std::vector<post>& posts);
@@ -99,12 +122,16 @@ private:
   struct place {
     std::string node;
     std::span<const handler_types> handlers;
+    bool is_elsewhere = false; ///< another process has it, so its handlers are unknown
   };
 
   replica_state& state_of(const std::string& name);
   const place& place_of(const identity& id);
   void send(const std::string& name, const key_pair& key, post p, std::vector<post>& now);
-  bool is_in_force(const misdeed& m, sending& s);
+  using field_reader = std::function<const message_fields&()>; ///< reading them takes time
+  bool is_in_force(const misdeed& m, replica_state& sender, const field_reader& fields) const;
+  const misdeed* split_for(replica_state& sender, const field_reader& fields) const;
+  sides sides_of(const std::string& node, const misdeed& split) const;
   sides hearing_sides(sending& s);
   void misbehave(misdeed& m, sending& s);
   void pass_on(const sending& s, post p, time_ms late_ms, std::vector<post>& now);
@@ -112,7 +139,7 @@ private:
   void wake(const std::string& name);
   void note(sim::misdeed_kind kind, const sending& s, const std::string& text);
 
-  world& world_;
+  const replica_stage stage_;
   std::vector<std::string> names_;
   std::vector<misdeed> misdeeds_;
   std::map<std::string, std::unique_ptr<replica_state>> states_; ///< of all nodes and twins

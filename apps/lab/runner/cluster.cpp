@@ -1,8 +1,10 @@
 #include "hanse/lab/runner/cluster.hpp"
 
 #include "hanse/crypto/keys/key_file.hpp"
+#include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/platforms/processes.hpp"
+#include "hanse/lab/runner/agents.hpp"
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/base/text_table.hpp"
 #include "hanse/program/config/node_config.hpp"
@@ -75,6 +77,7 @@ struct cluster::node {
 cluster::cluster(const scenario_file& plan, cluster_options options)
     : journal(options.measure_every > 0ms, options.is_traced), faults(*this, plan), plan_(plan),
       options_(std::move(options)), choices_(plan.seed.value_or(1)) {
+  for (const auto i : sim::faulty_nodes(plan.actions)) faulty_nodes.insert(node_name(plan.scenario, i));
   if (options_.keeps_log) journal.keep_log(sim::node_names(plan.scenario));
   if (options_.simulation)
     options_.simulation->record_to(&journal);
@@ -101,6 +104,7 @@ const cluster::node& cluster::find(const std::string& name) const {
 
 expected<unit> cluster::prepare(step_scope& scope) {
   for (const auto& n : nodes_) HANSE_CHECK(make_keys(n));
+  if (processes_) HANSE_CHECK(give_orders(*this, scope));
   node_configs configs;
   for (const auto& n : nodes_) {
     HANSE_TRY(configs[n.name], fill(n.config, scope));
@@ -118,6 +122,8 @@ expected<unit> cluster::make_keys(const node& n) {
   } else if (plan_.named_at_start.contains(n.name) || !fs::exists(config.key_file)) {
     HANSE_TRY(const auto identity, provide_key(config.key_file, random_));
     identities_.put(n.name, identity);
+  } else if (const auto given = provide_key(config.key_file, random_)) { // else it may need a passphrase
+    identities_.put(n.name, *given);
   }
   for (const auto& engine : config.engines) {
     const auto place = endpoint{n.name, engine.name}.text();
@@ -158,6 +164,19 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope) {
   tickets.put(name, ready.at("ticket"));
   for (const auto* kind : {"crash", "stop"}) journal.fault_ends(kind, name);
   return ok();
+}
+
+void cluster::renew_tickets(const std::string& name, step_scope& scope) {
+  if (!processes_) return;
+  const auto known = ask(name, {{"command", "peers"}}, scope);
+  if (!known) return; // the next fault has hit it
+  for (const auto& other : nodes()) {
+    const auto is_lost = [&](const json& peer) {
+      return peer.at("identity") == other.identity && peer.at("permanent") == true && peer.at("connected") == false;
+    };
+    if (other.starts > 1 && std::ranges::any_of(known->at("peers"), is_lost))
+      (void)ask(name, {{"command", "add"}, {"ticket", *tickets.get(other.name)}}, scope);
+  }
 }
 
 expected<program_launch> cluster::launch_of(const node& n, const engine_program& program, step_scope& scope) {

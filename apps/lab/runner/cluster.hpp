@@ -89,6 +89,7 @@ struct cluster_domain {
   bool is_judged = false; ///< by the invariants of a simulation
 };
 
+class process_work;   ///< steps/process_work.hpp
 struct checked_topic; ///< steps/topic_steps.cpp
 
 struct kept_content {
@@ -116,6 +117,10 @@ public:
   /// time.
   expected<unit> start_all(step_scope& scope);
   expected<unit> start(const std::string& node, step_scope& scope);
+
+  /// Gives a process that has restarted the tickets of those of its peers that have, too. Each has a new port, so
+  /// neither could find the other.
+  void renew_tickets(const std::string& node, step_scope& scope);
 
   /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit with status 0. With 0, waits for a node that ends
   /// by itself. Errors: `not_found` (not running).
@@ -156,11 +161,13 @@ public:
 
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
+  const scenario_file& plan() const noexcept { return plan_; }
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 
   app::platform& platform() const noexcept { return processes_ ? *processes_ : *options_.simulation; }
   simulated_nodes* simulation() const noexcept { return options_.simulation; } ///< null with processes
 
+  std::set<std::string> faulty_nodes; ///< their engines are Byzantine
   run_journal journal;
   overlapping_faults faults;
 
@@ -168,6 +175,7 @@ public:
   named_table<cluster_domain> domains{"domain"};
   named_table<std::shared_ptr<checked_topic>> topics{"topic"};
   named_table<kept_content> contents{"content"};
+  std::shared_ptr<process_work> work; ///< from the beginning of the schedule; null in a simulation
 
 private:
   struct node;

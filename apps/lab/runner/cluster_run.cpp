@@ -2,6 +2,7 @@
 #include "hanse/lab/runner/cluster_run.hpp"
 
 #include "hanse/lab/faults/fault_type.hpp"
+#include "hanse/lab/runner/agents.hpp"
 
 #include <algorithm>
 
@@ -11,8 +12,9 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t log_lines = 15;
-constexpr auto round_pause = 1ms;   // between repetitions, so that virtual time passes even if no step waits
-constexpr auto death_grace = 200ms; // a node that dies during a step closes its socket before it has ended
+constexpr auto round_pause = 1ms;          // between repetitions, so that virtual time passes even if no step waits
+constexpr auto death_grace = 200ms;        // a node that dies during a step closes its socket before it has ended
+constexpr auto hearing_after_failure = 3s; // longer: a host that hangs delays the report of the failure
 
 std::uint64_t micros(std::chrono::steady_clock::duration d) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(d).count());
@@ -34,14 +36,27 @@ sim::counts faults_that_happened(const sim::scenario& s, const run_report& repor
 
 /// Makes a run inconclusive that has passed although its misdeeds had no round to aim at. Other faults may have kept
 /// all such messages away, so one run cannot tell whether the scenario is wrong.
-void doubt_missing_rounds(run_report& report) {
-  for (const auto& [field, was_seen] : report.simulated->round_fields) {
+void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
+  for (const auto& [field, was_seen] : round_fields) {
     if (!report.ok || was_seen > 0) continue;
     report.ok = false;
     report.inconclusive = true;
     report.problem = "inconclusive: no message of an engine had a number in a field \"" + field +
                      "\"; \"round\" needs the name that the message's `inspect` has for it";
   }
+}
+
+/// Checks the invariants after the last step, and counts the misdeeds. A simulation does both while it runs.
+void judge_processes(cluster& nodes, run_report& report) {
+  const stop_event never; // a failed step has set that of the run
+  step_scope scope{steady_now() + (report.ok ? nodes.plan().ready_timeout : hearing_after_failure), never};
+  const auto heard = hear_agents(nodes, scope);
+  if (const auto held = heard ? verdict_of(heard->judge) : heard.error(); !held && std::exchange(report.ok, false))
+    report.problem =
+        (heard ? "an invariant does not hold: " : "the invariants cannot be checked: ") + held.error().detail;
+  if (!heard) return;
+  for (const auto& [kind, count] : heard->hits) nodes.journal.count_hits(kind, count);
+  doubt_missing_rounds(heard->round_fields, report);
 }
 
 } // namespace
@@ -114,7 +129,9 @@ void cluster_run::conclude(run_report& report) {
   report.nodes = cluster_.nodes();
   if (auto* simulation = cluster_.simulation()) {
     report.simulated = simulation->result();
-    doubt_missing_rounds(report);
+    doubt_missing_rounds(report.simulated->round_fields, report);
+  } else if (!report.interrupted && records_.front().status == step_record::state::done) {
+    judge_processes(cluster_, report);
   }
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);

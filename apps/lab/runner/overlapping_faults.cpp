@@ -52,7 +52,10 @@ expected<unit> overlapping_faults::end_outage(outage_kind kind, const std::strin
   if (--all.count > 0 || !std::exchange(all.has_begun, false)) return ok();
   const auto runs = cluster_.summary_of(node).running; // a crash may have ended a pause, and a step a crash
   if (kind == outage_kind::pause) return runs ? cluster_.pause(node, false, scope) : ok();
-  return runs ? ok() : cluster_.start(node, scope);
+  if (runs) return ok();
+  HANSE_CHECK(cluster_.start(node, scope));
+  cluster_.renew_tickets(node, scope);
+  return ok();
 }
 
 expected<unit> overlapping_faults::block(const std::string& name, const node_paths& paths, const std::string& kind) {

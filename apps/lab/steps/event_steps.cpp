@@ -140,8 +140,7 @@ step_result await_progress(const std::string& name, const std::vector<std::strin
 } // namespace
 
 bool is_faulty(const std::string& node, step_work& w) {
-  const auto* simulation = w.nodes.simulation();
-  return simulation && simulation->faulty_nodes.contains(node);
+  return w.nodes.faulty_nodes.contains(node);
 }
 
 step_action check_event_progress(step_reader& r) {

@@ -194,6 +194,7 @@ expected<std::vector<std::string>> arguments_of(const json& command, const std::
 
 /// Runs a command on this machine. `may_end` names a node that may end by itself because of that.
 step_action run_command(step_reader& r) {
+  r.names.runs_commands = true;
   if (r.names.is_simulated) r.in.problem("do", "the simulator cannot do the step \"run\"; `hanse cluster run` can");
   constexpr const char* form = "a text for the shell, or a list of a program and its arguments";
   const auto* found = r.in.require("command", form);

@@ -1,7 +1,10 @@
 // Turns the rules of a scenario into steps. The nodes learn of each other. Then each action happens at its time, and in
 // the end all must agree. A simulation performs and judges the work by itself. For processes, further steps join the
-// domain, do the work and check it. The file's own steps come after all this, or beside the actions.
+// domain, work in it and check it. The file's own steps come after all this, or beside the actions.
 #include "hanse/lab/steps/steps.hpp"
+
+#include "hanse/lab/runner/agents.hpp"
+#include "hanse/lab/steps/process_work.hpp"
 
 #include <algorithm>
 
@@ -22,13 +25,23 @@ bool has_step(const json& steps, const std::string& kind) {
          });
 }
 
-/// Ends the faults that steps have left, and waits for the verdict of the invariants.
-step_result judge_work(step_work& w) {
+/// Ends the faults that steps have left.
+step_result recover(step_work& w) {
   for (const auto& node : w.nodes.nodes()) {
-    if (node.paused) HANSE_CHECK(w.nodes.pause(node.name, false, w.scope));
-    if (!node.running && !node.will_restart) HANSE_CHECK(w.nodes.start(node.name, w.scope));
+    if (node.paused && node.running) HANSE_CHECK(w.nodes.pause(node.name, false, w.scope));
+    if (node.running || node.will_restart) continue;
+    HANSE_CHECK(w.nodes.start(node.name, w.scope));
+    w.nodes.renew_tickets(node.name, w.scope);
   }
   if (!w.nodes.journal.calm_since_us()) HANSE_CHECK(w.nodes.faults.block(steps_partition, {}));
+  HANSE_CHECK(w.nodes.platform().undo_shapes());
+  return step_outcome{1, ""};
+}
+
+/// Waits for the verdict of the invariants.
+step_result judge_work(step_work& w) {
+  if (!w.nodes.simulation()) return w.nodes.work->conclude(w);
+  HANSE_CHECK(recover(w));
   HANSE_TRY(const auto checked, w.nodes.simulation()->conclude_work(w.scope));
   for (const auto& [kind, count] : checked) w.nodes.journal.count_checked(kind, count);
   return step_outcome{1, sim::counts_text(checked)};
@@ -41,7 +54,9 @@ public:
 
   void run(const std::function<std::vector<scenario_step>()>& read_own_steps) {
     file_.is_judged = names_.is_simulated && (file_.is_plain || has_work());
-    if (!names_.is_simulated) refuse();
+    for (std::size_t i = 0; i < rules_.faults.size(); ++i)
+      if (const auto what = rules_.faults[i].what; what == sim::fault_kind::partition || what == sim::fault_kind::clog)
+        require_network("faults[" + std::to_string(i) + "].do", to_string(what));
     if (!in_.problems().empty()) return;
     if (!file_.nodes.empty() && !has_own_links()) file_.steps.push_back(link_contacts(file_));
     file_.actions = file_.schedule ? *file_.schedule : sim::plan(rules_, file_.seed.value_or(1));
@@ -61,12 +76,13 @@ public:
       for (auto& step : file_.steps) // it waits for the schedule, too
         if (step.kind == "join") step.timeout += schedule->timeout;
       file_.steps.push_back({"the faults end", "join", 0, schedule->timeout, {}, {}, false, {schedule->name}});
-      if (file_.is_judged && names_.backgrounds.size() > 1) // nothing may disturb the nodes while they settle
+      if ((file_.is_judged || has_work()) &&
+          names_.backgrounds.size() > 1) // nothing may disturb the nodes while they settle
         file_.steps.push_back({"the background steps end", "join", 0, file_.timeout});
     } else if (schedule) {
       file_.steps.push_back(*schedule);
     }
-    add_checks();
+    add_checks(schedule.has_value());
     file_.steps.insert(file_.steps.end(), rest, own.end());
   }
 
@@ -118,43 +134,48 @@ private:
     return is_beside;
   }
 
-  void add_checks() {
-    if (file_.is_judged) {
-      const milliseconds timeout{rules_.converge_ms};
-      if (has_default_timeout()) file_.timeout += timeout;
-      return file_.steps.push_back({"the invariants hold", "invariants", 0, timeout, judge_work});
+  void add_checks(bool has_schedule) {
+    if (!file_.is_judged && !has_work()) return;
+    milliseconds timeout{rules_.converge_ms};
+    if (!file_.is_judged) {
+      if (file_.steps_begin_with_faults)
+        file_.steps.push_back({"the faults of steps end", "heal", 0, file_.timeout, recover});
+      if (rules_.domain) add_domain_checks();
+      if (!has_schedule) return;
+      time_ms ttl_ms = 0; // a process may learn only then that a message has failed
+      for (const auto& a : file_.actions)
+        if (a.what == sim::action_kind::send) ttl_ms = std::max(ttl_ms, a.y);
+      timeout += milliseconds{ttl_ms} + scenario_step{}.timeout;
     }
+    if (has_default_timeout()) file_.timeout += timeout;
+    file_.steps.push_back({"the invariants hold", "invariants", 0, timeout, judge_work});
+  }
+
+  bool expects_any(std::initializer_list<sim::invariant> some) const {
+    return rules_.expect.empty() || std::ranges::find_first_of(some, rules_.expect) != some.end();
+  }
+
+  void add_domain_checks() {
+    using enum sim::invariant;
     const auto timeout_s = 1 + rules_.converge_ms / 1000;
-    if (!rules_.domain) return;
     auto staying = members_;
     std::erase_if(staying, [this](const std::string& member) { return gone_.contains(member); });
     for (const auto& member : staying) // a fault may have kept it from coming back
       if (unsteady_.contains(member)) file_.steps.push_back(come_back(member));
-    add({{"do", "domain_check"},
-         {"domain", domain_name},
-         {"nodes", staying},
-         {"members", gone_.empty() ? members_.size() : 0}, // a fault may have kept one from going
-         {"timeout_s", timeout_s}});
+    if (expects_any({members_agree, values_kept}))
+      add({{"do", "domain_check"},
+           {"domain", domain_name},
+           {"nodes", staying},
+           {"members", gone_.empty() ? members_.size() : 0}, // a fault may have kept one from going
+           {"timeout_s", timeout_s}});
     for (const auto& t : rules_.topics)
-      if (const auto nodes = subscribers_of(t); !nodes.empty())
+      if (const auto nodes = subscribers_of(t); !nodes.empty() && expects_any({event_order, event_once, no_event_lost}))
         add({{"do", "topic_check"}, {"topic", t.name}, {"nodes", nodes}, {"timeout_s", timeout_s}});
   }
 
-  void refuse(const std::string& place, std::string_view what) {
-    in_.problem(place, "processes cannot do \"" + std::string{what} + "\" yet; `hanse sim run` can");
-  }
-
-  void refuse() {
-    for (std::size_t i = 0; i < rules_.faults.size(); ++i) {
-      const auto& f = rules_.faults[i];
-      if (f.what == sim::fault_kind::faulty && f.count == 0) continue;
-      const auto place = "faults[" + std::to_string(i) + "].";
-      const auto cuts = f.what == sim::fault_kind::partition || f.what == sim::fault_kind::clog;
-      if (f.what == sim::fault_kind::byzantine || f.what == sim::fault_kind::faulty)
-        refuse(place + "do", to_string(f.what));
-      if (cuts && file_.network == network_kind::loopback)
-        in_.problem(place + "do", "processes need \"network\": \"namespaces\" (or \"auto\") for this");
-    }
+  void require_network(const std::string& place, std::string_view what) {
+    if (file_.network == network_kind::loopback)
+      in_.problem(place, R"(processes need "network": "namespaces" (or "auto") for ")" + std::string{what} + '"');
   }
 
   scenario_step read(json step) {
@@ -177,6 +198,8 @@ private:
     using enum sim::action_kind;
     std::map<std::uint32_t, time_ms> away_until;
     std::erase_if(file_.actions, [&](const sim::action& a) {
+      if (a.what == byzantine) // nothing is expected of it
+        for (auto* members : {&unsteady_, &gone_}) members->insert(node_name(rules_, a.a));
       if (a.what != leave && a.what != expel && a.what != promote) return a.what == enter;
       const auto member = a.what == leave ? a.a : a.b;
       if (a.what != expel && a.at < away_until[member]) return true;
@@ -214,22 +237,16 @@ private:
     std::vector<scenario_step> work;
     for (const auto& a : file_.actions) {
       if (!in_.problems().empty()) return std::nullopt;
-      if (a.what >= sim::action_kind::clog && (a.a == sim::any_node || a.b == sim::any_node))
+      const auto needs_nodes = names_.is_simulated ? a.what >= sim::action_kind::clog : !hits_messages(a.what);
+      if (needs_nodes && (a.a == sim::any_node || a.b == sim::any_node))
         in_.problem("schedule", "\"" + std::string{to_string(a.what)} + "\" needs a node, found \"any\"");
-      else if (!is_possible(a))
-        refuse("schedule", to_string(a.what));
-      else if (is_work(a.what) && !file_.is_judged)
+      else if (a.what == sim::action_kind::clog || (a.what == sim::action_kind::block && a.flag))
+        require_network("schedule", to_string(a.what));
+      else if (is_work(a.what) && !is_for_agent(a) && !file_.is_judged)
         work.push_back(work_step(a));
     }
     if (file_.actions.empty() && !file_.is_judged && !has_faults(file_)) return std::nullopt;
     return schedule_step(file_, std::move(work));
-  }
-
-  bool is_possible(const sim::action& a) const {
-    using enum sim::action_kind;
-    if (names_.is_simulated) return true;
-    if (a.what == clog || (a.what == block && a.flag)) return file_.network != network_kind::loopback;
-    return a.what != byzantine && a.what != faulty;
   }
 
   /// Returns a step that lets a member join again. It tries until the member has finished leaving.
@@ -246,6 +263,8 @@ private:
   }
 
   scenario_step work_step(const sim::action& a) {
+    if (a.what == sim::action_kind::put)
+      return {.name = "put", .kind = "put", .run = [a](step_work& w) { return w.nodes.work->put(a.a, a.x, w); }};
     const auto node = sim::node_name(rules_, a.a);
     auto step = read(step_for(a));
     if (a.what == sim::action_kind::leave && !gone_.contains(node)) {
@@ -272,14 +291,7 @@ private:
     const auto node = sim::node_name(rules_, a.a), to = sim::node_name(rules_, a.b);
     if (a.what == sim::action_kind::publish)
       return {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}};
-    if (a.what == sim::action_kind::send) {
-      const auto body = json::array({std::string(a.x, 'x')});
-      return {{"do", "call"}, {"from", node},   {"to", to + "/echo"}, {"protocol", "echo/1.0"},
-              {"body", body}, {"expect", body}, {"reliable", a.flag}, {"timeout_s", 1 + a.y / 1000}};
-    }
     json step{{"do", "domain_do"}, {"domain", domain_name}, {"node", node}, {"action", to_string(a.what)}};
-    if (a.what == sim::action_kind::put)
-      step.update({{"key", "k" + std::to_string(a.x)}, {"value", std::to_string(a.at)}});
     if (form_of(a.what).has_target) step["member"] = to;
     if (a.what == sim::action_kind::promote) step["level"] = a.x;
     return step;

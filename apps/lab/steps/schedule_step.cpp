@@ -1,9 +1,11 @@
 // The step "work and faults". A simulation performs the schedule itself. For processes, this step gives the runner real
-// time, and each action a task.
+// time, and a task to each action that no agent performs.
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/lab/network/agenda.hpp"
 #include "hanse/lab/plan/plan_runner.hpp"
+#include "hanse/lab/runner/agents.hpp"
+#include "hanse/lab/steps/process_work.hpp"
 
 #include <algorithm>
 
@@ -26,7 +28,9 @@ struct playlist {
 /// has nothing that could be the reason.
 class schedule_player {
 public:
-  schedule_player(const playlist& list, step_work& w) : list_(list), w_(w) {}
+  schedule_player(const playlist& list, step_work& w) : list_(list), w_(w) {
+    if (std::ranges::any_of(list.actions, is_for_agent)) tended_ = names_;
+  }
 
   step_result play() {
     sim::plan_runner runner{
@@ -38,6 +42,15 @@ public:
          [this](const auto& actions, bool is_caused) { begin(actions, is_caused); }}};
     const auto follows_events = std::ranges::any_of(list_.rules.faults, &sim::fault_rule::follows_events);
     if (follows_events) pass_events(runner);
+    stop_event is_played;
+    std::optional<task> tending;
+    if (!tended_.empty()) {
+      tend_agents();
+      tending.emplace([&] {
+        while (!is_played.wait_until(steady_now() + rule_poll)) tend_agents();
+        tend_agents();
+      });
+    }
     runner.start();
     while (!runner.is_over() && !is_cut_short()) {
       const auto next = std::min(begin_ + milliseconds{agenda_.next()}, w_.scope.deadline);
@@ -46,7 +59,10 @@ public:
       while (agenda_.next() <= elapsed_ms()) agenda_.take()();
     }
     const auto is_complete = runner.is_over();
+    while (is_complete && agenda_.next() <= elapsed_ms()) agenda_.take()(); // the ends of faults
     tasks_.clear();
+    is_played.set();
+    tending.reset();
     if (w_.scope.abort.is_set()) return errc::cancelled;
     if (wrong_) return *wrong_;
     if (!is_complete || work_begun_ < list_.work.size()) return errc::timed_out;
@@ -76,7 +92,30 @@ private:
     }
   }
 
+  /// Tells agents the time of the schedule, until each has answered once. Goes on asking those that may want a restart.
+  void tend_agents() {
+    std::erase_if(tended_, [this](const std::string& node) {
+      if (w_.nodes.summary_of(node).paused) return false;
+      step_scope briefly{steady_now() + rule_answer_max, w_.scope.abort};
+      const auto answer = w_.nodes.ask(node, {{"command", "agent"}, {"elapsed_ms", elapsed_ms()}}, briefly);
+      if (answer && answer->value("restart", false))
+        attempt("restart from an earlier state", scenario_step{}.timeout, true,
+                [&](step_work& w) { return outage_for({}, outage_kind::reboot, {node}, w); });
+      return answer && !answer->value("misbehaves", false);
+    });
+  }
+
+  /// Notes for the report what an agent begins by itself.
+  void note_misbehaviour(const sim::action& a) {
+    if (a.what == sim::action_kind::send) return;
+    const std::string kind{to_string(a.what)}, name = describe(a, list_.rules);
+    w_.nodes.journal.fault_begins(kind, name);
+    agenda_.at(a.what == sim::action_kind::faulty ? a.y : list_.rules.duration_ms,
+               [this, kind, name] { w_.nodes.journal.fault_ends(kind, name); });
+  }
+
   void begin(const std::vector<sim::action>& actions, bool is_caused) {
+    if (is_for_agent(actions.front())) return note_misbehaviour(actions.front());
     tasks_.remove_if([](const task& t) { return t.has_ended(); });
     if (is_work(actions.front().what)) {
       std::lock_guard lock{mutex_};
@@ -203,6 +242,7 @@ private:
   step_work& w_;
   const std::vector<std::string> names_ = sim::node_names(list_.rules);
   const steady_time begin_ = steady_now();
+  std::vector<std::string> tended_;
   sim::agenda agenda_;
   std::size_t events_heard_ = 0;
   std::atomic<std::uint32_t> message_rules_ = 0;
@@ -214,7 +254,10 @@ private:
 };
 
 step_result perform_all(const playlist& list, step_work& w) {
-  if (!w.nodes.simulation()) return schedule_player{list, w}.play();
+  if (!w.nodes.simulation()) {
+    w.nodes.work = std::make_shared<process_work>(w.nodes.plan());
+    return schedule_player{list, w}.play();
+  }
   HANSE_CHECK(w.nodes.simulation()->perform_schedule(w.scope));
   return step_outcome{list.actions.size(), ""};
 }

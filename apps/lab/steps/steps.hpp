@@ -23,7 +23,7 @@ struct scenario_names {
   std::vector<std::string> engines;                                ///< on any node
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
   network_kind network = network_kind::loopback;
-  bool shapes_links = false;
+  bool shapes_links = false, runs_commands = false;
   bool is_simulated = false;
   std::optional<std::string> given_file;     ///< the variable "file", if the command line sets it
   std::vector<std::string> called_protocols; ///< by an earlier step
@@ -110,7 +110,7 @@ void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const ide
 inline constexpr const char* steps_partition = "step";
 
 /// Returns the step that performs the work and the faults of `f`. `work` has a step for each piece of work in its
-/// `actions`, unless the simulation does the work.
+/// `actions`, unless the simulation or an agent does it.
 scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> work);
 
 /// These begin a fault, wait, and end it.

@@ -4,7 +4,6 @@
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/lab/workload/internal/bodies.hpp"
-#include "hanse/lab/world/wiring.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
@@ -25,24 +24,33 @@ constexpr std::uint64_t relapse_permille = 20; // share of misdeeds: one every 2
 
 } // namespace
 
-liar::liar(workload_node& node) : node_(node), run_(node.run_), random_(node.random_) {
-  auto& wires = run_.world.wires();
-  wires.rewrite = [this, next = std::move(wires.rewrite)](const std::string& from, const std::string& to,
-                                                          frame_kind kind, bytes& payload) {
-    if (from == node_.host() && !rewrite(kind, payload)) return false;
-    if (next && !next(from, to, kind, payload)) return false;
-    if (kind == frame_kind::data && (from == node_.host() || to == node_.host())) remember(payload);
-    return true;
-  };
+time_ms liar::now() const {
+  return site_.running()->services().now_ms();
+}
+
+std::uint32_t liar::random_node() {
+  return static_cast<std::uint32_t>(random_.below(site_.node_count()));
+}
+
+std::vector<liar::topic_sight> liar::topics_in(const topics& machine) {
+  std::vector<topic_sight> all;
+  for (const auto& topic : machine.all_topics()) all.push_back({*machine.info(topic), machine.marks(topic)});
+  return all;
+}
+
+std::vector<bytes> liar::own_adverts_in(const router& machine) const {
+  const auto* own = machine.known().adverts().node(key_.identity());
+  const auto* engine = machine.known().adverts().engine(engine_id());
+  return own && engine ? std::vector{own->wire, engine->wire} : std::vector<bytes>{};
 }
 
 /// A node that withholds sends no messages, and only its own adverts.
 bool liar::rewrite(frame_kind kind, bytes& payload) const {
   if (behaviour != byzantine_behaviour::withhold) return true;
   if (kind == frame_kind::data) return false;
-  const auto* engine = node_.adverts().engine(node_.engine_id());
-  if (engine) payload = encode_adverts(std::array{node_.adverts().node(node_.node_id())->wire, engine->wire});
-  return engine != nullptr;
+  const auto own = own_adverts();
+  if (!own.empty()) payload = encode_adverts(own);
+  return !own.empty();
 }
 
 void liar::remember(const bytes& payload) {
@@ -54,53 +62,46 @@ void liar::remember(const bytes& payload) {
 /// A node that equivocates begins the chains of its topics with the same epoch in each life. When it relapses, it
 /// continues from an old copy of its disk, and so writes new blocks in place of those that others have seen.
 void liar::before_start() {
-  if (behaviour != byzantine_behaviour::equivocate || !run_.domain) return;
-  auto& tables = run_.world.disk_of(node_.host()).tables;
-  tables[std::string{topic_life_table}][to_bytes("life")] = {std::byte{0x0f}, {}, {}, {}, {}, {}, {}}; // the year 2103
-  if (!relapses_) return;
-  for (auto& [name, entries] : backup_) entries.swap(tables[name]);
+  if (behaviour != byzantine_behaviour::equivocate || !has_domain()) return;
+  const bytes far_ahead{std::byte{0x0f}, {}, {}, {}, {}, {}, {}}; // the year 2103
+  replace_tables({{std::string{topic_life_table}, {{to_bytes("life"), far_ahead}}}});
 }
 
 void liar::after_start() {
-  if (std::exchange(relapses_, false))
-    node_.later(0, [this] {
-      (void)node_.parts_.domains->assume_current(run_.domain->domain());
-      node_.put(random_.below(registers_max));
-    });
-  node_.later(misdeed_every_ms, [this] { misbehave(); });
+  if (std::exchange(relapses_, false)) write_unconfirmed();
+  after(misdeed_every_ms, [this] { misbehave(); });
 }
 
 void liar::relapse() {
-  if (backup_.empty()) { // the first call only makes the copy
-    for (const auto name : domain_tables)
-      backup_[std::string{name}] = run_.world.disk_of(node_.host()).tables[std::string{name}];
-    return;
-  }
+  const auto earlier = std::exchange(backup_, {});
+  for (const auto table : domain_tables) backup_.emplace(table, read_table(table));
+  if (earlier.empty()) return; // the first call only makes the copy
   relapses_ = true;
-  run_.faults.reboot(node_.index(), 0);
+  replace_tables(earlier);
+  reboot();
 }
 
 void liar::misbehave() {
-  if (run_.healed) return;
-  run_.count("misdeeds");
-  node_.later(misdeed_every_ms, [this] { misbehave(); });
+  if (site_.has_healed()) return;
+  count_misdeed();
+  after(misdeed_every_ms, [this] { misbehave(); });
   if (behaviour == byzantine_behaviour::mislead) return mislead();
-  const auto peers = node_.router_->known().linked();
+  const auto peers = linked();
   if (peers.empty()) return;
-  const auto& victim = *run_.nodes[run_.owner(peers[random_.below(peers.size())])];
+  const auto victim = peers[random_.below(peers.size())];
   if (behaviour == byzantine_behaviour::equivocate) equivocate(victim);
   if (behaviour == byzantine_behaviour::replay) replay_old(victim);
   if (behaviour == byzantine_behaviour::forge) forge(victim);
   if (behaviour == byzantine_behaviour::flood) flood(victim);
   if (behaviour == byzantine_behaviour::starve) starve(victim);
-  if (behaviour == byzantine_behaviour::equivocate && run_.domain && random_.below(1000) < relapse_permille) relapse();
+  if (behaviour == byzantine_behaviour::equivocate && has_domain() && random_.below(1000) < relapse_permille) relapse();
 }
 
 /// Returns a message that claims to be from `source`. It is valid except for its signature.
-envelope liar::lie(const identity& source, const workload_node& victim) {
+envelope liar::lie(const identity& source, std::uint32_t victim) {
   envelope e;
   e.source = source;
-  e.destination = victim.engine_id();
+  e.destination = site_.engine_id_of(victim);
   e.id = last_id_ = std::max(last_id_ + 1, now() * 1000);
   e.protocol = workload_protocol();
   e.sent_ms = now();
@@ -110,44 +111,40 @@ envelope liar::lie(const identity& source, const workload_node& victim) {
   return e;
 }
 
-void liar::send(const workload_node& victim, const bytes& payload) const {
-  run_.world.wires().inject(node_.host(), victim.host(), frame_kind::data, payload);
-}
-
-void liar::send(const workload_node& victim, const key_pair& signer, const std::vector<envelope>& messages) {
+void liar::send(std::uint32_t victim, const key_pair& signer, const std::vector<envelope>& messages) {
   std::vector<message_burst> batch;
   for (const auto& m : messages) batch.push_back({&m});
   if (!batch.empty()) send(victim, seal(signer, batch, random_));
 }
 
-void liar::send_adverts(const workload_node& victim, const std::vector<bytes>& wires) const {
+void liar::send_adverts(std::uint32_t victim, const std::vector<bytes>& wires) {
   for (auto rest = std::span{wires}; !rest.empty();) {
     const auto part = rest.first(std::min(adverts_in_frame_max, rest.size()));
-    run_.world.wires().inject(node_.host(), victim.host(), frame_kind::adverts, encode_adverts(part));
+    inject(victim, frame_kind::adverts, encode_adverts(part));
     rest = rest.subspan(part.size());
   }
 }
 
 /// Sends two messages for the same place in a stream, and sometimes two adverts with the same version.
-void liar::equivocate(const workload_node& victim) {
-  auto e = lie(node_.engine_id(), victim);
+void liar::equivocate(std::uint32_t victim) {
+  auto e = lie(engine_id(), victim);
   e.stream = stream_position{e.id, 1, {}};
-  send(victim, node_.engine_key_, {e});
+  send(victim, site_.engine_key(), {e});
   e.body = lie(e.source, victim).body;
-  send(victim, node_.engine_key_, {e});
+  send(victim, site_.engine_key(), {e});
   if (random_.below(10) != 0) return;
-  node_advert a = node_.node_->advert();
+  node_advert a = site_.running()->advert();
   a.version = now();
   bool first = true;
-  for (const auto& neighbour : node_.router_->known().linked()) {
+  for (const auto neighbour : linked()) {
     a.name = first ? "janus" : "sunaj";
     first = !first;
-    send_adverts(*run_.nodes[run_.owner(neighbour)], {sign(a, node_.key_).wire});
+    send_adverts(neighbour, {sign(a, key_).wire});
   }
 }
 
 /// Sends a payload again that it received or sent before, or one of its messages with a proof.
-void liar::replay_old(const workload_node& victim) {
+void liar::replay_old(std::uint32_t victim) {
   if (remembered_.empty()) return;
   const auto& payload = remembered_[random_.below(remembered_.size())];
   const auto opened = random_.below(2) == 0 ? open(payload) : errc::not_found;
@@ -155,39 +152,39 @@ void liar::replay_old(const workload_node& victim) {
 }
 
 /// Sends messages and adverts in the name of others, signed with its own key, and messages with broken signatures.
-void liar::forge(const workload_node& victim) {
-  const auto& other = *run_.nodes[random_.below(run_.nodes.size())];
-  const auto wire = encode(lie(random_.below(2) == 0 ? other.engine_id() : other.node_id(), victim));
+void liar::forge(std::uint32_t victim) {
+  const auto other = random_node();
+  const auto wire = encode(lie(random_.below(2) == 0 ? site_.engine_id_of(other) : site_.node_id_of(other), victim));
   const byte_view one{wire};
   // The first message names another sender than the key that signs it. The second has a changed bit in its signature.
-  send(victim, wrap(one, message_signature{sign_single(node_.key_, message_hash(one))}));
-  const auto own = encode(lie(node_.engine_id(), victim));
-  auto broken = wrap(own, message_signature{sign_single(node_.engine_key_, message_hash(own))});
+  send(victim, wrap(one, message_signature{sign_single(key_, message_hash(one))}));
+  const auto own = encode(lie(engine_id(), victim));
+  auto broken = wrap(own, message_signature{sign_single(site_.engine_key(), message_hash(own))});
   broken.back() ^= std::byte{1};
   send(victim, broken);
-  const auto bare = lie(node_.engine_id(), victim); // and this one has no signature
+  const auto bare = lie(engine_id(), victim); // and this one has no signature
   send(victim, pack_unsigned(std::array{message_burst{&bare}}));
   if (random_.below(10) != 0) return;
   engine_advert a;
-  a.engine = other.engine_id();
-  a.node = node_.node_id();
+  a.engine = site_.engine_id_of(other);
+  a.node = key_.identity();
   a.version = now() + 1000;
   a.protocols = {unicast_protocol()};
   // `sign` needs the right key, so the engine signs its own advert. Then the other's name replaces its own.
-  a.engine = node_.engine_id();
-  auto advert = sign(a, node_.engine_key_).wire;
-  const auto from = node_.engine_id().wire(), to_name = other.engine_id().wire();
+  a.engine = engine_id();
+  auto advert = sign(a, site_.engine_key()).wire;
+  const auto from = engine_id().wire(), to_name = site_.engine_id_of(other).wire();
   const auto at = std::search(advert.begin(), advert.end(), from.begin(), from.end());
   if (at != advert.end()) std::copy(to_name.begin(), to_name.end(), at);
   send_adverts(victim, {advert});
 }
 
 /// Sends many messages, in ever new streams, and adverts of nodes that do not exist.
-void liar::flood(const workload_node& victim) {
+void liar::flood(std::uint32_t victim) {
   for (std::uint32_t i = 0; i < flood_messages; ++i) {
-    auto e = lie(node_.engine_id(), victim);
+    auto e = lie(engine_id(), victim);
     if (i % 2 == 0) e.stream = stream_position{e.id, 1 + random_.below(300), {}};
-    send(victim, node_.engine_key_, {e});
+    send(victim, site_.engine_key(), {e});
   }
   std::vector<bytes> adverts;
   for (std::uint32_t i = 0; i < flood_adverts; ++i) {
@@ -203,20 +200,20 @@ void liar::flood(const workload_node& victim) {
 
 /// Refers to messages, destinations, nodes and versions that do not exist. Each of these messages and adverts once
 /// stopped honest nodes. docs/reference/security.md describes the protection against them.
-void liar::starve(const workload_node& victim) {
-  const auto& third = *run_.nodes[random_.below(run_.nodes.size())];
+void liar::starve(std::uint32_t victim) {
+  const auto third = random_node();
 
   // Tries to make the victim's later messages to a third engine wait for a message that never comes.
-  auto caused = lie(node_.engine_id(), victim);
+  auto caused = lie(engine_id(), victim);
   caused.stream = stream_position{caused.id, 1, {}};
-  if (third.engine_id() != caused.destination)
-    caused.stream->deps = {{node_.engine_id(), third.engine_id(), caused.id, 1000, caused.sent_ms + ttl_max_ms}};
-  send(victim, node_.engine_key_, {caused});
+  if (site_.engine_id_of(third) != caused.destination)
+    caused.stream->deps = {{engine_id(), site_.engine_id_of(third), caused.id, 1000, caused.sent_ms + ttl_max_ms}};
+  send(victim, site_.engine_key(), {caused});
 
   // If the victim remembered messages to engines that do not exist, its table would be full after an hour.
   std::vector<envelope> to_nobody;
   for (std::uint32_t i = 0; i < starve_messages; ++i) {
-    auto e = lie(node_.engine_id(), victim);
+    auto e = lie(engine_id(), victim);
     std::array<std::byte, identity::size_bytes> name;
     std::ranges::copy(e.destination.wire(), name.begin());
     random_.fill(std::span{name}.subspan(1));
@@ -225,7 +222,7 @@ void liar::starve(const workload_node& victim) {
     e.destination = *nobody;
     to_nobody.push_back(std::move(e));
   }
-  send(victim, node_.engine_key_, to_nobody);
+  send(victim, site_.engine_key(), to_nobody);
 
   // Advertises a node that does not exist at the address of the third one, and sends a request from its engine. The
   // victim would dial the third node to refuse the request. Nothing could replace the last advert.
@@ -233,48 +230,45 @@ void liar::starve(const workload_node& victim) {
   const auto version = now();
   send_adverts(
       victim,
-      {sign(node_advert{node.identity(), version, {{"mem://" + third.host(), 1}}, {}, {}}, node).wire,
+      {sign(node_advert{node.identity(), version, {{address_of(third), 1}}, {}, {}}, node).wire,
        sign(engine_advert{engine.identity(), node.identity(), version, {unicast_protocol()}, {}}, engine).wire,
-       sign(engine_advert{node.identity(), node_.node_id(), wire_number_max, {unicast_protocol()}, {}}, node).wire});
+       sign(engine_advert{node.identity(), key_.identity(), wire_number_max, {unicast_protocol()}, {}}, node).wire});
   auto request = lie(engine.identity(), victim);
   request.kind = message_kind::ask;
   send(victim, engine, {request});
 
   // Repeats a valid advert, and opens connections on which it never sends anything.
-  send_adverts(victim, std::vector(advert_copies, node_.node_->core()->advert.wire));
-  for (std::uint32_t i = 0; i < silent_streams; ++i)
-    run_.world.network().connect(node_.host(), victim.host(), run_.now());
+  send_adverts(victim, std::vector(advert_copies, site_.running()->core()->advert.wire));
+  for (std::uint32_t i = 0; i < silent_streams; ++i) connect_silently(victim);
 }
 
 /// Tells the nodes of each topic that all publishers are at the highest possible event, which only newcomers listen to.
 /// Also sends them an event that depends on such events, and on plausible ones that do not exist either.
 void liar::mislead() {
-  if (!run_.domain || run_.now() < mislead_from_ms) return;
-  const auto& topics = *node_.topics_;
-  for (const auto& topic : topics.all_topics()) {
-    auto marks = topics.marks(topic);
-    std::erase_if(marks, [this](const auto& m) { return m.chain.publisher == node_.node_id(); });
+  if (!has_domain() || elapsed_ms() < mislead_from_ms) return;
+  for (auto& [info, marks] : own_topics()) {
+    const auto& topic = info.advert.value.topic;
+    std::erase_if(marks, [this](const auto& m) { return m.chain.publisher == key_.identity(); });
     if (marks.empty()) continue;
     for (auto& m : marks) m.seq = wire_number_max;
     // The event is always the same. Another one in its place would prove a fork.
     if (invented_.empty())
       for (const auto& m : std::span{marks}.first(std::min(marks.size(), event_deps_max)))
         invented_.push_back({m.chain, invented_.size() % 2 == 0 ? m.seq : 1'000'000, {}});
-    const auto wire = encode(topic_event{topic, {node_.node_id(), 1}, 1, event_mode::causal, 0, {}, invented_, {}, {}});
+    const auto wire = encode(topic_event{topic, {key_.identity(), 1}, 1, event_mode::causal, 0, {}, invented_, {}, {}});
     const byte_view view{wire};
     const auto id = event_id(wire);
-    key_event_signer signer{node_.key_, random_};
+    key_event_signer signer{key_, random_};
     const auto parcel = seal_parcel(signer, {&view, 1}, {&id, 1});
-    const auto nodes = topics.info(topic)->nodes;
     for (const auto& lie : {encode(multicast_welcome{true, marks, {}}), encode(multicast_events{{parcel.wire}, {}})})
-      for (const auto& to : nodes) {
+      for (const auto& to : info.nodes) {
         using namespace hanse::internal;
         auto body = encode_array(topics_kind::inner, topics_version, topic, topics_channel::multicast, byte_view{lie});
         auto p =
-            note_to(node_.node_id(), to, topic_node_protocols().front(), shared_bytes{std::move(body)}, topic_ttl_ms);
+            note_to(key_.identity(), to, topic_node_protocols().front(), shared_bytes{std::move(body)}, topic_ttl_ms);
         p.message.routing.scope = scope_kind::domain;
-        p.message.routing.domain = run_.domain->domain();
-        node_.node_->core()->posts->add(std::move(p), nullptr);
+        p.message.routing.domain = info.advert.value.domain;
+        site_.running()->core()->posts->add(std::move(p), nullptr);
       }
   }
 }

@@ -10,12 +10,6 @@ namespace {
 
 constexpr time_ms operate_every_ms = 2000; ///< between the operator's checks
 
-/// Steps and engines write other keys.
-std::string register_name(std::uint64_t key) {
-  std::string out{"workload."};
-  return out += std::to_string(key);
-}
-
 /// Returns the number of the write that a register shows, if any.
 std::optional<std::uint64_t> write_shown(const membership_protocol& membership, std::uint64_t key) {
   const auto value = membership.value_of(register_name(key));
@@ -187,12 +181,6 @@ void workload_node::probe_domain() {
 
 // --- what the node reports ---
 
-void workload_node::accuse(const identity& who) {
-  run_.count("proofs");
-  run_.record(trace_kind::proof, index_, run_.owner(who));
-  run_.judge.accused(index_, run_.owner(who));
-}
-
 void workload_node::performs(const domain_node& machine, const domain_effects& out) {
   domains_ = &machine;
   for (const auto& effect : out) {
@@ -200,16 +188,15 @@ void workload_node::performs(const domain_node& machine, const domain_effects& o
       run_.count("role_changes");
       run_.record(trace_kind::role, index_, static_cast<std::uint64_t>(role->role), 0,
                   role_text(role->role, role->why));
-    } else if (const auto* event = std::get_if<domain_event>(&effect); event && event->name == "forked") {
-      accuse(event->node);
     }
+    report_forks(effect);
   }
 }
 
 void workload_node::performs(const topics& machine, const topics_effects& out) {
   topics_ = &machine;
   for (const auto& effect : out) {
-    if (const auto* fork = std::get_if<topic_forked>(&effect)) accuse(fork->publisher);
+    report_forks(effect);
     if (!run_.domain) continue;
     auto& d = *run_.domain;
     if (const auto* joined = std::get_if<topic_joined>(&effect)) {

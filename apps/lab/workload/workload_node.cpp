@@ -147,7 +147,7 @@ void workload_node::destroy() {
 
 void workload_node::turn(byzantine_behaviour b) {
   const bool was_honest = honest();
-  if (was_honest) liar_ = std::make_unique<liar>(*this);
+  if (was_honest) liar_ = make_simulated_liar(*this);
   liar_->behaviour = b;
   run_.judge.exempt(index_);
   if (b == byzantine_behaviour::starve) { // the operator of all other nodes trusts this one less
@@ -202,16 +202,41 @@ void workload_node::drop(std::uint64_t message, errc why) {
 }
 
 void workload_node::learned(const identity& subject, std::uint64_t version) {
-  const auto owner = run_.owner(subject);
   run_.count("adverts_learned");
-  run_.record(trace_kind::advert, index_, version, owner);
-  if (owner == any_node) return; // a liar has invented it
-  const bool is_engine = subject == run_.nodes[owner]->engine_id();
-  if (owner == index_) run_.judge.signed_version(index_, is_engine, version);
-  run_.judge.knows(index_, owner, is_engine, version);
+  run_.record(trace_kind::advert, index_, version, run_.owner(subject));
+  report_advert(subject, version);
 }
 
 // --- for the judges ---
+
+bool workload_node::testify(const testimony& t) {
+  using kind = testimony::kind;
+  const bool is_known = tell(run_.judge, index_, t);
+  if (t.what == kind::sent) {
+    run_.messages[t.number].sent_ms = run_.now();
+    run_.count("sent");
+    run_.record(trace_kind::send, index_, t.number, t.peer);
+    if (t.flag && run_.is_guest) ++messages_open_;
+  } else if (t.what == kind::delivered) {
+    run_.count("delivered");
+    run_.record(trace_kind::deliver, index_, t.number, t.peer);
+    if (is_known) run_.message_delays.push_back(run_.now() - run_.messages[t.number].sent_ms);
+    if (is_known && run_.messages[t.number].is_planned) ++run_.planned_deliveries;
+  } else if (t.what == kind::handled) {
+    run_.record(trace_kind::handled, index_, t.number, t.value);
+  } else if (t.what == kind::ended) {
+    const auto code = static_cast<errc>(t.value);
+    if (messages_open_ > 0) --messages_open_;
+    run_.record(code == errc::none ? trace_kind::confirm : trace_kind::fail, index_, t.number, t.value);
+    run_.count(code == errc::none ? "confirmed" : outcome_for(code) == outcome::refused ? "refused" : "failed");
+    if (code == errc::in_doubt) run_.count("in_doubt");
+    if (t.flag && code == errc::none) --run_.probes_open;
+  } else if (t.what == kind::accused) {
+    run_.count("proofs");
+    run_.record(trace_kind::proof, index_, t.peer);
+  }
+  return is_known;
+}
 
 void workload_node::add_drops(counts& all) const {
   if (!node_) return;
@@ -231,33 +256,14 @@ std::string workload_node::unsettled() const {
   return {};
 }
 
-void workload_node::check_bounds() const {
+void workload_node::check_bounds() {
   if (!alive()) return;
-  auto& judge = run_.judge;
-  const reliable_config limits;
-  const auto s = router_->streams();
-  judge.size("outgoing streams", s.streams_out, limits.streams_max);
-  judge.size("queued bytes", s.queued_bytes, limits.node_bytes_max);
-  judge.size("incoming streams", s.streams_in, limits.streams_max);
-  judge.size("messages held back", s.pending, limits.pending_max);
-  judge.size("bytes held back", s.pending_bytes, limits.pending_bytes_max);
-  judge.size("messages in hand", s.open, limits.open_max);
-  judge.size("nodes known", adverts().node_count(), advert_nodes_max);
-  judge.size("engines known", adverts().engine_count(), advert_engines_max);
-  judge.size("replay pairs", router_->replays().size(), replay_pairs_max);
-  judge.size("replay ids", router_->replays().remembered_ids(), replay_ids_max);
-  if (run_.domain)
-    for (const auto& topic : topics_->all_topics()) {
-      const auto is = topics_->info(topic)->multicast;
-      const multicast_config at_most;
-      judge.size("events held back", is.pending, at_most.pending_max);
-      judge.size("events kept", is.stored, at_most.store_events_max);
-      judge.size("chains of publishers", is.chains, at_most.chains_max);
-    }
+  check_sizes(*router_);
+  if (run_.domain) check_sizes(*topics_);
   if (run_.is_guest) return; // its configuration may allow more links
   static const auto pool_limits = default_node_limits();
-  judge.size("links", router_->connections().links(), pool_limits.links_max);
-  judge.size("handshakes", router_->connections().handshakes(), pool_limits.handshakes_max);
+  check_size("links", router_->connections().links(), pool_limits.links_max);
+  check_size("handshakes", router_->connections().handshakes(), pool_limits.handshakes_max);
 }
 
 std::vector<std::uint32_t> workload_node::neighbours() const {

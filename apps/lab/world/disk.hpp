@@ -14,6 +14,9 @@ enum class commit_fate : std::uint8_t {
   failed, ///< with `io_error`
 };
 
+/// The rows of some tables of a disk, by the names of the tables.
+using disk_tables = std::map<std::string, std::map<bytes, bytes>, std::less<>>;
+
 class disk final : public record_store {
 public:
   expected<unit> write(const std::vector<record>& records) override;
@@ -23,9 +26,9 @@ public:
                                           std::size_t limit) override;
   expected<unit> copy_to(const std::string& path) override;
 
-  std::map<std::string, std::map<bytes, bytes>, std::less<>> tables; ///< an empty value is a damaged row
-  std::function<commit_fate(std::size_t records)> on_commit;         ///< decides on each commit; empty: all are written
-  std::uint64_t commits = 0;                                         ///< that were begun
+  disk_tables tables;                                        ///< an empty value is a damaged row
+  std::function<commit_fate(std::size_t records)> on_commit; ///< decides on each commit; empty: all are written
+  std::uint64_t commits = 0;                                 ///< that were begun
 };
 
 } // namespace hanse::test

@@ -159,6 +159,7 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   o.memory = memory_;
   auto tuning = std::make_shared<node_tuning>(o.tuning ? *o.tuning : node_tuning{});
   if (faulty_->is_twin(name)) { // it has no network, so no node can tell that there are two
+    h.clock_ahead_ms = twin_ahead_ms;
     o.listen.clear();
     o.memory = nullptr;
     tuning->schemes.clear();

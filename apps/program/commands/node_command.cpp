@@ -146,7 +146,7 @@ expected<unit> run_node(command_context& c, const node_config& config) {
 
 struct node_run_options {
   std::string file;
-  bool lan = false;
+  bool lan = false, has_agent = false;
   std::int64_t clock_ahead_ms = 0;
 };
 
@@ -160,6 +160,7 @@ void node_run(command_context& c, const node_run_options& o) {
   }
   if (o.lan && config->lan.empty()) config->lan = "0.0.0.0";
   config->control.clock_ahead_ms += o.clock_ahead_ms;
+  config->control.has_agent = o.has_agent;
   raise_descriptor_limit(); // every link needs one
   if (const auto end = run_node(c, *config); !end) c.fail("run the node", end.error());
 }
@@ -262,6 +263,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
                               "control_socket.\n\nExample:\n  hanse node run ~/.config/hanse/config.json");
   run.add_option("CONFIG.json", r.file, "The configuration, or its directory; by default ~/.config/hanse/config.json");
   run.add_flag("--lan", r.lan, "Find the nodes of the local network that are started with --lan, too");
+  run.add_flag("--agent", r.has_agent, "For `hanse cluster run`: take part in the work and the checks of its scenario");
   run.add_option("--clock-ahead", r.clock_ahead_ms,
                  "For tests: set the node's clock ahead by so many milliseconds, or back if they are negative")
       ->check(CLI::Range(-86'400'000, 86'400'000));

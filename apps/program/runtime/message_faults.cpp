@@ -16,6 +16,8 @@ constexpr std::size_t late_bytes_max = 64 << 20; // beyond this, no further payl
 /// The rules of this process, and the payloads that they hold back. Thread-safe.
 class fault_table {
 public:
+  using late_frame = std::pair<frame_kind, bytes>;
+
   /// Returns how many payloads the rule with this number has hit. `fault.to` is the text of an identity, or empty.
   std::uint64_t set(std::uint64_t number, test::message_fault fault) {
     std::lock_guard lock{mutex_};
@@ -39,7 +41,9 @@ public:
     const auto now = wall_clock_ms();
     std::lock_guard lock{mutex_};
     if (cut_.loses({}, to, payload)) return false;
-    std::vector<time_ms> delays{0};
+    const auto held = held_until_.find(peer);
+    std::vector<time_ms> delays{
+        held == held_until_.end() || late_bytes_ >= late_bytes_max ? 0 : std::max(held->second, now) - now};
     for (auto& [number, rule] : rules_) {
       const auto& f = rule.fault;
       if (now >= f.until_ms || (!f.to.empty() && f.to != to)) continue;
@@ -48,22 +52,35 @@ public:
     }
     const auto goes_now = !delays.empty() && delays.front() == 0;
     for (const auto delay : std::span{delays}.subspan(goes_now ? 1 : 0)) {
-      late_[peer].emplace(now + delay, to_bytes(payload));
+      late_[peer].emplace(now + delay, late_frame{frame_kind::data, to_bytes(payload)});
       late_bytes_ += payload.size();
     }
     return goes_now;
   }
 
+  void add(const identity& peer, late_frame frame) {
+    std::lock_guard lock{mutex_};
+    if (late_bytes_ >= late_bytes_max) return;
+    late_bytes_ += frame.second.size();
+    late_[peer].emplace(0, std::move(frame));
+  }
+
+  void hold(const identity& peer, time_ms until) {
+    std::lock_guard lock{mutex_};
+    is_used = true;
+    held_until_[peer] = std::max(held_until_[peer], until);
+  }
+
   /// Removes the payloads for a peer whose time has come, and returns them.
-  std::vector<bytes> take_due(const identity& peer) {
-    std::vector<bytes> due;
+  std::vector<late_frame> take_due(const identity& peer) {
+    std::vector<late_frame> due;
     std::lock_guard lock{mutex_};
     const auto found = late_.find(peer);
     if (found == late_.end()) return due;
     auto& waiting = found->second;
     while (!waiting.empty() && waiting.begin()->first <= wall_clock_ms()) {
       due.push_back(std::move(waiting.extract(waiting.begin()).mapped()));
-      late_bytes_ -= due.back().size();
+      late_bytes_ -= due.back().second.size();
     }
     if (waiting.empty()) late_.erase(found);
     return due;
@@ -78,6 +95,7 @@ public:
   }
 
   std::atomic<bool> is_used = false;
+  std::function<bool(frame_kind, bytes&)> rewrite; ///< fixed once the node starts
 
 private:
   struct counted_rule {
@@ -88,7 +106,8 @@ private:
   std::map<std::uint64_t, counted_rule> rules_;
   test::cut_paths cut_; ///< from "" to the texts of identities
   std::uint64_t cut_version_ = 0;
-  std::map<identity, std::multimap<time_ms, bytes>> late_; ///< no peer's list is empty
+  std::map<identity, time_ms> held_until_;
+  std::map<identity, std::multimap<time_ms, late_frame>> late_; ///< no peer's list is empty
   std::size_t late_bytes_ = 0;
   system_random random_;
 };
@@ -115,9 +134,12 @@ public:
     frames_->commit(plaintext.size());
     bytes kept;
     for (auto next = frames_->next(); next && *next; next = frames_->next()) {
-      const auto [kind, payload] = **next;
-      if (kind == frame_kind::data || kind == frame_kind::adverts) // so never before the hello, or after the bye
-        for (const auto& late : faults().take_due(peer())) append_frame(kept, frame_kind::data, late);
+      const auto [kind, original] = **next;
+      auto payload = to_bytes(original);
+      if (kind == frame_kind::data || kind == frame_kind::adverts) { // so never before the hello, or after the bye
+        for (const auto& [late_kind, late] : faults().take_due(peer())) append_frame(kept, late_kind, late);
+        if (faults().rewrite && !faults().rewrite(kind, payload)) continue;
+      }
       if (kind != frame_kind::data || faults().passes(peer(), payload)) append_frame(kept, kind, payload);
     }
     return kept.empty() ? ok() : inner_->send(kept, output);
@@ -196,10 +218,27 @@ control_result disturb_messages(const node_parts& n, control_request& r) {
     fault.to = to_string(node);
   }
   const auto hits = faults().set(rule, std::move(fault));
+  return nlohmann::json{{"hits", hits}, {"waiting", send_due_frames(*n.node->core())}};
+}
+
+void rewrite_frames(std::function<bool(frame_kind, bytes&)> rewrite) {
+  faults().rewrite = std::move(rewrite);
+  faults().is_used = true;
+}
+
+void add_frame(const identity& peer, frame_kind kind, const bytes& payload) {
+  faults().add(peer, {kind, payload});
+}
+
+void hold_messages(const identity& peer, time_ms length) {
+  faults().hold(peer, wall_clock_ms() + length);
+}
+
+bool send_due_frames(const node_core& core) {
   const auto waiting = faults().next_due();
   for (const auto& [peer, due] : waiting)
-    if (due <= wall_clock_ms()) send_due(*n.node->core(), peer);
-  return nlohmann::json{{"hits", hits}, {"waiting", !waiting.empty()}};
+    if (due <= wall_clock_ms()) send_due(core, peer);
+  return !waiting.empty();
 }
 
 control_result cut_off_nodes(const node_parts& n, control_request& r) {

@@ -1,6 +1,7 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include "hanse/actors/engine/plugin_loader.hpp"
+#include "hanse/program/runtime/agent/lab_agent.hpp"
 #include "hanse/program/runtime/configured_options.hpp"
 #include "hanse/program/runtime/engine_start.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
@@ -82,8 +83,13 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };
   HANSE_TRY(options.sink, config_.log_file.empty() ? options.sink : log_.open(config_.log_file));
   if (simulate) simulate(options);
+  if (config_.control.has_agent) {
+    HANSE_TRY(agent_, lab_agent::make(config_, options));
+    commands["agent"].answer = [this](control_request& r) { return agent_->answer(r); };
+  }
   HANSE_TRY(node_, node::start(system_, std::move(options)));
   HANSE_TRY(parts_, node_->parts());
+  if (agent_) HANSE_CHECK(agent_->start(*node_));
   if (!simulate) HANSE_CHECK(open_sockets());
   life_.set_ready(true);
   return ok();
@@ -118,6 +124,7 @@ void runtime_backend::stop() {
   life_.begin_ending();
   client_socket_.reset(); // requests of programs still need the node
   lan_.reset();
+  if (agent_) agent_->stop();
   life_.stop([this] {
     if (node_) node_->stop();
   });

@@ -9,6 +9,8 @@
 
 namespace hanse::app {
 
+class lab_agent;
+
 /// Loads the plug-ins and registers all message types. CAF needs them before the first actor system exists.
 expected<unit> register_types(const node_config& config);
 
@@ -44,6 +46,7 @@ private:
   node_life life_;
   log_file log_;
   config_reloader reloader_;
+  std::unique_ptr<lab_agent> agent_;         ///< null outside of a test cluster
   std::optional<runtime_config> caf_config_; ///< of `own_system_`
   std::optional<caf::actor_system> own_system_;
   caf::actor_system& system_;

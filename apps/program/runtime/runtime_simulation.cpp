@@ -6,6 +6,7 @@
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/lab/record/body_in_words.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
+#include "hanse/lab/runner/agents.hpp"
 #include "hanse/lab/runner/overlapping_faults.hpp"
 #include "hanse/lab/scenario/links.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
@@ -13,6 +14,7 @@
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/commands/command.hpp"
 #include "hanse/program/control/body_text.hpp"
+#include "hanse/program/runtime/agent/process_replica.hpp"
 #include "hanse/program/runtime/engine_watch.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
@@ -40,21 +42,6 @@ expected<node_config> simulated_config(const std::string& text, const std::files
   return config;
 }
 
-/// Gives a twin the configuration and the keys of its node, but not its log and databases.
-expected<unit> copy_for_twin(const std::filesystem::path& from, const std::filesystem::path& to) {
-  HANSE_CHECK(make_private_directory(to));
-  std::error_code failed;
-  for (const auto& entry : std::filesystem::directory_iterator{from, failed}) {
-    const auto name = entry.path().filename().string();
-    if (entry.is_directory()) {
-      HANSE_CHECK(copy_for_twin(entry, to / name));
-    } else if (entry.is_regular_file() && name != "node.log" && name.find(".db") == name.npos && !failed) {
-      copy_file(entry, to / name, failed);
-    }
-  }
-  return failed ? io_failure(to, failed.value()) : ok();
-}
-
 /// Returns the protocol and the body of a message, for people.
 std::string message_in_words(const envelope& m) {
   const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
@@ -71,8 +58,6 @@ public:
     for (std::uint32_t i = 0; i < plan.nodes.size(); ++i) hosts_[names_[i]].index = i;
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
     run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
-    for (const auto& name : names_)
-      if (world_.faulty().is_faulty(name)) faulty_nodes.insert(name);
     world_.faulty().report = [this](const std::string& node, const std::string& peer, const std::string& text) {
       if (journal_) journal_->add(trace_moment{journal_->now_us(), "misdeed", node, text, peer});
     };
@@ -163,6 +148,14 @@ public:
     return ok();
   }
 
+  expected<unit> undo_shapes() override {
+    for (const auto& name : slowed_) world_.set_commit_time(name, 1, 8);
+    for (const auto& name : shaped_)
+      for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path_for_all(plan_.scenario));
+    if (!shaped_.empty()) set_paths(world_.network(), plan_.scenario, names_);
+    return ok();
+  }
+
   bool controls_network() const override { return true; }
 
   expected<unit> block(const node_paths& paths, const node_paths& losing) override {
@@ -222,10 +215,7 @@ public:
   }
 
   expected<sim::counts> conclude_work(step_scope& scope) override {
-    if (plan_.steps_begin_with_faults) {
-      undo_shapes();
-      run_.settle();
-    }
+    if (plan_.steps_begin_with_faults) run_.settle();
     wait([&] { return run_.is_over() || scope.abort.is_set(); }, now() + milliseconds{run_.settling_max_ms()});
     if (scope.abort.is_set()) return errc::cancelled;
     HANSE_CHECK(restarted_);
@@ -273,18 +263,9 @@ private:
   }
 
   expected<unit> verdict() {
-    const auto* broken = run_.verdict();
-    if (!broken) return ok();
+    if (!run_.verdict()) return ok();
     has_told_verdict_ = true;
-    return error{errc::bad_value, std::string{to_string(broken->what)} + ": " + broken->text};
-  }
-
-  /// Gives the links and disks that steps have changed their properties back.
-  void undo_shapes() {
-    for (const auto& name : slowed_) world_.set_commit_time(name, 1, 8);
-    for (const auto& name : shaped_)
-      for (const auto& [from, h] : hosts_) world_.network().set_path(from, name, path_for_all(plan_.scenario));
-    set_paths(world_.network(), plan_.scenario, names_);
+    return verdict_of(run_.state().judge);
   }
 
   bool is_twin(const std::string& name) { return world_.faulty().is_twin(name); }

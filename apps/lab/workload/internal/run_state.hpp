@@ -3,6 +3,7 @@
 
 #include "hanse/lab/simulation.hpp"
 #include "hanse/lab/workload/internal/domain_setup.hpp"
+#include "hanse/lab/workload/internal/work_site.hpp"
 #include "hanse/lab/world/fault_driver.hpp"
 #include "hanse/lab/world/world.hpp"
 
@@ -11,17 +12,6 @@
 namespace hanse::sim {
 
 class workload_node;
-
-/// A message of the workload.
-struct message_info {
-  std::uint32_t from = 0, to = 0;
-  std::uint32_t reply_permille = 0;
-  std::uint32_t ttl_ms = 0;
-  bool reliable = false;
-  bool probe = false;      ///< sent after the faults have ended, so it has to arrive
-  bool is_planned = false; ///< an action of the schedule, and no reply
-  time_ms sent_ms = 0;
-};
 
 /// Returns the seed of one of the random streams of a run.
 inline std::uint64_t run_stream(std::uint64_t seed, std::uint64_t purpose) {

@@ -9,14 +9,14 @@ namespace hanse::sim {
 
 class liar;
 
-class workload_node final : private node_observer {
+class workload_node final : public work_site, private node_observer {
 public:
   workload_node(run_state& run, std::uint32_t index);
   ~workload_node() override;
 
   const identity& node_id() const { return key_.identity(); }
   const identity& engine_id() const { return engine_key_.identity(); }
-  std::uint32_t index() const { return index_; }
+  std::uint32_t index() const override { return index_; }
   const std::string& host() const { return host_; } ///< its name in the world
   bool alive() const { return router_ != nullptr && node_ != nullptr; }
   bool honest() const { return !liar_; }
@@ -33,11 +33,8 @@ public:
   void power_off();
   void destroy(); ///< a guest only leaves the node alone from now on
   void turn(byzantine_behaviour b);
-  liar* lies() const { return liar_.get(); }
 
   // --- work ---
-  /// Lets the engine send message `number` with a body of this size. Precondition: alive().
-  void post(std::uint64_t number, std::uint64_t size);
   void act(const action& a);     ///< precondition: `a` belongs to the domain
   void foresee(const action& a); ///< a step is about to make it enter, leave, promote or expel
   void probe_domain();
@@ -45,7 +42,7 @@ public:
   // --- for the judges; the strings say what has not settled yet, or are empty ---
   std::string unsettled() const;
   std::string domain_unsettled() const;
-  void check_bounds() const;
+  void check_bounds();
   std::vector<std::uint32_t> neighbours() const;                             ///< the honest nodes that it has a link to
   const advert_store& adverts() const { return router_->known().adverts(); } ///< precondition: alive()
   domain_view_at sight() const;                                              ///< precondition: alive()
@@ -53,17 +50,26 @@ public:
   void add_drops(counts& all) const;
 
 private:
-  friend class liar;
-  friend class workload_engine;
+  friend class simulated_liar;
+
+  const key_pair& engine_key() const override { return engine_key_; }
+  node* running() const override { return node_; }
+  random_source& random() override { return random_; }
+  std::uint32_t node_count() const override { return static_cast<std::uint32_t>(run_.nodes.size()); }
+  const identity& node_id_of(std::uint32_t node) const override { return run_.nodes[node]->node_id(); }
+  const identity& engine_id_of(std::uint32_t node) const override { return run_.nodes[node]->engine_id(); }
+  std::uint32_t owner(const identity& id) const override { return run_.owner(id); }
+  bool has_healed() const override { return run_.healed; }
+  message_info message(std::uint64_t number) const override { return run_.messages[number]; }
+  std::uint64_t number_reply(std::uint64_t, const message_info& m) override { return run_.number(m); }
+  bool testify(const testimony& t) override;
 
   /// Runs `action` after `delay`, when no actor has work left. Calls of the node then return before time passes. A
   /// paused node does so when it resumes, and a node that has stopped in the meantime does not.
   void later(time_ms delay, std::function<void()> action);
   node_options options();
-  expected<unit> start_engine(node& n);
   void expect_to_last(const caf::strong_actor_ptr& actor, std::string_view what);
   void drop(std::uint64_t message, errc why);
-  void accuse(const identity& who);
 
   void performs(const router& machine, const router_effects& out) override;
   void received(const identity& peer, const std::vector<inbound>& messages) override;
@@ -101,7 +107,6 @@ private:
   node* node_ = nullptr;
   std::uint64_t messages_open_ = 0; ///< reliable ones of its engine that have no outcome yet
   node_parts parts_;
-  caf::strong_actor_ptr engine_;
   std::shared_ptr<bool> lasts_;    ///< expires when the power goes off
   const router* router_ = nullptr; ///< null while the power is off
   const domain_node* domains_ = nullptr;
@@ -109,5 +114,7 @@ private:
   bool takes_part_ = false; ///< the topics know that this node is a member
   std::string link_end_;    ///< why its last link has closed, if the run has a log
 };
+
+std::unique_ptr<liar> make_simulated_liar(workload_node& node);
 
 } // namespace hanse::sim

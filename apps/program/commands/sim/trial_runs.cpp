@@ -1,5 +1,7 @@
 #include "hanse/program/commands/sim/trial_runs.hpp"
 
+#include "hanse/lab/platforms/agent_files.hpp"
+
 #include <algorithm>
 
 namespace hanse::sim {
@@ -12,9 +14,6 @@ void to_json(nlohmann::json& out, const landmark& l) {
 void from_json(const nlohmann::json& in, landmark& l) {
   l = {in[0], in[1], in[2], in[3], in[4], in[5], in[6]};
 }
-
-// Faults that follow events have no other fields.
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(action, at, what, a, b, x, y, flag)
 
 } // namespace hanse::sim
 

@@ -1,0 +1,52 @@
+#include "hanse/lab/workload/internal/work_site.hpp"
+
+#include "hanse/lab/plan/plan.hpp"
+
+namespace hanse::sim {
+
+void work_site::check_size(std::string_view table, std::uint64_t size, std::uint64_t most) {
+  if (size > most)
+    testify({.what = testimony::kind::exceeded, .number = size, .value = most, .text = std::string{table}});
+}
+
+void work_site::check_sizes(const router& machine) {
+  const reliable_config limits;
+  const auto s = machine.streams();
+  check_size("outgoing streams", s.streams_out, limits.streams_max);
+  check_size("queued bytes", s.queued_bytes, limits.node_bytes_max);
+  check_size("incoming streams", s.streams_in, limits.streams_max);
+  check_size("messages held back", s.pending, limits.pending_max);
+  check_size("bytes held back", s.pending_bytes, limits.pending_bytes_max);
+  check_size("messages in hand", s.open, limits.open_max);
+  check_size("nodes known", machine.known().adverts().node_count(), advert_nodes_max);
+  check_size("engines known", machine.known().adverts().engine_count(), advert_engines_max);
+  check_size("replay pairs", machine.replays().size(), replay_pairs_max);
+  check_size("replay ids", machine.replays().remembered_ids(), replay_ids_max);
+}
+
+void work_site::check_sizes(const topics& machine) {
+  for (const auto& topic : machine.all_topics()) {
+    const auto is = machine.info(topic)->multicast;
+    const multicast_config at_most;
+    check_size("events held back", is.pending, at_most.pending_max);
+    check_size("events kept", is.stored, at_most.store_events_max);
+    check_size("chains of publishers", is.chains, at_most.chains_max);
+  }
+}
+
+void work_site::report_forks(const domain_effects::value_type& effect) {
+  if (const auto* event = std::get_if<domain_event>(&effect); event && event->name == "forked")
+    testify({testimony::kind::accused, owner(event->node)});
+}
+
+void work_site::report_forks(const topics_effects::value_type& effect) {
+  if (const auto* fork = std::get_if<topic_forked>(&effect))
+    testify({testimony::kind::accused, owner(fork->publisher)});
+}
+
+void work_site::report_advert(const identity& subject, std::uint64_t version) {
+  if (const auto of = owner(subject); of != any_node)
+    testify({testimony::kind::learned, of, version, 0, subject == engine_id_of(of)});
+}
+
+} // namespace hanse::sim
