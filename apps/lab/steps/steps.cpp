@@ -259,9 +259,15 @@ control_result call(step_work& w, const endpoint& from, const std::string& to, c
 }
 
 expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look) {
-  while (true) {
-    HANSE_TRY(const auto missing, look());
-    if (missing.empty()) return ok();
+  for (std::string missing;;) {
+    auto seen = look();
+    if (seen && seen->empty()) return ok();
+    // A look that the deadline has cut short says only that, so the one before it counts.
+    const bool is_cut_short = !missing.empty() && steady_now() >= w.scope.deadline &&
+                              (seen ? seen->starts_with("timed_out") : seen.code() == errc::timed_out);
+    if (!is_cut_short) {
+      HANSE_TRY(missing, std::move(seen));
+    }
     if (const auto waited = w.scope.pause(); !waited) return error{waited.code(), missing};
   }
 }

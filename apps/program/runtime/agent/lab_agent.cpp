@@ -47,12 +47,13 @@ expected<unit> lab_agent::equip(node_options& options) {
   end_node_ = options.on_fatal;
   auto tuning = std::make_shared<node_tuning>(*options.tuning);
   tuning->share_adverts = orders.gossip;
+  // Causal order holds only among established nodes. These have one operator, who trusts all but those that starve
+  // others.
+  if (orders.has_engine) tuning->adjust_directory = [](directory_options& d) { d.established_trust = trust_default; };
   for (const auto& a : orders.misbehaviour) {
     if (a.what == faulty && !parts_[faulty]) parts_[faulty] = make_process_replica(*this, *options.key);
     if (a.what != byzantine) continue;
     if (a.a == index() && !parts_[byzantine]) parts_[byzantine] = make_process_liar(*this, *options.key, a);
-    // As in a simulation, the nodes have one operator, who trusts a node less if it starves others.
-    tuning->adjust_directory = [](directory_options& d) { d.established_trust = trust_default; };
     if (static_cast<sim::byzantine_behaviour>(a.x) == sim::byzantine_behaviour::starve)
       options.trust[node_id_of(a.a)] = trust_default - 1;
   }
