@@ -365,7 +365,9 @@ expected<identity> internal::host_engine(const std::shared_ptr<node_core>& share
   if (auto fine = check(advert); !fine)
     return error{errc::bad_config, "the engine's advert: " + to_string(fine.error())};
   HANSE_TRY(const auto unsafe, internal::check_types(interface.handlers));
-  if (!unsafe.empty()) // the engine may have handlers that only local actors use
+  const auto is_ours = [](const protocol_id& p) { return p.name.starts_with("hanse."); };
+  if (!unsafe.empty() &&
+      std::ranges::none_of(options.protocols, is_ours)) // the engine may have handlers that only local actors use
     core.services->log(log_level::warning, "types_cannot_travel", {{"engine", options.name}, {"types", unsafe}});
   HANSE_TRY(const auto access,
             access_of(core, {std::move(options.callers), std::move(options.handler_callers)}, interface.handlers));

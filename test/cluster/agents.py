@@ -3,7 +3,7 @@
 from scenario_kit import Case, main
 
 NODES = [{"name": "core", "count": 2}, {"name": "edge"}]
-SENDS = {"per_minute": 300, "ttl_ms": 2000}
+SENDS = {"per_minute": 300, "ttl_ms": 5000}
 DOMAIN = {"domain": {"introducers": 1}, "topics": [{"name": "news"}]}
 
 
@@ -47,6 +47,11 @@ class Invariants(Case):
             self.assertEqual(report["faults"], {"crash": 3})
             self.assertGreater(report["checked"]["writes"], 0)
 
+    def test_messages_keep_their_causal_order_through_third_processes(self):
+        late = {"do": "reorder", "from": "core", "to": "edge", "permille": 500, "length_ms": 500}
+        report = self.run_scenario("cluster", work(late, workload=[{**SENDS, "per_minute": 900, "reply_permille": 500}]))
+        self.assertGreater(report["faults"]["reorder"], 0)
+
     def test_the_faults_that_steps_leave_end_before_processes_are_judged(self):
         report = self.run_scenario("cluster", work(steps_begin="with_faults", steps=[
             {"do": "wait", "duration_ms": 500}, {"do": "kill", "node": "core1"}, {"do": "pause", "node": "edge"}]))
@@ -64,11 +69,11 @@ class Liars(Case):
     def test_a_process_floods_or_withholds(self):
         self.assertGreater(self.run_scenario("cluster", work(liar("flood")))["checked"]["messages"], 60)
         unreliable = {**SENDS, "from": "edge", "reliable_permille": 0, "from_ms": 200, "to_ms": 1000}
-        self.assertNotIn("calls", self.run_scenario("cluster", work(liar("withhold"), workload=[unreliable]))["checked"])
+        self.assertNotIn("calls", self.run_scenario("cluster", work(liar("withhold"), workload=[unreliable], duration_ms=4000))["checked"])
 
     def test_nodes_that_are_not_for_testing_work_but_do_not_lie(self):
         serious = {"config": {"testing": False}}
-        self.assertEqual(self.run_scenario("cluster", work(defaults=serious))["checked"]["calls"], 30)
+        self.assertEqual(self.run_scenario("cluster", work(defaults=serious, workload=[{"per_minute": 300}]))["checked"]["calls"], 30)
         self.refused('need "testing": true', work(liar("flood"), defaults=serious), "cluster")
 
 

@@ -119,6 +119,11 @@ class FaultyReplicas(Case):
         self.assertEqual([action["do"] for action in failure["schedule"]], ["crash"])
         self.assertEqual(json.loads(Path(failure["file"]).read_text())["steps"][0], load)
 
+    def test_any_timed_fault_can_follow_an_event(self):
+        for kind, counted in (("power_cut", "crash"), ("clog", "clog"), ("disk_error", "disk_error"), ("clock_jump", "clock_jump")):
+            report = self.run_scenario("sim", replicas(AGREEMENT, faults=[{"do": kind, "on": "commit", "permille": 100, "length_ms": 50}]))
+            self.assertGreaterEqual(report["faults"][counted], 4 if kind == "power_cut" else 1)
+
     def test_mistakes_are_named(self):
         self.refused('expected "*", a group or a node', replicas(AGREEMENT, faults=[{"do": "faulty", "from": "replica5"}]))
         self.refused("expected names of ways", replicas(AGREEMENT, faults=[{"do": "faulty", "ways": ["lie"]}]))

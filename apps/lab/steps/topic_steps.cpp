@@ -34,6 +34,7 @@ struct checked_topic {
   const std::string identity;
   std::map<std::string, participant> nodes; ///< all nodes of the scenario; fixed
   std::vector<std::string> awaited;         ///< of a simulation's topic: its subscribers, until a step first publishes
+  bool has_liars = false;                   ///< byzantine processes take part in it
   std::atomic<std::size_t> turn = 0;
   std::mutex mutex; ///< guards the checkers
   sim::checker judge;
@@ -63,7 +64,10 @@ step_action topic_create(step_reader& r) {
     std::ranges::sort(a.publishers);
     HANSE_CHECK(check(a));
     HANSE_CHECK(w.nodes.ask(node, {{"command", "topic_add"}, {"advert", to_hex(sign(a, key).wire)}}, w.scope));
-    w.nodes.topics.put(topic, std::make_shared<checked_topic>(to_string(a.topic), names));
+    auto checked = std::make_shared<checked_topic>(to_string(a.topic), names);
+    const auto is_lie = [](const sim::action& planned) { return planned.what == sim::action_kind::byzantine; };
+    checked->has_liars = !w.nodes.simulation() && std::ranges::any_of(w.nodes.plan().actions, is_lie);
+    w.nodes.topics.put(topic, std::move(checked));
     return step_outcome{1, topic + " in " + domain};
   };
 }
@@ -206,6 +210,7 @@ step_action topic_check(step_reader& r) {
       std::lock_guard judging{t->mutex};
       for (const auto& node : nodes)
         if (auto missing = t->events.missing(t->nodes.at(node).index); !missing.empty()) return missing;
+      if (t->has_liars) return std::string{}; // they may keep the history from a node that has restarted
       for (const auto& node : nodes)
         for (const auto& [other, p] : t->nodes)
           if (!std::ranges::includes(t->nodes.at(node).got_ever, p.got))
