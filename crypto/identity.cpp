@@ -61,7 +61,7 @@ std::string to_string(const identity& id) {
 
 std::string to_short_string(const identity& id) {
   if (id.is_none()) return "none";
-  return to_string(id).substr(0, 10) + "…";
+  return encode_bech32m(prefix_of(id.kind()), to_groups(id.bytes().first(5))).substr(0, 10) + "…";
 }
 
 } // namespace hanse

@@ -18,6 +18,7 @@ hanse_test(apps_test LABEL unit USES fake_node nlohmann_json::nlohmann_json
     node_config_test.cpp
     program_test.cpp
     scenario_test.cpp
+    tasks_test.cpp
     units_test.cpp
     watch_test.cpp)
 

@@ -38,6 +38,7 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
     : has_real_signatures_(s.signatures == signing_share::real ||
                            (s.signatures == signing_share::some && seed % 8 == 0)),
       waits_for_steps_(setup.waits_for_steps),
+      signatures_(has_real_signatures_ ? nullptr : std::make_shared<stand_in_signatures>()),
       world_(setup.switches.crash ? seed : run_stream(seed, 1), path_for_all(s)),
       faults_(world_, host_names(s, setup),
               setup.switches.crash ? setup.switches
@@ -50,10 +51,6 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
   world_.faulty().prepare(run_.hosts, schedule_);
   faults_.report = [this](trace_kind kind, std::uint32_t i, std::uint64_t x) { node(i).suffers(kind, x); };
   world_.after(check_every_ms, [this] { check(); });
-}
-
-std::shared_ptr<void> simulated_run::use_signatures() const {
-  return has_real_signatures_ ? nullptr : std::make_shared<stand_in_signatures>();
 }
 
 void simulated_run::start_own_nodes() {

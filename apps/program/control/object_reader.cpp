@@ -101,17 +101,17 @@ const json* object_reader::require(const std::string& key, const std::string& ex
   return value;
 }
 
-const json* object_reader::take(const std::string& key, const json& form, const std::string& expected,
+const json* object_reader::take(const std::string& key, const char* type, const std::string& expected,
                                 const std::function<bool(const json&)>& fits) {
   auto* value = find(key);
-  note_schema(key, form);
+  if (schema_) note_schema(key, {{"type", type}});
   if (!value || fits(*value)) return value;
   problem(key, "expected " + expected + ", found " + describe(*value));
   return nullptr;
 }
 
 std::string object_reader::text(const std::string& key, std::string fallback) {
-  const auto* value = take(key, {{"type", "string"}}, "a string", &json::is_string);
+  const auto* value = take(key, "string", "a string", &json::is_string);
   if (schema_ && !fallback.empty()) note_schema(key, {{"default", fallback}});
   return value ? value->get<std::string>() : fallback;
 }
@@ -166,12 +166,14 @@ std::string object_reader::protocol(const std::string& key, const std::string& f
 std::uint64_t object_reader::number(const std::string& key, std::uint64_t min, std::uint64_t max,
                                     std::uint64_t fallback, std::optional<number_unit> unit) {
   if (!unit) unit = unit_of_key(key);
-  json form{{"type", "integer"}, {"minimum", min}, {"maximum", max}};
-  if (fallback >= min) form["default"] = fallback; // a smaller one stands for none
-  if (unit != number_unit::none)
-    form.update({{"type", json::array({"integer", "string"})}, {"pattern", quantity_pattern}});
   const auto* value = find(key);
-  note_schema(key, form);
+  if (schema_) {
+    json form{{"type", "integer"}, {"minimum", min}, {"maximum", max}};
+    if (fallback >= min) form["default"] = fallback; // a smaller one stands for none
+    if (unit != number_unit::none)
+      form.update({{"type", json::array({"integer", "string"})}, {"pattern", quantity_pattern}});
+    note_schema(key, form);
+  }
   if (!value) return fallback;
   auto number = value->is_string() ? parse_quantity(value->get_ref<const std::string&>(), *unit) : std::nullopt;
   if (value->is_number_unsigned()) number = value->get<std::uint64_t>();
@@ -187,22 +189,23 @@ std::uint32_t object_reader::count(const std::string& key, std::uint32_t min, st
 }
 
 double object_reader::decimal(const std::string& key, double max) {
-  const auto* value = take(key, {{"type", "number"}, {"minimum", 0}, {"maximum", max}},
-                           "a number from 0 to " + std::to_string(static_cast<std::uint64_t>(max)), [&](const json& v) {
-                             return v.is_number() && v.get<double>() >= 0 && v.get<double>() <= max;
-                           });
+  if (schema_) note_schema(key, {{"minimum", 0}, {"maximum", max}});
+  const auto* value =
+      take(key, "number", "a number from 0 to " + std::to_string(static_cast<std::uint64_t>(max)),
+           [&](const json& v) { return v.is_number() && v.get<double>() >= 0 && v.get<double>() <= max; });
   return value ? value->get<double>() : 0;
 }
 
 bool object_reader::flag(const std::string& key, bool fallback) {
-  const auto* value = take(key, {{"type", "boolean"}, {"default", fallback}}, "true or false", &json::is_boolean);
+  if (schema_) note_schema(key, {{"default", fallback}});
+  const auto* value = take(key, "boolean", "true or false", &json::is_boolean);
   return value ? value->get<bool>() : fallback;
 }
 
 std::vector<std::string> object_reader::texts(const std::string& key) {
   std::vector<std::string> result;
-  const auto* value =
-      take(key, {{"type", "array"}, {"items", {{"type", "string"}}}}, "a list of texts", &json::is_array);
+  if (schema_) note_schema(key, {{"items", {{"type", "string"}}}});
+  const auto* value = take(key, "array", "a list of texts", &json::is_array);
   for (std::size_t i = 0; value && i < value->size(); ++i) {
     const auto& item = (*value)[i];
     if (item.is_string())
@@ -229,12 +232,12 @@ void object_reader::texts_by_key(const std::string& key, std::map<std::string, s
 
 json object_reader::required_list(const std::string& key) {
   require(key, "a list: the handler's arguments");
-  const auto* value = take(key, {{"type", "array"}}, "a list", &json::is_array);
+  const auto* value = take(key, "array", "a list", &json::is_array);
   return value ? *value : json::array();
 }
 
 std::string object_reader::object_text(const std::string& key) {
-  const auto* value = take(key, {{"type", "object"}}, "an object", &json::is_object);
+  const auto* value = take(key, "object", "an object", &json::is_object);
   return value ? to_line(*value) : "{}";
 }
 
@@ -254,7 +257,8 @@ void object_reader::each(const std::string& key, const std::function<void(object
     form = {{"$ref", "#/properties/" + key}};
   else if (schema_)
     form = {{"type", "array"}, {"items", schema_of(use, path_of(key) + "[]")}};
-  const auto* value = take(key, form, "a list of objects", &json::is_array);
+  note_schema(key, form);
+  const auto* value = take(key, "array", "a list of objects", &json::is_array);
   for (std::size_t i = 0; value && i < value->size(); ++i) {
     object_reader inner{problems_, (*value)[i], path_of(key) + "[" + std::to_string(i) + "]"};
     if (!inner.object_) continue;

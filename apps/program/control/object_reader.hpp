@@ -74,8 +74,8 @@ public:
   problem_list& problems() noexcept { return problems_; }
 
 private:
-  /// The value at `key`, if there is one and it `fits`. Adds a problem if it does not. `form` is its schema.
-  const nlohmann::json* take(const std::string& key, const nlohmann::json& form, const std::string& expected,
+  /// The value at `key`, if there is one and it `fits`. Adds a problem if it does not. `type` is for the schema.
+  const nlohmann::json* take(const std::string& key, const char* type, const std::string& expected,
                              const std::function<bool(const nlohmann::json&)>& fits);
 
   problem_list& problems_;

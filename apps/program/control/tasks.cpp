@@ -1,50 +1,53 @@
 #include "hanse/program/control/tasks.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace hanse::app {
 
 bool virtual_time::wait(const condition& done, steady_time deadline) {
   if (done()) return true;
-  const auto turn = line_up(done, deadline);
-  pass_turn();
-  turn.wait();
+  auto& own = *running_;
+  waiters_.push_back({done, deadline, &own});
+  own.switch_to(await_next());
   return done();
 }
 
-std::future<void> virtual_time::line_up(condition done, steady_time deadline) {
-  return waiters_.emplace_back(waiter{std::move(done), deadline}).turn.get_future();
-}
-
-/// Runs the simulation until a task can go on, and wakes this task. It may be the calling one.
-void virtual_time::pass_turn() {
+/// Runs the simulation until a task can go on, and returns its fiber. It may be the calling one.
+fiber& virtual_time::await_next() {
   auto next = waiters_.end();
   const auto find_next = [&] {
     next = std::ranges::find_if(waiters_, [at = now()](const waiter& w) { return w.deadline <= at || w.done(); });
     return next != waiters_.end();
   };
   while (!find_next()) run_until(find_next, std::ranges::min_element(waiters_, {}, &waiter::deadline)->deadline);
-  auto turn = std::move(next->turn);
+  running_ = next->goes_on;
   waiters_.erase(next);
-  turn.set_value();
+  return *running_;
 }
 
 task::task(std::function<void()> work) {
-  auto* time = virtual_time::current();
-  auto turn = time ? time->line_up({}, time->now()) : std::future<void>{};
-  thread_ = std::thread{[this, time, turn = std::move(turn), work = std::move(work)] {
-    virtual_time::current_ = time;
-    if (time) turn.wait();
-    const auto adopted = time ? time->adopt_thread() : nullptr;
+  auto run = [this, work = std::move(work)] {
     work();
     has_ended_ = true;
-    if (time) time->pass_turn();
-  }};
+  };
+  auto* time = virtual_time::current();
+  if (!time) {
+    thread_ = std::thread{std::move(run)};
+    return;
+  }
+  fiber_.emplace([time, run = std::move(run)]() -> fiber& {
+    run();
+    return time->await_next();
+  });
+  time->waiters_.push_back({{}, time->now(), &*fiber_});
 }
 
 task::~task() {
-  if (virtual_time::current()) virtual_time::current()->wait([this] { return has_ended(); });
-  thread_.join();
+  if (fiber_)
+    virtual_time::current()->wait([this] { return has_ended(); });
+  else
+    thread_.join();
 }
 
 void run_tasks(std::size_t count, const std::function<void(std::size_t)>& work) {

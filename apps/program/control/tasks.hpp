@@ -1,11 +1,14 @@
 // Time and threads for code that also runs in a simulation: the steps of scenarios and the commands of a node.
 #pragma once
 
+#include "hanse/program/control/fiber.hpp"
+
 #include <atomic>
 #include <chrono>
 #include <functional>
-#include <future>
 #include <list>
+#include <mutex>
+#include <optional>
 #include <thread>
 
 namespace hanse::app {
@@ -34,20 +37,18 @@ private:
   struct waiter {
     condition done;
     steady_time deadline;
-    std::promise<void> turn = {};
+    fiber* goes_on;
   };
 
   /// Runs the simulation until `done` returns true, or until `deadline`.
   virtual void run_until(const condition& done, steady_time deadline) = 0;
 
-  /// Is called in the thread of each task, which keeps the result until it ends.
-  virtual std::shared_ptr<void> adopt_thread() = 0;
-
-  std::future<void> line_up(condition done, steady_time deadline);
-  void pass_turn();
+  fiber& await_next();
 
   static inline thread_local virtual_time* current_ = nullptr;
   std::list<waiter> waiters_;
+  fiber creator_;
+  fiber* running_ = &creator_;
 };
 
 /// Returns the time of this thread, which may be virtual.
@@ -55,7 +56,7 @@ inline steady_time steady_now() {
   return virtual_time::current() ? virtual_time::current()->now() : std::chrono::steady_clock::now();
 }
 
-/// A thread that shares the time of its creator. The destructor waits for its end.
+/// Works beside its creator: as a thread, or in virtual time as a fiber. The destructor waits for its end.
 class task {
 public:
   explicit task(std::function<void()> work);
@@ -65,6 +66,7 @@ public:
 private:
   std::atomic<bool> has_ended_ = false;
   std::thread thread_;
+  std::optional<fiber> fiber_;
 };
 
 /// Calls `work` with 0 to `count` - 1, each in a task, and waits for all of them.

@@ -430,6 +430,7 @@ expected<unit> complete_move(engine_host& h, const identity& engine) {
   if (!found) return ok();
   auto& e = *found;
   h.imports().erase(engine);
+  if (e.place == engine_place::here && e.file.empty() && e.temporary.empty()) return ok(); // no move has begun
   std::error_code failed;
   if (e.place == engine_place::leaving && !e.temporary.empty()) {
     e.place = place_after_export(e);

@@ -411,8 +411,6 @@ private:
     return found == all.end() ? std::string{host} : names_[static_cast<std::size_t>(found - all.begin())];
   }
 
-  std::shared_ptr<void> adopt_thread() override { return run_.use_signatures(); }
-
   steady_time now() const override { return steady_time{milliseconds{world_.now_ms()}}; }
 
   void run_until(const condition& done, steady_time deadline) override {

@@ -22,9 +22,6 @@ public:
   run_state& state() { return run_; }
   workload_node& node(std::uint32_t index) { return *run_.nodes[index]; }
 
-  /// Gives this thread the signatures of the run, while the result lives. The constructor does so for its own thread.
-  std::shared_ptr<void> use_signatures() const;
-
   void start_own_nodes();
 
   /// Starts the schedule. With work, everything heals after `duration_ms`. Without, call `heal` after the faults.
@@ -58,7 +55,7 @@ private:
   std::string adverts_apart() const;
 
   const bool has_real_signatures_, waits_for_steps_;
-  const std::shared_ptr<void> signatures_ = use_signatures();
+  const std::shared_ptr<void> signatures_; ///< gives this thread stand-ins, if the run uses them
   test::world world_;
   test::fault_driver faults_;
   run_state run_;
