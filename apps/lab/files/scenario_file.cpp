@@ -313,9 +313,12 @@ void read_nodes(object_reader& in, scenario_file& f, scenario_names& names) {
     auto [overrides, engines] = read_node_settings(n);
     check_programs(n, names.is_simulated);
     engines.insert(engines.end(), defaults.second.begin(), defaults.second.end());
-    const auto echoes =
-        std::ranges::any_of(engines, [](const json& e) { return e.is_object() && e.value("name", json()) == "echo"; });
-    if (sends && !echoes) engines.push_back({{"name", "echo"}, {"type", "echo"}});
+    const auto echo = std::find_if(engines.begin(), engines.end(),
+                                   [](const json& e) { return e.is_object() && e.value("name", json()) == "echo"; });
+    if (echo != engines.end())
+      f.has_own_echo |= echo->value("type", json()) != "echo";
+    else if (sends)
+      engines.push_back({{"name", "echo"}, {"type", "echo"}});
     for (const auto end = name + (group++)->count; name != end; ++name) {
       auto config = base_config(*name);
       config.merge_patch(defaults.first);

@@ -12,6 +12,11 @@ constexpr bool is_for_agent(const sim::action& a) {
          a.what == sim::action_kind::faulty;
 }
 
+/// Returns whether the runner has a step for this piece of work.
+inline bool is_work_of_step(const sim::action& a, const scenario_file& plan) {
+  return is_work(a.what) && !plan.is_judged && (!is_for_agent(a) || plan.has_own_echo);
+}
+
 /// Returns whether each process gets the engine of the work, which sends its messages and which liars attack.
 bool needs_work_engine(const scenario_file& plan);
 

@@ -114,6 +114,7 @@ step_result process_work::conclude(step_work& w) {
     return "converges: without any fault, only " + std::to_string(heard.planned_deliveries) + " of " +
            std::to_string(owed) + " messages have arrived";
   }));
+  if (w.nodes.plan().has_own_echo) checked.erase("calls"); // its answers have been counted
   std::erase_if(checked, [](const auto& entry) { return entry.second == 0; });
   for (const auto& [kind, count] : checked) w.nodes.journal.count_checked(kind, count);
   return step_outcome{1, sim::counts_text(checked)};

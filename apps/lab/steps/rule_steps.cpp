@@ -242,7 +242,7 @@ private:
         in_.problem("schedule", "\"" + std::string{to_string(a.what)} + "\" needs a node, found \"any\"");
       else if (a.what == sim::action_kind::clog || (a.what == sim::action_kind::block && a.flag))
         require_network("schedule", to_string(a.what));
-      else if (is_work(a.what) && !is_for_agent(a) && !file_.is_judged)
+      else if (is_work_of_step(a, file_))
         work.push_back(work_step(a));
     }
     if (file_.actions.empty() && !file_.is_judged && !has_faults(file_)) return std::nullopt;
@@ -291,6 +291,11 @@ private:
     const auto node = sim::node_name(rules_, a.a), to = sim::node_name(rules_, a.b);
     if (a.what == sim::action_kind::publish)
       return {{"do", "topic_publish"}, {"topic", rules_.topics[a.x].name}, {"node", node}, {"bytes", a.y}};
+    if (a.what == sim::action_kind::send) {
+      const auto body = json::array({std::string(a.x, 'x')});
+      return {{"do", "call"}, {"from", node},   {"to", to + "/echo"}, {"protocol", "echo/1.0"},
+              {"body", body}, {"expect", body}, {"reliable", a.flag}, {"timeout_s", 1 + a.y / 1000}};
+    }
     json step{{"do", "domain_do"}, {"domain", domain_name}, {"node", node}, {"action", to_string(a.what)}};
     if (form_of(a.what).has_target) step["member"] = to;
     if (a.what == sim::action_kind::promote) step["level"] = a.x;

@@ -115,14 +115,15 @@ private:
   }
 
   void begin(const std::vector<sim::action>& actions, bool is_caused) {
-    if (is_for_agent(actions.front())) return note_misbehaviour(actions.front());
     tasks_.remove_if([](const task& t) { return t.has_ended(); });
-    if (is_work(actions.front().what)) {
+    if (is_work_of_step(actions.front(), w_.nodes.plan())) {
       std::lock_guard lock{mutex_};
       ++work_due_;
       if (workers_ == work_at_once) return;
       ++workers_;
       tasks_.emplace_back([this] { work(); });
+    } else if (is_for_agent(actions.front())) {
+      note_misbehaviour(actions.front());
     } else if (!is_caused || tasks_.size() < schedule_tasks_max) {
       if (is_caused)
         for (const auto& a : actions) w_.nodes.journal.add(a);
