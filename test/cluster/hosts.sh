@@ -60,6 +60,12 @@ grep -q '"kind": "hosts"' report.json || fail "not on hosts"
 grep -q link_up logs/node2.log || fail "the log of a node on a host has not come"
 nothing_left
 
+echo '{"nodes": [{"name": "n", "count": 3}], "duration_ms": 3000, "workload": [{"per_minute": 200, "ttl_ms": 5000}],
+  "faults": [{"do": "byzantine", "behaviour": "replay"}, {"do": "clock_jump", "at_ms": [1000]}]}' >work.json
+(run work.json --hosts hosts.txt) >said 2>&1 || fail "work on hosts: $(cat said)"
+grep -q 'byzantine 1, clock_jump 1. Checked: calls [0-9]*, messages' said || fail "the work on hosts was not judged: $(cat said)"
+nothing_left
+
 if command -v python3 >/dev/null; then
   ip netns exec $here env TMPDIR="$work/tmp" "$hanse" sim compare "$root/apps/scenarios/maelstrom_echo.json" --hosts hosts.txt \
     --repeat 1 --vary n=2 --set seconds=1 --set "command=python3 '$root/test/cluster/maelstrom_node.py'" >said 2>&1 ||

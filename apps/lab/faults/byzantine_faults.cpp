@@ -24,8 +24,15 @@ std::vector<action> draw_faulty_replicas(const occurrence& o) {
 } // namespace
 
 fault_types byzantine_faults() {
-  return {{.name = "byzantine", .draw = draw_liars, .timing = fault_timing::always},
-          {.name = "faulty", .draw = draw_faulty_replicas, .timing = fault_timing::period, .has_receivers = true}};
+  return {{.name = "byzantine",
+           .description = "`count` nodes misbehave from the start, as `behaviour` says.",
+           .draw = draw_liars,
+           .timing = fault_timing::always},
+          {.name = "faulty",
+           .description = "The engines of `count` nodes are Byzantine: they have twins, change messages, or forget.",
+           .draw = draw_faulty_replicas,
+           .timing = fault_timing::period,
+           .has_receivers = true}};
 }
 
 } // namespace hanse::sim

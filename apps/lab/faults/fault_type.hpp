@@ -27,6 +27,7 @@ struct occurrence {
 
 struct fault_type {
   std::string_view name;
+  const char* description = ""; ///< for editors, through the schema
   std::vector<action> (*draw)(const occurrence&) = nullptr;
   fault_timing timing = fault_timing::moments;
   bool has_receivers = false;         ///< the rule's `to` has an effect, as it always has for a `share`

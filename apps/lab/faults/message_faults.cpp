@@ -24,14 +24,23 @@ std::vector<action> draw_for_links(const occurrence& o) {
 } // namespace
 
 fault_types message_faults() {
-  return {
-      {.name = "loss", .draw = draw_for_links<action_kind::loss>, .timing = fault_timing::share},
-      {.name = "duplicate", .draw = draw_for_links<action_kind::duplicate>, .timing = fault_timing::share},
-      {.name = "replay", .draw = draw_for_links<action_kind::replay, replay_late_ms>, .timing = fault_timing::share},
-      {.name = "reorder",
-       .draw = draw_for_links<action_kind::reorder, duration_max_ms>,
-       .timing = fault_timing::share,
-       .needs_length = true}};
+  return {{.name = "loss",
+           .description = "Messages vanish.",
+           .draw = draw_for_links<action_kind::loss>,
+           .timing = fault_timing::share},
+          {.name = "duplicate",
+           .description = "Messages come twice.",
+           .draw = draw_for_links<action_kind::duplicate>,
+           .timing = fault_timing::share},
+          {.name = "replay",
+           .description = "Messages come again, up to `length_ms` later (at most two minutes).",
+           .draw = draw_for_links<action_kind::replay, replay_late_ms>,
+           .timing = fault_timing::share},
+          {.name = "reorder",
+           .description = "Messages are held back for up to `length_ms`.",
+           .draw = draw_for_links<action_kind::reorder, duration_max_ms>,
+           .timing = fault_timing::share,
+           .needs_length = true}};
 }
 
 } // namespace hanse::sim

@@ -29,10 +29,18 @@ std::vector<action> draw_disk_error(const occurrence& o) {
 } // namespace
 
 fault_types node_faults() {
-  return {{.name = "crash", .draw = draw_crash},
-          {.name = "pause", .draw = draw_pause, .needs_length = true},
-          {.name = "clock_jump", .draw = draw_clock_jump, .needs_length = true},
-          {.name = "disk_error", .draw = draw_disk_error}};
+  return {
+      {.name = "crash",
+       .description = "A node dies, and starts `length_ms` later from what was durable.",
+       .draw = draw_crash},
+      {.name = "pause", .description = "A node does nothing for a while.", .draw = draw_pause, .needs_length = true},
+      {.name = "clock_jump",
+       .description = "A node restarts with a clock that is wrong by `length_ms`.",
+       .draw = draw_clock_jump,
+       .needs_length = true},
+      {.name = "disk_error",
+       .description = "A commit fails: the node stops, and starts `length_ms` later.",
+       .draw = draw_disk_error}};
 }
 
 } // namespace hanse::sim

@@ -56,8 +56,15 @@ std::vector<action> draw_partition(const occurrence& o) {
 } // namespace
 
 fault_types path_faults() {
-  return {{.name = "clog", .draw = draw_clog, .has_receivers = true, .needs_length = true},
-          {.name = "partition", .draw = draw_partition, .needs_length = true}};
+  return {{.name = "clog",
+           .description = "One direction between two nodes stands still.",
+           .draw = draw_clog,
+           .has_receivers = true,
+           .needs_length = true},
+          {.name = "partition",
+           .description = "A seeded part of the nodes is cut off.",
+           .draw = draw_partition,
+           .needs_length = true}};
 }
 
 } // namespace hanse::sim

@@ -15,7 +15,10 @@ std::vector<action> draw_power_cut(const occurrence& o) {
 } // namespace
 
 fault_types power_faults() {
-  return {{.name = "power_cut", .draw = draw_power_cut, .counted_as = "crash"}};
+  return {{.name = "power_cut",
+           .description = "All nodes of `from` crash together.",
+           .draw = draw_power_cut,
+           .counted_as = "crash"}};
 }
 
 } // namespace hanse::sim

@@ -139,10 +139,6 @@ step_result await_progress(const std::string& name, const std::vector<std::strin
 
 } // namespace
 
-bool is_faulty(const std::string& node, step_work& w) {
-  return w.nodes.faulty_nodes.contains(node);
-}
-
 step_action check_event_progress(step_reader& r) {
   const auto name = r.in.required_text("event");
   r.in.require("within_ms", "the time from the end of the last fault to a report");

@@ -125,7 +125,9 @@ expected<unit> wait_for(milliseconds duration, step_work& w);
 expected<std::vector<std::string>> choose_nodes(std::vector<std::string> names, step_work& w);
 
 /// Returns whether the engines of a node are Byzantine in this run, so that checks must leave it out.
-bool is_faulty(const std::string& node, step_work& w);
+inline bool is_faulty(const std::string& node, step_work& w) {
+  return w.nodes.faulty_nodes.contains(node);
+}
 
 /// Reads a step `check_progress` that has an "event".
 step_action check_event_progress(step_reader& r);

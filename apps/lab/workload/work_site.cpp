@@ -1,3 +1,4 @@
+// See internal/work_site.hpp. workload_engine.cpp has the engine.
 #include "hanse/lab/workload/internal/work_site.hpp"
 
 #include "hanse/lab/plan/plan.hpp"
