@@ -50,6 +50,12 @@ class Invariants(Case):
             self.assertEqual(report["faults"], {"crash": 3})
             self.assertGreater(report["checked"]["writes"], 0)
 
+    def test_processes_that_were_down_together_meet_whichever_starts_first(self):
+        for first, second in (("a", "b"), ("b", "a")):
+            self.run_scenario("cluster", {"nodes": [{"name": "a"}, {"name": "b"}], "steps_begin": "after_faults", "schedule": [
+                {"do": "crash", "node": first, "down_ms": 100}, {"do": "crash", "node": second, "down_ms": 1000}],
+                "steps": [{"do": "wait_until", "node": "a", "value": "/links", "equals": 1}]})
+
     def test_messages_keep_their_causal_order_through_third_processes(self):
         late = {"do": "reorder", "from": "core", "to": "edge", "permille": 500, "length_ms": 500}
         report = self.run_scenario("cluster", work(late, workload=[{**SENDS, "per_minute": 900, "reply_permille": 500}]))

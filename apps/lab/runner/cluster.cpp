@@ -20,6 +20,7 @@ using namespace std::chrono_literals;
 
 constexpr auto request_max = 15s;         // for a request without a timeout of its own
 constexpr auto answer_grace = 1s;         // for a node to say how a request ended whose time is up
+constexpr auto ticket_answer_max = 5s;    // longer: a node that is being paused delays the end of a fault
 constexpr std::size_t tail_bytes = 65536; // read from the end of a log
 
 /// Returns the identity of the key in `file`, which is made first if it does not exist.
@@ -168,14 +169,20 @@ expected<unit> cluster::start(const std::string& name, step_scope& scope) {
 
 void cluster::renew_tickets(const std::string& name, step_scope& scope) {
   if (!processes_) return;
-  const auto known = ask(name, {{"command", "peers"}}, scope);
-  if (!known) return; // the next fault has hit it
-  for (const auto& other : nodes()) {
-    const auto is_lost = [&](const json& peer) {
-      return peer.at("identity") == other.identity && peer.at("permanent") == true && peer.at("connected") == false;
-    };
-    if (other.starts > 1 && std::ranges::any_of(known->at("peers"), is_lost))
-      (void)ask(name, {{"command", "add"}, {"ticket", *tickets.get(other.name)}}, scope);
+  const auto all = nodes();
+  const auto own = summary_of(name);
+  for (const auto& n : all) { // only one end of a link may dial, so the others need this node's ticket, too
+    if (n.starts == 1 || !n.running || n.paused) continue;
+    step_scope briefly{steady_now() + ticket_answer_max, scope.abort};
+    const auto known = ask(n.name, {{"command", "peers"}}, briefly);
+    if (!known) continue; // the next fault has hit it
+    for (const auto& other : n.name == name ? all : std::vector{own}) {
+      const auto is_lost = [&](const json& peer) {
+        return peer.at("identity") == other.identity && peer.at("permanent") == true && peer.at("connected") == false;
+      };
+      if (other.starts > 1 && std::ranges::any_of(known->at("peers"), is_lost))
+        (void)ask(n.name, {{"command", "add"}, {"ticket", *tickets.get(other.name)}}, briefly);
+    }
   }
 }
 

@@ -118,8 +118,8 @@ public:
   expected<unit> start_all(step_scope& scope);
   expected<unit> start(const std::string& node, step_scope& scope);
 
-  /// Gives a process that has restarted the tickets of those of its peers that have, too. Each has a new port, so
-  /// neither could find the other.
+  /// Exchanges tickets between a process that is back and its peers, if both have restarted. Each has a new port then,
+  /// so neither could find the other.
   void renew_tickets(const std::string& node, step_scope& scope);
 
   /// Ends a node with SIGKILL or SIGTERM. After SIGTERM it must exit with status 0. With 0, waits for a node that ends

@@ -1,4 +1,4 @@
-// Each background step has a thread. Everything else happens in the thread that called run().
+// Each background step has a task. Everything else happens in the caller of run().
 #include "hanse/lab/runner/cluster_run.hpp"
 
 #include "hanse/lab/faults/fault_type.hpp"
@@ -47,9 +47,10 @@ void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
 }
 
 /// Checks the invariants after the last step, and counts the misdeeds. A simulation does both while it runs.
-void judge_processes(cluster& nodes, run_report& report) {
-  const stop_event never; // a failed step has set that of the run
-  step_scope scope{steady_now() + (report.ok ? nodes.plan().ready_timeout : hearing_after_failure), never};
+void judge_processes(cluster& nodes, const stop_event& abort, run_report& report) {
+  const stop_event never; // a failed step has set `abort`
+  step_scope scope{steady_now() + (report.ok ? nodes.plan().timeout : hearing_after_failure),
+                   report.ok ? abort : never};
   const auto heard = hear_agents(nodes, scope);
   if (const auto held = heard ? verdict_of(heard->judge) : heard.error(); !held && std::exchange(report.ok, false))
     report.problem =
@@ -131,7 +132,7 @@ void cluster_run::conclude(run_report& report) {
     report.simulated = simulation->result();
     doubt_missing_rounds(report.simulated->round_fields, report);
   } else if (!report.interrupted && records_.front().status == step_record::state::done) {
-    judge_processes(cluster_, report);
+    judge_processes(cluster_, abort_, report);
   }
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);

@@ -51,9 +51,9 @@ expected<unit> overlapping_faults::end_outage(outage_kind kind, const std::strin
   auto& all = nodes_.at(node).of(kind);
   if (--all.count > 0 || !std::exchange(all.has_begun, false)) return ok();
   const auto runs = cluster_.summary_of(node).running; // a crash may have ended a pause, and a step a crash
-  if (kind == outage_kind::pause) return runs ? cluster_.pause(node, false, scope) : ok();
-  if (runs) return ok();
-  HANSE_CHECK(cluster_.start(node, scope));
+  const bool is_pause = kind == outage_kind::pause;
+  if (runs != is_pause) return ok();
+  HANSE_CHECK(is_pause ? cluster_.pause(node, false, scope) : cluster_.start(node, scope));
   cluster_.renew_tickets(node, scope);
   return ok();
 }

@@ -76,8 +76,7 @@ public:
       for (auto& step : file_.steps) // it waits for the schedule, too
         if (step.kind == "join") step.timeout += schedule->timeout;
       file_.steps.push_back({"the faults end", "join", 0, schedule->timeout, {}, {}, false, {schedule->name}});
-      if ((file_.is_judged || has_work()) &&
-          names_.backgrounds.size() > 1) // nothing may disturb the nodes while they settle
+      if (has_work() && names_.backgrounds.size() > 1) // nothing may disturb the nodes while they settle
         file_.steps.push_back({"the background steps end", "join", 0, file_.timeout});
     } else if (schedule) {
       file_.steps.push_back(*schedule);

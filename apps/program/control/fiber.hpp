@@ -20,8 +20,8 @@ public:
   fiber(const fiber&) = delete;
   fiber& operator=(const fiber&) = delete;
 
-  /// Lets `next` run until some fiber switches back. Precondition: the caller runs on this fiber, outside of any
-  /// `catch`.
+  /// Lets `next` run until some fiber switches back.
+  /// Precondition: the caller runs on this fiber, outside of any `catch`.
   void switch_to(fiber& next);
 
 private:

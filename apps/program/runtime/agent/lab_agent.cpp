@@ -47,8 +47,7 @@ expected<unit> lab_agent::equip(node_options& options) {
   end_node_ = options.on_fatal;
   auto tuning = std::make_shared<node_tuning>(*options.tuning);
   tuning->share_adverts = orders.gossip;
-  // Causal order holds only among established nodes. These have one operator, who trusts all but those that starve
-  // others.
+  // Causal order holds only among established nodes. As in a simulation, all are, unless they starve others.
   if (orders.has_engine) tuning->adjust_directory = [](directory_options& d) { d.established_trust = trust_default; };
   for (const auto& a : orders.misbehaviour) {
     if (a.what == faulty && !parts_[faulty]) parts_[faulty] = make_process_replica(*this, *options.key);
