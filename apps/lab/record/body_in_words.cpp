@@ -5,6 +5,8 @@
 #include "hanse/program/control/json_document.hpp"
 #include "hanse/protocols/signed/evidence.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace hanse::app {
 namespace {
 
