@@ -202,18 +202,6 @@ TEST_CASE("a successful run performs every kind of step, writes a report and lea
   CHECK(!run.directory_is_left());
 }
 
-TEST_CASE("processes perform the work and the faults of a scenario") {
-  cluster_process run{json::parse(R"({"nodes": [{"name": "n", "count": 3}, {"name": "victim"}], "duration_ms": 1500,
-    "signatures": "cheap", "workload": [{"per_minute": 200}],
-    "faults": [{"do": "crash", "from": "victim", "at_ms": [500], "length_ms": 200}]})")};
-  const auto end = run.finish();
-  INFO(run.output, content_of(run.dir / "log"));
-  CHECK(end == "exited with status 0");
-  const auto report = run.report();
-  CHECK(step_of(report, "work and faults").at("count") > 10);
-  CHECK(report.at("nodes")[3].at("starts") == 2);
-}
-
 TEST_CASE("a wrong answer fails the run: later steps are skipped, and the logs are kept") {
   auto wrong = call_echo();
   wrong["expect"] = {"ho"};

@@ -23,6 +23,14 @@ class Invariants(Case):
             self.assertEqual((report["checked"]["calls"], report["notes"]), (30, []))
             self.assertGreater(report["checked"]["messages"], 40)
 
+    def test_processes_perform_the_work_and_the_faults_of_a_scenario(self):
+        report = self.run_scenario("cluster", {
+            "nodes": [{"name": "n", "count": 3}, {"name": "victim"}], "duration_ms": 1500, "signatures": "cheap",
+            "workload": [{"per_minute": 200}], "faults": [{"do": "crash", "from": "victim", "at_ms": [500], "length_ms": 200}]})
+        self.assertGreater(report["checked"]["calls"], 10)
+        self.assertGreater(next(step["count"] for step in report["steps"] if step["name"] == "work and faults"), 10)
+        self.assertEqual(report["nodes"][3]["starts"], 2)
+
     def test_the_sends_of_processes_call_an_echo_that_the_file_provides(self):
         self.refused("unsupported_protocol", work(defaults={"engines": [{"name": "echo", "type": "counter"}]}), "cluster")
 

@@ -1,10 +1,12 @@
 // A node without a network for tests of the program: engines are functions, nodes talk over their control sockets, and
 // forwarding asks every peer in turn. Linked under the program's own main, it makes `hanse_fake`.
+#include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/program/commands/node_runtime.hpp"
 
 #include "hanse/program/base/text_file.hpp"
 #include "hanse/program/control/control_client.hpp"
+#include "hanse/program/runtime/agent/disk_rewind.hpp"
 
 #include <fstream>
 #include <mutex>
@@ -268,6 +270,8 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
                                                       end_handler on_end) {
   for (const auto& e : config.engines)
     if (e.type == "unknown") return error{errc::not_found, "no engine type is called \"unknown\""};
+  if (config.control.has_agent) // a fake node has no adverts or messages to testify to
+    HANSE_CHECK(replace_file(testimony_file(node_directory(config)), ""));
   return std::unique_ptr<control_backend>{
       std::make_unique<fake_node>(config, secrets.key.identity(), std::move(on_end))};
 }
