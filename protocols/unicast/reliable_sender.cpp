@@ -114,15 +114,17 @@ void reliable_sender::capture(out_stream& s, out_message& m, local_engine& e) {
   m.past = s.snapshot;
 }
 
-/// Forgets the dependencies that may be waived, once the message has waited long enough for them.
-void reliable_sender::waive_deps(const out_message& m, local_engine& e, time_ms now) {
+/// Forgets the dependencies that may be waived, once the message has waited long enough for them. Returns whether it
+/// forgot any.
+bool reliable_sender::waive_deps(const out_message& m, local_engine& e, time_ms now) {
   const auto is_waivable = [&](const causal_dep& d) { return pasts_.may_waive(e, d) && e.past.live(d); };
-  if (std::ranges::none_of(*m.past, is_waivable)) return;
+  if (std::ranges::none_of(*m.past, is_waivable)) return false;
   const auto deadline = m.sent_ms + durable_causal_patience_ms;
   if (now >= deadline)
     for (const auto& d : *m.past)
       if (is_waivable(d)) e.past.waive(d);
   pasts_.wake(e, std::max(deadline, now + 1)); // also for its other streams that are blocked
+  return now >= deadline;
 }
 
 /// Writes the unsettled part of the captured past into the message. Returns false while that is more than it may carry.
@@ -140,8 +142,7 @@ bool reliable_sender::fill_deps(out_stream& s, std::uint64_t seq, time_ms now) {
       if (e.past.live(past[m.looked_at])) m.unsettled.push_back(m.looked_at);
     return m.unsettled.size() > causal_deps_max;
   };
-  if (has_too_many()) waive_deps(m, e, now);
-  if (has_too_many()) {
+  if (has_too_many() && (!waive_deps(m, e, now) || has_too_many())) {
     e.blocked.emplace(m.order, s.key.destination);
     e.past.keep_settled(true);
     pasts_.consider_probing(e, now);

@@ -39,7 +39,7 @@ private:
   std::vector<out_stream*> streams_to(const identity& destination);
 
   void capture(out_stream& s, out_message& m, local_engine& e);
-  void waive_deps(const out_message& m, local_engine& e, time_ms now);
+  bool waive_deps(const out_message& m, local_engine& e, time_ms now);
   bool fill_deps(out_stream& s, std::uint64_t seq, time_ms now);
   void pump(out_stream& s, time_ms now, unicast_effects& out);
   void transmit(out_stream& s, out_message& m, time_ms now, unicast_effects& out);
