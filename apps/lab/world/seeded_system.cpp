@@ -30,6 +30,12 @@ std::uint64_t in_us(TimePoint t) {
   return static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::microseconds>(t.time_since_epoch()).count());
 }
 
+caf::scheduled_actor* actor_in(caf::resumable* job) {
+  const auto kind = job->subtype(); // a dynamic_cast would take 2% of a run
+  const auto is_actor = kind == caf::resumable::scheduled_actor || kind == caf::resumable::io_actor;
+  return is_actor ? static_cast<caf::scheduled_actor*>(job) : nullptr;
+}
+
 } // namespace
 
 #if __has_include(<caf/scheduler/test_coordinator.hpp>)
@@ -146,20 +152,20 @@ std::size_t seeded_system::jobs() const noexcept {
 }
 
 caf::actor_id seeded_system::actor_of(std::size_t job) const {
-  const auto* actor = dynamic_cast<const caf::scheduled_actor*>(impl_->jobs[job]);
+  const auto* actor = actor_in(impl_->jobs[job]);
   return actor ? actor->id() : 0;
 }
 
 void seeded_system::run(std::size_t job) {
   if (auto* watcher = internal::engine_watcher::current) // a durable engine has its own mailbox, and tells the watcher
-    if (auto* actor = dynamic_cast<caf::scheduled_actor*>(impl_->jobs[job]))
+    if (auto* actor = actor_in(impl_->jobs[job]))
       if (const auto* next = actor->peek_at_next_mailbox_element()) watcher->handles(*actor, *next);
   std::swap(impl_->jobs.front(), impl_->jobs[job]);
   impl_->run_front();
 }
 
 void seeded_system::kill(std::size_t job) {
-  if (auto* actor = dynamic_cast<caf::scheduled_actor*>(impl_->jobs[job])) // urgent messages come first
+  if (auto* actor = actor_in(impl_->jobs[job])) // urgent messages come first
     actor->enqueue(compat::make_element(nullptr, caf::make_message_id(caf::message_priority::high),
                                         caf::make_message(caf::exit_msg{actor->address(), caf::exit_reason::kill})),
                    nullptr);

@@ -1,5 +1,6 @@
 #include "hanse/lab/world/wiring.hpp"
 
+#include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
@@ -38,9 +39,13 @@ std::string handler_of(const envelope& m) {
 std::vector<envelope> messages_in(byte_view payload) {
   const shared_bytes copy{to_bytes(payload)};
   std::vector<envelope> messages;
-  if (auto opened = open(copy)) messages = std::move(opened->messages);
-  if (auto opened = open_unsigned(copy))
+  if (const auto sealed = read_payload(copy)) {
+    if (auto bursts = decode_bursts(*sealed))
+      for (auto& burst : *bursts)
+        for (auto& one : singles_of(std::move(burst))) messages.push_back(std::move(one.message));
+  } else if (auto opened = open_unsigned(copy)) {
     for (auto& one : *opened) messages.push_back(std::move(one.message));
+  }
   return messages;
 }
 

@@ -25,7 +25,7 @@ struct message_fault {
   bool is_held = false;                    ///< reorder delays them until `until_ms`
 };
 
-/// Returns the messages in the payload of a frame, or none if it is damaged.
+/// Returns the messages in the payload of a frame, or none if it is damaged. It verifies no signature.
 std::vector<envelope> messages_in(byte_view payload);
 
 /// Returns the name that a message's arguments begin with, or the name of its handler (actors/engine/body.hpp).

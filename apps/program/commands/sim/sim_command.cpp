@@ -137,14 +137,20 @@ void run_command(command_context& c, run_arguments a) {
 
 nlohmann::json soak_document(std::uint64_t seed) {
   scenario_file file{sim::random_scenario(seed)};
+  file.seed = seed;
   file.schedule = sim::plan(file.scenario, seed);
   return to_json(file);
 }
 
+/// Rules are quicker to read than their schedule, but they are refused if one of them can never happen.
 expected<scenario_file> soak_scenario(std::uint64_t seed) {
-  HANSE_TRY(auto file, parse_scenario(to_line(soak_document(seed)), "soak", scenario_runner::simulator));
-  file.seed = seed;
-  return file;
+  const auto read = [](const auto& document) {
+    return parse_scenario(document.dump(), "soak", scenario_runner::simulator);
+  };
+  scenario_file rules{sim::random_scenario(seed)};
+  rules.seed = seed;
+  if (auto file = read(to_json(rules))) return file;
+  return read(soak_document(seed));
 }
 
 nlohmann::json soak_run(command_context& c, std::uint64_t seed) {
