@@ -104,7 +104,8 @@ class FaultyReplicas(Case):
 
     def test_a_search_fails_if_no_run_has_the_round_or_the_event_that_a_fault_needs(self):
         faults = [{"do": "faulty", "round": "view", "ways": ["omit"]}, {"do": "crash", "on": "votet", "length_ms": 10}]
-        summary = self.search(replicas(AGREEMENT, faults=faults), "--seeds", "6", status=1)
+        wait = {"do": "wait", "duration_ms": 300}  # the first run has no faults, so its steps begin at once
+        summary = self.search(replicas(wait, AGREEMENT, faults=faults), "--seeds", "6", status=1)
         self.assertNotIn("failure", summary)
         self.assertEqual(summary["never"], ["votet", 'a message with a number in a field "view"'])
 
