@@ -114,8 +114,8 @@ void reliable_sender::capture(out_stream& s, out_message& m, local_engine& e) {
   m.past = s.snapshot;
 }
 
-/// Forgets the dependencies that may be waived, once the message has waited long enough for them. Returns whether it
-/// forgot any.
+/// Forgets the dependencies that may be waived, once the message has waited long enough for them.
+/// Returns whether any dependency was forgotten.
 bool reliable_sender::waive_deps(const out_message& m, local_engine& e, time_ms now) {
   const auto is_waivable = [&](const causal_dep& d) { return pasts_.may_waive(e, d) && e.past.live(d); };
   if (std::ranges::none_of(*m.past, is_waivable)) return false;

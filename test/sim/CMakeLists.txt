@@ -21,3 +21,8 @@ if(HANSE_NEW_SEEDS)
     COMMAND hanse_program sim soak --seeds ${HANSE_NEW_SEEDS} --failures ${CMAKE_CURRENT_BINARY_DIR})
   set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 300)
 endif()
+
+# A soak also takes seeds that are too large for a scenario file.
+add_test(NAME sim_large_seeds
+  COMMAND hanse_program sim soak --seeds 2 --from-seed 18446744073709551600 --failures ${CMAKE_CURRENT_BINARY_DIR})
+set_tests_properties(sim_large_seeds PROPERTIES LABELS sim TIMEOUT 120)

@@ -25,7 +25,7 @@ struct message_fault {
   bool is_held = false;                    ///< reorder delays them until `until_ms`
 };
 
-/// Returns the messages in the payload of a frame, or none if it is damaged. It verifies no signature.
+/// Returns the messages in a frame's payload, or none if the payload is damaged. Does not verify signatures.
 std::vector<envelope> messages_in(byte_view payload);
 
 /// Returns the name that a message's arguments begin with, or the name of its handler (actors/engine/body.hpp).

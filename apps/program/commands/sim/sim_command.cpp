@@ -137,20 +137,18 @@ void run_command(command_context& c, run_arguments a) {
 
 nlohmann::json soak_document(std::uint64_t seed) {
   scenario_file file{sim::random_scenario(seed)};
-  file.seed = seed;
   file.schedule = sim::plan(file.scenario, seed);
   return to_json(file);
 }
 
-/// Rules are quicker to read than their schedule, but they are refused if one of them can never happen.
+/// Reads the scenario without its schedule, which is quicker. The reader refuses that if a random rule can never take
+/// effect, so the second try includes the schedule.
 expected<scenario_file> soak_scenario(std::uint64_t seed) {
-  const auto read = [](const auto& document) {
-    return parse_scenario(document.dump(), "soak", scenario_runner::simulator);
-  };
-  scenario_file rules{sim::random_scenario(seed)};
-  rules.seed = seed;
-  if (auto file = read(to_json(rules))) return file;
-  return read(soak_document(seed));
+  const nlohmann::json rules = to_json(scenario_file{sim::random_scenario(seed)});
+  if (auto quick = parse_scenario(to_line(rules), "soak", scenario_runner::simulator, {}, seed)) return quick;
+  HANSE_TRY(auto file, parse_scenario(to_line(soak_document(seed)), "soak", scenario_runner::simulator));
+  file.seed = seed;
+  return file;
 }
 
 nlohmann::json soak_run(command_context& c, std::uint64_t seed) {
