@@ -60,9 +60,9 @@ link_actor::behavior_type link_shell::make_behavior() {
   return {
       [this](std::vector<outbound>& messages) { take(std::move(messages)); },
       [this](resume_atom) { on_socket(); },
-      [this](const caf::byte_buffer& data) {
-        services_->counters.bytes_received.inc(data.size());
-        run([&](auto& fx) { link_.received(view_of(data), services_->now_ms(), fx); });
+      [this](caf::byte_buffer& data) {
+        unread_.push_back(std::move(data));
+        read_from_wire();
       },
       [this](established_atom) { debt_ = {}; },
       [this](link_up_atom) { release_held(); },
@@ -82,6 +82,7 @@ link_actor::behavior_type link_shell::make_behavior() {
         });
       },
       [this](closed_atom, const std::string& why) {
+        read_from_wire(true);
         run([&](auto& fx) { link_.disconnected({errc::link_closed, why}, fx); });
       },
       [this](close_link_atom, const error& why, bool graceful) {
@@ -140,9 +141,13 @@ void link_shell::give_back_unsent() {
                  error{errc::link_closed, "the link has closed"});
 }
 
+internal::buffered_wire* link_shell::simulated_wire() const {
+  return far_ ? dynamic_cast<internal::buffered_wire*>(far_->get()) : nullptr;
+}
+
 bool link_shell::is_output_full() {
   if (socket_) return socket_->pending() > 0;
-  auto* wire = far_ ? dynamic_cast<internal::buffered_wire*>(far_->get()) : nullptr;
+  auto* wire = simulated_wire();
   return wire && wire->is_full();
 }
 
@@ -360,13 +365,18 @@ void link_shell::spend(std::uint32_t cost_ms) {
   debt_.add(cost_ms, services_->now_ms());
 }
 
+/// A debt protects the processor, whose time a simulation does not have to share.
+time_ms link_shell::debt_pause_ms() const {
+  return socket_ ? debt_.pause_ms(services_->now_ms()) : 0;
+}
+
 /// Stops reading from a peer while too many of its bytes are being handled, or while its debt is too large.
 void link_shell::pause_if_due() {
   const auto now = services_->now_ms();
   debt_.add(under_way_->cost_ms.exchange(0), now);
-  const bool is_due = under_way_->bytes > link_under_way_max || debt_.pause_ms(now) > 0;
-  if (!is_due || !socket_ || ended_ || under_way_->paused) return;
-  if (const auto pause_ms = debt_.pause_ms(now))
+  const bool is_due = under_way_->bytes > link_under_way_max || debt_pause_ms() > 0;
+  if (!is_due || (!socket_ && !simulated_wire()) || ended_ || under_way_->paused) return;
+  if (const auto pause_ms = debt_pause_ms())
     services_->log(log_level::info, "link_throttled",
                    {{"peer", to_short_string(peer_)},
                     {"pause_ms", std::to_string(pause_ms)},
@@ -379,10 +389,11 @@ void link_shell::pause_if_due() {
 void link_shell::resume_if_due() {
   const auto now = services_->now_ms();
   under_way_->paused = true;
-  if (const auto pause_ms = debt_.pause_ms(now))
+  if (const auto pause_ms = debt_pause_ms())
     return compat::delayed_send_to_self(self_, std::chrono::milliseconds{pause_ms}, credit_atom_v);
   if (under_way_->bytes > link_under_way_max / 2 || !under_way_->paused.exchange(false)) return;
   link_.set_reading(true, now);
+  if (!unread_.empty()) compat::send(self_, self_, resume_atom_v);
   wait_for_socket();
 }
 
@@ -397,6 +408,7 @@ void link_shell::remember(const digest& root) {
 
 /// The socket is ready: reads and writes as much as possible.
 void link_shell::on_socket() {
+  read_from_wire();
   if (!socket_ && !ended_) return send_waiting(); // a simulated wire has room
   if (!socket_) return;
   bytes nothing;
@@ -417,6 +429,15 @@ void link_shell::on_socket() {
   }
   if (!ended_ && !outbox_.empty()) send_waiting();
   wait_for_socket();
+}
+
+void link_shell::read_from_wire(bool at_any_rate) {
+  while (!unread_.empty() && (at_any_rate || ended_ || !under_way_->paused)) {
+    const auto data = std::move(unread_.front());
+    unread_.pop_front();
+    services_->counters.bytes_received.inc(data.size());
+    run([&](auto& fx) { link_.received(view_of(data), services_->now_ms(), fx); });
+  }
 }
 
 void link_shell::wait_for_socket() {

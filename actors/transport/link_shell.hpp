@@ -64,6 +64,7 @@ private:
   void take(std::vector<outbound> messages);
   void send_later();
   void give_back_unsent();
+  internal::buffered_wire* simulated_wire() const;
   bool is_output_full();
   void send_waiting(bool at_any_rate = false);
   void ask_receipt_if_due(link_effects& effects);
@@ -85,8 +86,10 @@ private:
   credit_ptr charge(std::size_t size);
   void spend(std::uint32_t cost_ms);
   void on_socket();
+  void read_from_wire(bool at_any_rate = false);
   void write(bytes& data);
   void wait_for_socket();
+  time_ms debt_pause_ms() const;
   void pause_if_due();
   void resume_if_due();
   void schedule_tick();
@@ -104,7 +107,8 @@ private:
   hanse::link link_;
   identity peer_;
   std::optional<stream_socket> socket_;
-  caf::strong_actor_ptr far_; ///< mem://: the peer's link
+  caf::strong_actor_ptr far_;           ///< mem://: the peer's link
+  std::deque<caf::byte_buffer> unread_; ///< what `far_` has written; it waits only while reading pauses
 
   outbox outbox_;
   internal::link_backlog backlog_;

@@ -65,6 +65,19 @@ TEST_CASE("an idle engine answers beside a stuck one, unless the stuck one has t
   CHECK(run(s, 1).counters.at("payloads") < spare.counters.at("payloads")); // that node answers nobody meanwhile
 }
 
+TEST_CASE("a domain with an idle member answers, while the engine of another member fails") {
+  auto s = quiet(3, 12'000);
+  s.groups = {{"front", 1}, {"idle", 1}, {"busy", 1}};
+  s.domain.emplace();
+  s.faults = {{.what = fault_kind::failing, .from = "busy", .at_ms = {4000}, .length_ms = {8000, 8000}}};
+  for (const std::uint64_t seed : {1, 2, 3}) {
+    const auto r = run(s, seed);
+    CHECK(test::say(r) == "");
+    CHECK(r.counters.at("domain_calls") > 90);
+    CHECK(r.faults.at("failing") >= 5);
+  }
+}
+
 TEST_CASE("the work in a domain goes on beside an engine that has its node's only worker") {
   auto s = quiet(2);
   s.workers = 1;

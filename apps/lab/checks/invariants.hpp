@@ -10,7 +10,7 @@
 //   no_false_proof        no honest node is accused of having contradicted itself
 //   bounded               no table exceeds its stated maximum
 //   few_copies            without faults, large messages take at most 1.3 times their bytes (simulated_run.cpp)
-//   idle_answers          an idle engine answers, whatever the engine beside it does (idle_engines.hpp)
+//   idle_answers          an idle engine answers, whatever other engines and members do (idle_engines.hpp)
 //   converges             after the faults end, all pending work ends, too (simulation.cpp)
 #pragma once
 

@@ -100,6 +100,33 @@ void hinder_engines(scenario& s, random_source& random) {
     if (random.below(2) == 0) s.faults.push_back(occurring(what, between(random, 3, 9), {500, 15'000}));
 }
 
+/// Replaces the faults by those of one member's engines, while the first member calls the domain.
+void hinder_member(scenario& s, random_source& random) {
+  s.groups = {{"front", 1}, {"idle", between(random, 1, 2)}, {"busy", 1}};
+  s.workers = between(random, 3, 4);
+  s.domain.emplace().introducers = between(random, 1, 3);
+  s.workload = {work(work_kind::send, between(random, 30, 300))};
+  const std::array kinds{fault_kind::failing, fault_kind::failing, fault_kind::stuck, fault_kind::slow};
+  s.faults = {{.what = kinds[random.below(kinds.size())],
+               .from = "busy",
+               .at_ms = {between(random, 100, 8000)},
+               .length_ms = {2000, 19'000}}};
+}
+
+/// Replaces the faults by a machine that sleeps, while nodes begin to publish. They get a minute to settle.
+void sleep_in_domain(scenario& s, random_source& random) {
+  s.groups = {{"reader", between(random, 1, 2)}, {"writer", between(random, 1, 2)}};
+  s.contacts = 0;
+  s.domain.emplace().dissemination = random.below(2) == 0 ? "full-mesh/1" : "plumtree/1";
+  s.topics = {{.name = "news", .subscribers = random.below(3) == 0 ? "*" : "reader"}};
+  s.workload = {work(work_kind::put, between(random, 1, 20)), work(work_kind::publish, between(random, 5, 40))};
+  s.workload.back().from = "writer";
+  s.workload.back().topic = "news";
+  s.workload.back().when.from_ms = random.below(s.duration_ms);
+  s.faults = {occurring(fault_kind::sleep, between(random, 4, 12), {120'000, 8 * 3'600'000})};
+  s.converge_ms = 60'000;
+}
+
 } // namespace
 
 scenario random_scenario(std::uint64_t seed) {
@@ -146,6 +173,8 @@ scenario random_scenario(std::uint64_t seed) {
   s.converge_ms = 400'000;
   if (seed % 16 == 12) slow_down(s, random);
   if (seed % 16 == 4) hinder_engines(s, random);
+  if (seed % 64 == 20) hinder_member(s, random);
+  if (seed % 32 == 9) sleep_in_domain(s, random);
   return s;
 }
 

@@ -105,6 +105,9 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
                 keeps_line ? &exact_reply : nullptr);
   };
   auto reply = send();
+  const bool has_lost_its_node = !reply && (reply.error() == errc::link_closed || reply.error() == errc::cancelled);
+  if (has_lost_its_node && is_sent && plan.reliable && !w.scope.abort.is_set())
+    reply = error{errc::in_doubt, to_string(reply.error()) + "; it may have been handled"};
   line["took_us"] = journal.now_us() - line["at_us"].get<std::int64_t>();
   if (reply)
     line.update({{"reply", *reply}, {"outcome", "ok"}});

@@ -4,36 +4,55 @@
 namespace hanse::sim {
 
 using idle_actor = caf::typed_actor<caf::result<void>(std::uint64_t)>;
+using member_actor = caf::typed_actor<caf::result<void>(bool)>;
 
 } // namespace hanse::sim
 
 HANSE_PROTOCOL(hanse::sim::idle_actor, "hanse.idle.test/1.0")
+HANSE_PROTOCOL(hanse::sim::member_actor, "hanse.member.test/1.0")
 
 namespace hanse::sim {
 namespace {
 
-struct idle_engine {
-  explicit idle_engine(idle_actor::pointer) {}
+template <class Actor, class Argument>
+struct engine_without_work {
+  explicit engine_without_work(typename Actor::pointer) {}
 
-  idle_actor::behavior_type make_behavior() {
-    return {[](std::uint64_t) {}};
+  typename Actor::behavior_type make_behavior() {
+    return {[](Argument) {}};
   }
 };
+
+template <class Actor, class Argument>
+void call_without_work(node& from, const identity& to, failure_handler on_failure) {
+  const auto call = [callee = from.remote<Actor>(to),
+                     on_failure = std::move(on_failure)](caf::event_based_actor* self) {
+    compat::request(self, callee, std::chrono::milliseconds{idle_answer_ms}, Argument{})
+        .then([] {}, [on_failure](const caf::error& why) { on_failure(hanse::to_string(to_hanse(why))); });
+  };
+  hanse::internal::system_of(*from.core()).spawn(call);
+}
 
 } // namespace
 
 expected<unit> start_idle_engine(node& n, const key_pair& key) {
-  HANSE_CHECK((n.spawn_engine<idle_actor, idle_engine>({.name = std::string{spared_engine}, .key = key})));
+  using engine = engine_without_work<idle_actor, std::uint64_t>;
+  HANSE_CHECK((n.spawn_engine<idle_actor, engine>({.name = std::string{spared_engine}, .key = key})));
   return ok();
 }
 
-void call_idle_engine(node& from, const identity& to, std::function<void(const std::string& why)> on_failure) {
-  const auto call = [idle = from.remote<idle_actor>(to),
-                     on_failure = std::move(on_failure)](caf::event_based_actor* self) {
-    compat::request(self, idle, std::chrono::milliseconds{idle_answer_ms}, std::uint64_t{0})
-        .then([] {}, [on_failure](const caf::error& why) { on_failure(hanse::to_string(to_hanse(why))); });
-  };
-  hanse::internal::system_of(*from.core()).spawn(call);
+expected<unit> start_member_engine(node& n, const key_pair& key, const identity& domain) {
+  HANSE_CHECK(
+      (n.spawn_engine<member_actor, engine_without_work<member_actor, bool>>({.key = key, .serves = {domain}})));
+  return ok();
+}
+
+void call_idle_engine(node& from, const identity& engine, failure_handler on_failure) {
+  call_without_work<idle_actor, std::uint64_t>(from, engine, std::move(on_failure));
+}
+
+void call_member_engines(node& from, const identity& domain, failure_handler on_failure) {
+  call_without_work<member_actor, bool>(from, domain, std::move(on_failure));
 }
 
 } // namespace hanse::sim

@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view counted =
     "sent refused delivered confirmed failed in_doubt starts commits dials links "
     "links_lost adverts_learned misdeeds role_changes writes removals promotions operations_refused events "
-    "events_refused topic_joins gaps proofs";
+    "events_refused topic_joins gaps proofs domain_calls";
 
 } // namespace
 
@@ -43,6 +43,12 @@ void run_state::record(trace_kind kind, std::uint32_t node, std::uint64_t x, std
   if (!log) return;
   r.text = std::move(text);
   log->add(std::move(r));
+}
+
+bool run_state::calls_domain() const {
+  const auto removes = [](const workload_rule& w) { return w.what == work_kind::leave || w.what == work_kind::expel; };
+  const bool has_workers = what.workers == 0 || what.workers > 2; // beside the two engines that a fault hits
+  return has_idle_engines && domain && has_workers && std::ranges::none_of(what.workload, removes);
 }
 
 bool run_state::has_only_hindered_engines() const {

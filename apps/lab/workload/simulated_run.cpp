@@ -18,6 +18,7 @@ constexpr time_ms probes_after_ms = 2000;               // time for links to com
 constexpr time_ms linger_ms = 3000;                     // the run continues after convergence, to catch late deliveries
 constexpr std::uint64_t copies_free_bytes = 128 * 1024; // a delayed ack may cause a few copies
 constexpr std::uint32_t idle_callers = 3;               // of each idle engine
+constexpr std::uint32_t domain_calls_at_once = 6;
 
 std::vector<std::string> host_names(const scenario& s, const run_setup& setup) {
   auto names = node_names(s);
@@ -59,8 +60,11 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
   set_paths(world_.network(), s, run_.hosts);
   if (s.computing) world_.set_costs(*s.computing);
   world_.set_workers(s.workers);
-  for (const auto& a : schedule_)
-    if (hits_engines(a.what) && a.a < run_.nodes.size()) hindered_.insert(a.a);
+  for (const auto& a : schedule_) {
+    if (!hits_engines(a.what) || a.a >= run_.nodes.size()) continue;
+    hindered_.insert(a.a);
+    ++engine_faults_;
+  }
   run_.has_idle_engines = !hindered_.empty() && run_.has_work && !run_.is_guest;
   world_.faulty().prepare(run_.hosts, schedule_);
   faults_.report = [this](trace_kind kind, std::uint32_t i, std::uint64_t x) { node(i).suffers(kind, x); };
@@ -202,6 +206,7 @@ void simulated_run::check() {
                                                   " bytes of copies for " + std::to_string(run_.large_bytes) +
                                                   " bytes of large messages");
   if (run_.has_idle_engines && !run_.healed) call_idle_engines();
+  if (run_.calls_domain() && !run_.healed) call_domain();
   if (converged_at_ == 0 && probed_ && !unsettled() && !probe_domain()) {
     converged_at_ = run_.now();
     run_.record(trace_kind::converged, any_node);
@@ -221,6 +226,16 @@ void simulated_run::call_idle_engines() {
   for (const auto callee : hindered_)
     for (std::uint32_t i = 1; i < std::min(count, idle_callers + 1); ++i)
       node((callee + i) % count).call_idle_engine_of(callee);
+}
+
+/// Lets the first member call the domain, once it has a link to a member whose engines no fault hits.
+void simulated_run::call_domain() {
+  auto& caller = node(run_.domain->nodes.front());
+  if (!caller.alive()) return;
+  const auto members = caller.sight().members;
+  const auto is_idle_member = [&](std::uint32_t i) { return members.contains(i) && !hindered_.contains(i); };
+  if (std::ranges::none_of(caller.neighbours(), is_idle_member)) return;
+  for (std::uint32_t i = 0; i < domain_calls_at_once; ++i) caller.call_domain(engine_faults_);
 }
 
 /// Makes every honest member write and publish once after the faults. Returns whether it did so now.

@@ -71,6 +71,8 @@ void workload_node::equip(node_options& o, node_tuning& tuning) {
   o.on_start = [this, others = std::move(o.on_start)](node& n) -> expected<unit> {
     HANSE_CHECK(others(n)); // the world has set one
     if (run_.has_idle_engines) HANSE_CHECK(start_idle_engine(n, idle_key()));
+    if (run_.calls_domain() && run_.domain->includes(index_) && index_ != run_.domain->nodes.front())
+      HANSE_CHECK(start_member_engine(n, run_.world.key("member engine of " + host_), run_.domain->domain()));
     return start_engine(n);
   };
   tuning.adjust_directory = [this](directory_options& directory) {
@@ -193,6 +195,19 @@ void workload_node::call_idle_engine_of(std::uint32_t node) {
                                                     run_.judge.name(index_) + ": " + why);
   };
   later(0, [this, node, on_failure] { call_idle_engine(*node_, run_.nodes[node]->idle_key().identity(), on_failure); });
+}
+
+void workload_node::call_domain(std::uint64_t faults) {
+  const auto on_failure = [this, faults, lasts = std::weak_ptr{lasts_}](const std::string& why) {
+    if (lasts.expired() || !run_.has_only_hindered_engines()) return;
+    if (++domain_failures_ <= faults * domain_failures_per_fault + domain_calls_ / 10) return;
+    run_.judge.violate(invariant::idle_answers, "the domain has an idle member, but " +
+                                                    std::to_string(domain_failures_) + " of " +
+                                                    std::to_string(domain_calls_) + " calls failed: " + why);
+  };
+  ++domain_calls_;
+  run_.count("domain_calls");
+  later(0, [this, on_failure] { call_member_engines(*node_, run_.domain->domain(), on_failure); });
 }
 
 // --- what the router reports ---

@@ -327,6 +327,7 @@ private:
 
   /// Lets the changes of a turn that has committed take effect.
   expected<unit> follow_subscriptions() {
+    interrupted_.clear();
     for (const auto& [topic, change] : std::exchange(changes_, {})) {
       checked_.erase(topic);
       if (change.checks_callers) checked_.insert(topic);
@@ -342,13 +343,15 @@ private:
   }
 
   /// Forgets the changes of a turn that is undone. A commit that failed may have dropped the waiting events of a
-  /// subscription that it ended, so the next turn resumes that subscription.
+  /// subscription that it ended, so the next turn that commits resumes that subscription.
   void undo_subscriptions(bool has_tried_commit) {
     for (const auto& [topic, change] : std::exchange(changes_, {})) {
       if (!has_tried_commit || !change.ends || !subscriptions_.contains(topic)) continue;
       stop_listening(topic);
-      changes_[topic] = {.begins = true, .checks_callers = checked_.contains(topic)};
+      interrupted_.insert(topic);
     }
+    for (const auto& topic : interrupted_)
+      changes_[topic] = {.begins = true, .checks_callers = checked_.contains(topic)};
   }
 
   void stop_listening(const identity& topic) {
@@ -418,6 +421,7 @@ private:
   inbound message_; ///< of the open turn
   std::map<identity, topic_subscription> subscriptions_;
   std::set<identity> checked_;                      ///< topics whose events must pass the engine's rules
+  std::set<identity> interrupted_;                  ///< topics whose subscriptions the next commit resumes
   std::map<identity, subscription_change> changes_; ///< by topic
   bool is_started_ = false, has_ended_ = false;
 };

@@ -35,6 +35,9 @@ struct run_state : run_stage {
   void count(std::string_view counter) { ++counters.at(counter); }
   void record(trace_kind kind, std::uint32_t node, std::uint64_t x = 0, std::uint64_t y = 0, std::string text = {});
 
+  /// Returns whether the domain's members have engines that its first member calls; see idle_engines.hpp.
+  bool calls_domain() const;
+
   /// Returns whether each node has a worker to spare, and neither faults nor links have held up anything but engines.
   bool has_only_hindered_engines() const;
 

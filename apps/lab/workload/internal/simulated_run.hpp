@@ -50,6 +50,7 @@ private:
   void probe();
   void check();
   void call_idle_engines();
+  void call_domain();
   bool probe_domain();
   std::optional<broken> unsettled() const;
   std::uint64_t version_known(std::uint32_t node, std::uint32_t of) const;
@@ -62,6 +63,7 @@ private:
   run_state run_;
   std::vector<action> schedule_;     ///< until `begin`
   std::set<std::uint32_t> hindered_; ///< the nodes whose engines the schedule hits
+  std::uint64_t engine_faults_ = 0;  ///< how often it does
   time_ms converged_at_ = 0;
   bool probed_ = false, domain_probed_ = false, done_ = false, is_dismissed_ = false;
 };

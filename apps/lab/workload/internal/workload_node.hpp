@@ -39,6 +39,7 @@ public:
   void foresee(const action& a); ///< a step is about to make it enter, leave, promote or expel
   void probe_domain();
   void call_idle_engine_of(std::uint32_t node);
+  void call_domain(std::uint64_t faults); ///< `faults`: how many of engines the schedule has
 
   // --- for the judges; the strings say what has not settled yet, or are empty ---
   std::string unsettled() const;
@@ -103,6 +104,7 @@ private:
   std::unique_ptr<liar> liar_;
   std::uint64_t lives_ = 0;
   time_ms paused_until_ = 0;
+  std::uint64_t domain_calls_ = 0, domain_failures_ = 0;
   bool enters_ = false; ///< the operator wants the node to be a member
 
   // These belong to one life.
