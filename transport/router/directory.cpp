@@ -90,8 +90,9 @@ expected<route> directory::decide(route_request request) {
 expected<route> directory::route_of(const envelope& message) {
   const auto& to = message.destination;
   const auto& wanted = message.routing;
+  const transport_preferences no_preferences{.patient = message.transport.patient}; // patience changes no route
   const bool usual = wanted.scope != scope_kind::local && wanted.trust_min == 0 && wanted.rtt_max_ms == 0 &&
-                     message.transport == transport_preferences{} && !routing_.policy_of(destination_kind::engine);
+                     message.transport == no_preferences && !routing_.policy_of(destination_kind::engine);
   const auto fits = [&](const route& r) {
     return r.by.carrier.empty() || message.body.size() <= traits_of(r.by.carrier)->payload_max;
   };
