@@ -4,10 +4,12 @@
 
 #include <cassert>
 #include <cstdint>
+#include <new>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
-#include <variant>
+#include <variant> // programs for earlier releases get it from here
 
 namespace hanse {
 
@@ -105,25 +107,41 @@ class [[nodiscard]] expected {
 public:
   using value_type = T;
 
-  expected(const T& value) : state_(std::in_place_index<0>, value) {}        // NOLINT: implicit like std::expected
-  expected(T&& value) : state_(std::in_place_index<0>, std::move(value)) {}  // NOLINT
-  expected(hanse::error e) : state_(std::in_place_index<1>, std::move(e)) {} // NOLINT
-  expected(errc c) : state_(std::in_place_index<1>, hanse::error{c}) {}      // NOLINT
+  expected(const T& value) : value_(value), holds_(holds::value) {}        // NOLINT: implicit like std::expected
+  expected(T&& value) : value_(std::move(value)), holds_(holds::value) {}  // NOLINT
+  expected(hanse::error e) : error_(std::move(e)), holds_(holds::error) {} // NOLINT
+  expected(errc c) : error_(c), holds_(holds::error) {}                    // NOLINT
 
-  bool has_value() const noexcept { return state_.index() == 0; }
+  expected(const expected& other) requires std::is_copy_constructible_v<T> {
+    if (other.holds_ == holds::value) ::new (&value_) T(other.value_);
+    if (other.holds_ == holds::error) ::new (&error_) hanse::error(other.error_);
+    holds_ = other.holds_;
+  }
+
+  expected(expected&& other) noexcept(std::is_nothrow_move_constructible_v<T>) { take(other); }
+
+  expected& operator=(expected other) noexcept(std::is_nothrow_move_constructible_v<T>) {
+    clear();
+    take(other);
+    return *this;
+  }
+
+  ~expected() { clear(); }
+
+  bool has_value() const noexcept { return holds_ == holds::value; }
   explicit operator bool() const noexcept { return has_value(); }
 
   T& value() & {
     assert(has_value());
-    return *std::get_if<0>(&state_);
+    return value_;
   }
   const T& value() const& {
     assert(has_value());
-    return *std::get_if<0>(&state_);
+    return value_;
   }
   T&& value() && {
     assert(has_value());
-    return std::move(*std::get_if<0>(&state_));
+    return std::move(value_);
   }
 
   T& operator*() & { return value(); }
@@ -133,15 +151,38 @@ public:
   const T* operator->() const { return &value(); }
 
   const hanse::error& error() const {
-    assert(!has_value());
-    return *std::get_if<1>(&state_);
+    assert(holds_ == holds::error);
+    return error_;
   }
 
   /// The code of the error, or `errc::none` when there is a value.
-  errc code() const noexcept { return has_value() ? errc::none : std::get_if<1>(&state_)->code; }
+  errc code() const noexcept {
+    if (holds_ == holds::error) return error_.code;
+    return has_value() ? errc::none : errc::internal;
+  }
 
 private:
-  std::variant<T, hanse::error> state_;
+  /// `nothing` remains of an assignment in which the value's constructor has thrown.
+  enum class holds : std::uint8_t { nothing, value, error };
+
+  void take(expected& other) {
+    if (other.holds_ == holds::value) ::new (&value_) T(std::move(other.value_));
+    if (other.holds_ == holds::error) ::new (&error_) hanse::error(std::move(other.error_));
+    holds_ = other.holds_;
+  }
+
+  void clear() noexcept {
+    if (holds_ == holds::value) value_.~T();
+    if (holds_ == holds::error) error_.~error();
+    holds_ = holds::nothing;
+  }
+
+  // A std::variant would do, but takes much longer to compile for each T.
+  union {
+    std::remove_const_t<T> value_;
+    hanse::error error_;
+  };
+  holds holds_ = holds::nothing;
 };
 
 /// Success, for `expected<unit>`.

@@ -6,7 +6,9 @@
 #include "hanse/crypto/keys/secret_bytes.hpp"
 #include "hanse/crypto/sha256.hpp"
 
+#include <memory>
 #include <set>
+#include <utility>
 
 namespace basics_test {
 
@@ -36,6 +38,49 @@ TEST_CASE("every error code has a unique name, and other numbers are unknown") {
 TEST_CASE("an error is printed as its code and its detail") {
   CHECK(to_string(error{errc::expired}) == "expired");
   CHECK(to_string(error{errc::io_error, "disk full"}) == "io_error: disk full");
+}
+
+TEST_CASE("expected copies, moves and destroys its value exactly once") {
+  using shared = expected<std::shared_ptr<int>>;
+  static_assert(std::is_nothrow_move_constructible_v<shared> && std::is_nothrow_move_assignable_v<shared>);
+  static_assert(!std::is_copy_constructible_v<expected<std::unique_ptr<int>>>);
+  static_assert(!std::is_copy_assignable_v<expected<std::unique_ptr<int>>>);
+
+  const auto number = std::make_shared<int>(7);
+  const std::string detail(100, 'x');
+  {
+    shared first = number;
+    shared second = first;
+    CHECK(number.use_count() == 3);
+    first = error{errc::stale, detail};
+    CHECK(number.use_count() == 2);
+    shared third = first;
+    CHECK(third.error().detail == detail);
+    third = std::move(second);
+    third = std::as_const(third);
+    CHECK(*third == number);
+    CHECK(number.use_count() == 2);
+    CHECK(first.error().detail == detail);
+  }
+  CHECK(number.use_count() == 1);
+}
+
+TEST_CASE("expected destroys nothing twice when an assignment throws") {
+  struct fragile {
+    std::shared_ptr<int> moves_left;
+    explicit fragile(std::shared_ptr<int> moves) : moves_left(std::move(moves)) {}
+    fragile(const fragile& other) : moves_left(other.moves_left) {
+      if ((*moves_left)-- == 0) throw std::bad_alloc{};
+    }
+  };
+  const auto moves = std::make_shared<int>(3);
+  {
+    expected<fragile> source = fragile{moves}, target = fragile{moves};
+    CHECK_THROWS_AS(target = source, std::bad_alloc);
+    CHECK(!target);
+    CHECK(target.code() == errc::internal);
+  }
+  CHECK(moves.use_count() == 1);
 }
 
 TEST_CASE("expected holds a value or an error, and the macros return errors to the caller") {

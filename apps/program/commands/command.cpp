@@ -6,7 +6,6 @@
 #include <CLI/CLI.hpp>
 #include <nlohmann/json.hpp>
 #include <ostream>
-#include <regex>
 #include <thread>
 
 namespace hanse::app {
@@ -20,8 +19,12 @@ constexpr std::chrono::milliseconds starting_max{1'000};
 
 /// Whether `detail` is a list of problems in a file, "FILE:LINE: …", as compilers write it.
 bool is_problem_list(const std::string& detail) {
-  static const std::regex place{":[0-9]{1,9}: "};
-  return std::regex_search(detail, place);
+  for (auto colon = detail.find(':'); colon != std::string::npos; colon = detail.find(':', colon + 1)) {
+    const auto end = std::min(detail.find_first_not_of("0123456789", colon + 1), detail.size());
+    const auto digits = end - colon - 1;
+    if (digits >= 1 && digits <= 9 && detail.compare(end, 2, ": ") == 0) return true;
+  }
+  return false;
 }
 
 /// The command that runs, such as `hanse node run`.
