@@ -1,5 +1,5 @@
-// Everything that a program needs: include <hanse/hanse.hpp>. Start here. An engine that only calls other engines
-// compiles faster with node.hpp alone.
+// Everything that a program needs: include <hanse/hanse.hpp>. Start here. A program that only hosts and calls engines
+// compiles faster with <hanse/engine.hpp>.
 //
 // from: apps/examples/three_nodes.cpp all
 //  HANSE_TRY(auto alice, hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}}));

@@ -5,7 +5,7 @@ set(released ${CMAKE_CURRENT_LIST_DIR}/../actors/released)
 
 file(STRINGS ${CMAKE_CURRENT_LIST_DIR}/interface.txt wanted REGEX "^[a-z].*\\.hpp$")
 file(STRINGS ${released}/installed_headers.txt earlier REGEX "^[^#]")
-list(APPEND wanted hanse.hpp build_stamp.hpp ${earlier})
+list(APPEND wanted hanse.hpp engine.hpp build_stamp.hpp ${earlier})
 file(STRINGS ${released}/moved_headers.txt rows REGEX "^[^#]")
 foreach(row IN LISTS rows)
   string(REGEX MATCHALL "[^ ]+" places "${row}")

@@ -41,6 +41,8 @@ endfunction()
 for_0_1(actors/node.hpp "" [[
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/released/middleman.hpp"]])
+for_0_1(actors/engine.hpp "#include \"hanse/actors/node.hpp\"" [[
+#define HANSE_WITHOUT_0_1 // no program for Hanse 0.1 includes this header]])
 for_0_1(crypto/identity.hpp "  std::span<const std::byte, 32> bytes() const" [[
   std::span<const std::byte, 32> octets() const noexcept { return bytes(); }]])
 for_0_1(actors/base/block_messages.hpp "  eris_capability content;\n  std::uint64_t bytes = 0;\n" [[

@@ -1,6 +1,6 @@
 // The README's first engine: a typed actor on one node, called from another through the same typed handle.
 // Both nodes live in this process and talk over TLS on loopback, as two processes would.
-#include <hanse/hanse.hpp>
+#include <hanse/engine.hpp>
 
 #include <iostream>
 

@@ -1,5 +1,5 @@
 # Remote handles beside CAF's own. registration.cpp must not see Hanse's headers, as in a program that existed before.
-set_source_files_properties(registration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(registration.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 hanse_test(handles_test LABEL unit USES hanse::actors hanse::test
   SOURCES delivery_test.cpp differential_test.cpp gate_test.cpp identity_test.cpp registration.cpp values_test.cpp)
 set_tests_properties(handles_test PROPERTIES COST 50)

@@ -34,5 +34,7 @@ package_test(clean_root TIMEOUT 180 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/clean_ro
 set_tests_properties(package_clean_root PROPERTIES FIXTURES_REQUIRED hanse_packages)
 
 hanse_add_plugin(tally_plugin SOURCES tally_plugin.cpp)
+target_link_libraries(tally_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(tally_plugin)
 package_test(plugin TIMEOUT 120 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/plugin.sh $<TARGET_FILE:hanse_program>
   $<TARGET_FILE:tally_plugin>)

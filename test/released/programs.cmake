@@ -5,6 +5,7 @@ project(released_programs LANGUAGES CXX)
 find_package(hanse ${RELEASE} REQUIRED)
 find_package(CLI11 REQUIRED)
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Og>) # GCC is quicker with it than with -O0
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>) # and if it seldom collects its garbage
 enable_testing()
 
 # The examples' own CMakeLists.txt expects these.

@@ -1,0 +1,6 @@
+// What a program needs to host engines and to call them: include <hanse/engine.hpp>. It compiles faster than
+// <hanse/hanse.hpp>, which adds durable engines, domains, topics and content.
+#pragma once
+
+#include "hanse/actors/node.hpp"
+#include "hanse/actors/system_config.hpp"
