@@ -3,6 +3,7 @@
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/signed.hpp"
 #include "hanse/lab/world/world.hpp"
+#include "kit/seeds.hpp"
 
 #include <doctest/doctest.h>
 
@@ -70,7 +71,7 @@ struct workshop {
     return static_cast<double>(w.now_ms() - begin);
   }
 
-  test::world w{1, {.latency_min = 0, .latency_max = 0}};
+  test::world w{test::seed(), {.latency_min = 0, .latency_max = 0}};
 };
 
 /// The world counts whole milliseconds, and each node on the way rounds.

@@ -1,5 +1,6 @@
 // The faults of the world that need more than its network: of commits, clocks and single messages.
 #include "actors/gauge.hpp"
+#include "kit/seeds.hpp"
 
 #include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/test/fault_driver.hpp"
@@ -28,7 +29,7 @@ bool has_note(world& w, const std::string& node) {
 } // namespace
 
 TEST_CASE("test kit: a node knows of a peer's wrong clock as soon as their link is up") {
-  world w{1};
+  world w{hanse::test::seed()};
   w.set_clock("b", 180'000);
   for (const auto* name : {"a", "b"}) w.start(name);
   REQUIRE(w["a"].add(w["b"].ticket()));
@@ -38,7 +39,7 @@ TEST_CASE("test kit: a node knows of a peer's wrong clock as soon as their link 
 }
 
 TEST_CASE("test kit: a commit takes its time, and a crash meanwhile loses it") {
-  world w{1};
+  world w{hanse::test::seed()};
   w.start("a");
   w.set_commit_time("a", 300, 300);
   w.run_for(5000);
@@ -63,7 +64,7 @@ TEST_CASE("test kit: a node crashes or its disk fails at a commit, and it restar
   for (const auto& [fault, is_kept] : {std::pair{sim::action_kind::crash, false},
                                        {sim::action_kind::crash, true},
                                        {sim::action_kind::disk_error, false}}) {
-    world w{2};
+    world w{hanse::test::seed()};
     w.start("a");
     w.run_for(5000);
     test::fault_driver driver{w, {"a"}};
@@ -79,7 +80,7 @@ TEST_CASE("test kit: a node crashes or its disk fails at a commit, and it restar
 }
 
 TEST_CASE("test kit: a clock that has jumped is right again when the faults end") {
-  world w{3};
+  world w{hanse::test::seed()};
   w.start("a");
   w.start("b");
   test::fault_driver driver{w, {"a", "b"}};
@@ -92,7 +93,7 @@ TEST_CASE("test kit: a clock that has jumped is right again when the faults end"
 }
 
 TEST_CASE("test kit: an observer sees where a message is sent, lost and received") {
-  world w{4};
+  world w{hanse::test::seed()};
   std::vector<std::string> seen;
   w.observe([&seen](const sighting& s) {
     const std::array verbs{" sent to ", " received from ", " lost to ", " refused "};
@@ -112,7 +113,7 @@ TEST_CASE("test kit: an observer sees where a message is sent, lost and received
 }
 
 TEST_CASE("test kit: an observer sees each message of a burst") {
-  world w{4};
+  world w{hanse::test::seed()};
   std::map<sighting::kind, std::set<message_id>> seen;
   w.observe([&seen](const sighting& s) {
     if (s.message.protocol.name == "calculator" && test::handler_of(s.message) == "add")
@@ -129,7 +130,7 @@ TEST_CASE("test kit: an observer sees each message of a burst") {
 }
 
 TEST_CASE("a link refuses a message to an engine whose signature was taken away") {
-  world w{5};
+  world w{hanse::test::seed()};
   w.start("a", [&w](node& n) { REQUIRE(n.spawn_engine<calculator_actor, calculator_engine>({.key = w.key("sum")})); });
   w.start("b");
   w.run_for(5000);

@@ -1,4 +1,5 @@
 // Calls to a domain: how they are shared among its members, and what happens to them when a member fails.
+#include "kit/seeds.hpp"
 #include "services/jobs.hpp"
 
 #include "hanse/test/world.hpp"
@@ -102,7 +103,7 @@ struct job_service {
   std::map<std::string, time_ms> work_ms;
   std::set<std::string> upgraded;
   int jobs = 0;
-  test::world w{1, {.latency_min = 1, .latency_max = 3}};
+  test::world w{test::seed(), {.latency_min = 1, .latency_max = 3}};
   const identity lab = w.key("domain lab").identity();
 };
 

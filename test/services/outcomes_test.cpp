@@ -1,5 +1,6 @@
 // The three outcomes of docs/guide/engines.md, for each callee, destination and size, and whatever happens meanwhile.
 // test/cluster/python/overload_test.py judges engines in Python by the same rule.
+#include "kit/seeds.hpp"
 #include "services/tally.hpp"
 
 #include <doctest/doctest.h>
@@ -78,7 +79,7 @@ private:
 
   const trial t_;
   std::map<std::string, tally::work> work_;
-  test::world w_{1, {.latency_min = 5, .latency_max = 10}};
+  test::world w_{test::seed(), {.latency_min = 5, .latency_max = 10}};
   identity to_;
 };
 

@@ -1,4 +1,5 @@
 // Engines that are slow, stuck or failing, and what their callers and neighbours notice.
+#include "kit/seeds.hpp"
 #include "services/tally.hpp"
 
 #include "hanse/transport/router/send_windows.hpp"
@@ -42,7 +43,7 @@ struct busy_node {
   }
 
   tally::work work, idle_work;
-  test::world w{1, {.latency_min = 1, .latency_max = 3}};
+  test::world w{test::seed(), {.latency_min = 1, .latency_max = 3}};
   const identity busy = w.key("busy").identity();
   identity idle;
 };
@@ -211,7 +212,7 @@ struct served_domain {
   }
 
   std::map<std::string, tally::work> work;
-  test::world w{1, {.latency_min = 1, .latency_max = 3}};
+  test::world w{test::seed(), {.latency_min = 1, .latency_max = 3}};
   const identity lab = w.key("domain lab").identity();
 };
 
