@@ -73,7 +73,8 @@ std::string encode_bech32m(std::string_view prefix, std::span<const std::uint8_t
 }
 
 expected<bech32m_text> decode_bech32m(std::string_view text, std::size_t length_max) {
-  if (text.size() > length_max) return errc::too_long;
+  if (text.size() > length_max)
+    return error{errc::too_long, "the text has more than " + std::to_string(length_max) + " characters"};
   if (!std::ranges::all_of(text, [](char c) { return c >= '!' && c <= '~'; }))
     return error{errc::bad_value, "a character that bech32m does not have"};
   if (std::ranges::any_of(text, is_upper) && std::ranges::any_of(text, is_lower))

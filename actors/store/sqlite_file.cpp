@@ -192,7 +192,7 @@ expected<sqlite_file> sqlite_file::open(const std::filesystem::path& path, const
   if (!vfs && path != ":memory:") {
     HANSE_CHECK(check_not_lost(path));
     HANSE_TRY(held, lock::take(path, true));
-    if (room_beside(path) < internal::disk_reserve_bytes) internal::disk_reserve{path.parent_path()}.release();
+    internal::disk_reserve{path.parent_path()}.release_if_needed();
   }
   HANSE_TRY(auto file, connect(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, vfs, held));
   if (auto done = file.prepare(format); !done)

@@ -119,6 +119,14 @@ class FullDisks(Case):
         self.assertGreater(shutil.disk_usage("disk").free, 12 * MIB)
         self.assertTrue(self.echoes("a", "a"))
 
+    def test_deleting_an_engine_takes_the_reserve_when_nothing_is_left(self):
+        self.node("a", data_dir=str(self.work / "disk/data"), control_socket="data/control.sock")
+        self.fill(32)
+        self.leave_free(0)
+        self.on("a", "engine", "delete", "box")
+        self.assertGreater(shutil.disk_usage("disk").free, 6 * MIB)
+        self.assertTrue(self.echoes("a", "a"))
+
     def test_a_node_that_has_filled_its_disk_starts_again_and_can_delete_the_engine(self):
         node = self.node("a", data_dir=str(self.work / "disk/data"), control_socket="data/control.sock", log={"level": "quiet"})
         self.leave_free(24 * MIB)

@@ -1,5 +1,5 @@
 // A node whose disk is getting full sets some room aside in a file. If it fills the disk and stops, its next start
-// takes that room back, so that the operator can delete something.
+// takes that room back, so that the operator can delete something. Deleting an engine takes it back, too.
 #pragma once
 
 #include <cstdint>
@@ -32,12 +32,18 @@ public:
     ::close(fd);
   }
 
+  /// Empties the file if the disk has less room than it holds.
+  void release_if_needed() const {
+    std::error_code absent;
+    if (std::filesystem::space(file_, absent).available < std::uint64_t{disk_reserve_bytes}) release();
+  }
+
+private:
   void release() const {
     std::error_code absent;
     std::filesystem::resize_file(file_, 0, absent);
   }
 
-private:
   std::filesystem::path file_;
 };
 

@@ -187,6 +187,9 @@ expected<identity> stored_engine_named(const node_asker& node, const std::string
 expected<unit> copy_from_backup(const fs::path& from, const fs::path& to) {
   std::error_code failed;
   fs::copy(from, to, fs::copy_options::recursive, failed);
+  std::error_code unknown;
+  if (failed && fs::space(to.parent_path(), unknown).available == 0) // fs::copy reports a short write as EIO
+    return io_failure(to, ENOSPC);
   if (failed) return error{errc::io_error, to.string() + ": " + failed.message()};
   return sync_tree(to);
 }

@@ -1,6 +1,7 @@
 // The control commands that start, stop, show and delete engines.
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
@@ -149,6 +150,7 @@ control_result delete_engine(guarded_engines& engines, control_request& r) {
   HANSE_TRY(const auto e, record_of(*h, name));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
+  internal::disk_reserve{h->node().core()->data_dir}.release_if_needed();
   HANSE_CHECK(delete_for_good(*h, e));
   return json{{"name", e.name}, {"identity", e.id}};
 }

@@ -38,6 +38,8 @@ class Remote:
     """An engine to call. `await remote.add(3)` calls its handler `add`, `await remote("text")` the one without a name."""
 
     def __init__(self, caller: Callable[[], Engine], engine: Receiver, protocol: str, timeout: float, reliable: bool):
+        if isinstance(engine, type) and not hasattr(engine, "protocols") and not hasattr(engine, "identity"):
+            raise TypeError(f"{engine.__name__} is a class; a handle needs the identity, name or address of an engine that runs")
         self._caller = caller
         self._engine: Any = engine if hasattr(engine, "protocols") else str(getattr(engine, "identity", engine))
         self._protocol = str(protocol)

@@ -33,7 +33,7 @@ struct compare_arguments : cluster_arguments {
 /// A changed scenario.
 struct scenario_variant {
   std::string name;
-  json document;
+  std::string text; ///< takes much less memory than its JSON values
   scenario_variables variables;
 };
 
@@ -65,6 +65,18 @@ expected<unit> change_scenario(json& scenario, const std::string& change) try {
   return error{errc::bad_config, change + ": " + e.what()};
 }
 
+expected<unit> change_variant(scenario_variant& v, const std::string& change) {
+  HANSE_TRY(auto scenario, parse_json(v.text));
+  HANSE_CHECK(change_scenario(scenario, change));
+  v.text = to_line(scenario, 1);
+  return ok();
+}
+
+bool has_variable(const scenario_variant& v, const std::string& name) {
+  const auto scenario = parse_json(v.text);
+  return scenario && scenario->contains("set") && scenario->at("set").contains(name);
+}
+
 /// Returns each of `variants` with each value of "NAME=A,B,C". NAME is a variable of the scenario, or else a key.
 expected<std::vector<scenario_variant>> vary_scenario(const std::vector<scenario_variant>& variants,
                                                       const std::string& values) {
@@ -77,10 +89,10 @@ expected<std::vector<scenario_variant>> vary_scenario(const std::vector<scenario
         return error{errc::too_long, "more than " + std::to_string(variants_max) + " variants; vary fewer values"};
       auto& v = all.emplace_back(before);
       v.name += (v.name.empty() ? "" : " ") + name + '=' + value;
-      if (v.document.contains("set") && v.document["set"].contains(name))
+      if (has_variable(v, name))
         v.variables[name] = value;
       else
-        HANSE_CHECK(change_scenario(v.document, name + '=' + value));
+        HANSE_CHECK(change_variant(v, name + '=' + value));
     }
   }
   return all;
@@ -90,13 +102,13 @@ expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) 
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
+  const auto unchanged = to_line(original.root(), 1);
   std::vector<scenario_variant> all;
   for (const auto& change : a.variants) {
-    all.push_back({change, original.root(), variables});
-    HANSE_CHECK(change_scenario(all.back().document, change));
+    all.push_back({change, unchanged, variables});
+    HANSE_CHECK(change_variant(all.back(), change));
   }
-  if (all.empty())
-    all.push_back({a.vary.empty() ? fs::path{a.scenario}.stem().string() : "", original.root(), variables});
+  if (all.empty()) all.push_back({a.vary.empty() ? fs::path{a.scenario}.stem().string() : "", unchanged, variables});
   for (const auto& values : a.vary) {
     HANSE_TRY(all, vary_scenario(all, values));
   }
@@ -141,7 +153,7 @@ std::string placed_in_sources(const std::string& problems, const compare_argumen
 }
 
 expected<scenario_file> plan_of_variant(const compare_arguments& a, const scenario_variant& v, std::uint64_t seed) {
-  auto plan = parse_scenario(to_line(v.document, 1), a.scenario, a.runner(), v.variables, seed);
+  auto plan = parse_scenario(v.text, a.scenario, a.runner(), v.variables, seed);
   if (plan) return plan;
   const auto problems = placed_in_sources(plan.error().detail, a, v);
   return error{plan.code(), problems.starts_with(v.name + ':') ? problems : v.name + ": " + problems};
@@ -185,7 +197,7 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
               {"seeds", a.seeds},
               {"interval_ms", a.interval_ms}};
   for (const auto& v : variants)
-    record["variants"].push_back({{"variant", v.name}, {"set", v.variables}, {"scenario", v.document}});
+    record["variants"].push_back({{"variant", v.name}, {"set", v.variables}, {"scenario", *parse_json(v.text)}});
   return record;
 }
 
