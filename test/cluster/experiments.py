@@ -147,6 +147,16 @@ class Faults(Case):
                                                                      "value": "/name", "equals": "b"}]}, "--seed", seed)
             self.assertGreater(sum(report["faults"].values()), 5)
 
+    def test_a_nat_lets_no_dial_in_and_can_forget_a_link(self):
+        nat, forget = {"do": "nat", "node": "a"}, {"do": "forget_mappings", "node": "a"}
+        self.run_scenario("sim", {"nodes": TWO, "steps": [nat, ADD, LAST_CALL]})
+        self.refused("has no link", {"nodes": TWO, "steps": [{**nat, "node": "b"}, ADD]})
+        self.run_scenario("sim", {"nodes": TWO, "steps": [{**nat, "node": "b"}, {**nat, "node": "b", "behind": False}, ADD]})
+        steps = [nat, ADD, LAST_CALL, forget, load(per_second=1, seconds=2, call_timeout_ms=900)]
+        self.assertEqual(self.run_scenario("sim", {"nodes": TWO, "steps": steps})["faults"], {"forget_mappings": 1})
+        self.assertEqual([bool(call["error"]) for call in history()], [True, False])
+        self.refused("only the simulator has NATs", {"nodes": TWO, "steps": [nat]}, "cluster")
+
     def test_a_slow_disk_delays_reliable_calls(self):
         scenario = {"nodes": TWO, "steps": [ADD, {"do": "shape_disk", "node": "b", "commit_ms": 400},
                                             load(per_second=1, seconds=1, reliable=True, call_timeout_ms=9000)]}

@@ -14,6 +14,9 @@ set_tests_properties(sim_attacks PROPERTIES LABELS sim TIMEOUT 600 PASS_REGULAR_
 add_test(NAME sim_many_engines COMMAND hanse_program sim run ${CMAKE_CURRENT_SOURCE_DIR}/many_engines.json)
 set_tests_properties(sim_many_engines PROPERTIES LABELS sim TIMEOUT 600)
 
+add_test(NAME sim_nat COMMAND hanse_program sim run ${PROJECT_SOURCE_DIR}/apps/scenarios/nat.json)
+set_tests_properties(sim_nat PROPERTIES LABELS sim TIMEOUT 120)
+
 # Random scenarios with seeds that no run before has seen. A failure names its seed and the command that repeats it. CI runs 1,000.
 set(HANSE_NEW_SEEDS 0 CACHE STRING "How many new seeds the tests of the simulator run")
 if(HANSE_NEW_SEEDS)

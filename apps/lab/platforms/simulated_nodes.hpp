@@ -32,6 +32,10 @@ public:
   virtual void prepare_picture() = 0;
   virtual void complete_picture(run_history& history) = 0;
 
+  /// See the functions of sim_network with these names.
+  virtual void set_nat(const std::string& node, bool is_behind) = 0;
+  virtual void forget_mappings(const std::string& node) = 0;
+
   /// Tells each node of all others and their engines, without a link. It dials when it has a message.
   virtual void introduce_all() = 0;
 

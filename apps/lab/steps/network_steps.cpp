@@ -1,8 +1,10 @@
-// The steps that shape links and partition the network. They are skipped if the nodes use this machine's loopback.
+// The steps that shape links, partition the network, and put nodes behind NATs. The first two kinds are skipped if the
+// nodes use this machine's loopback. Only the simulator has NATs.
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/plan/partitions.hpp"
+#include "hanse/lab/platforms/simulated_nodes.hpp"
 
 #include <algorithm>
 
@@ -143,6 +145,30 @@ step_action heal(step_reader& r) {
   });
 }
 
+/// Reads the nodes of a step about NATs, and returns what calls `act` for each of them.
+template <class F>
+step_action at_nats(step_reader& r, F act) {
+  if (!r.names.is_simulated) r.in.problem("do", "only the simulator has NATs; use `hanse sim run`");
+  return [act, names = r.required_nodes(true)](step_work& w) -> step_result {
+    HANSE_TRY(const auto nodes, choose_nodes(names, w));
+    for (const auto& node : nodes) act(w.nodes, node);
+    return step_outcome{nodes.size(), joined(nodes)};
+  };
+}
+
+step_action set_nat(step_reader& r) {
+  const auto is_behind = r.in.flag("behind", true);
+  return at_nats(r, [is_behind](cluster& all, const std::string& node) { all.simulation()->set_nat(node, is_behind); });
+}
+
+step_action forget_mappings(step_reader& r) {
+  return at_nats(r, [](cluster& all, const std::string& node) {
+    all.simulation()->forget_mappings(node);
+    all.journal.fault_begins("forget_mappings", node);
+    all.journal.fault_ends("forget_mappings", node);
+  });
+}
+
 } // namespace
 
 expected<unit> partition_for(milliseconds length, const node_paths& paths, step_work& w, const std::string& kind) {
@@ -154,9 +180,12 @@ expected<unit> partition_for(milliseconds length, const node_paths& paths, step_
 }
 
 step_kinds network_steps() {
-  return {{"shape_link", {shape_link, "Sets what the links of nodes are like from now on."}},
-          {"partition", {partition, "Cuts the network into groups."}},
-          {"heal", {heal, "Ends the partition."}}};
+  return {
+      {"shape_link", {shape_link, "Sets what the links of nodes are like from now on."}},
+      {"partition", {partition, "Cuts the network into groups."}},
+      {"nat", {set_nat, "Puts each of these nodes behind a NAT of its own."}},
+      {"forget_mappings", {forget_mappings, "Makes the NATs of nodes forget the connections that these have dialled."}},
+      {"heal", {heal, "Ends the partition."}}};
 }
 
 } // namespace hanse::app

@@ -15,8 +15,8 @@ using nlohmann::json;
 namespace {
 
 constexpr const char* domain_name = sim::domain_rule::name;
-const std::set<std::string> set_up_steps{"add",        "domain_create", "domain_join",     "shape_link",
-                                         "shape_disk", "spawn_engine",  "topic_subscribe", "topic_create"};
+const std::set<std::string> set_up_steps{"add",          "domain_create",   "domain_join",  "shape_link", "shape_disk",
+                                         "spawn_engine", "topic_subscribe", "topic_create", "nat"};
 
 /// Returns whether one of `steps`, or of the steps in them, is of this kind.
 bool has_step(const json& steps, const std::string& kind) {

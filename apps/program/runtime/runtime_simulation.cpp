@@ -180,6 +180,10 @@ public:
     return ok();
   }
 
+  void set_nat(const std::string& name, bool is_behind) override { world_.network().set_nat(name, is_behind); }
+
+  void forget_mappings(const std::string& name) override { world_.network().forget_mappings(name); }
+
   random_source& random() override { return world_.random(); }
 
   void record_to(run_journal* journal) override {
