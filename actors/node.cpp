@@ -236,6 +236,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.groups = core->groups = std::move(options.groups);
   directory.trust = std::move(options.trust);
   directory.share_adverts = tuning.share_adverts;
+  directory.flooded_nodes = options.limits.flooded_nodes;
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
@@ -254,6 +255,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   node_advert advert{
       self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), actors_protocol()}, options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
+  if (tuning.share_adverts && advert.protocols.size() < protocol_count_max)
+    advert.protocols.push_back(lookup_protocol());
   for (auto& address : options.listen) {
     if (options.advertise.empty()) {
       auto parsed = parse_transport_address(address, transports.known);

@@ -52,6 +52,7 @@ struct limit_settings {
   std::uint64_t heartbeat_ms = 5'000;    ///< silence before a ping; a link ends after three times as long
   std::uint64_t queue_messages = 4096;   ///< that wait for one peer
   std::uint64_t queue_bytes = 16 << 20;  ///< that wait for one peer
+  std::uint64_t flooded_nodes = 256;     ///< up to so many nodes pass on all adverts; a larger network looks them up
 };
 
 struct node_options {

@@ -1,9 +1,9 @@
 #define DOCTEST_CONFIG_IMPLEMENT
 #include "hanse/actors/node.hpp"
 
-#include <doctest/doctest.h>
+#include "kit/seeds.hpp"
 
 int main(int argc, char** argv) {
   hanse::init_global_meta_objects();
-  return doctest::Context{argc, argv}.run();
+  return hanse::test::run_with_seeds(argc, argv);
 }

@@ -192,6 +192,16 @@ class Settings(Lab):
         run(*ping_from(single))
         self.assertLessEqual(answer(*at(single, "node", "status"))["links"], 1)
 
+    @shows("limits.flooded_nodes")
+    def test_a_large_network_looks_adverts_up(self):
+        hub = self.start("hub", limits={"flooded_nodes": 8})
+        leaves = [self.start(f"leaf{i}", peers=[hub.ready["ticket"]]) for i in range(9)]
+        until(lambda: all(peer(hub, leaf).get("connected") for leaf in leaves))
+        late = self.start("late", peers=[hub.ready["ticket"]])
+        nobody = new_key("nobody.key")
+        until(lambda: "the network is large" in said(run(*at(late, "why", nobody))))
+        ok(*at(late, "ping", leaves[0].ready["identity"]))
+
     @shows("limits.handshakes", "limits.handshake_timeout_ms")
     def test_handshakes(self):
         few = self.start("few", limits={"handshakes": 4, "handshake_timeout_ms": "10m"})

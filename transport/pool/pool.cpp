@@ -101,22 +101,34 @@ void pool::drop_queue(peer_entry& p, const error& why, pool_effects& fx) {
   for (auto& m : take_queue(p)) drop(std::move(m), why, fx);
 }
 
-std::vector<outbound> pool::take_reroutable(const identity& peer, time_ms now) {
-  const auto it = peers_.find(peer);
-  if (it == peers_.end()) return {};
-  auto& p = it->second;
-  const auto stays = [](const outbound& m) {
-    const auto& wants = m.message.transport;
-    return wants.ordered || wants.reliable || wants.security != security_kind::any;
-  };
+/// Removes the queued messages for which `stays` is false.
+std::vector<outbound> pool::take_unless(peer_entry& p, const std::function<bool(const outbound&)>& stays) {
   const auto from = std::stable_partition(p.queue.begin(), p.queue.end(), stays);
   std::vector<outbound> taken{std::make_move_iterator(from), std::make_move_iterator(p.queue.end())};
   p.queue.erase(from, p.queue.end());
   for (const auto& m : taken) p.queued_bytes -= queue_cost(m);
+  return taken;
+}
+
+std::vector<outbound> pool::take_reroutable(const identity& peer, time_ms now) {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end()) return {};
+  auto& p = it->second;
+  auto taken = take_unless(p, [](const outbound& m) {
+    const auto& wants = m.message.transport;
+    return wants.ordered || wants.reliable || wants.security != security_kind::any;
+  });
   if (p.queue.empty()) p.sweep_at = 0;
   p.last_active = now;
   rearm(*it);
   return taken;
+}
+
+std::vector<outbound> pool::take_for_engine(const identity& peer, const identity& engine) {
+  const auto it = peers_.find(peer);
+  if (it == peers_.end()) return {};
+  return take_unless(it->second,
+                     [&](const outbound& m) { return m.message.destination != engine || m.message.stream; });
 }
 
 void pool::withdraw(const identity& peer, message_id id) {

@@ -11,6 +11,7 @@
 #include "hanse/transport/session/secure_session.hpp"
 
 #include <deque>
+#include <functional>
 
 namespace hanse {
 
@@ -127,6 +128,9 @@ public:
   /// Removes the queued messages for `peer` that may travel without a link: unordered, unreliable, with any security.
   std::vector<outbound> take_reroutable(const identity& peer, time_ms now);
 
+  /// Removes the queued messages for an engine that has left `peer`. Those of streams stay.
+  std::vector<outbound> take_for_engine(const identity& peer, const identity& engine);
+
   /// Removes the queued copies of a message for `peer`.
   void withdraw(const identity& peer, message_id id);
 
@@ -171,6 +175,9 @@ public:
   void tick(time_ms now, pool_effects& fx);
   time_ms next_timer() const noexcept; ///< UINT64_MAX: never
 
+  bool is_permanent(const identity& peer) const;
+  bool is_dialling(const identity& peer) const; ///< whether the first attempt to get a link is under way
+  bool has_dialled(const identity& peer) const; ///< whether this node has dialled the link, and not through a relay
   std::optional<link_id> link_of(const identity& peer) const;
   std::optional<identity> peer_of(link_id link) const; ///< of a link that is up or dialled
   std::size_t count_waiting(bool (*counts)(const envelope&,
@@ -225,6 +232,7 @@ private:
   void hand_over(const peer_entry& p, outbound message, pool_effects& fx);
   void enqueue(peer_entry& p, outbound message, pool_effects& fx);
   static std::vector<outbound> take_queue(peer_entry& p);
+  static std::vector<outbound> take_unless(peer_entry& p, const std::function<bool(const outbound&)>& stays);
   void flush(peer_entry& p, time_ms now, pool_effects& fx);
   void sweep(peer_entry& p, time_ms now, pool_effects& fx);
   void drop(outbound message, error why, pool_effects& fx);

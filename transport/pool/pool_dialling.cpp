@@ -259,6 +259,22 @@ time_ms pool::next_timer() const noexcept {
   return timers_.empty() ? UINT64_MAX : timers_.begin()->first;
 }
 
+bool pool::is_permanent(const identity& peer) const {
+  const auto it = peers_.find(peer);
+  return it != peers_.end() && it->second.permanent;
+}
+
+bool pool::is_dialling(const identity& peer) const {
+  const auto it = peers_.find(peer);
+  return it != peers_.end() && it->second.rounds == 0 && (it->second.dialling != 0 || it->second.waiting);
+}
+
+bool pool::has_dialled(const identity& peer) const {
+  const auto link = link_of(peer);
+  const auto it = link ? links_.find(*link) : links_.end();
+  return it != links_.end() && it->second.role == link_role::dialer && !it->second.is_relayed;
+}
+
 std::optional<link_id> pool::link_of(const identity& peer) const {
   const auto it = peers_.find(peer);
   if (it == peers_.end() || it->second.current == 0) return std::nullopt;

@@ -5,6 +5,8 @@
 #include "hanse/protocols/unicast/unicast_control.hpp"
 #include "hanse/transport/carriers/relay.hpp"
 #include "hanse/transport/carriers/spool.hpp"
+#include "hanse/transport/router/internal/advert_flood.hpp"
+#include "hanse/transport/router/internal/identity_lookup.hpp"
 
 namespace hanse {
 
@@ -50,9 +52,12 @@ const bytes& wire_of(const any_signed_advert& advert) {
   return std::visit([](const auto& a) -> const bytes& { return a.wire; }, advert);
 }
 
-directory::directory(router_scope& scope, directory_options options) : scope_(scope), options_(std::move(options)) {
+directory::directory(router_scope& scope, directory_options options)
+    : scope_(scope), options_(std::move(options)), flood_(std::make_unique<internal::advert_flood>(*this)) {
   routing_.set_policies(options_.policies);
 }
+
+directory::~directory() = default;
 
 expected<unit> directory::restore(const record& r) {
   return store_.restore(r.key, r.value);
@@ -83,7 +88,9 @@ void directory::restored() {
 expected<route> directory::decide(route_request request) {
   request.now = scope_.now();
   auto decided = routing_.decide(request, *this);
-  if (decided) store_.note_use(decided->destination);
+  if (!decided) return decided;
+  store_.note_use(decided->destination);
+  for (const auto& member : decided->members) flood_->note_use(member.destination);
   return decided;
 }
 
@@ -96,6 +103,7 @@ expected<route> directory::route_of(const envelope& message) {
   const auto fits = [&](const route& r) {
     return r.by.carrier.empty() || message.body.size() <= traits_of(r.by.carrier)->payload_max;
   };
+  flood_->note_use(to);
   const route_key key{to, wanted.domain};
   if (const auto i = usual ? routes_.find(key) : routes_.end(); i != routes_.end() && fits(i->second)) return i->second;
   // An engine that has ended may still get answers.
@@ -119,6 +127,8 @@ route_explanation directory::explain(route_request request) const {
   }
   route_explanation why;
   if (auto decided = routing_.decide(request, *this, &why); !decided) why.outcome = decided.error();
+  if (why.kind == destination_kind::unknown && why.outcome == errc::no_route && flood_->publishes())
+    why.outcome.detail += "; a message looks it up, because the network is large";
   for (auto& c : why.candidates) {
     if (c.verdict == errc::none && !c.by.empty())
       c.reason = excluded_ways(c.node, request.transport, request.ttl_ms, *this, options_.addresses);
@@ -256,16 +266,30 @@ void directory::change() {
 // --- adverts ---
 
 std::size_t directory::learn(const std::vector<bytes>& wires, const identity& from) {
+  const auto first = wires.empty() || !connected(from) ? std::nullopt : read_claim(wires.front());
+  if (!first || first->subject != from) {
+    if (connected(from)) flood_->heard(from, false, false);
+    return take(wires, from);
+  }
+  const auto count = take({wires.front()}, from); // the peer's own advert says how to answer the rest
+  flood_->heard(from, true, wires.size() == 1);
+  return count + take({wires.begin() + 1, wires.end()}, from);
+}
+
+/// Like `learn`, for adverts that need not have come in a frame of a link.
+std::size_t directory::take(const std::vector<bytes>& wires, const identity& from) {
   std::size_t count = 0;
   for (const auto& wire : wires) {
     if (from && is_known(wire)) {
       learn_hidden(wire, from);
     } else if (const auto theirs = advert_summary::decode(wire)) {
       complete(*theirs, from);
+    } else if (flood_->take_note(wire, from)) {
+      continue;
     } else if (!is_stranger(from) || shared_.take(from, scope_.now()) == 0) {
       if (!admit(wire, from)) continue;
       ++count;
-      if (options_.share_adverts) pass_on(wire, from);
+      if (options_.share_adverts && flood_->passes_on(wire)) pass_on(wire, from);
     } else if (unchecked_bytes_.take(from, wire.size())) {
       if (unchecked_.empty()) check_at_ = scope_.now() + check_waiting_ms;
       unchecked_[from].push_back(wire);
@@ -326,7 +350,10 @@ void directory::show_hidden() {
 }
 
 bool directory::take_change() {
-  if (changed_) show_hidden();
+  if (changed_) {
+    show_hidden();
+    flood_->update();
+  }
   return std::exchange(changed_, false);
 }
 
@@ -364,12 +391,14 @@ void directory::pass_on(const bytes& wire, const identity& from) {
 }
 
 std::optional<time_ms> directory::next_timer() const {
-  if (unchecked_.empty()) return news_.empty() ? std::nullopt : std::optional{news_at_};
-  return news_.empty() ? check_at_ : std::min(check_at_, news_at_);
+  const auto next = std::min(
+      {unchecked_.empty() ? UINT64_MAX : check_at_, news_.empty() ? UINT64_MAX : news_at_, flood_->next_timer()});
+  return next == UINT64_MAX ? std::nullopt : std::optional{next};
 }
 
 void directory::tick() {
   check_waiting();
+  if (flood_->next_timer() <= scope_.now()) flood_->update();
   if (news_.empty() || scope_.now() < news_at_) return;
   news_rounds_.note_round(scope_.now());
   std::ranges::move(std::exchange(news_, {}), std::back_inserter(scope_.out.adverts));
@@ -378,7 +407,7 @@ void directory::tick() {
 /// Sends a peer the adverts that it lacks. Our own come first, because our greeting may arrive later than this.
 void directory::complete(const advert_summary& theirs, const identity& peer) {
   if (!peer || !options_.share_adverts) return;
-  auto others = store_.missing_in(theirs);
+  auto others = flood_->completion(theirs, peer);
   if (others.empty()) return;
   auto wires = store_.own(scope_.self);
   std::ranges::move(others, std::back_inserter(wires));
@@ -401,8 +430,10 @@ void directory::add_own(any_signed_advert advert) {
     hidden_.erase(engine->value.engine);
   }
   scope_.out.adverts.push_back({{wire_of(advert)}, scope_.self});
+  const auto wire = wire_of(advert);
   (void)put(std::move(advert), advert_origin::own);
   change();
+  if (scope_.lookup) scope_.lookup->advertised(wire);
 }
 
 void directory::remove_own(const identity& engine) {
@@ -419,6 +450,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
   advert_effects effects;
   identity subject;
   std::uint64_t version = 0;
+  bool was_known = false;
   expected<unit> done = ok();
   if (auto* node = std::get_if<signed_node_advert>(&advert)) {
     subject = node->value.node;
@@ -428,6 +460,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
       pinned_.insert(subject);
       last_account_ = {};
     }
+    was_known = store_.node(subject) != nullptr;
     done = store_.put(std::move(*node), origin, effects, from);
   } else {
     auto& engine = std::get<signed_engine_advert>(advert);
@@ -439,11 +472,14 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     if (origin != advert_origin::own && local_.contains(subject) && known &&
         (std::is_gt(order) || version > known->value.version || (std::is_lt(order) && version == known->value.version)))
       scope_.rivals.push_back(engine.value);
+    was_known = known != nullptr;
     done = store_.put(std::move(engine), origin, effects, from);
     if (done) shown_.erase(subject);
   }
+  if (done) flood_->stored(subject, origin, was_known, effects);
   perform(std::move(effects));
   if (done) {
+    if (scope_.lookup && !was_known) scope_.lookup->stored(subject);
     change(); // an engine's protocols may have changed, or it has ended
     scope_.observer.learned(subject, version);
   } else if (done.code() != errc::stale && done.code() != errc::already_exists)
@@ -460,6 +496,7 @@ void directory::perform(advert_effects effects) {
       if (moved->from) moves_.push_back(*moved);
     } else if (const auto* evicted = std::get_if<advert_evicted>(&effect)) {
       shown_.erase(evicted->subject);
+      flood_->removed(evicted->subject);
     } else if (const auto* node = std::get_if<node_changed>(&effect)) {
       undialable_.erase(node->node);
       without_datagrams_.erase(node->node);
@@ -507,6 +544,7 @@ void directory::set_connected(const identity& node, bool up) {
     store_.note_use(node);
   } else {
     connected_.erase(node);
+    flood_->link_down(node);
     if (former_.erase(node) > 0) forget_if_gone(node);
   }
   change();
@@ -547,6 +585,7 @@ void directory::forget_advert(const identity& subject, advert_effects& out) {
     forgotten_[subject] = *last;
   }
   store_.remove(subject, out);
+  flood_->removed(subject);
 }
 
 std::vector<identity> directory::linked() const {
@@ -627,6 +666,7 @@ expected<unit> directory::set_domain(domain_members d) {
   std::vector<identity> removed;
   if (d.contains(scope_.self)) std::ranges::set_difference(known.members, d.members, std::back_inserter(removed));
   known = std::move(d);
+  flood_->members_changed(known);
   for (const auto& node : removed) forget_if_gone(node);
   change();
   return ok();

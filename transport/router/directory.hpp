@@ -12,6 +12,10 @@
 
 namespace hanse {
 
+namespace internal {
+class advert_flood;
+}
+
 /// What nodes tell each other in adverts frames, besides summaries.
 using any_signed_advert = std::variant<signed_node_advert, signed_engine_advert>;
 
@@ -30,6 +34,7 @@ struct directory_options {
   /// Reads and verifies adverts. The simulator does it once for all nodes.
   std::function<expected<any_signed_advert>(const bytes&)> read_advert = decode_any_advert;
   routing_policies policies = {};
+  std::size_t flooded_nodes = 256; ///< in a larger network, nodes look adverts up; see internal/advert_flood.hpp
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -92,6 +97,7 @@ class directory final : private routing_view, private way_view {
 public:
   /// `scope` must outlive the directory.
   directory(router_scope& scope, directory_options options);
+  ~directory() override;
 
   /// Restores a record of table `advert_table`. Errors: those of advert_store::restore.
   expected<unit> restore(const record& r);
@@ -151,6 +157,7 @@ public:
   std::vector<bytes> introduction() const;
 
   const advert_store& adverts() const override { return store_; }
+  internal::advert_flood& flood() const noexcept { return *flood_; } ///< decides which adverts go to which peers
 
   /// The advert of an engine, with the name and protocols of a hidden one if this node may know them. Null if unknown.
   const engine_advert* shown_advert(const identity& engine) const;
@@ -189,6 +196,9 @@ public:
   std::vector<engine_info> engines() const;
 
 private:
+  friend class internal::advert_flood;
+  friend class internal::identity_lookup;
+
   // routing_view and way_view
   const identity& self() const override { return scope_.self; }
   bool is_local_engine(const identity& engine) const override { return local_.contains(engine); }
@@ -224,6 +234,7 @@ private:
     };
   };
 
+  std::size_t take(const std::vector<bytes>& wires, const identity& from);
   void complete(const advert_summary& theirs, const identity& peer);
   bool is_stranger(const identity& from) const {
     return from == scope_.self || (from && !account_of(from).established);
@@ -250,6 +261,7 @@ private:
   directory_options options_;
   advert_store store_;
   routing routing_;
+  std::unique_ptr<internal::advert_flood> flood_;
   std::unordered_map<route_key, route, route_key::hash> routes_; ///< decided since the last change
   std::map<identity, domain_members> domains_;
   std::set<identity> local_;                      ///< engines

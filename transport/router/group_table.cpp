@@ -1,6 +1,7 @@
 #include "hanse/transport/router/group_table.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/transport/router/internal/identity_lookup.hpp"
 
 namespace hanse {
 
@@ -74,7 +75,8 @@ void group_table::find_members(message_id id) {
   auto decided = directory_.decide({e.destination, e.routing, e.transport, id, 0, e.ttl_ms});
   if (!decided) {
     const bool soon = decided.code() == errc::no_route || decided.code() == errc::threshold_not_met;
-    if (soon && now < g.since_ms + route_patience_ms && now + resolve_again_ms < e.expires_ms())
+    const bool is_sought = soon && scope_.lookup && scope_.lookup->seek_members(e, g.since_ms);
+    if ((is_sought || (soon && now < g.since_ms + route_patience_ms)) && now + resolve_again_ms < e.expires_ms())
       return set_timer(id, g, now + resolve_again_ms);
     scope_.drop(decided.error());
     return end(id, failed(0, fault_of(decided.error())));

@@ -1,8 +1,10 @@
 // The router's durable data, engines, watches and timers. Sending, receiving, gates and links are in router_send.cpp,
-// router_receive.cpp, router_gate.cpp and router_links.cpp.
+// router_receive.cpp, router_gate.cpp and router_links.cpp. router_lookup.cpp finds what the directory lacks.
 #include "hanse/transport/router/router.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/transport/router/internal/advert_flood.hpp"
+#include "hanse/transport/router/internal/identity_lookup.hpp"
 
 namespace hanse {
 
@@ -39,13 +41,17 @@ router::router(const key_pair& key, directory_options options, pool_config pool,
                router_observer& observer, time_us now)
     : random_(random), scope_{key.identity(), observer, now}, key_(key), topic_policy_(options.policies.topic),
       directory_(scope_, std::move(options)), services_(directory_), groups_(scope_, directory_, requests_),
-      pool_(std::move(pool), random),
+      pool_(std::move(pool), random), lookup_(std::make_unique<internal::identity_lookup>(directory_, random)),
       unicast_(random, {.queue_max = reliable_queue_max,
                         .queue_bytes_max = reliable_queue_bytes_max,
                         .ack_every = stream_window_max / 2, // an ack that only says "held" costs a signature
                         .is_durable = [this](const identity& engine) { return is_durable(engine); },
                         .path_to = [this](const identity& destination) { return path_to(destination); }}),
-      started_ms_(now / 1000) {}
+      started_ms_(now / 1000) {
+  scope_.lookup = lookup_.get();
+}
+
+router::~router() = default;
 
 std::vector<error> router::restore(const std::vector<record>& records) {
   std::vector<error> failures;
@@ -82,9 +88,10 @@ router_effects router::finish() {
     follow_directory();
     follow_barriers();
     run<unicast_effects>([&](auto& fx) { unicast_.flush(scope_.now(), fx); });
-  } while (dial_for_messages() || !scope_.own_answers.empty());
+  } while (follow_lookups() || dial_for_messages() || !scope_.own_answers.empty());
   renew_ids();
   persist_ids();
+  greet_for_messages();
   address_adverts();
   internal::assert_that(domain_waits_.used() == without_domains_.size(), "each call that waits for a gate is charged");
   internal::assert_that(are_domains_loading_ || without_domains_.empty(),
@@ -102,6 +109,8 @@ void router::audit() const {
   windows_.audit();
   watches_.audit();
   services_.audit();
+  lookup_->audit();
+  directory_.flood().audit();
 }
 
 /// When something has changed, looks again at messages without a route and at watches without a node.
@@ -112,6 +121,8 @@ void router::follow_directory() {
       if (is_durable(moved.engine)) return unicast_.durable_destination_moved(moved.engine, scope_.now(), fx);
       unicast_.destination_moved(moved.engine, scope_.now(), fx);
     });
+    if (directory_.flood().publishes()) // a lookup has found the engine while its old node was dialled
+      unsent(pool_.take_for_engine(moved.from, moved.engine), {errc::link_closed, "the engine has moved"});
     if (watches_.is_watched(moved.engine)) watch_at(moved.engine, moved.to);
   }
   if (!directory_.take_change()) return;
@@ -131,7 +142,9 @@ std::optional<time_ms> router::next_timer() const {
   by(groups_.next_timer());
   by(requests_.next_retry());
   by(backlogs_.next_timer());
-  if (!unrouted_.empty()) by(unrouted_.front().since_ms + route_patience_ms);
+  by(lookup_->next_timer());
+  if (!unrouted_.empty())
+    by(std::max(unrouted_.front().since_ms + route_patience_ms, last_.sought_ms + resolve_again_ms));
   if (!departed_.empty()) by(departed_.front().until_ms);
   if (!without_engine_.empty()) by(started_ms_ + hosting_patience_ms);
   if (requests_.size() > 0 || watches_.waits() || windows_.holds_any()) by(last_.tended_ms + router_tend_ms);
@@ -163,11 +176,7 @@ void router::tick() {
     p.message.ttl_ms = expires > now ? static_cast<std::uint32_t>(expires - now) : 1;
     accept(std::move(p));
   }
-  while (!unrouted_.empty() && unrouted_.front().since_ms + route_patience_ms <= now) {
-    auto late = std::move(unrouted_.front());
-    unrouted_.pop_front();
-    resolve_again(std::move(late));
-  }
+  resolve_overdue();
   while (!departed_.empty() && departed_.front().until_ms <= now) departed_.pop_front();
   if (now >= started_ms_ + hosting_patience_ms)
     for (auto& in : std::exchange(without_engine_, {})) screen(std::move(in));
@@ -175,7 +184,7 @@ void router::tick() {
   if (now >= last_.renewed_ms + watch_renewal_ms) {
     last_.renewed_ms = now;
     for (const auto& [engine, node] : watches_.watched())
-      if (node) tell_monitor(node, {engine});
+      node ? tell_monitor(node, {engine}) : (void)lookup_->seek({engine, scope_.self});
   }
   if (now < last_.swept_ms + replay_sweep_ms) return;
   replay_.sweep(now);
@@ -403,7 +412,7 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
 }
 
 expected<unit> router::serve(const std::string& protocol, const receiver& service) {
-  for (const auto* mine : {&node_protocol(), &monitor_protocol(), &unicast_protocol()})
+  for (const auto* mine : {&node_protocol(), &monitor_protocol(), &unicast_protocol(), &lookup_protocol()})
     if (mine->name == protocol) return error{errc::already_exists, "the router speaks " + protocol + " itself"};
   return services_.serve(protocol, service);
 }
@@ -420,6 +429,8 @@ bool router::watch(const identity& engine) {
   if (!watches_.is_watching()) last_.renewed_ms = scope_.now();
   if (!watches_.watch(engine)) return false;
   if (const auto node = reporter_of(engine); node && !watches_.is_placed(engine, node)) watch_at(engine, node);
+  if (!reporter_of(engine) && engine.kind() == identity_kind::individual)
+    (void)lookup_->seek({engine, scope_.self, scope_.now() + ttl_default_ms});
   return true;
 }
 

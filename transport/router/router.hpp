@@ -11,6 +11,7 @@
 //   request_table  unanswered requests               group_table     messages to several receivers
 //   watch_table    watches of engines                idempotency_table  requests that may be repeated
 //   backlog_table  what waits for engines here       send_windows    one-way messages for busy engines elsewhere
+//   identity_lookup  searches for adverts that the directory lacks, and keeps those of others for their searches
 //   pool           which links to open, keep and close; messages for nodes without a link
 //   reliable_unicast, message_clock, replay_window: see there
 // A reliable message ends as done, as failed without having been handled, or as `in_doubt`. Its stream, its node's
@@ -59,6 +60,12 @@ inline const protocol_id& monitor_protocol() {
   return p;
 }
 
+/// Lookups of engines and nodes. A node that lists it in its advert does not depend on a flood of adverts.
+inline const protocol_id& lookup_protocol() {
+  static const protocol_id p{"hanse.lookup", 1, 0};
+  return p;
+}
+
 /// The record that marks the tables of a node as a copy.
 record copy_mark();
 
@@ -71,6 +78,7 @@ public:
   /// `random` and `observer` must outlive the router.
   router(const key_pair& key, directory_options options, pool_config pool, random_source& random,
          router_observer& observer, time_us now);
+  ~router();
   router(const router&) = delete;
   router& operator=(const router&) = delete;
 
@@ -249,6 +257,7 @@ private:
   bool waits_for_link(message_id id);
   void keep_busy_links();
   void drop_repeats(const identity& peer);
+  void note_kept_link(const identity& peer);
   void forget_link(link_id id);
   void peer_up(const identity& peer);
   void peer_down(const identity& peer);
@@ -259,6 +268,15 @@ private:
   bool renew_id(outbound& out, message_id floor);
   void address_adverts();
   void perform(pool_effects fx);
+
+  // router_lookup.cpp
+  bool follow_lookups();
+  bool is_sought(const envelope& e, const error& why, time_ms since_ms);
+  void resolve_overdue();
+  void doubt_host(const identity& node, const envelope& e);
+  void take_lookup(const inbound& in);
+  void greet(const identity& peer);
+  void greet_for_messages();
 
   // router_copies.cpp
   void meet_rival(const engine_advert& rival);
@@ -291,6 +309,7 @@ private:
   internal::backlog_table backlogs_;
   internal::send_windows windows_;
   pool pool_;
+  std::unique_ptr<internal::identity_lookup> lookup_;
   std::map<identity, link_entry> links_; ///< the links that messages use
 
   message_clock clock_;
@@ -322,6 +341,7 @@ private:
   const time_ms started_ms_;
   struct {
     time_ms tended_ms = 0, swept_ms = 0, renewed_ms = 0, kept_links_ms = 0;
+    time_ms sought_ms = 0;            ///< when overdue messages last went on waiting for a lookup
     time_ms wound_down_ms = 0;        ///< 0: the node is not stopping
     std::uint64_t advert_version = 0; ///< of the last advert of any engine here; the next one is newer
   } last_;

@@ -2,6 +2,9 @@
 // watches when a link comes up or goes away.
 #include "hanse/transport/router/router.hpp"
 
+#include "hanse/transport/router/internal/advert_flood.hpp"
+#include "hanse/transport/router/internal/identity_lookup.hpp"
+
 #include <algorithm>
 
 namespace hanse {
@@ -33,14 +36,18 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
       entry.serves_programs = old->second.serves_programs;
     }
     links_[peer] = std::move(entry);
-    auto greeting = directory_.greeting();
-    for (const auto& engine : departed_) greeting.insert(greeting.end() - 1, engine.last_advert); // the summary is last
-    auto& adverts = scope_.out.adverts; // ours first: no message may overtake the advert of its source
-    adverts.insert(adverts.begin(), {std::move(greeting), {}, peer, {link}});
     requests_.link_up(peer);
   }
   perform(std::move(fx));
-  if (pool_.link_of(peer) == id) directory_.set_relayed(peer, far.marks.is_relayed);
+  if (pool_.link_of(peer) == id) {
+    directory_.set_relayed(peer, far.marks.is_relayed);
+    const auto* own = directory_.adverts().node(scope_.self);
+    if (const auto& flood = directory_.flood();
+        !own || !flood.is_crowded() || flood.is_greeted(peer) || pool_.is_permanent(peer))
+      greet(peer);
+    else // it may serve only a lookup
+      scope_.out.adverts.insert(scope_.out.adverts.begin(), {{own->wire}, {}, peer, {link}});
+  }
   drop_repeats(peer);
 }
 
@@ -60,6 +67,7 @@ void router::keep_link(const identity& peer, const std::string& address) {
     (void)pool_.set_addresses(peer, {{address, 1}}, address_origin::configured, scope_.now(), fx);
   pool_.set_permanent(peer, true, scope_.now(), fx);
   perform(std::move(fx));
+  note_kept_link(peer);
 }
 
 expected<unit> router::keep_link_for_program(const identity& peer, const std::string& address) {
@@ -69,7 +77,14 @@ expected<unit> router::keep_link_for_program(const identity& peer, const std::st
   const bool is_known = directory_.connected(peer) || !directory_.addresses_of(peer).empty();
   auto kept = pool_.keep_for_program(peer, is_known ? std::string{} : address, scope_.now(), fx);
   perform(std::move(fx));
+  if (kept) note_kept_link(peer);
   return kept;
+}
+
+/// A peer that has just been added may know what waiting messages need.
+void router::note_kept_link(const identity& peer) {
+  if (!links_.contains(peer) && pool_.is_dialling(peer)) lookup_->expect(peer);
+  if (links_.contains(peer) && !directory_.flood().is_greeted(peer)) greet(peer);
 }
 
 receiver router::link_to(const identity& peer) const {
@@ -141,7 +156,8 @@ void router::close_links() {
 
 /// Tells the pool that the link is in use.
 void router::note_use(const identity& peer, link_entry& link, const envelope& e) {
-  if (!link.serves_programs && (!services_.of_protocol(e.protocol.name) || e.protocol.name == actors_protocol().name)) {
+  if (!link.serves_programs && e.protocol.name != lookup_protocol().name &&
+      (!services_.of_protocol(e.protocol.name) || e.protocol.name == actors_protocol().name)) {
     link.serves_programs = true;
     set_tenure(peer, link);
   }
@@ -150,9 +166,10 @@ void router::note_use(const identity& peer, link_entry& link, const envelope& e)
   pool_.active(link.id, link.used_ms);
 }
 
-/// The link to a neighbour in an overlay stays. One that only a domain's own protocols have used is closed soon.
+/// The link to a neighbour in an overlay stays. One that only lookups or a domain's own protocols have used is closed
+/// soon.
 void router::set_tenure(const identity& peer, const link_entry& link) {
-  const bool is_brief = !link.serves_programs && directory_.is_distant(peer);
+  const bool is_brief = !link.serves_programs && (!directory_.flood().is_greeted(peer) || directory_.is_distant(peer));
   const auto otherwise = is_brief ? link_tenure::brief : link_tenure::usual;
   pool_.set_tenure(peer, directory_.is_overlay_neighbour(peer) ? link_tenure::lasting : otherwise);
 }
@@ -219,6 +236,7 @@ bool router::dial_for_messages() {
       pool_.await_dial(batch.node, scope_.now());
       for (const auto& m : batch.messages) scope_.out.waiting.emplace(batch.node, m.message.protocol.name);
     }
+    for (const auto& m : batch.messages) doubt_host(batch.node, m.message);
     for (auto& m : batch.messages) pool_.send(batch.node, std::move(m), scope_.now(), fx);
   }
   std::erase_if(batches, std::not_fn(is_linked));
@@ -259,7 +277,8 @@ void router::address_adverts() {
   for (auto& news : scope_.out.adverts)
     if (news.links.empty())
       for (const auto& [peer, link] : links_)
-        if (news.to ? peer == news.to : peer != news.except) news.links.push_back(link.handle);
+        if (news.to ? peer == news.to : peer != news.except && directory_.flood().is_greeted(peer))
+          news.links.push_back(link.handle);
 }
 
 void router::perform(pool_effects fx) {
@@ -283,6 +302,7 @@ void router::perform(pool_effects fx) {
   }
   for (const auto& [peer, why] : fx.exhausted) { // the failure must be known before messages are routed again
     directory_.not_dialled(peer, why);
+    lookup_->unreachable(peer);
     unsent(pool_.take_reroutable(peer, scope_.now()), {errc::link_closed, "not dialled"});
   }
   std::ranges::move(fx.failed, std::back_inserter(out.not_dialled));

@@ -2,6 +2,7 @@
 // a stream, to a waiting request, or to the node itself.
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/link/link_debt.hpp"
+#include "hanse/transport/router/internal/identity_lookup.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse {
@@ -260,6 +261,7 @@ void router::to_node(inbound in) {
   const auto& m = in.message;
   if (const auto* service = services_.of_protocol(m.protocol.name)) return to_service(*service, std::move(in));
   if (m.protocol.name == monitor_protocol().name) return take_monitor(in);
+  if (m.protocol.name == lookup_protocol().name) return take_lookup(in);
   if (m.protocol.name != node_protocol().name)
     return reject(in, {errc::unsupported_protocol, "no service of this node speaks " + m.protocol.name});
   if (m.protocol.major != node_protocol().major)
@@ -315,6 +317,8 @@ void router::take_answer(inbound in) {
     // Only the node that was thought to host the engine may say that it does not. The node that hosts it now does not
     // matter, because the advert of a move may have arrived before this fault.
     if (!fault || r->handed_to != m.source) return scope_.drop(errc::wrong_signer);
+    if (a.fault->code == errc::wrong_recipient || a.fault->code == errc::engine_down)
+      lookup_->doubt({r->destination, r->source, r->expires_ms});
     if (r->reliable && r->handed_to != scope_.self) return refused_there(m.in_reply_to, *a.fault);
     const bool elsewhere = a.fault->code == errc::wrong_recipient;
     if (elsewhere && r->retry && scope_.now() + resolve_again_ms < r->expires_ms)
@@ -335,6 +339,7 @@ void router::take_answer(inbound in) {
 void router::reject(const inbound& in, const error& why) {
   const auto& e = in.message;
   scope_.observer.dropped(&e, why);
+  if (in.peer != scope_.self && watches_.is_released(e.destination)) lookup_->redirect(in.peer, e.destination);
   const bool is_temporary = why.code == errc::not_hosted || why.code == errc::expired || why.code == errc::clock_skew;
   if (e.stream ? is_temporary : e.kind != message_kind::ask) return;
   auto refusal = refusal_of(scope_.self, e, why);

@@ -9,6 +9,10 @@
 
 namespace hanse {
 
+namespace internal {
+class identity_lookup;
+}
+
 /// Messages for the link to a node.
 struct link_batch {
   identity node;
@@ -121,9 +125,10 @@ struct router_scope {
   router_observer& observer;
   time_us now_us = 0;
   router_effects out = {};
-  std::vector<identity> readdressed = {}; ///< nodes whose addresses have changed, for the pool
-  std::vector<engine_advert> rivals = {}; ///< of other copies of engines here; see router_copies.cpp
-  std::vector<answer> own_answers = {};   ///< for `own_receiver`
+  std::vector<identity> readdressed = {};      ///< nodes whose addresses have changed, for the pool
+  std::vector<engine_advert> rivals = {};      ///< of other copies of engines here; see router_copies.cpp
+  std::vector<answer> own_answers = {};        ///< for `own_receiver`
+  internal::identity_lookup* lookup = nullptr; ///< null unless a router owns the parts
 
   /// The `reply_to` of the router's own requests.
   receiver own_receiver() const { return std::shared_ptr<const void>{std::shared_ptr<void>{}, this}; }

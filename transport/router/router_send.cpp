@@ -265,7 +265,8 @@ bool router::deliver_here(envelope& e) {
 }
 
 /// Sends a message to its destination. If nobody has advertised the destination, the message waits for an advert until
-/// route_patience_ms after `since_ms`. A reply also waits for a caller that cannot be dialled, because it dials again.
+/// route_patience_ms after `since_ms`, and for as long as a lookup may find one. A reply also waits for a caller that
+/// cannot be dialled, because it dials again.
 void router::resolve(envelope e, time_ms since_ms) {
   if (deliver_here(e)) return;
   const auto decided = directory_.route_of(e);
@@ -276,7 +277,8 @@ void router::resolve(envelope e, time_ms since_ms) {
                              (decided.code() == errc::no_address || decided.code() == errc::permission_denied);
   const bool waits = is_local ? is_expected(to) || watches_.is_released(to)
                               : awaits_caller || (!decided && decided.code() == errc::no_route);
-  if (waits && !is_probe(e) && scope_.now() < since_ms + route_patience_ms) {
+  const bool may_be_found = !decided && is_sought(e, decided.error(), since_ms);
+  if ((may_be_found || (waits && scope_.now() < since_ms + route_patience_ms)) && !is_probe(e)) {
     if (unrouted_.size() < unresolved_posts_max) return unrouted_.push_back({std::move(e), since_ms});
     return refuse(e, {errc::queue_full, "too many messages wait for a route"});
   }

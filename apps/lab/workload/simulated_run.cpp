@@ -267,15 +267,17 @@ std::uint64_t simulated_run::version_known(std::uint32_t node, std::uint32_t of)
   return advert ? advert->value.version : 0;
 }
 
-/// Linked nodes exchange adverts, so both must know the same versions. Without gossip, a node tells only of itself.
-/// Returns a difference, or an empty string.
+/// Linked nodes exchange adverts, so both must know the same versions. Without gossip, or in a network that looks
+/// adverts up, a node tells only of itself. Returns a difference, or an empty string.
 std::string simulated_run::adverts_apart() const {
+  const bool is_large = run_.what.contacts > 0 && run_.nodes.size() > limit_settings{}.flooded_nodes;
+  const bool floods = run_.what.gossip && !is_large;
   for (const auto& node : run_.nodes) {
     if (!node->honest()) continue;
     const auto i = node->index();
     for (const auto n : node->neighbours()) {
-      const auto end = run_.what.gossip ? run_.nodes.size() : i + 1;
-      for (std::uint32_t of = run_.what.gossip ? 0 : i; of < end; ++of)
+      const auto end = floods ? run_.nodes.size() : i + 1;
+      for (std::uint32_t of = floods ? 0 : i; of < end; ++of)
         if (const auto version = version_known(i, of); version != 0 && version != version_known(n, of))
           return node_name(run_.what, n) + " does not know what its neighbour " + node_name(run_.what, i) +
                  " knows of " + node_name(run_.what, of);

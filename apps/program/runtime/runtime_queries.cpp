@@ -239,6 +239,11 @@ control_result ping(const node_parts& n, const node_life& life, control_request&
   const auto timeout = read_timeout(r.in, 5'000);
   HANSE_CHECK(r.check());
   HANSE_TRY(const auto destination, resolve(n, to));
+  HANSE_TRY(const auto known, n.node->why(destination));
+  if (known.kind == destination_kind::unknown) { // a message makes the node look it up; an engine then refuses it
+    const auto found = wait_for(*n.node, life, ping_to(destination, 0), timeout);
+    if (!found && found.code() != errc::unsupported_protocol) return found.error();
+  }
   HANSE_TRY(const auto engines, n.node->engines());
   const auto engine = std::ranges::find(engines, destination, &engine_info::id);
   const auto node = engine == engines.end() ? destination : engine->node;

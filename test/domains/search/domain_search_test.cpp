@@ -1,6 +1,8 @@
 // Searches in a simulated network of 1,000 nodes and 10,000 domains. A tenth of the nodes lie.
 #include "hanse/domains/search/domain_search.hpp"
 
+#include "hanse/transport/router/internal/identity_lookup.hpp"
+
 #include "domains/samples.hpp"
 #include "kit/rounds.hpp"
 
@@ -36,11 +38,12 @@ digest distance(const identity& a, const identity& b) {
 /// The hosts of all nodes. Links are made when needed, and messages take no time.
 class network {
 public:
-  network(random_source& random, std::size_t nodes, std::size_t liars) : random_(random) {
+  network(random_source& random, std::size_t nodes, std::size_t liars, const place_search_config& config = {})
+      : random_(random) {
     for (std::size_t i = 0; i < nodes; ++i) {
       ids_.push_back(random_identity(random));
       auto& made = nodes_[ids_.back()];
-      made.machine = std::make_unique<domain_search>(ids_.back(), random);
+      made.machine = std::make_unique<domain_search>(ids_.back(), random, config);
       made.lies = i < liars;
       if (made.lies) liars_.push_back(ids_.back());
     }
@@ -199,6 +202,42 @@ TEST_CASE("domain search: among 10,000 domains and 1,000 nodes, 100 of which lie
                 << "; messages " << messages / searches << ", at most " << most_messages << "; copies of an advert "
                 << copies / domains.size());
   CHECK(found * 1000 >= searches * 985); // the average is above 99%; this leaves half a percent for chance
+}
+
+TEST_CASE("domain search: with the settings for engines, one round tolerates as many liars") {
+  seeded_random random{7};
+  network net{random, 1000, 100, internal::identity_search_config};
+  constexpr std::size_t searches = 500;
+  std::size_t found = 0;
+  for (std::size_t i = 0; i < searches; ++i) {
+    const auto engine = random_identity(random);
+    net.announce(engine);
+    found += net.find(engine).is_found ? 1 : 0;
+  }
+  MESSAGE(found << " of " << searches << " searches succeeded");
+  CHECK(found * 1000 >= searches * 985);
+}
+
+TEST_CASE("domain search: a late answer counts, and only a node that was dialled becomes a keeper") {
+  seeded_random random{7};
+  const auto here = random_identity(random), slow = random_identity(random), engine = random_identity(random);
+  std::vector<identity> others(20);
+  std::ranges::generate(others, [&] { return random_identity(random); });
+  const place_search_config config{.copies = 1, .refresh_ms = 0, .late_ms = 10'000};
+  place_search a{here, random, config}, b{slow, random, config};
+  a.add(slow, to_bytes("advert"), 1, false);
+  for (const auto& node : others) b.add(node, to_bytes("advert"), 1, node == others.back());
+  search_effects out, answers;
+  REQUIRE(a.start(engine, std::nullopt, 1, out));
+  a.tick(5000, out);
+  b.answer(here, engine, answers);
+  const auto near = std::get<peer_message>(answers.front()).body;
+  CHECK(as_text(near).find(as_text(others.back().wire())) != std::string_view::npos);
+  REQUIRE(a.receive(slow, near, 5000, out, false));
+  CHECK(a.is_searching(engine)); // `slow` is no keeper, so the nodes that it has named are asked
+  for (int round = 0; round < 3; ++round)
+    for (const auto& node : others) a.unreachable(node, 5000, out);
+  CHECK_FALSE(a.is_searching(engine));
 }
 
 TEST_CASE("domain search: a search for an unknown domain ends within its limit of messages") {

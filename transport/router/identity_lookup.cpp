@@ -1,0 +1,312 @@
+// See internal/identity_lookup.hpp. This file has the node's own searches, and identity_records.cpp what it keeps.
+#include "hanse/transport/router/internal/identity_lookup.hpp"
+
+#include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/transport/router/internal/advert_flood.hpp"
+#include "hanse/transport/router/router.hpp"
+
+#include <algorithm>
+#include <cmath>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr time_ms flood_head_start_ms = 250; ///< in a small network, the advert is most often on its way
+constexpr time_ms usual_dial_ms = 1000;      ///< shorter: more needless searches; longer: moved engines are found later
+constexpr time_ms first_round_pause_ms = 500; ///< between two rounds of a search; doubles
+constexpr time_ms expected_peer_ms = 20'000;  ///< a dial and a handshake have failed by then
+constexpr time_ms first_survey_pause_ms = 1000, settled_survey_pause_ms = 120'000;
+constexpr std::size_t survey_tries_max = 4;
+constexpr std::size_t record_adverts_max = 2 + advert_addresses_max;
+constexpr std::uint64_t last_search_kind = 4; ///< referrals are for private domains
+
+} // namespace
+
+identity_lookup::identity_lookup(directory& known, random_source& random)
+    : directory_(known), random_(random), search_(known.scope_.self, random, identity_search_config) {}
+
+const bytes* identity_lookup::advert_of(const identity& subject) const {
+  if (const auto* engine = directory_.store_.engine(subject)) return &engine->wire;
+  const auto* node = directory_.store_.node(subject);
+  return node ? &node->wire : nullptr;
+}
+
+std::uint64_t identity_lookup::known_version(const identity& subject) const {
+  if (const auto* engine = directory_.store_.engine(subject)) return engine->value.version;
+  const auto* node = directory_.store_.node(subject);
+  return node ? node->value.version : 0;
+}
+
+/// Whether others can be sent to this node. One that names a relay is behind a NAT.
+bool identity_lookup::may_keep(const identity& node) const {
+  const auto* advert = directory_.store_.node(node);
+  if (!looks_up(advert) || directory_.store_.trust(node) == trust_banned) return false;
+  const auto& policy = directory_.options_.addresses;
+  const auto found = select_addresses(node, advert->value.addresses, address_origin::advertised, {}, policy, {}, 0);
+  const auto is_relayed = [](const address_candidate& c) { return c.address.form == address_form::relayed; };
+  return !found.candidates.empty() && std::ranges::none_of(found.candidates, is_relayed);
+}
+
+// --- searches of this node ---
+
+bool identity_lookup::seek(const search_request& request) {
+  std::erase_if(expected_, [this](const auto& peer) { return peer.second <= now(); });
+  const auto& flood = directory_.flood();
+  if (!flood.takes_part() || (search_.contacts() == 0 && expected_.empty() && !flood.publishes()))
+    return !expected_.empty();
+  auto found = sought_.find(request.subject);
+  if (found == sought_.end()) {
+    if (!sources_.take(request.source)) {
+      directory_.scope_.drop({errc::table_full, "too many identities are being looked up"});
+      return false;
+    }
+    const auto delay_ms = request.host ? usual_dial_ms : flood.publishes() ? 0 : flood_head_start_ms;
+    found = sought_.emplace(request.subject, sought{request, known_version(request.subject)}).first;
+    found->second.due_ms = now() + delay_ms;
+    search_ms_ = std::min(search_ms_, found->second.due_ms);
+  }
+  auto& s = found->second;
+  s.request.until_ms = std::max(s.request.until_ms, request.until_ms);
+  if (!request.host) s.request.host = {};
+  if (s.is == sought::stage::has_failed && flood.publishes() && now() < request.until_ms) s.is = sought::stage::waits;
+  return s.is != sought::stage::has_failed || !expected_.empty();
+}
+
+void identity_lookup::doubt(const search_request& request) {
+  if (directory_.flood().publishes() && request.subject.kind() == identity_kind::individual &&
+      !directory_.domain(request.subject))
+    (void)seek(request);
+}
+
+/// Precondition: the routing has checked the nesting of the group.
+bool identity_lookup::seek_members(const envelope& e, time_ms since_ms) {
+  const auto until_ms = search_deadline(e, since_ms);
+  bool may_come = false;
+  std::vector<identity> todo{e.destination};
+  for (std::size_t i = 0; i < todo.size() && i < composite_leaves_max && now() < until_ms; ++i) {
+    const auto* group = directory_.group(todo[i]);
+    if (!group) continue;
+    for (const auto& m : group->members) {
+      if (m.member.kind() == identity_kind::composite)
+        todo.push_back(m.member);
+      else if (!advert_of(m.member))
+        may_come |= seek({m.member, e.source, std::min(until_ms, since_ms + ttl_default_ms)});
+    }
+  }
+  return may_come;
+}
+
+/// Ends the searches that have found something or are forgotten, and begins the rounds that are due.
+void identity_lookup::follow_searches() {
+  const bool has_changed = std::exchange(changes_, directory_.changes()) != directory_.changes();
+  if (sought_.empty() || (!has_changed && now() < search_ms_)) return;
+  std::erase_if(sought_, [this](const auto& entry) {
+    const auto& [subject, s] = entry;
+    const bool is_over = known_version(subject) != s.version || directory_.connected(s.request.host) ||
+                         (s.is == sought::stage::has_failed && now() >= s.due_ms);
+    if (!is_over) return false;
+    if (s.is == sought::stage::runs) {
+      search_.stop(subject);
+      rounds_.give_back(s.request.source);
+    }
+    sources_.give_back(s.request.source);
+    return true;
+  });
+  search_ms_ = UINT64_MAX;
+  for (auto& [subject, s] : sought_) {
+    if (s.is == sought::stage::runs) continue;
+    if (now() < s.due_ms) {
+      search_ms_ = std::min(search_ms_, s.due_ms);
+    } else if (!search_.is_searching(subject) && rounds_.take(s.request.source)) { // or else a search ends first
+      s.is = sought::stage::runs;
+      s.has_new_contact = false;
+      const auto started = search_.start(subject, s.version, now(), effects_, search_by::alias);
+      assert_that(started.has_value(), "the search has room for all rounds of a node");
+    }
+  }
+}
+
+/// In a large network, the engine may just have started, and its node may still be publishing it.
+void identity_lookup::end_round(sought& s) {
+  rounds_.give_back(s.request.source);
+  s.pause_ms = std::clamp<time_ms>(2 * s.pause_ms, first_round_pause_ms, ttl_default_ms);
+  const bool goes_on = directory_.flood().publishes() && now() < s.request.until_ms;
+  s.is = s.has_new_contact || goes_on ? sought::stage::waits : sought::stage::has_failed;
+  s.due_ms = s.has_new_contact ? now()
+             : goes_on         ? std::min(now() + s.pause_ms, s.request.until_ms)
+                               : now() + route_patience_ms;
+}
+
+// --- contacts ---
+
+void identity_lookup::expect(const identity& peer) {
+  std::erase_if(expected_, [this](const auto& other) { return other.second <= now(); });
+  expected_.try_emplace(peer, now() + expected_peer_ms);
+}
+
+/// A peer that cannot be a keeper is a contact only while there are few, and is never named to others.
+void identity_lookup::meet(const identity& peer, bool is_proven) {
+  const auto* advert = directory_.store_.node(peer);
+  const auto awaited = expected_.find(peer);
+  if (!looks_up(advert) || !directory_.flood().takes_part()) { // its adverts of others follow our summary
+    if (awaited != expected_.end()) awaited->second = std::min(awaited->second, now() + route_patience_ms);
+    return;
+  }
+  if (may_keep(peer))
+    search_.add(peer, advert->wire, now(), is_proven);
+  else if (directory_.pinned_.contains(peer) || search_.contacts() < identity_search_config.contacts)
+    search_.add(peer, {}, now(), false);
+  if (awaited == expected_.end()) return;
+  expected_.erase(awaited);
+  if (survey_.nearest.empty()) survey_.due_ms = 0;
+  for (auto& [subject, s] : sought_) {
+    s.has_new_contact = true;
+    if (s.is != sought::stage::runs) s = {s.request, s.version, sought::stage::waits, now()};
+  }
+  search_ms_ = now();
+}
+
+void identity_lookup::unreachable(const identity& peer) {
+  expected_.erase(peer);
+  search_.unreachable(peer, now(), effects_);
+}
+
+/// Searches for the nodes near this one. That makes this node known to them, and their distance shows how many nodes
+/// are alive.
+void identity_lookup::survey() {
+  const auto& flood = directory_.flood();
+  if (flood.publishes() && !survey_.is_for_publishing) { // the network has grown since the last one
+    survey_.due_ms = survey_.pause_ms = survey_.tries = 0;
+    survey_.is_settled = false;
+  }
+  survey_.is_for_publishing = flood.publishes();
+  if (!flood.is_crowded() || now() < survey_.due_ms || search_.is_searching(self()) || survey_.runs) return;
+  if (survey_.nearest.empty()) // its contacts are too few, or have all been silent
+    for (const auto& n : directory_.store_.nodes(now()))
+      if (may_keep(n.node)) search_.add(n.node, n.advert->wire, now(), false);
+  survey_.runs = true;
+  (void)search_.start(self(), std::nullopt, now(), effects_);
+}
+
+/// When many nodes begin at once, their tables improve with each survey. So a node publishes after two equal results.
+void identity_lookup::surveyed(std::vector<identity> nearest) {
+  survey_.runs = false;
+  if (!nearest.empty()) {
+    const auto span = std::ldexp(static_cast<double>(search_place_of(nearest.back()) ^ search_place_of(self())), -64);
+    const auto count = static_cast<double>(nearest.size());
+    directory_.flood().set_estimate(nearest.size() < identity_search_config.copies ? count : count / span);
+    survey_.is_settled |= nearest == survey_.nearest || ++survey_.tries >= survey_tries_max;
+  }
+  if (nearest.empty())
+    survey_.pause_ms = survey_.nearest.empty()
+                           ? std::clamp(2 * survey_.pause_ms, first_survey_pause_ms, settled_survey_pause_ms)
+                           : first_survey_pause_ms;
+  else if (survey_.is_settled)
+    survey_.pause_ms = std::clamp<time_ms>(8 * survey_.pause_ms, settled_survey_pause_ms, republish_ms);
+  else
+    survey_.pause_ms = first_survey_pause_ms;
+  survey_.due_ms = now() + survey_.pause_ms / 2 + random_.below(survey_.pause_ms);
+  survey_.nearest = std::move(nearest);
+}
+
+// --- messages ---
+
+expected<unit> identity_lookup::receive(const identity& from, byte_view body, bool is_proven) {
+  if (!directory_.flood().takes_part()) return error{errc::unsupported_protocol, "this node looks nothing up"};
+  msgpack_reader in{body};
+  in.array_exactly(4);
+  const auto kind = in.unsigned_integer(last_search_kind);
+  if (in.good() && place_search::takes(body)) {
+    auto done = search_.receive(from, body, now(), effects_, is_proven);
+    if (done && kind == last_search_kind && may_keep(from)) // the advert by which it was named may be old or false
+      search_.add(from, *advert_of(from), now(), is_proven);
+    return done.code() == errc::not_found ? ok() : done; // a search ends with the first record
+  }
+  if (in.unsigned_integer() != lookup_format) in.fail(errc::bad_version);
+  if (in.good() && kind != keep_kind && kind != tell_kind) in.fail(errc::bad_type);
+  const auto life_ms = std::min<time_ms>(in.unsigned_integer(), kept_advert_ms);
+  std::vector<bytes> record;
+  read_values(in, list_of(record, record_adverts_max, advert_size_max));
+  HANSE_CHECK(in.finish());
+  if (record.empty() || !std::ranges::all_of(record, [](const bytes& wire) { return read_claim(wire).has_value(); }))
+    return error{errc::bad_value, "a record consists of adverts"};
+  if (kind == keep_kind) return keep(from, record, life_ms);
+  (void)directory_.take(record, from);
+  return ok();
+}
+
+void identity_lookup::send(const identity& to, bytes body, bool dials) {
+  auto p = note_to(self(), to, lookup_protocol(), shared_bytes{std::move(body)}, identity_search_config.late_ms);
+  p.next_hop = to;
+  p.dials = dials;
+  posts_.push_back(std::move(p));
+}
+
+/// Performs the effects of the search. Returns false if there were none.
+bool identity_lookup::perform() {
+  if (effects_.empty()) return false;
+  const auto ask = [this](peer_message& m) {
+    if (directory_.connected(m.to) || (may_keep(m.to) && !directory_.undialable(m.to)))
+      send(m.to, std::move(m.body), true);
+    else
+      search_.unreachable(m.to, now(), effects_);
+  };
+  const auto reach = [this](peer_reach& r) { // it counts as told by that node, because nobody else vouches for it
+    const auto claim = read_claim(r.advert);
+    if (claim && !claim->is_engine && claim->subject == r.node) (void)directory_.take({std::move(r.advert)}, r.node);
+  };
+  const auto end = [this](search_ended& ended) {
+    search_ms_ = now();
+    const auto s = sought_.find(ended.domain);
+    if (ended.domain == self() && survey_.runs)
+      surveyed(std::move(ended.nearest));
+    else if (announcing_.contains(ended.domain))
+      published(ended.domain, ended.nearest);
+    else if (s != sought_.end() && s->second.is == sought::stage::runs)
+      end_round(s->second);
+  };
+  for (auto& effect : std::exchange(effects_, {}))
+    std::visit(overloaded{ask, reach, end, [this](search_asked& asked) { answer(asked); }}, effect);
+  return true;
+}
+
+/// Each step begins with no effects left, so that a search that has ended is not taken for a new one.
+std::vector<post> identity_lookup::flush() {
+  search_.tick(now(), effects_);
+  if (!kept_.empty() && now() >= expire_ms_) forget_expired();
+  do {
+    while (perform()) {
+    }
+    survey();
+    if (effects_.empty()) publish();
+    if (effects_.empty()) follow_searches();
+  } while (!effects_.empty());
+  return std::exchange(posts_, {});
+}
+
+std::optional<time_ms> identity_lookup::next_timer() const {
+  auto next = search_.next_timer().value_or(UINT64_MAX);
+  if (!sought_.empty()) next = std::min(next, search_ms_);
+  if (!kept_.empty()) next = std::min(next, expire_ms_);
+  if (directory_.flood().is_crowded() && !search_.is_searching(self())) next = std::min(next, survey_.due_ms);
+  if (!due_.empty() && announcing_.size() < publications_max) next = std::min(next, due_.begin()->first);
+  return next == UINT64_MAX ? std::nullopt : std::optional{next};
+}
+
+void identity_lookup::audit() const {
+  assert_that(sources_.used() == sought_.size(), "each identity that is looked up is charged");
+  assert_that(tellers_.used() == kept_.size(), "each advert that is kept for others is charged");
+  assert_that(due_.size() + announcing_.size() == own_.size(), "each publication is planned or under way");
+  if (sought_.empty() || !is_audit_due(sought_.size())) return;
+  std::size_t running = 0;
+  for (const auto& [subject, s] : sought_) {
+    if (s.is != sought::stage::runs) continue;
+    assert_that(search_.is_searching(subject), "a round of a lookup has a search");
+    ++running;
+  }
+  assert_that(running == rounds_.used(), "each round of a lookup is charged");
+}
+
+} // namespace hanse::internal
