@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <random>
 #include <thread>
+#include <utility>
 
 namespace dictator {
 
@@ -17,6 +18,8 @@ using replica_actor = caf::typed_actor<caf::result<void>(decree)>;
 HANSE_PROTOCOL(dictator::replica_actor, "dictator/1.0")
 
 namespace dictator {
+
+inline bool has_dozed = false; ///< in this run
 
 class replica : planted::engine<replica_actor> {
 public:
@@ -48,6 +51,10 @@ private:
     if (has_restarted_ && has_bug("random")) d.value = std::to_string(std::random_device{}());
     if (has_restarted_ && has_bug("exits")) std::_Exit(3);
     if (has_restarted_ && has_bug("hangs")) std::this_thread::sleep_for(std::chrono::hours{1});
+    if (has_restarted_ && has_bug("is_slow") && !std::exchange(has_dozed, true))
+      std::this_thread::sleep_for(std::chrono::seconds{5});
+    for (volatile bool spins = has_restarted_ && has_bug("spins"); spins;) {
+    }
     context_.event("decided", {{"height", d.height}, {"round", d.round}, {"value", d.value}});
   }
 

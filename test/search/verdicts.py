@@ -161,14 +161,28 @@ class Evidence(Searching):
         self.assertEqual((failure["problem"], failure.get("picture")), ("the process exited with status 3", None))
         self.assertFalse(Path(failure["file"]).with_suffix(".html").exists())
 
-    @unittest.skipUnless(os.environ.get("HANSE_SLOW_TESTS"), "it waits for more than a minute")
-    def test_a_hang_shrinks_within_a_minute(self):
-        Path("s.json").write_text(json.dumps(replicas(AGREEMENT, bug="hangs")))
+
+@unittest.skipUnless(os.environ.get("HANSE_SLOW_TESTS"), "each takes up to a minute")
+class Hangs(Searching):
+    def hang_of(self, bug):
+        failure = self.failure_of(replicas(AGREEMENT, bug=bug))
+        self.assertEqual(len(failure["schedule"]), 1)
+        return failure["problem"]
+
+    def test_a_blocked_handler_is_found_and_shrunk_within_a_minute(self):
         began = time.monotonic()
-        said = self.call(HANSE, "--json", "sim", "search", "s.json", status=1)
-        summary = json.loads(said[said.index("{"):])
-        self.assertLess(time.monotonic() - began - summary["seconds"], 60)
-        self.assertEqual(len(summary["failure"]["schedule"]), 1)
+        self.assertEqual(self.hang_of("hangs"), "the run did not end: it was blocked for 20 s")
+        self.assertLess(time.monotonic() - began, 60)
+
+    def test_an_endless_loop_is_found_and_shrunk_within_a_minute_of_processor_time(self):
+        before = os.times()
+        self.assertRegex(self.hang_of("spins"), r"^the run did not end: it computed for 2\d s")
+        self.assertLess(sum(os.times()[2:4]) - sum(before[2:4]), 60)
+
+    def test_a_slow_run_is_no_hang(self):
+        said = self.search(replicas(AGREEMENT, bug="is_slow", faults=[{"do": "crash", "from": "r", "at_ms": [300, 500, 700], "length_ms": [1, 2]}]),
+                           "--seeds", "3", status=0)
+        self.assertRegex(said, r"(?s)may only be slow.*3 seeds in \d+ s, no failure")
 
 
 main()

@@ -13,7 +13,7 @@ constexpr std::size_t schedule_runs_max = 300;                // for leaving out
 constexpr std::size_t shortened_faults_max = 8;               // each takes up to three runs
 constexpr time_ms shifts_max = 6;                             // of all actions to an earlier time
 constexpr std::size_t timeless_attacks_max = 12;              // each takes a run to free it of its times
-constexpr auto hang_shrinking_max = std::chrono::seconds{25}; // each run that still hangs takes a second or more
+constexpr auto hang_shrinking_max = std::chrono::seconds{20}; // each run that still hangs takes a second or more
 
 class failure_shrinker {
 public:

@@ -8,15 +8,35 @@
 
 #include <csignal>
 #include <cstring>
+#include <ctime>
 #include <fcntl.h>
+#include <fstream>
 #include <malloc.h>
 #include <map>
 #include <poll.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 
 namespace hanse::app {
 namespace {
+
+constexpr std::chrono::milliseconds look_at_runs_every{250}; // longer: a hang is seen later
+
+std::chrono::milliseconds processor_time_of(pid_t pid) {
+  clockid_t id{};
+  timespec used{};
+  if (::clock_getcpuclockid(pid, &id) != 0 || ::clock_gettime(id, &used) != 0) return {};
+  return std::chrono::milliseconds{1000 * used.tv_sec + used.tv_nsec / 1'000'000};
+}
+
+/// Returns false for a process that runs, is stopped, or waits for a processor or a disk. Without /proc, it is true.
+bool is_blocked_process(pid_t pid) {
+  std::string status;
+  std::getline(std::ifstream{"/proc/" + std::to_string(pid) + "/stat"}, status);
+  const auto name_end = status.rfind(')');
+  return name_end == status.npos || status.compare(name_end, 3, ") S") == 0;
+}
 
 /// The tasks of a simulation take turns, so they can share one heap. With a heap that grows in large steps, a short run
 /// takes about a tenth less time.
@@ -52,7 +72,7 @@ expected<unit> forked_runs::run_all(const std::function<work()>& next, const std
 }
 
 void forked_runs::kill_all() {
-  while (!runs_.empty()) finish(runs_.begin(), true);
+  while (!runs_.empty()) finish(runs_.begin(), errc::cancelled);
 }
 
 expected<unit> forked_runs::start(std::uint64_t number, const work& job) {
@@ -74,7 +94,7 @@ expected<unit> forked_runs::start(std::uint64_t number, const work& job) {
     ::rmdir(directory.c_str());
     return why;
   }
-  runs_.push_back({number, pid, std::move(reading), directory, steady_now() + patience});
+  runs_.push_back({number, pid, std::move(reading), directory, steady_now()});
   return ok();
 }
 
@@ -84,31 +104,50 @@ std::optional<std::pair<std::uint64_t, forked_runs::result>> forked_runs::await_
     std::vector<pollfd> entries;
     for (const auto& r : runs_) entries.push_back({r.output.get(), POLLIN, 0});
     entries.push_back({abort_.fd(), POLLIN, 0});
-    ::poll(entries.data(), entries.size(), 1000);
+    ::poll(entries.data(), entries.size(), static_cast<int>(look_at_runs_every.count()));
     idle_();
     auto entry = entries.begin();
     for (auto r = runs_.begin(); r != runs_.end(); ++r, ++entry) {
-      if (entry->revents == 0 && steady_now() >= r->deadline) return finish(r, true);
-      if (entry->revents == 0) continue;
+      if (entry->revents == 0) {
+        if (const auto in_time = check_times(*r); !in_time) return finish(r, in_time);
+        continue;
+      }
       char buffer[65536];
       const auto size = ::read(r->output.get(), buffer, sizeof buffer);
-      if (size <= 0) return finish(r, false);
+      if (size <= 0) return finish(r, ok());
       r->text.append(buffer, static_cast<std::size_t>(size));
     }
   }
   return std::nullopt;
 }
 
-std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>::iterator ended, bool kills) {
-  if (kills) ::kill(ended->pid, SIGKILL);
+expected<unit> forked_runs::check_times(run& r) const {
+  if (steady_now() < r.looked_at + look_at_runs_every) return ok();
+  r.looked_at = steady_now();
+  if (is_blocked_process(r.pid)) r.blocked_for += look_at_runs_every;
+  const auto hang = [](const std::string& what, milliseconds limit) {
+    return error{errc::timed_out, "the run did not end: " + what + std::to_string(limit.count() / 1000) + " s"};
+  };
+  if (r.blocked_for >= blocking_max) return hang("it was blocked for ", blocking_max);
+  if (processor_time_of(r.pid) >= computing_max) return hang("it computed for ", computing_max);
+  return ok();
+}
+
+/// Kills the run unless it is `in_time`.
+std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>::iterator ended,
+                                                                  const expected<unit>& in_time) {
+  if (!in_time) ::kill(ended->pid, SIGKILL);
   int status = 0;
-  while (::waitpid(ended->pid, &status, 0) < 0 && errno == EINTR) {
+  rusage used{};
+  while (::wait4(ended->pid, &status, 0, &used) < 0 && errno == EINTR) {
   }
+  last_processor_time_ = milliseconds{1000 * (used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
+                                      (used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1000};
   std::error_code ignored; // it is a temporary directory
   std::filesystem::remove_all(ended->directory, ignored);
   std::pair<std::uint64_t, result> out{ended->number, errc::internal};
-  if (kills)
-    out.second = error{errc::timed_out, "the run did not end within " + std::to_string(patience.count()) + " s"};
+  if (!in_time)
+    out.second = in_time.error();
   else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT && ended->text.ends_with('\n'))
     out.second = error{errc::internal, ended->text.substr(0, ended->text.size() - 1)};
   else if (WIFSIGNALED(status))

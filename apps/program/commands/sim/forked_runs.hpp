@@ -10,18 +10,24 @@ namespace hanse::app {
 /// The caller must have no threads but that of an interrupt_watch.
 class forked_runs {
 public:
+  using milliseconds = std::chrono::milliseconds;
   using work = std::function<nlohmann::json()>;
 
   /// What the work has returned. Errors: `engine_down` (the process died), `timed_out`.
   using result = expected<nlohmann::json>;
 
-  /// `jobs` 0 means one for each usable core. `idle` is called about once a second while `run_all` waits.
+  /// `jobs` 0 means one for each usable core. `idle` is called a few times a second while `run_all` waits.
   forked_runs(std::size_t jobs, const stop_event& abort, std::function<void()> idle);
   ~forked_runs() { kill_all(); }
   forked_runs(const forked_runs&) = delete;
   forked_runs& operator=(const forked_runs&) = delete;
 
-  std::chrono::seconds patience{std::chrono::hours{24}}; ///< real time for one run
+  /// A run is killed when it has used so much processor time, or has been blocked for so long. The time in which it
+  /// waits for a processor counts for neither, so a loaded machine makes no run hang.
+  milliseconds computing_max = std::chrono::hours{24}, blocking_max = std::chrono::hours{24};
+
+  /// Returns the processor time of the run that has ended last.
+  milliseconds last_processor_time() const noexcept { return last_processor_time_; }
 
   std::size_t jobs() const noexcept { return jobs_; }
 
@@ -36,19 +42,22 @@ private:
     pid_t pid = 0;
     unique_fd output;
     std::filesystem::path directory;
-    steady_time deadline;
+    steady_time looked_at;
+    milliseconds blocked_for{0};
     std::string text = {};
   };
 
   expected<unit> start(std::uint64_t number, const work& job);
   std::optional<std::pair<std::uint64_t, result>> await_one();
+  expected<unit> check_times(run& r) const;
   void kill_all();
-  std::pair<std::uint64_t, result> finish(std::list<run>::iterator ended, bool kills);
+  std::pair<std::uint64_t, result> finish(std::list<run>::iterator ended, const expected<unit>& in_time);
 
   const std::size_t jobs_;
   const stop_event& abort_;
   const std::function<void()> idle_;
   std::list<run> runs_;
+  milliseconds last_processor_time_{0};
 };
 
 } // namespace hanse::app

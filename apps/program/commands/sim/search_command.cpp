@@ -4,6 +4,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
+#include "hanse/lab/files/engine_program.hpp"
 #include "hanse/lab/plan/event_faults.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
@@ -19,9 +20,8 @@ namespace {
 using nlohmann::json;
 
 constexpr auto search_progress_every = std::chrono::seconds{5};
-constexpr std::size_t faults_shown_max = 40;        ///< the file has all of them
-constexpr std::size_t difference_size_max = 300;    ///< characters of each side
-constexpr std::uint32_t hang_confirming_factor = 5; ///< a shrunk hang has to last so much longer once
+constexpr std::size_t faults_shown_max = 40;     ///< the file has all of them
+constexpr std::size_t difference_size_max = 300; ///< characters of each side
 
 struct search_arguments : cluster_arguments {
   std::uint64_t from_seed = 1;
@@ -36,6 +36,11 @@ bool judges_progress(const std::vector<scenario_step>& steps) {
   return std::ranges::any_of(steps, [](const scenario_step& step) {
     return step.kind == "check_progress" || step.kind == "check_followed" || judges_progress(step.steps);
   });
+}
+
+bool has_python_judge(const std::vector<scenario_step>& steps) {
+  return std::ranges::any_of(
+      steps, [](const scenario_step& step) { return step.kind == "check_python" || has_python_judge(step.steps); });
 }
 
 /// Returns the first difference between a failing run and its repetition, or null if there is none.
@@ -60,24 +65,36 @@ public:
         runs_(c, a_, a_.jobs, interrupts_.abort, [this] { show_progress(); }) {}
 
   void run() {
+    runs_.waits_for_python = has_python_judge(plan_.steps) || std::ranges::any_of(plan_.nodes, [](scenario_node n) {
+                               return !take_programs(n.config).empty();
+                             });
+    runs_.set_patience(patience::confirming);
     runs_.stories = trial_runs::story_choice::failing;
     for (const auto& rule : plan_.scenario.faults)
       if (rule.what == sim::fault_kind::faulty ? rule.count > 0 : rule.permille > 0)
         want_messages(rule.handler, rule.protocol);
     for (const auto& a : script()) want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
     if (!a_.listed_faults && !run_without_faults()) return;
-    if (!failure_) explore();
-    if (c_.exit_code == exit_failed) return;
-    found_after_ = seconds();
-    runs_.stories = trial_runs::story_choice::none;
-    if (failure_ && failure_->outcome.has_hung && !fails_without_faults_)
-      shrink_hang();
-    else if (failure_ && fails_again() && !fails_without_faults_)
-      shrink_failure();
-    report();
+    find_failure();
+    if (c_.exit_code != exit_failed) report();
   }
 
 private:
+  using patience = trial_runs::patience;
+
+  /// Searches until a run fails, and then repeats and shrinks that run.
+  void find_failure() {
+    if (!failure_) explore();
+    found_after_ = seconds();
+    runs_.stories = trial_runs::story_choice::none;
+    if (!failure_ || c_.exit_code == exit_failed) return;
+    if (failure_->outcome.has_hung) {
+      if (!fails_without_faults_ && !is_generous_) shrink_hang();
+    } else if (fails_again() && !fails_without_faults_) {
+      shrink_failure();
+    }
+  }
+
   /// Returns the attacks of the scenario's file.
   std::vector<sim::action> script() const {
     auto attacks = plan_.schedule.value_or(std::vector<sim::action>{});
@@ -110,23 +127,32 @@ private:
   }
 
   void shrink_failure() {
-    c_.err << "Run " << runs_done_ << " fails. Leaving out what it does not need; Ctrl-C stops that.\n" << std::flush;
+    c_.err << "Run " << runs_done_ << (failure_->outcome.has_hung ? " seems to hang" : " fails")
+           << ". Leaving out what it does not need; Ctrl-C stops that.\n"
+           << std::flush;
     shrinking_runs_ = shrink(*failure_, plan_.scenario, runs_);
   }
 
-  /// Shrinks with little patience, and repeats the result with more. If that ends, a slow run has passed for a hang.
+  /// Shrinks with little patience, and repeats the result with more. If that ends, the run may only have been slow. The
+  /// search then goes on from this run, with so much patience that a second hang needs no repetition.
   void shrink_hang() {
-    const auto found = *failure_;
-    failure_->outcome.story.clear();
-    runs_.hurry(found.outcome, 1);
+    auto found = failure_->attempt;
+    runs_.set_patience(patience::shrinking);
     shrink_failure();
-    runs_.hurry(found.outcome, hang_confirming_factor);
+    runs_.set_patience(patience::confirming);
     const auto again = runs_.run_one(failing_document());
-    failure_->outcome.problem = found.outcome.problem;
-    if (!again || again->fails_like(found.outcome)) return;
-    failure_ = found;
-    runs_.hurry(found.outcome, 0);
-    fails_again();
+    if (!again || again->fails_like(failure_->outcome)) {
+      if (again) failure_->outcome = *again;
+      return runs_.set_patience(patience::shrinking); // for the picture
+    }
+    c_.err << "Run " << runs_done_-- << " may only be slow. The search goes on, and waits longer.\n" << std::flush;
+    failure_.reset();
+    shrinking_runs_ = 0;
+    under_way_.push_front(std::move(found));
+    is_generous_ = true;
+    runs_.set_patience(patience::generous);
+    runs_.stories = trial_runs::story_choice::failing;
+    find_failure();
   }
 
   double seconds() const { return std::chrono::duration<double>(steady_now() - began_).count(); }
@@ -168,7 +194,7 @@ private:
     // An engine that throws even without faults may do so on purpose.
     if (std::ranges::none_of(t->undone_turns, [](const auto& entry) { return is_exception(entry.first); }))
       document_.emplace("undone_turns", "fail");
-    runs_.expect_time(seconds());
+    if (!t->has_hung) runs_.expect_time(seconds());
     explorer_.emplace(plan_.scenario, a_.from_seed,
                       sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages,
                                     judges_progress(plan_.steps), script()});
@@ -188,24 +214,26 @@ private:
     document_["duration_ms"] = plan_.scenario.duration_ms;
     if (!plan_.nodes.empty() && (!a_.listed_faults || plan_.steps_begin_with_faults))
       document_.emplace("steps_begin", "with_faults");
-    std::deque<sim::attempt> under_way;
+    auto started = runs_done_;
     const auto next = [&]() -> std::optional<json> {
-      const auto started = runs_done_ + under_way.size(), seed = a_.from_seed + started;
-      if (gives_up_after(started)) return std::nullopt;
-      auto attempt = explorer_ ? explorer_->next() : listed_attempt(seed);
-      if (!attempt) return std::nullopt;
-      return std::make_optional(with_attempt(document_, plan_.scenario, under_way.emplace_back(*std::move(attempt))));
+      if (started == runs_done_ + under_way_.size()) {
+        if (gives_up_after(started)) return std::nullopt;
+        auto attempt = explorer_ ? explorer_->next() : listed_attempt(a_.from_seed + started);
+        if (!attempt) return std::nullopt;
+        under_way_.push_back(*std::move(attempt));
+      }
+      return std::make_optional(with_attempt(document_, plan_.scenario, under_way_[started++ - runs_done_]));
     };
     runs_.run(next, [&](trial t) {
-      take(std::move(under_way.front()), std::move(t));
-      under_way.pop_front();
+      take(std::move(under_way_.front()), std::move(t));
+      under_way_.pop_front();
       return !failure_ && c_.exit_code != exit_failed;
     });
   }
 
   void take(sim::attempt attempt, trial t) {
     if (t.is_broken) return void(c_.exit_code = exit_failed);
-    if (++runs_done_ == 1 && !explorer_) runs_.expect_time(seconds());
+    if (++runs_done_ == 1 && !explorer_ && !t.has_hung && !is_generous_) runs_.expect_time(seconds());
     note_messages(t);
     for (const auto& [reason, n] : t.undone_turns)
       if (undone_turns_.size() < faults_shown_max || is_exception(reason)) undone_turns_[reason] += n;
@@ -359,6 +387,7 @@ private:
   interrupt_watch interrupts_;
   trial_runs runs_;
   std::optional<sim::explorer> explorer_; ///< empty with --listed-faults
+  std::deque<sim::attempt> under_way_;    ///< those without a result, in their order
   const steady_time began_ = steady_now();
   steady_time shown_ = began_;
   double found_after_ = 0;
@@ -369,6 +398,7 @@ private:
   std::string inconclusive_example_;
   std::optional<failing_run> failure_;
   bool fails_without_faults_ = false;
+  bool is_generous_ = false;       ///< a run has been so slow that it seemed to hang
   bool has_judged_faults_ = false; ///< a run with faults has had a verdict
 };
 

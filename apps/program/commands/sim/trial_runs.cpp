@@ -27,6 +27,19 @@ namespace {
 
 constexpr std::size_t story_lines_max = 200'000; // with more, it takes seconds to pass a story on
 
+struct hang_limit {
+  std::chrono::seconds least;
+  int usual_runs = 0; ///< faults make a run longer, and so does a history that is hard to check
+
+  std::chrono::milliseconds for_usual(std::chrono::milliseconds usual) const { return least + usual_runs * usual; }
+};
+
+/// By patience. Finding, shrinking and confirming a hang should take less than a minute together.
+constexpr std::array<hang_limit, 4> hang_limits{{{std::chrono::seconds{1}, 4},
+                                                 {std::chrono::seconds{4}, 30},
+                                                 {std::chrono::seconds{20}, 50},
+                                                 {std::chrono::seconds{60}, 100}}};
+
 /// Returns a line for each moment, without what may differ between equal runs.
 std::vector<std::string> story_of(const run_report& report) {
   const auto directory = report.directory.string();
@@ -117,15 +130,20 @@ trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs
 }
 
 void trial_runs::expect_time(double seconds) {
-  usual_seconds_ = seconds;
-  hurry({}, 0);
+  usual_processor_time_ = runs_.last_processor_time();
+  usual_real_time_ = std::chrono::milliseconds{static_cast<std::int64_t>(1000 * seconds)};
+  set_patience(patience::searching);
 }
 
-void trial_runs::hurry(const trial& hang, std::uint32_t factor) {
-  const auto full = 60 + static_cast<std::uint32_t>(100 * usual_seconds_);
-  const auto brief = factor * (1 + static_cast<std::uint32_t>(4 * usual_seconds_));
-  runs_.patience = std::chrono::seconds{factor > 0 && hang.has_died ? std::min(brief, full) : full};
-  step_seconds_ = hang.has_died ? 0 : factor;
+void trial_runs::set_patience(patience level) {
+  const auto& limit = hang_limits.at(static_cast<std::size_t>(level));
+  const auto& for_python = level == patience::shrinking ? limit : hang_limits.back();
+  constexpr std::chrono::milliseconds no_limit = std::chrono::hours{24};
+  runs_.computing_max = usual_processor_time_ ? limit.for_usual(*usual_processor_time_) : no_limit;
+  runs_.blocking_max = !waits_for_python       ? limit.least
+                       : usual_processor_time_ ? for_python.for_usual(usual_real_time_)
+                                               : no_limit;
+  step_seconds_ = level < patience::confirming ? static_cast<std::uint32_t>(limit.least.count()) : 0;
 }
 
 expected<scenario_file> trial_runs::parse(const nlohmann::json& document) const {

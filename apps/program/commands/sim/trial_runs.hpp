@@ -14,7 +14,7 @@ struct trial {
   bool is_inconclusive = false; ///< the faults have left nothing to check
   bool is_broken = false;       ///< it could not begin, and has printed why
   bool has_died = false;        ///< its process has crashed or was killed, so nothing else is known
-  bool has_hung = false;        ///< an engine has kept the processor
+  bool has_hung = false;        ///< an engine has not returned
   sim::counts faults, checked, events, handlers, round_fields, undone_turns;
   std::set<std::string> message_names;     ///< the handlers and the protocols of its messages
   std::vector<std::string> usual_handlers; ///< see sim::briefing
@@ -40,12 +40,16 @@ public:
   enum class story_choice : std::uint8_t { none, failing, all };
   story_choice stories = story_choice::none;
 
-  /// Takes the real time of a run that has passed. From now on, a run that takes much longer counts as a hang.
+  /// Says how soon a run counts as a hang. Only `confirming` and `generous` are long enough for a verdict.
+  enum class patience : std::uint8_t { shrinking, searching, confirming, generous };
+
+  /// Takes the last run, which has passed after so many real seconds, as the measure of all others. Until then, no run
+  /// is killed for computing.
   void expect_time(double seconds);
 
-  /// Lets a run count as a hang far sooner, to shrink one that ends like `hang`. A greater `factor` allows more time,
-  /// and 0 as much as before.
-  void hurry(const trial& hang, std::uint32_t factor);
+  void set_patience(patience level);
+
+  bool waits_for_python = false; ///< then a run that is blocked may only be slow
 
   expected<scenario_file> parse(const nlohmann::json& document) const;
 
@@ -63,7 +67,8 @@ private:
   cluster_arguments a_;
   forked_runs runs_;
   std::string picture_;
-  double usual_seconds_ = 1;
+  std::optional<std::chrono::milliseconds> usual_processor_time_;
+  std::chrono::milliseconds usual_real_time_{0};
   std::uint32_t step_seconds_ = 0; ///< how long a program may compute at a time; 0: its own limit
 };
 

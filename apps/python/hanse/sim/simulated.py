@@ -28,7 +28,7 @@ from .event_loop import VirtualLoop, watch_tasks
 from .lockstep import NodeSocket, Queue, simulator
 from .tracebacks import describe, describe_exception, is_installed
 
-STEP_SECONDS = 20.0  # of real time without waiting; with more, a search ends the run first, and has no traceback
+STEP_SECONDS = 20.0  # of real time without waiting; from 60 on, a search ends the run first, without a traceback
 
 _SHARED_PACKAGES = {*sys.stdlib_module_names, "cryptography", "hanse", "nacl", "numpy"}
 _THREAD = "starts a thread", "use a task"
@@ -161,11 +161,13 @@ def _fail_at_exceptions(is_faulty: bool) -> None:
 
 def _watch_steps() -> None:
     seconds = float(os.environ.get("HANSE_STEP_SECONDS", STEP_SECONDS))
-    seen = simulator.steps
+    looks_max = 4  # within that time; with fewer, a hang is seen later
+    seen, busy_looks = simulator.steps, 0
 
     def look(*_: object) -> None:
-        nonlocal seen
-        if seen == simulator.steps and not simulator.is_waiting:
+        nonlocal seen, busy_looks
+        busy_looks = busy_looks + 1 if seen == simulator.steps and not simulator.is_waiting else 0
+        if busy_looks >= looks_max:
             stacks = map(traceback.extract_stack, sys._current_frames().values())
             busy = max(stacks, key=lambda stack: (stack[-1].name != "wait", not is_installed(stack[-1].filename)))
             simulator.fail(*describe(f"has not waited for {seconds:g} s, and virtual time passes only while it waits; "
@@ -173,7 +175,7 @@ def _watch_steps() -> None:
         seen = simulator.steps
 
     signal.signal(signal.SIGALRM, look)
-    signal.setitimer(signal.ITIMER_REAL, seconds, seconds)
+    signal.setitimer(signal.ITIMER_REAL, seconds / looks_max, seconds / looks_max)
 
 
 def _write_to_log(file: Path) -> None:
