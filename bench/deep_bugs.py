@@ -4,6 +4,7 @@
 With --correct, it searches the correct protocols instead. Exit status 1 if a bug is missed or a correct protocol is blamed."""
 
 import argparse
+import math
 import re
 import sys
 import tempfile
@@ -21,9 +22,9 @@ class Searcher:
     plugin: Path
     options: list[str]
 
-    def search(self, scenario: Path, bug: str, from_seed: int, limit: list[str]) -> Result:
+    def search(self, scenario: Path, bug: str, from_seed: int, limit: list[str], seconds: float = math.inf) -> Result:
         return search_until_failure(self.hanse, scenario, [f"plugin={self.plugin}", f"bug={bug}"],
-                                    ["--from-seed", str(from_seed), *limit, *self.options])
+                                    ["--from-seed", str(from_seed), *limit, *self.options], processor_seconds_max=seconds)
 
 
 def bugs_of(scenario: Path) -> list[str]:
@@ -47,11 +48,11 @@ def plugin_of(half: str, hanse: Path, folder: Path | None, work: Path) -> Path:
     return work / "bin" / plugin.name
 
 
-def finds_all(searcher: Searcher, bugs: list[tuple[Path, str]], from_seed: int, minutes: int) -> bool:
+def finds_all(searcher: Searcher, bugs: list[tuple[Path, str]], from_seed: int, seconds: int) -> bool:
     print("| protocol | bug | result | runs | processor seconds | failure |\n| --- | --- | --- | --- | --- | --- |")
     found = 0
     for scenario, bug in bugs:
-        result = searcher.search(scenario, bug, from_seed, ["--minutes", str(minutes)])
+        result = searcher.search(scenario, bug, from_seed, ["--minutes", "100000"], seconds)
         found += result.fails_a_check
         print(f"| {scenario.stem} | {bug} | {'found' if result.fails_a_check else 'missed'} | {result.runs} | "
               f"{result.processor_seconds:.0f} | {(result.problem or '')[:100]} |", flush=True)
@@ -86,7 +87,7 @@ def main() -> None:
     parser.add_argument("half", choices=sorted(source.parent.name for source in SUITE.glob("*/plugin.cpp")))
     parser.add_argument("--plugins", type=absolute, metavar="FOLDER", help="where HALF_protocols.so is (beside the program)")
     parser.add_argument("--only", nargs="+", metavar="NAME", help="protocols or bugs (all)")
-    parser.add_argument("--minutes", type=int, default=2, help="the time limit for each bug (2)")
+    parser.add_argument("--processor-seconds", type=int, default=240, help="the limit for each bug (240: two minutes on two cores)")
     parser.add_argument("--from-seed", type=int, default=1, help="the first seed of each search (1)")
     parser.add_argument("--correct", type=int, metavar="SEEDS", help="run so many seeds on each correct protocol")
     arguments, options = parser.parse_known_args()
@@ -103,7 +104,7 @@ def main() -> None:
         if arguments.correct:
             is_good = blames_none(searcher, sorted({scenario for scenario, _ in bugs}), arguments.from_seed, arguments.correct)
         else:
-            is_good = finds_all(searcher, bugs, arguments.from_seed, arguments.minutes)
+            is_good = finds_all(searcher, bugs, arguments.from_seed, arguments.processor_seconds)
     sys.exit(0 if is_good else 1)
 
 

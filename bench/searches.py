@@ -1,6 +1,7 @@
 """What the benchmarks of `hanse sim search` share: building plug-ins, and timing a search."""
 
 import json
+import math
 import os
 import resource
 import signal
@@ -39,9 +40,17 @@ def processor_seconds() -> float:
     return used.ru_utime + used.ru_stime
 
 
+def processor_seconds_of(pid: int) -> float:
+    """Returns what a running process and its finished children have used."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+
+
 def search_until_failure(hanse: Path, scenario: Path, variables: list[str], options: list[str],
-                         environment: dict[str, str] | None = None) -> Result:
-    """Runs a search, and stops it when it begins to shrink a failure. Each of the `variables` is NAME=VALUE."""
+                         environment: dict[str, str] | None = None, processor_seconds_max: float = math.inf) -> Result:
+    """Runs a search, and stops it when it begins to shrink a failure, or has used up its processor time.
+
+    Each of the `variables` is NAME=VALUE."""
     settings = [word for variable in variables for word in ("--set", variable)]
     before = processor_seconds()
     with tempfile.TemporaryDirectory() as work, subprocess.Popen(
@@ -50,7 +59,8 @@ def search_until_failure(hanse: Path, scenario: Path, variables: list[str], opti
         said = ""
         for line in process.stdout or []:
             said += line
-            if "Ctrl-C stops that" in line:
+            is_spent = " seeds in " in line and processor_seconds_of(process.pid) >= processor_seconds_max
+            if is_spent or "Ctrl-C stops that" in line:
                 process.send_signal(signal.SIGINT)
     start = ("\n" + said).find("\n{")
     summary = json.loads(said[start:]) if start >= 0 else {}

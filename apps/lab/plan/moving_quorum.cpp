@@ -70,8 +70,14 @@ public:
   }
 
   void watch(const engine_message& m) override {
-    if (ends_phase(m)) begin_phase(m);
-    if (m.at >= crash_at_) means_.crash(std::exchange(doomed_, {}));
+    if (ends_phase(m)) begin_phase(m, means_.keeper == any_node ? end_of_phase_.victim : victim_kind::same);
+  }
+
+  /// The keeper changes places with the minority, and still hears the answers to its last step.
+  void begin_secret(time_ms now) override {
+    if (roles_.cut.contains(means_.keeper)) return;
+    begin_phase({.at = now, .from = means_.keeper, .to = means_.keeper, .handler = {}}, victim_kind::silenced_sender);
+    roles_.cut_hear_during = true;
   }
 
   message_fate fate_of(const engine_message& m) override { return passes(m) ? message_fate{} : hinder(m); }
@@ -88,7 +94,7 @@ private:
 
   bool passes(const engine_message& m) const {
     const auto& r = roles_;
-    if (!means_.talking_groups.contains(means_.group_of[m.to])) return true;
+    if (!means_.talks(m.to)) return true;
     const bool is_from_cut = r.cut.contains(m.from), is_to_cut = r.cut.contains(m.to);
     if (m.at <= r.wave_until) {
       const bool is_wave = m.handler == r.wave;
@@ -144,21 +150,21 @@ private:
                     .holds = means_.one_of({0, 40, 80}),
                     .repeats = means_.one_of({10, 40, 70}),
                     .waits = means_.one_of({10, 40, 85}),
-                    .cuts_most = chance(80),
+                    .cuts_most = chance(85),
                     .position_size = means_.one_of({2, 2, 2, 3, 4}),
                     .patience_ms = means_.any_timeout()};
   }
 
-  void begin_phase(const engine_message& m) {
+  void begin_phase(const engine_message& m, victim_kind victim) {
     const auto before = std::exchange(roles_, {}).cut;
-    auto victim = end_of_phase_.victim;
     if (before.contains(m.from) && victim < victim_kind::bystander) victim = victim_kind::bystander;
     if (before.empty() && victim == victim_kind::same) victim = victim_kind::silenced_sender;
     draw_roles(m, victim, before);
     const bool has_crashed = !means_.is_lossless && chance(temperament_.crashes);
-    if (has_crashed) crash_some(m);
-    release_some(2 + (has_crashed ? crash_at_ + below(relinking_ms)
-                                  : m.at + (chance(25) ? below(temperament_.patience_ms) : 0)));
+    const auto late_ms = has_crashed  ? crash_some(m) + below(relinking_ms)
+                         : chance(25) ? below(temperament_.patience_ms)
+                                      : 0;
+    release_some(m.at + 2 + late_ms);
     draw_end(m.at);
   }
 
@@ -202,7 +208,7 @@ private:
   void cut_minority(std::size_t group, const node_set& before) {
     const auto size = static_cast<std::size_t>(std::ranges::count(means_.group_of, group));
     if (size < 2) return;
-    const auto wanted = temperament_.cuts_most ? std::max<std::size_t>(1, (size - 1) / 2) : 1 + below(size / 2);
+    const auto wanted = temperament_.cuts_most ? std::max<std::size_t>(1, (size - 1) / 2) : 1 + below(size - 1);
     while (true) {
       const auto left =
           means_.talkers([&](std::uint32_t n) { return means_.group_of[n] == group && !roles_.cut.contains(n); });
@@ -213,15 +219,17 @@ private:
     }
   }
 
-  /// A node that restarts shows what it has not stored.
-  void crash_some(const engine_message& m) {
+  /// A node that restarts shows what it has not stored. Returns how much later the nodes crash.
+  time_ms crash_some(const engine_message& m) {
     const auto others = connected();
     const auto how = below(100);
-    doomed_ = how < 20 || others.empty() ? node_set{m.from}
-              : how < 50                 ? node_set{means_.any_of(others)}
-              : how < 90                 ? others
-                                         : means_.talkers([](std::uint32_t) { return true; });
-    crash_at_ = chance(40) ? m.at : roles_.wave_until;
+    const auto doomed = how < 20 || others.empty() ? node_set{m.from}
+                        : how < 50                 ? node_set{means_.any_of(others)}
+                        : how < 90                 ? others
+                                                   : means_.talkers([](std::uint32_t) { return true; });
+    const auto delay = chance(40) ? 0 : means_.wave_ms;
+    means_.crash(doomed, delay);
+    return delay;
   }
 
   /// Messages of an earlier phase arrive in the middle of a step of this one, or wait for a later phase.
@@ -261,8 +269,6 @@ private:
   std::map<std::pair<std::string, std::vector<std::uint64_t>>, time_ms> positions_; ///< with their first times
   phase_roles roles_;
   phase_end end_of_phase_;
-  node_set doomed_; ///< these restart at the first message from `crash_at_` on
-  time_ms crash_at_ = 0;
   std::map<std::pair<std::uint32_t, std::uint32_t>, std::shared_ptr<time_ms>> held_; ///< by sender and receiver
   std::set<std::pair<std::uint32_t, std::uint32_t>> stopped_paths_; ///< by a reliable message, so nothing passes
 };

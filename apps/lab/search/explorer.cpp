@@ -7,9 +7,9 @@
 namespace hanse::sim {
 namespace {
 
-constexpr std::size_t features_max = 100'000;   // bounds the memory if a protocol's messages have random words
-constexpr std::uint64_t adversary_faults = 16;  // it counts as so many faults if it acts for a whole run
-constexpr std::uint64_t shallow_attempts = 300; // fewer: simple bugs are found later; more: deep ones are
+constexpr std::size_t features_max = 100'000;    // bounds the memory if a protocol's messages have random words
+constexpr std::uint64_t adversary_faults = 16;   // it counts as so many faults if it acts for a whole run
+constexpr std::uint64_t shallow_attempts = 1000; // fewer: simple bugs are found later; more: deep ones are
 
 /// Returns how many results an attempt depends on. The gap lets attempts run side by side, and grows with the search
 /// so that a long one keeps any number of processors busy.
@@ -36,7 +36,7 @@ std::optional<attempt> explorer::next() {
   }
   const auto seed = first_seed_ + attempts_;
   // No feature shows whether a lie was believed, so faulty replicas gain less from varied runs.
-  const auto varied_every = has_liars(scenario_) ? 4U : attempts_ < shallow_attempts ? 2U : 3U;
+  const auto varied_every = has_liars(scenario_) ? 4U : 3U;
   if (++attempts_ % varied_every != 0 || places_.empty()) return attempt{seed, fresh_faults(seed)};
   const auto& from = rare_place();
   return attempt{from.run->seed, {vary(from), {}}};
@@ -75,9 +75,9 @@ fault_plan explorer::chosen_faults(std::uint64_t seed) {
   return listed;
 }
 
-/// Storms find what needs one or two faults sooner, so they come first. Lies need them for longer.
+/// Storms find what needs one or two faults or a lie sooner, so their share falls only slowly.
 std::uint64_t explorer::adversary_percent() const {
-  const std::uint64_t least = 15, most = has_liars(scenario_) ? 65 : 80;
+  const std::uint64_t least = has_liars(scenario_) ? 20 : 45, most = has_liars(scenario_) ? 70 : 90;
   return least + (most - least) * std::min(attempts_, shallow_attempts) / shallow_attempts;
 }
 
@@ -94,7 +94,7 @@ std::vector<action> explorer::vary(const place& from) {
   auto schedule = from.run->faults.schedule;
   const auto at = from.where.at;
   const auto is_adversary = [](const action& a) { return a.what == action_kind::adversary; };
-  if (!known_.has_engine_messages || !chance(std::ranges::any_of(schedule, is_adversary) ? 85 : 10))
+  if (!known_.has_engine_messages || !chance(std::ranges::any_of(schedule, is_adversary) ? 60 : 10))
     return variation_.vary(std::move(schedule), from.where);
   std::erase_if(schedule, [&](const action& a) {
     return is_disturbance(a) && a.what != action_kind::faulty && a.at >= at && !a.aim.stays;

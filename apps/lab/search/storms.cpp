@@ -56,17 +56,25 @@ void storms::add(std::vector<action>& schedule, time_ms begin, time_ms end) {
   begin_ = begin;
   end_ = end;
   const auto faulty = faulty_nodes(schedule);
-  const bool lies = !faulty.empty() && chance(80);
+  const bool lies = !faulty.empty() && chance(80), is_deaf = lies && chance(55);
   if (lies) {
     const auto handler = chance(50) ? any_route().handler : "";
     if (chance(80))
       std::erase_if(schedule,
                     [&](const action& a) { return a.what == action_kind::faulty && a.at >= begin && !a.aim.stays; });
-    faults_ = misdeeds_in_a_row(scenario_, faulty[random_.below(faulty.size())], handler, begin, end, random_);
+    const auto liar = faulty[random_.below(faulty.size())];
+    faults_ = misdeeds_in_a_row(scenario_, liar, handler, begin, end, random_);
+    // Many lies work only in an unusual round, and only if all correct replicas hear them. A liar that ignores one kind
+    // of message brings such rounds about, and leaves the others in touch.
+    if (is_deaf) {
+      faults_.push_back(loss_of_messages(any_node, liar, begin, end));
+      faults_.back().handler = any_route().handler;
+    }
   }
   if (chance(lies ? 20 : 70)) add_crashes();
   if (nodes_ == 1 || chance(10)) add_pauses();
-  for (auto count = nodes_ == 1 || (lies && chance(20)) ? 0 : chance(70) ? 1 : 2; count > 0; --count) hinder_messages();
+  const bool spares_messages = nodes_ == 1 || (lies && chance(is_deaf ? 80 : 20));
+  for (auto count = spares_messages ? 0 : chance(70) ? 1 : 2; count > 0; --count) hinder_messages();
   std::ranges::move(std::exchange(faults_, {}), std::back_inserter(schedule));
   std::ranges::stable_sort(schedule, {}, &action::at);
 }

@@ -41,8 +41,8 @@ void fault_driver::run(const sim::scenario& s, std::uint64_t seed, std::vector<s
                        sim::performer perform) {
   crash_within_ms_ = s.crash_within_ms;
   if (std::ranges::count(schedule, sim::action_kind::adversary, &sim::action::what) > 0) {
-    adversary_ = make_adversary(s, [this, perform](const sim::action& crash) {
-      later(sim::any_node, 1, [this, perform, crash] {
+    adversary_ = make_adversary(s, [this, perform](const sim::action& crash, time_ms delay) {
+      later(sim::any_node, delay, [this, perform, crash] {
         if (runner_) perform({crash}, false);
       });
     });
@@ -53,10 +53,12 @@ void fault_driver::run(const sim::scenario& s, std::uint64_t seed, std::vector<s
                                   [this](time_ms delay, auto action) { world_.after(delay, std::move(action)); },
                                   std::move(perform)});
   const auto hear = [this](const engine_report& event) {
-    if (const auto node = std::ranges::find(names_, event.node); node != names_.end())
-      runner_->hear(event.name, static_cast<std::uint32_t>(node - names_.begin()));
+    const auto node = static_cast<std::uint32_t>(std::ranges::find(names_, event.node) - names_.begin());
+    if (node == names_.size()) return;
+    runner_->hear(event.name, node);
+    if (adversary_) adversary_->hear(event.at_ms, node, event.name, event.fields);
   };
-  follows_events_ = std::ranges::any_of(s.faults, &sim::fault_rule::follows_events);
+  follows_events_ = adversary_ || std::ranges::any_of(s.faults, &sim::fault_rule::follows_events);
   if (follows_events_) {
     std::ranges::for_each(world_.events(), hear);
     world_.on_event(hear);

@@ -24,7 +24,7 @@ inline const bug_names bugs{
     // value, which it now proposes.
     "stale_polka",
     // The timeout does not grow with the round. This needs none of the above, but messages that take longer than the
-    // first timeout for good, as with `--set latency_ms=150`.
+    // first timeout for good, as the scenario's rule `asynchrony` allows.
     "fixed_timeout",
 };
 

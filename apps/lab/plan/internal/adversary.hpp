@@ -2,11 +2,13 @@
 // holds back some of them. It knows nothing of the protocol.
 //
 // A deep bug needs a replica that knows something which the others then decide without. Faults at planned times rarely
-// hit the one step that makes it so. The adversary aims at steps, and tactics.hpp says how.
+// hit the one step that makes it so. The adversary aims at steps, and tactics.hpp says how. It also keeps secrets: the
+// first node that reports a decision is not heard until another node has reached that decision without it.
 #pragma once
 
 #include "hanse/lab/plan/plan.hpp"
 
+#include <functional>
 #include <memory>
 
 namespace hanse::sim {
@@ -21,6 +23,9 @@ struct engine_message {
   /// Returns up to so many of its outermost numbers, such as a height and a round. That takes time.
   std::function<std::vector<std::uint64_t>(std::size_t)> position = {};
 };
+
+/// The fields of an engine event, by their names.
+using event_fields = std::map<std::string, std::string>;
 
 /// What the network does to a message.
 struct message_fate {
@@ -46,11 +51,16 @@ public:
   /// Takes each message in turn. `is_taken` says that another fault has hit it already.
   virtual message_fate decide(const engine_message& m, bool is_taken) = 0;
 
+  /// Takes each engine event, before the messages of its turn.
+  virtual void hear(time_ms now, std::uint32_t node, const std::string& event, const event_fields& fields) = 0;
+
   /// Returns the actions `drop`, `delay` and `crash` that repeat the run without the adversary.
   virtual std::vector<action> deeds() const = 0;
 };
 
-/// `crash` has to perform its action in the next millisecond. It is called within `decide`.
-std::unique_ptr<adversary> make_adversary(const scenario& s, std::function<void(const action&)> crash);
+/// Performs an action after a delay, which is at least a millisecond. It is called within `decide` and `hear`.
+using delayed_performer = std::function<void(const action& crash, time_ms delay)>;
+
+std::unique_ptr<adversary> make_adversary(const scenario& s, delayed_performer crash);
 
 } // namespace hanse::sim

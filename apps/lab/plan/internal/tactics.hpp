@@ -16,10 +16,11 @@ struct adversary_means {
   time_ms duration_ms = 0;                ///< of the scenario
   time_ms end = 0;                        ///< no message may wait longer
   bool is_lossless = false;
-  std::set<std::size_t> talking_groups = {};       ///< whose engines have sent something; the others are clients
-  std::set<std::string> kinds = {};                ///< the handlers of messages so far
-  std::set<std::string> usual = {};                ///< those that need no fault
-  std::function<void(const node_set&)> crash = {}; ///< restarts nodes in the next millisecond
+  std::set<std::size_t> talking_groups = {};                ///< the other groups are clients, which only get replies
+  std::set<std::string> kinds = {};                         ///< the handlers of messages so far
+  std::set<std::string> usual = {};                         ///< those that need no fault
+  std::uint32_t keeper = any_node;                          ///< has a secret, so no other replica hears it
+  std::function<void(const node_set&, time_ms)> crash = {}; ///< restarts nodes after a delay
   std::unique_ptr<seeded_random> random = {};
 
   std::uint64_t below(std::uint64_t bound) const { return random->below(bound); }
@@ -33,6 +34,8 @@ struct adversary_means {
 
   /// Returns a guess at the protocol's timeout. A scenario lasts for at least a few of them.
   time_ms any_timeout() const;
+
+  bool talks(std::uint32_t node) const { return talking_groups.contains(group_of[node]); }
 
   /// Returns the nodes of the talking groups for which `holds` is true.
   node_set talkers(const std::function<bool(std::uint32_t)>& holds) const;
@@ -48,12 +51,15 @@ public:
   /// Takes the first message of a node's step. A step is all that it sends to one handler in one millisecond.
   virtual void watch(const engine_message& m) = 0;
 
+  /// Is told that a node has just become the keeper of a secret.
+  virtual void begin_secret(time_ms now) = 0;
+
   virtual message_fate fate_of(const engine_message& m) = 0;
 };
 
 /// Keeps a minority cut off, and lets a bare quorum work. At a seeded step of the protocol, it cuts off the node that
 /// takes this step, and lets the earlier minority back in. That hides a proposal, a lock or a decision, and forces a
-/// new round among nodes that disagree. `means` must outlive the result.
+/// new round among nodes that disagree. The keeper of a secret stays cut off. `means` must outlive the result.
 std::unique_ptr<tactic> make_moving_quorum(adversary_means& means);
 
 /// Gives each kind of message its own rates of loss and delay, for single messages or for all that a node sends or gets
