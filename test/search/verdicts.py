@@ -141,6 +141,18 @@ class Evidence(Searching):
             self.assertIn(f"FAILED: no seed has reached a message with the {name}", self.search(replicas(AGREEMENT, faults=[rule]), "--seeds", "1", status=1))
             self.assertEqual(self.run_scenario("sim", replicas(AGREEMENT, faults=[rule]))["notes"], ["faults[0] has hit no message"])
 
+    def test_a_fault_of_a_misspelt_engine_or_handler_is_noted_and_not_counted(self):
+        report = self.run_scenario("sim", replicas(AGREEMENT, faults=[{"do": "stuck", "engine": "b", "at_ms": [100]}]))
+        self.assertEqual((report["faults"]["stuck"], report["notes"]), (0, ["faults[0] has hit no engine"]))
+        loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "degree"}
+        self.assertIn("Note: this action has hit nothing", self.run_scenario("sim", replicas(AGREEMENT, schedule=[loss]))["said"])
+
+    def test_a_search_of_the_listed_faults_keeps_a_whole_schedule(self):
+        loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "decree"}
+        scenario = replicas(AGREEMENT, schedule=[loss])
+        self.assertRegex(self.search(scenario, "--listed-faults", "--seeds", "2", status=0), "Faults: loss [1-9]")
+        self.assertIn("Note: only the attacks", self.search(scenario, "--seeds", "2", status=0))
+
     def test_an_exception_fails_a_search_unless_the_scenario_expects_it(self):
         scenario = replicas(ANY_DECISION, bug="throws_at_a_lie", faults=[LIAR])
         failure = self.failure_of(scenario)

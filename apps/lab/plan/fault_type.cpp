@@ -26,6 +26,7 @@ bool has_had_no_effect(const fault_rule& rule, const counts& happened) {
     return found != happened.end() && found->second > 0;
   };
   if (rule.what == fault_kind::faulty) return rule.count > 0 && std::ranges::none_of(words<misdeed_kind>, has_hit);
+  if (hits_engines(rule.what)) return !rule.engine.empty() && !has_hit(type_of(rule.what).counted_as);
   return !(rule.handler + rule.protocol).empty() && rule.permille > 0 && !has_hit(type_of(rule.what).counted_as);
 }
 

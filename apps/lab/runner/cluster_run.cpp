@@ -27,7 +27,7 @@ sim::counts faults_that_happened(const sim::scenario& s, const run_report& repor
   sim::counts faults;
   for (const auto& f : s.faults) faults[std::string{type_of(f.what).counted_as}] = 0;
   for (const auto& f : report.history.faults) ++faults[f.kind];
-  for (const std::string kind : {"loss", "duplicate", "replay", "reorder", "drop", "delay"})
+  for (const std::string kind : {"loss", "duplicate", "replay", "reorder", "drop", "delay", "slow", "stuck", "failing"})
     if (faults.contains(kind)) faults[kind] = 0;
   for (const auto& [kind, payloads] : report.history.hit_payloads) faults[kind] = payloads;
   if (report.simulated)
@@ -48,7 +48,7 @@ void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
     report.ok = false;
     report.inconclusive = true;
     report.problem = "inconclusive: no message of an engine had a number in a field \"" + field +
-                     "\"; \"round\" needs the name that the message's `inspect` has for it";
+                     "\"; \"round\" needs the field's name, as the picture of --trace shows it";
   }
 }
 
@@ -75,8 +75,23 @@ void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_
 void note_idle_rules(const scenario_file& plan, run_report& report) {
   if (plan.schedule || report.interrupted) return;
   for (std::size_t i = 0; i < plan.scenario.faults.size(); ++i)
-    if (sim::has_had_no_effect(plan.scenario.faults[i], report.faults))
-      report.notes.push_back("faults[" + std::to_string(i) + "] has hit no message");
+    if (const auto& rule = plan.scenario.faults[i]; sim::has_had_no_effect(rule, report.faults))
+      report.notes.push_back("faults[" + std::to_string(i) + "] has hit no " +
+                             (hits_engines(rule.what) ? "engine" : "message"));
+}
+
+/// The same for the actions of a schedule that name a handler, a protocol or an engine.
+void note_idle_actions(const scenario_file& plan, run_report& report) {
+  if (!plan.schedule || report.interrupted) return;
+  for (const auto& a : *plan.schedule) {
+    const bool is_aimed = hits_messages(a.what) ? !(a.handler + a.protocol).empty() : !a.engine.empty();
+    const auto hits = report.faults.find(std::string{to_string(a.what)});
+    if (is_aimed && (hits == report.faults.end() || hits->second == 0))
+      report.notes.push_back("this action has hit nothing: " + printable(describe(a, plan.scenario)));
+  }
+  const bool is_script = !plan.schedule->empty() && std::ranges::all_of(*plan.schedule, sim::is_attack);
+  if (is_script && !std::ranges::all_of(plan.scenario.faults, &sim::fault_rule::follows_events))
+    report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
 }
 
 /// Checks the invariants after the last step, and counts the misdeeds. A simulation does both while it runs.
@@ -184,6 +199,7 @@ void cluster_run::conclude(run_report& report) {
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);
   note_idle_rules(plan_, report);
+  note_idle_actions(plan_, report);
   report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
   if (!report.kept) {

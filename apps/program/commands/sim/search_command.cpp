@@ -73,7 +73,8 @@ public:
     for (const auto& rule : plan_.scenario.faults)
       if (rule.what == sim::fault_kind::faulty ? rule.count > 0 : rule.permille > 0)
         want_messages(rule.handler, rule.protocol);
-    for (const auto& a : script()) want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
+    for (const auto& a : a_.listed_faults&& plan_.schedule ? *plan_.schedule : script())
+      want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
     if (!a_.listed_faults && !run_without_faults()) return;
     find_failure();
     if (c_.exit_code != exit_failed) report();
@@ -101,6 +102,9 @@ private:
     std::erase_if(attacks, [](const sim::action& a) { return !is_attack(a); });
     return attacks;
   }
+
+  /// Returns whether the file's schedule has more than attacks, as that of a failure does.
+  bool has_whole_schedule() const { return plan_.schedule && script().size() < plan_.schedule->size(); }
 
   void want_messages(const std::string& handler, const std::string& protocol) {
     if (!handler.empty()) unseen_messages_[handler] = "handler";
@@ -203,6 +207,7 @@ private:
 
   sim::attempt listed_attempt(std::uint64_t seed) const {
     auto faults = sim::plan_faults(plan_.scenario, seed);
+    if (has_whole_schedule()) return {seed, {*plan_.schedule, std::move(faults.event_rules)}};
     const auto attacks = script();
     faults.schedule.insert(faults.schedule.begin(), attacks.begin(), attacks.end());
     sim::limit_faulty_nodes(plan_.scenario, faults.schedule);
@@ -276,8 +281,11 @@ private:
   std::vector<std::string> doubts() const {
     std::vector<std::string> notes;
     for (std::size_t i = 0; i < plan_.scenario.faults.size(); ++i)
-      if (has_had_no_effect(plan_.scenario.faults[i], faults_))
-        notes.push_back("faults[" + std::to_string(i) + "] has hit no message in any run");
+      if (const auto& rule = plan_.scenario.faults[i]; has_had_no_effect(rule, faults_))
+        notes.push_back("faults[" + std::to_string(i) + "] has hit no " +
+                        (hits_engines(rule.what) ? "engine" : "message") + " in any run");
+    if (has_whole_schedule() && !a_.listed_faults)
+      notes.emplace_back("only the attacks of \"schedule\" were kept; --listed-faults keeps all of its actions");
     if (!undone_turns_.empty()) notes.push_back(undone_turns_in_words(undone_turns_));
     if (checked_.size() == 1 && checked_.contains("calls"))
       notes.emplace_back("only the steps that make calls have judged them; add a check such as check_history");
