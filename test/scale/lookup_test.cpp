@@ -2,6 +2,9 @@
 #include "kit/seeds.hpp"
 #include "scale/open_network.hpp"
 
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/base/post_queue.hpp"
+
 #include <doctest/doctest.h>
 
 namespace lookup_test {
@@ -119,6 +122,25 @@ TEST_CASE("a search does not name the identity, which may be that of a private d
   CHECK(net.w.now_ms() - began_ms < 4000);
   CHECK(asked > 0);
   CHECK(named == 0);
+}
+
+TEST_CASE("an engine that calls many unknown identities leaves the lookups of others alone") {
+  open_network net{test::seed(), 1, few_nodes};
+  net.grow(24, 2);
+  net.start("alice", {"n20"});
+  net.host("alice", "greedy");
+  net.w.run_for(10'000);
+  const auto greedy = net.w.key("greedy").identity();
+  for (int i = 0; i < 900; ++i) {
+    const auto nobody = net.w.key("nobody " + std::to_string(i)).identity();
+    net.at("alice").core()->posts->add(note_to(greedy, nobody, {"doubler", 1, 0}, {}, 20'000), nullptr);
+  }
+  for (int i = 0; i < 8; ++i) {
+    const auto engine = "late " + std::to_string(i);
+    net.host("n" + std::to_string(i), engine);
+    net.w.run_for(5000);
+    CHECK(net.ask("alice", engine, {.ttl_ms = 5000}) == 42);
+  }
 }
 
 TEST_CASE("a call right after a contact is added succeeds on paths of 800 ms") {

@@ -115,8 +115,13 @@ void identity_lookup::follow_searches() {
     return true;
   });
   search_ms_ = UINT64_MAX;
+  std::erase_if(paused_, [this](const auto& source) { return source.second <= now(); });
   for (auto& [subject, s] : sought_) {
     if (s.is == sought::stage::runs) continue;
+    if (now() >= s.due_ms && paused_.contains(s.request.source)) {
+      s.has_new_contact = false;
+      plan_round(s);
+    }
     if (now() < s.due_ms) {
       search_ms_ = std::min(search_ms_, s.due_ms);
     } else if (!search_.is_searching(subject) && rounds_.take(s.request.source)) { // or else a search ends first
@@ -128,9 +133,17 @@ void identity_lookup::follow_searches() {
   }
 }
 
-/// In a large network, the engine may just have started, and its node may still be publishing it.
 void identity_lookup::end_round(sought& s) {
-  rounds_.give_back(s.request.source);
+  const auto& source = s.request.source;
+  rounds_.give_back(source);
+  if (const auto wait_ms = fruitless_.take(source, now());
+      wait_ms != 0 && paused_.emplace(source, now() + wait_ms).second)
+    directory_.scope_.drop({errc::rate_limited, "too many lookups of one engine have found nothing"});
+  plan_round(s);
+}
+
+/// In a large network, the engine may just have started, and its node may still be publishing it.
+void identity_lookup::plan_round(sought& s) {
   s.pause_ms = std::clamp<time_ms>(2 * s.pause_ms, first_round_pause_ms, ttl_default_ms);
   const bool goes_on = directory_.flood().publishes() && now() < s.request.until_ms;
   s.is = s.has_new_contact || goes_on ? sought::stage::waits : sought::stage::has_failed;

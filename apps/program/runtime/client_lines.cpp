@@ -44,7 +44,7 @@ expected<post> post_of_program(const identity& source, const json& call) {
   auto& m = p.message;
   m.source = source;
   const auto to = identity::parse(call.at("to").get<std::string>());
-  if (!to) return error{to.code(), "the receiver is no identity: " + to.error().detail};
+  if (!to) return error{to.code(), "the receiver is no identity: " + to_string(to.error())};
   const auto protocol = parse_protocol_id(call.at("protocol").get<std::string>());
   if (!protocol) return error{protocol.code(), "the protocol is not like \"echo/1.0\": " + protocol.error().detail};
   m.destination = *to;

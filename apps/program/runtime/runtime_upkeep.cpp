@@ -151,9 +151,10 @@ json examine_reachability(const node_parts& n, const std::vector<peer_info>& pee
   std::string at;
   for (const auto& a : n.node->advert().addresses) at += " " + a.address;
   return finding("reachable", incoming > 0,
-                 incoming > 0 ? std::to_string(incoming) + " peers have connected to this node"
-                              : "no peer has connected to this node at" + (at.empty() ? " any address" : at),
-                 "If others are to reach it, open these ports in the firewall. Behind a NAT, it needs a relay: see "
+                 incoming > 0
+                     ? std::to_string(incoming) + " peers have connected to this node"
+                     : "no peer that has dialled this node is connected now, at" + (at.empty() ? " any address" : at),
+                 "If others fail to reach it, open these ports in the firewall. Behind a NAT, it needs a relay: see "
                  "docs/guide/nat.md.");
 }
 

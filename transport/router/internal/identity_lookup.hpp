@@ -28,6 +28,10 @@ inline constexpr std::size_t kept_adverts_max = 32'768;    ///< for other nodes,
 inline constexpr std::uint32_t republish_ms = 3'600'000;   ///< shorter: more traffic, and fewer keepers have gone
 inline constexpr std::uint32_t kept_advert_ms = 3 * republish_ms;
 
+/// Rounds that find nothing. An engine that has more searches for nothing until the minute ends. More: it uses up what
+/// peers answer this node, and the searches of other engines fail.
+inline constexpr rate_limit fruitless_rounds{400, 900, 60'000};
+
 /// Returns until when a message that has had no route since `since_ms` may wait for a lookup. That is a little before
 /// it expires, so that its sender gets `no_route`.
 inline time_ms search_deadline(const envelope& e, time_ms since_ms) {
@@ -108,6 +112,7 @@ private:
   // identity_lookup.cpp: searches
   void follow_searches();
   void end_round(sought& s);
+  void plan_round(sought& s);
   void survey();
   void surveyed(std::vector<identity> nearest);
 
@@ -129,6 +134,8 @@ private:
 
   std::map<identity, sought> sought_;
   quota<> sources_{sought_identities_max}, rounds_{lookup_rounds_max};
+  rate_limiter fruitless_{fruitless_rounds};
+  std::map<identity, time_ms> paused_;   ///< until when sources with too many fruitless rounds begin no others
   std::map<identity, time_ms> expected_; ///< until when
   time_ms search_ms_ = UINT64_MAX;       ///< when `follow_searches` has work
   std::uint64_t changes_ = 0;            ///< of the directory, when it last ran
