@@ -148,7 +148,7 @@ TEST_CASE("a more trusted member gets all calls") {
 TEST_CASE("calls with one key reach one member from all callers, and only the keys of a dead member move") {
   job_service s;
   std::map<std::uint64_t, std::string> homes;
-  for (std::uint64_t key = 1; key <= 12; ++key) {
+  for (std::uint64_t key = 1; key <= 40; ++key) { // so many that each member gets one with every seed
     homes[key] = s.ask({.routing = {.key = key}});
     CHECK(s.ask({.reliable = true, .routing = {.key = key}}, "idle") == homes[key]);
     CHECK(s.ask({.routing = {.key = key}}, "a") == homes[key]);

@@ -1,7 +1,8 @@
 // A node whose disk is getting full sets some room aside in a file. If it fills the disk and stops, its next start
-// takes that room back, so that the operator can delete something. Deleting an engine takes it back, too.
+// takes that room back, so that the operator can delete something. Deleting an engine takes a part of it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 
@@ -14,6 +15,8 @@ namespace hanse::internal {
 inline constexpr std::int64_t disk_reserve_bytes = 8 << 20;
 /// The free room below which a node keeps its reserve. A larger commit can fill the disk before that.
 inline constexpr std::uint64_t reserve_below_bytes = 256 << 20;
+
+inline constexpr std::uint64_t room_for_deleting_bytes = 2 << 20;
 
 class disk_reserve {
 public:
@@ -36,6 +39,15 @@ public:
   void release_if_needed() const {
     std::error_code absent;
     if (std::filesystem::space(file_, absent).available < std::uint64_t{disk_reserve_bytes}) release();
+  }
+
+  /// Shortens the file until the disk has `room`. The rest stays for the next start.
+  void make_room(std::uint64_t room) const {
+    std::error_code absent;
+    const auto available = std::filesystem::space(file_, absent).available;
+    const auto size = std::filesystem::file_size(file_, absent);
+    if (!absent && available < room)
+      std::filesystem::resize_file(file_, size - std::min(size, room - available), absent);
   }
 
 private:

@@ -150,7 +150,7 @@ control_result delete_engine(guarded_engines& engines, control_request& r) {
   HANSE_TRY(const auto e, record_of(*h, name));
   if (e.is_configured)
     return error{errc::bad_value, "the configuration names " + e.name + "; remove it there and restart the node first"};
-  internal::disk_reserve{h->node().core()->data_dir}.release_if_needed();
+  internal::disk_reserve{h->node().core()->data_dir}.make_room(internal::room_for_deleting_bytes);
   HANSE_CHECK(delete_for_good(*h, e));
   return json{{"name", e.name}, {"identity", e.id}};
 }
