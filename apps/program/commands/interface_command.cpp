@@ -43,6 +43,7 @@ control_result engines_of_plugin(const std::string& file) {
 control_result engines_of_running(command_context& c, const std::string& engine) {
   const auto ask = [&c](const json& request) { return ask_node(c.socket(), request, std::chrono::seconds{15}); };
   HANSE_TRY(const auto route, ask({{"command", "why"}, {"destination", engine}}));
+  if (field(route, "kind") == "unknown") (void)ask({{"command", "ping"}, {"destination", engine}}); // which looks it up
   HANSE_TRY(const auto known, ask({{"command", "engines"}}));
   for (const auto& e : known.at("engines")) {
     if (e.at("identity") != route.at("destination") || e.at("protocols").empty()) continue;

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import dataclasses
 import functools
 import json
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
 EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
+FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
 DESCRIPTION_WAIT_SECONDS = 5.0  # after that, a result arrives without the names of its fields
@@ -188,6 +190,8 @@ class Routes:
             return search.route
 
     async def _find(self, session: Session, wanted: Any, protocol: str, before: _Route | None) -> _Route:
+        if wanted == "":
+            raise BadValue("bad_value", "the engine's name is empty; give an identity, a name or an address")
         own = self._own(wanted)
         if own:
             if own._link.loop is self._link.loop and not own._is_stopped:
@@ -213,13 +217,19 @@ class Routes:
         return latest if latest and latest._link is self._link and latest.protocols and not latest._failure else None
 
     async def _listed(self, wanted: str, protocol: str, before: str) -> Line:
-        deadline = self._link.loop.time() + ADVERT_SECONDS
+        began = self._link.loop.time()
+        deadline, may_look_up = began + ADVERT_SECONDS, is_identity(wanted)
         while True:
             listed = [e for e in await self._link.list_all("engines", "engines") if wanted in (e["identity"], e["name"])]
             best = _best_of(listed, before) if listed else None
             is_late = self._link.loop.time() > deadline
             if best and (best["protocols"] or protocol and is_late):  # an engine without protocols has ended, or only calls
                 return best
+            if may_look_up and not listed and self._link.loop.time() > began + FLOOD_SECONDS:
+                may_look_up = False
+                with contextlib.suppress(Error):  # a large network has no flood; the next list shows what the ping has found
+                    await self._link.ask("ping", destination=wanted)
+                continue
             if is_late and protocol and is_identity(wanted):  # an engine is not listed for those who may not call it
                 return {"identity": wanted}
             if is_late:

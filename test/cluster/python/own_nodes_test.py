@@ -38,6 +38,11 @@ async def show_colours(lab: hanse.Domain) -> None:
 # [values]
 
 
+class Adder:
+    def add(self, a, b):
+        return a + b
+
+
 class OwnNodes(NodeTest):
     async def test_three_nodes_share_a_domain_with_a_key_a_topic_and_a_file(self):
         data = os.urandom(100_000)
@@ -101,6 +106,21 @@ class OwnNodes(NodeTest):
             done = await asyncio.to_thread(subprocess.run, [sys.executable, "-c", script], cwd=folder, capture_output=True,
                                            env={**os.environ, "LC_ALL": "C", "PYTHONUTF8": utf8})
             self.assertEqual(done.stdout, b"python\n", (name, done.stderr))
+
+    async def test_an_identity_is_enough_in_a_network_without_a_flood(self):
+        ticket = (await (await self.start("hub", limits={"flooded_nodes": 8})).status())["ticket"]
+        leaves = [await self.start(f"leaf{i}", peers=[ticket]) for i in range(12)]
+        host, caller = leaves[-2:]
+        while "the network is large" not in str(await caller._link.ask("why", destination=str(hanse.Key().identity))):
+            await asyncio.sleep(0.05)
+        described, *called = [await host.engine("adder/1.0", name=f"adder{i}")(Adder()) for i in range(6)]
+        self.assertIn("add", await self.shell("engine", "describe", described.identity, at="leaf11"))
+        self.assertEqual([await caller.remote(engine.identity).add(3, 4) for engine in called], [7] * 5)
+
+    async def test_an_empty_name_reaches_no_engine(self):
+        node = await self.start()
+        await node.engine("adder/1.0")(Adder())
+        self.assertEqual((await self.error_of(node.remote("", "adder/1.0").add(3, 4))).code, "bad_value")
 
     async def test_a_node_that_cannot_start_says_why(self):
         self.assertIn('did you mean "listen"', (await self.error_of(hanse.start(lisen=[]))).detail)
