@@ -39,7 +39,7 @@ async def show_colours(lab: hanse.Domain) -> None:
 
 
 class Adder:
-    def add(self, a, b):
+    def add(self, _caller, a, b):
         return a + b
 
 
