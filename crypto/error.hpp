@@ -162,7 +162,7 @@ public:
   }
 
 private:
-  /// `nothing` remains of an assignment in which the value's constructor has thrown.
+  /// The state is `nothing` only if the value's constructor has thrown during an assignment.
   enum class holds : std::uint8_t { nothing, value, error };
 
   void take(expected& other) {

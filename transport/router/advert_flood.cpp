@@ -34,7 +34,7 @@ identity advert_flood::node_of(const identity& subject) const {
   return host ? host : subject;
 }
 
-/// Whether the operator knows the node by a ticket or by trust, or it is a member of a domain of this node.
+/// Returns whether `node` is this node, was added or trusted by the operator, or shares a domain with this node.
 bool advert_flood::is_close(const identity& node) const {
   const auto has_it = [&node](const auto& d) { return d.second.contains(node); };
   return node == directory_.self() || directory_.pinned_.contains(node) ||

@@ -19,7 +19,8 @@
 
 namespace hanse::internal {
 
-/// How long a note counts. It is renewed after half of this. Longer: a flood outlasts the last old node by more.
+/// How long a note is valid. A node renews its note after half of this time. With a larger value, the flood goes on
+/// for longer after the last node that needs it has left.
 inline constexpr std::uint32_t flood_note_ms = 2 * 3'600'000;
 /// How long a passing advert stays after its last use. Longer: fewer lookups, more memory, more adverts that are stale.
 inline constexpr std::uint32_t passing_advert_ms = 300'000;

@@ -28,8 +28,8 @@ inline constexpr std::size_t kept_adverts_max = 32'768;    ///< for other nodes,
 inline constexpr std::uint32_t republish_ms = 3'600'000;   ///< shorter: more traffic, and fewer keepers have gone
 inline constexpr std::uint32_t kept_advert_ms = 3 * republish_ms;
 
-/// Rounds that find nothing. An engine that has more searches for nothing until the minute ends. More: it uses up what
-/// peers answer this node, and the searches of other engines fail.
+/// Limits the rounds that find nothing. If an engine exceeds the limit, its searches pause until the minute ends. With
+/// a larger limit, one engine can use up the questions that peers allow this node, so that other engines find nothing.
 inline constexpr rate_limit fruitless_rounds{400, 900, 60'000};
 
 /// Returns until when a message that has had no route since `since_ms` may wait for a lookup. That is a little before

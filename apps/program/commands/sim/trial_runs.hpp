@@ -43,8 +43,8 @@ public:
   /// Says how soon a run counts as a hang. Only `confirming` and `generous` are long enough for a verdict.
   enum class patience : std::uint8_t { shrinking, searching, confirming, generous };
 
-  /// Takes the last run, which has passed after so many real seconds, as the measure of all others. Until then, no run
-  /// is killed for computing.
+  /// Derives the time limits of later runs from the last run, which took `seconds` of real time. Before this call, no
+  /// run is killed for its processor time.
   void expect_time(double seconds);
 
   void set_patience(patience level);
