@@ -28,9 +28,12 @@ public:
     } else if (content.match_elements<engine_reached_atom, identity>()) {
       table_->reached(content.get_as<identity>(1));
     } else if (content.match_elements<engine_ended_atom, identity, error, std::vector<bytes>>()) {
-      const auto why = to_caf(content.get_as<error>(2));
+      const auto& why = content.get_as<error>(2);
       const auto& reason = content.get_as<std::vector<bytes>>(3).front();
-      table_->gone(content.get_as<identity>(1), reason.empty() ? why : decode_error(reason), why, host);
+      // Only monitors learn why an engine has ended. An open request may be one that a stranger has had delegated.
+      const auto of_requests = why.code == errc::engine_down ? error{why.code, "the engine is not running"} : why;
+      table_->gone(content.get_as<identity>(1), reason.empty() ? to_caf(why) : decode_error(reason),
+                   to_caf(of_requests), host);
     }
     return true;
   }
@@ -82,10 +85,10 @@ void after_mailbox(const caf::strong_actor_ptr& actor, std::function<void(bool i
                   caf::make_message(caf::make_action([mark = std::move(mark)] { mark->is_reached = true; })), host);
 }
 
-void when_handled(const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
-                  std::function<void(const caf::error&)> then) {
+void when(progress point, const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
+          std::function<void(const caf::error&)> then) {
   auto done = [self, then = std::move(then)](const caf::error& why) { run_in(self, [then, why] { then(why); }); };
-  if (auto* remote = remote_actor::of(receiver)) return remote->when_handled(self, std::move(done));
+  if (auto* remote = remote_actor::of(receiver)) return remote->when(point, self, std::move(done));
   const auto down = caf::make_error(caf::sec::request_receiver_down);
   if (!receiver) return done(down);
   after_mailbox(

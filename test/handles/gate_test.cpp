@@ -332,6 +332,30 @@ TEST_CASE("gate: a watcher learns that a closed engine has ended, but only a cal
     caf::anon_send_exit(watcher.handle, caf::exit_reason::kill);
 }
 
+TEST_CASE("gate: a stranger whose request is delegated to a closed engine does not learn why the engine has ended") {
+  building b;
+  const auto vault = b.spawn("server", b.for_members());
+  const auto clerk = b.at("stranger", b.spawn("member"));
+  const observer member{b.w.actors()}, stranger{b.w.actors()};
+  member.run([engine = b.at("member", vault)](auto* self) { self->monitor(engine); });
+  REQUIRE(b.w.ask<std::string>(clerk, std::string{"x"}));
+  b.w.run_for(3000);
+  const auto ask_through_clerk = [clerk, vault, seen = stranger.seen](auto* self) {
+    compat::request(self, clerk, caf::infinite, serve_atom_v, vault, std::int32_t{0})
+        .then([] {}, [seen](const caf::error& why) { seen->push_back(to_string(to_hanse(why))); });
+  };
+  for (int ms = 0; ms < 200; ++ms) { // so that a request is on its way when the end becomes known
+    if (ms == 100) compat::anon_send(b.at("member", vault), close_atom_v, std::string{"the secret"});
+    stranger.run(ask_through_clerk);
+    b.w.run_for(1);
+  }
+  b.w.run_for(3000);
+  CHECK(member.saw("the secret"));
+  CHECK(stranger.seen->size() == 200);
+  CHECK_FALSE(stranger.saw("the secret"));
+  for (const auto& each : {member, stranger}) caf::anon_send_exit(each.handle, caf::exit_reason::kill);
+}
+
 TEST_CASE("gate: a closed engine stores the pieces of a stranger only while it waits for the stranger's answer") {
   building b;
   const auto vault = b.spawn("server", b.for_members());
