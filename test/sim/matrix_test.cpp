@@ -186,6 +186,7 @@ TEST_CASE("random mixtures of faults violate no invariant") {
       860,           // the same, after it had waited for a route
       2988,          // a ping that was answered after a sleep made the peer's clock seem wrong
       1798273202328, // events that waited for a topic's history were lost when their node left the domain
+      1798568921748, // a member called the domain before the idle member had entered it
   };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {

@@ -233,7 +233,9 @@ void simulated_run::call_domain() {
   auto& caller = node(run_.domain->nodes.front());
   if (!caller.alive()) return;
   const auto members = caller.sight().members;
-  const auto is_idle_member = [&](std::uint32_t i) { return members.contains(i) && !hindered_.contains(i); };
+  const auto is_idle_member = [&](std::uint32_t i) { // an introducer is listed before it has entered
+    return members.contains(i) && !hindered_.contains(i) && node(i).alive() && node(i).sight().is_in;
+  };
   if (std::ranges::none_of(caller.neighbours(), is_idle_member)) return;
   for (std::uint32_t i = 0; i < domain_calls_at_once; ++i) caller.call_domain(engine_faults_);
 }
