@@ -1,4 +1,7 @@
 # Tests mirror the layers: test/<layer>/<file>_test.cpp, one program per layer.
+set(HANSE_NEW_SEEDS 0 CACHE STRING "How many new seeds the tests of the simulator run")
+set(HANSE_FIRST_SEED 1000000 CACHE STRING "The first of the new seeds")
+
 add_library(hanse_test_main STATIC main.cpp)
 target_link_libraries(hanse_test_main PUBLIC doctest::doctest hanse_build_options)
 target_include_directories(hanse_test_main PRIVATE ${HANSE_INCLUDE_DIR})

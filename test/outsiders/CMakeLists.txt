@@ -12,6 +12,6 @@ add_test(NAME sim_outsiders_harmless COMMAND outsiders --harmless 8 1)
 set_tests_properties(sim_outsiders sim_outsiders_harmless PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
-  add_test(NAME sim_outsiders_new_seeds COMMAND outsiders ${new_seeds})
+  add_test(NAME sim_outsiders_new_seeds COMMAND outsiders ${new_seeds} ${HANSE_FIRST_SEED})
   set_tests_properties(sim_outsiders_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 60)
 endif()

@@ -17,11 +17,11 @@ set_tests_properties(sim_many_engines PROPERTIES LABELS sim TIMEOUT 600)
 add_test(NAME sim_nat COMMAND hanse_program sim run ${PROJECT_SOURCE_DIR}/apps/scenarios/nat.json)
 set_tests_properties(sim_nat PROPERTIES LABELS sim TIMEOUT 120)
 
-# Random scenarios with seeds that no run before has seen. A failure names its seed and the command that repeats it. CI runs 1,000.
-set(HANSE_NEW_SEEDS 0 CACHE STRING "How many new seeds the tests of the simulator run")
+# Random scenarios with new seeds. A failure names its seed and the command that repeats it.
 if(HANSE_NEW_SEEDS)
   add_test(NAME sim_new_seeds
-    COMMAND hanse_program sim soak --seeds ${HANSE_NEW_SEEDS} --failures ${CMAKE_CURRENT_BINARY_DIR})
+    COMMAND hanse_program sim soak --seeds ${HANSE_NEW_SEEDS} --from-seed ${HANSE_FIRST_SEED}
+            --failures ${CMAKE_CURRENT_BINARY_DIR})
   set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 300)
 endif()
 

@@ -7,6 +7,6 @@ add_test(NAME sim_swarm COMMAND swarm 30 1)
 set_tests_properties(sim_swarm PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 60)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
-  add_test(NAME sim_swarm_new_seeds COMMAND swarm ${new_seeds})
+  add_test(NAME sim_swarm_new_seeds COMMAND swarm ${new_seeds} ${HANSE_FIRST_SEED})
   set_tests_properties(sim_swarm_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 60)
 endif()
