@@ -1,6 +1,8 @@
 // Reaches past CAF's handles: puts messages into mailboxes, makes proxies, and reads the flags of actors.
 #pragma once
 
+#include "hanse/actors/caf_private/long_interfaces.hpp"
+
 #include <caf/actor_cast.hpp>
 #include <caf/actor_config.hpp>
 #include <caf/actor_proxy.hpp>
