@@ -60,7 +60,7 @@ def search_until_failure(hanse: Path, scenario: Path, variables: list[str], opti
         for line in process.stdout or []:
             said += line
             is_spent = " seeds in " in line and processor_seconds_of(process.pid) >= processor_seconds_max
-            if is_spent or "Ctrl-C stops that" in line:
+            if is_spent or " fails. Leaving out" in line:  # a run that only seems to hang has no verdict yet
                 process.send_signal(signal.SIGINT)
     start = ("\n" + said).find("\n{")
     summary = json.loads(said[start:]) if start >= 0 else {}

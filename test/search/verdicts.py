@@ -15,7 +15,7 @@ from scenario_kit import HANSE, Case, main
 PLUGIN = sys.argv.pop(2)
 WAIT = {"do": "wait", "duration_ms": 1500}
 AGREEMENT = {"do": "check_events", "event": "decided", "by": ["height", "round"], "same": ["value"]}
-ANY_DECISION = {"do": "check_events", "event": "decided", "by": ["node"], "same": ["node"]}
+ANY_DECISION = {"do": "check_events", "event": "decided", "by": ["node"], "same": ["engine"]}
 PROGRESS = {"do": "check_progress", "event": "decided", "nodes": ["r2", "r3"], "within_ms": 1000}
 FOLLOWED = {"do": "check_followed", "event": "proposed", "then": "decided", "same": ["height", "round"], "within_ms": 500}
 LIAR = {"do": "faulty", "from": "r1", "ways": ["change"]}
@@ -128,11 +128,35 @@ class Liveness(Searching):
 
     def test_a_crash_excuses_the_earlier_reports_of_its_node(self):
         schedule = [{"do": "drop", "where": {"height": 0}}, {"at_ms": 800, "do": "crash", "node": "r1"}]
-        self.run_scenario("sim", replicas(FOLLOWED, schedule=schedule))
+        self.assertIn("whose node has crashed since", self.run_scenario("sim", replicas(FOLLOWED, schedule=schedule))["notes"][0])
         self.refused("but no node reported decided", replicas({**FOLLOWED, "despite_crashes": True}, schedule=schedule))
+
+    def test_a_report_that_a_crash_has_cut_off_from_its_commit_blames_nobody(self):
+        def crash(is_written):
+            action = {"at_ms": 500, "do": "crash", "node": "r2", "commits": 0, "down_ms": 1, "last_one_done": is_written}
+            return replicas({**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}, schedule=[action], crash_within_ms=300)
+        self.assertIn("a crash right after a commit may have lost it", self.run_scenario("sim", crash(True))["notes"][0])
+        self.refused("but r2 did not report decided", crash(False))
+
+    def test_the_time_of_a_check_begins_again_after_a_fault_in_the_background(self):
+        pause = {"do": "background", "name": "pause", "steps": [{"do": "pause", "node": "r2", "length_ms": 2000}]}
+        self.run_scenario("sim", {**replicas(), "steps": [{"do": "add"}, pause, PROGRESS]})
 
 
 class Evidence(Searching):
+    def test_a_check_that_cannot_fail_is_no_evidence(self):
+        said = self.search(replicas({**AGREEMENT, "same": ["round"]}), "--seeds", "2", status=1)
+        self.assertRegex(said, r'(?s)in 2 runs, check_events of "decided" cannot fail.*FAILED: no run has checked anything')
+
+    def test_a_misspelt_position_fails_a_run_and_a_search(self):
+        lie = {"do": "faulty", "node": "r1", "way": "change", "at_ms": 0, "until_ms": 1000}
+        for attack in ({**lie, "where": {"heigth": 1}}, {"do": "drop", "where": {"heigth": 1}}):
+            scenario = replicas(AGREEMENT, schedule=[attack])
+            self.refused("this attack has hit no message", scenario)
+            self.assertIn("FAILED: no seed has reached a message for the attack", self.search(scenario, "--listed-faults", "--seeds", "2", status=1))
+        self.assertIn("a message for the attack", self.search(scenario, "--seeds", "8", status=1))
+        self.assertIn("hit no message", self.run_scenario("sim", replicas(AGREEMENT, schedule=[{**lie, "handler": "degree"}]))["notes"][0])
+
     def test_a_search_without_a_check_fails(self):
         self.assertIn("FAILED: no run has checked anything", self.search(replicas(), "--seeds", "2", status=1))
 

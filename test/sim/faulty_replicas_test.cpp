@@ -354,6 +354,23 @@ TEST_CASE("faulty replicas: logs may end early, and go on anywhere after a resta
   CHECK(!fork_in({{"a", 0, "pq"}, {"b", 1, "stu"}, {"b", 2, "qrstv"}}).empty());
 }
 
+TEST_CASE("faulty replicas: the reports after a restart that fit nowhere in the log are counted") {
+  std::vector<engine_report> reports;
+  for (const auto& [life, entry] : {std::pair{0U, "p"}, {0U, "q"}, {1U, "q"}, {2U, "y"}, {2U, "z"}})
+    reports.push_back({0, "a", "logged", {{"x", entry}}, life});
+  CHECK(sim::count_unplaced(reports, {"x"}) == 2);
+}
+
+TEST_CASE("faulty replicas: a report does not follow a later one of the same millisecond") {
+  const engine_report asked{5, "a", "asked", {}, 0, 2};
+  const auto is_followed_by = [&](std::size_t number) {
+    const sim::follow_rule rule{{}, sim::follow_rule::place::same, {"a"}, 0, 100};
+    return !sim::find_unfollowed({asked}, {{5, "a", "granted", {}, 0, number}}, rule).value();
+  };
+  CHECK_FALSE(is_followed_by(1));
+  CHECK(is_followed_by(3));
+}
+
 TEST_CASE("stand-in signatures: only the holder of a key makes one, and real signatures stay valid") {
   seeded_random random{7};
   const auto alice = key_pair::generate(random), mallory = key_pair::generate(random);

@@ -54,6 +54,36 @@ std::optional<std::size_t> place_in_log(const replica_log& log, const replica_lo
   return first;
 }
 
+/// By life and node, so those from the start come first.
+using log_parts = std::map<std::pair<std::uint32_t, std::string>, replica_log>;
+
+expected<log_parts> parts_of_logs(const std::vector<engine_report>& reports, const std::vector<std::string>& entry) {
+  log_parts parts;
+  for (const auto& report : reports) {
+    HANSE_TRY(auto text, report_in_words(report, entry));
+    parts[{report.life, report.node}].push_back({std::move(text), &report});
+  }
+  return parts;
+}
+
+/// Joins the parts into one log, until two of them fork. Leaves those in `parts` that have no place in it.
+found_report join_parts(log_parts& parts) {
+  replica_log log;
+  for (auto count = parts.size() + 1; std::exchange(count, parts.size()) > parts.size();)
+    for (auto next = parts.begin(); next != parts.end();) {
+      const auto& [life, part] = *next;
+      const auto offset = life.first == 0 ? std::optional<std::size_t>{0} : place_in_log(log, part);
+      if (!offset) {
+        ++next;
+        continue;
+      }
+      if (auto fork = fork_between(log, *offset, part)) return fork;
+      for (auto i = log.size() - *offset; i < part.size(); ++i) log.push_back(part[i]);
+      next = parts.erase(next);
+    }
+  return std::nullopt;
+}
+
 } // namespace
 
 expected<found_report> find_disagreement(const std::vector<engine_report>& reports, const std::vector<std::string>& by,
@@ -72,25 +102,16 @@ expected<found_report> find_disagreement(const std::vector<engine_report>& repor
 }
 
 expected<found_report> find_fork(const std::vector<engine_report>& reports, const std::vector<std::string>& entry) {
-  std::map<std::pair<std::uint32_t, std::string>, replica_log> parts; // by life, so those from the start come first
-  for (const auto& report : reports) {
-    HANSE_TRY(auto text, report_in_words(report, entry));
-    parts[{report.life, report.node}].push_back({std::move(text), &report});
-  }
-  replica_log log;
-  for (auto count = parts.size() + 1; std::exchange(count, parts.size()) > parts.size();)
-    for (auto next = parts.begin(); next != parts.end();) {
-      const auto& [life, part] = *next;
-      const auto offset = life.first == 0 ? std::optional<std::size_t>{0} : place_in_log(log, part);
-      if (!offset) {
-        ++next;
-        continue;
-      }
-      if (auto fork = fork_between(log, *offset, part)) return fork;
-      for (auto i = log.size() - *offset; i < part.size(); ++i) log.push_back(part[i]);
-      next = parts.erase(next);
-    }
-  return found_report{};
+  HANSE_TRY(auto parts, parts_of_logs(reports, entry));
+  return join_parts(parts);
+}
+
+std::size_t count_unplaced(const std::vector<engine_report>& reports, const std::vector<std::string>& entry) {
+  auto parts = parts_of_logs(reports, entry);
+  if (!parts || join_parts(*parts)) return 0;
+  std::size_t count = 0;
+  for (const auto& [life, part] : *parts) count += part.size();
+  return count;
 }
 
 expected<found_report> find_unfollowed(const std::vector<engine_report>& causes,
@@ -104,10 +125,13 @@ expected<found_report> find_unfollowed(const std::vector<engine_report>& causes,
     HANSE_TRY(const auto key, report_in_words(cause, rule.same));
     const auto follows_at = [&](const std::string& node) {
       const bool may_precede = node != cause.node && !rule.same.empty();
-      return std::ranges::any_of(by_key[key], [&](const engine_report* effect) {
-        return effect->node == node && effect->at_ms <= rule.deadline_of(cause) &&
-               (may_precede || effect->at_ms >= cause.at_ms);
-      });
+      const auto follows = [&](const engine_report& effect) {
+        const bool is_earlier = node == cause.node && effect.at_ms == cause.at_ms ? effect.number < cause.number
+                                                                                  : effect.at_ms < cause.at_ms;
+        return effect.node == node && effect.at_ms <= rule.deadline_of(cause) && (may_precede || !is_earlier);
+      };
+      return std::ranges::any_of(by_key[key], [&](const auto* effect) { return follows(*effect); }) ||
+             std::ranges::any_of(rule.lost, follows);
     };
     const auto nodes = rule.at == follow_rule::place::same ? std::vector{cause.node} : rule.nodes;
     const auto lacking = std::ranges::find_if_not(nodes, follows_at);

@@ -16,6 +16,7 @@ struct engine_report {
   std::string node, name;
   std::map<std::string, std::string> fields;
   std::uint32_t life = 0; ///< how often its node had restarted
+  std::size_t number = 0; ///< orders the reports of one node within a millisecond
 };
 
 struct contradicting_report {
@@ -34,6 +35,9 @@ expected<std::optional<contradicting_report>> find_disagreement(const std::vecto
 expected<std::optional<contradicting_report>> find_fork(const std::vector<engine_report>& reports,
                                                         const std::vector<std::string>& entry);
 
+/// Returns how many reports `find_fork` cannot judge, because they follow a restart and fit nowhere in the other logs.
+std::size_t count_unplaced(const std::vector<engine_report>& reports, const std::vector<std::string>& entry);
+
 /// Demands that each report of one event is followed by a report of another.
 struct follow_rule {
   enum class place : std::uint8_t { any, same, each };
@@ -43,6 +47,7 @@ struct follow_rule {
   std::vector<std::string> nodes;
   time_ms calm_ms = 0; ///< the time for an earlier report begins here
   time_ms within_ms = 0;
+  std::vector<engine_report> lost = {}; ///< where and when reports may have been lost; each stands for any report
 
   time_ms deadline_of(const engine_report& cause) const { return std::max(cause.at_ms, calm_ms) + within_ms; }
 };

@@ -10,6 +10,13 @@ inline misdeed_kind misdeed_of(const action& a) {
   return static_cast<misdeed_kind>(a.x);
 }
 
+/// Returns whether an action is an attack, or a misdeed for a handler or a position. A misspelt one hits nothing.
+inline bool names_messages(const action& a) {
+  if (is_attack(a) || a.what != action_kind::faulty) return is_attack(a);
+  const bool hits_single_messages = misdeed_of(a) != misdeed_kind::twins && misdeed_of(a) != misdeed_kind::forget;
+  return hits_single_messages && (!a.handler.empty() || !a.aim.where.empty());
+}
+
 /// Returns the nodes that the `from` of a faulty rule names: a group, or one node.
 std::vector<std::uint32_t> suspects_of(const scenario& s, const fault_rule& rule);
 

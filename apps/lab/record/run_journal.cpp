@@ -106,6 +106,11 @@ void run_journal::count_checked(const std::string& kind, std::uint64_t count) {
   history_.checked[kind] += count;
 }
 
+void run_journal::note_unjudged(std::string text) {
+  std::lock_guard lock{mutex_};
+  history_.unjudged.insert(std::move(text));
+}
+
 void run_journal::count_hits(const std::string& kind, std::uint64_t payloads) {
   std::lock_guard lock{mutex_};
   history_.hit_payloads[kind] += payloads;
@@ -126,6 +131,16 @@ void run_journal::add(reported_event event) {
   auto& latest = latest_.try_emplace(event.name, events.size()).first->second;
   events.push_back(std::move(event));
   if (events[latest].at_us <= events.back().at_us) latest = events.size() - 1;
+}
+
+void run_journal::may_have_lost_events(const std::string& node) {
+  std::lock_guard lock{mutex_};
+  history_.lost_events.push_back({now_us(), node, ""});
+}
+
+std::vector<reported_event> run_journal::lost_events() const {
+  std::lock_guard lock{mutex_};
+  return history_.lost_events;
 }
 
 void run_journal::watch(const std::string& node, std::filesystem::path log) {

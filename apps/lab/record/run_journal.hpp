@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 
 namespace hanse::app {
 
@@ -83,13 +84,15 @@ struct run_history {
   std::vector<call_sample> calls;        ///< only in a measured run
   std::vector<traffic_sample> traffic;   ///< the same
   std::vector<reported_event> events;
-  std::vector<std::string> call_lines; ///< each attempt as in the `history` of a load; only for Python
-  std::deque<trace_moment> moments;    ///< only in a traced run
-  std::size_t moments_dropped = 0;     ///< from the front, to bound the memory
-  shown_stores stores;                 ///< after the last moment; only in a run that is drawn
-  sim::trace_log log;                  ///< after `keep_log`: what the invariants have seen, and the moments
-  sim::counts checked;                 ///< operations whose results were checked
-  sim::counts hit_payloads;            ///< of processes, by the kind of fault
+  std::vector<std::string> call_lines;     ///< each attempt as in the `history` of a load; only for Python
+  std::deque<trace_moment> moments;        ///< only in a traced run
+  std::size_t moments_dropped = 0;         ///< from the front, to bound the memory
+  shown_stores stores;                     ///< after the last moment; only in a run that is drawn
+  sim::trace_log log;                      ///< after `keep_log`: what the invariants have seen, and the moments
+  sim::counts checked;                     ///< operations whose results were checked
+  sim::counts hit_payloads;                ///< of processes, by the kind of fault
+  std::set<std::string> unjudged;          ///< what checks have had to leave out, in words
+  std::vector<reported_event> lost_events; ///< without a name: a simulated crash has cut off the events of a commit
 };
 
 /// Thread-safe.
@@ -113,6 +116,7 @@ public:
   void add(const traffic_sample& traffic);
   void add(trace_moment moment); ///< does nothing unless the run is traced
   void count_checked(const std::string& kind, std::uint64_t count);
+  void note_unjudged(std::string text);
   void count_hits(const std::string& kind, std::uint64_t payloads);
 
   /// Returns the whole record, and leaves an empty one.
@@ -134,6 +138,10 @@ public:
   /// A simulation adds events. Those of a process are read from its log, but only when a caller asks for events.
   void add(reported_event event);
   void watch(const std::string& node, std::filesystem::path log);
+
+  /// Notes that a node has crashed between a commit and its events, if it had any.
+  void may_have_lost_events(const std::string& node);
+  std::vector<reported_event> lost_events() const;
 
   /// Returns the events after the first `known` ones. Later calls only add to the list.
   std::vector<reported_event> events_after(std::size_t known);

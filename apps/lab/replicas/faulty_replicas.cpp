@@ -184,7 +184,7 @@ void faulty_replicas::stop_paths_again() {
 sim::counts faulty_replicas::attack_counts() const {
   sim::counts all;
   for (std::size_t i = 0; i < misdeeds_.size(); ++i)
-    if (is_attack(misdeeds_[i].what)) all['#' + std::to_string(i)] = misdeeds_[i].hits.count();
+    if (names_messages(misdeeds_[i].what)) all['#' + std::to_string(i)] = misdeeds_[i].hits.count();
   return all;
 }
 

@@ -4,6 +4,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/plan/fault_type.hpp"
+#include "hanse/lab/plan/misdeeds.hpp"
 
 #include <algorithm>
 
@@ -52,16 +53,18 @@ void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
   }
 }
 
-/// Makes a run inconclusive that has passed although an attack of its file has hit nothing.
+/// Makes a run inconclusive that has passed although an attack of its file has hit nothing. A misdeed for a handler
+/// only gets a note, because the files of failures that Hanse 0.4 has written must pass once their bug is mended.
 void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_report& report) {
   if (!plan.schedule) return;
   std::size_t number = 0;
   for (const auto& a : plan.actions) {
     if (!intercepts(a.what)) continue;
     const auto found = hits.find('#' + std::to_string(number++));
-    if (!is_attack(a) || (found != hits.end() && found->second > 0)) continue;
+    if (!names_messages(a) || (found != hits.end() && found->second > 0)) continue;
+    report.idle_attacks.insert(describe(a, plan.scenario));
     const auto text = "this attack has hit no message: " + printable(describe(a, plan.scenario));
-    if (!report.ok || plan.attacks_may_miss) {
+    if (!report.ok || plan.attacks_may_miss || (!is_attack(a) && a.aim.where.empty())) {
       report.notes.push_back(text);
       continue;
     }
@@ -200,6 +203,7 @@ void cluster_run::conclude(run_report& report) {
   report.faults = faults_that_happened(plan_.scenario, report);
   note_idle_rules(plan_, report);
   note_idle_actions(plan_, report);
+  for (const auto& text : report.history.unjudged) report.notes.push_back(printable(text));
   report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
   if (!report.kept) {

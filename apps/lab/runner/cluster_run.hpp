@@ -26,8 +26,9 @@ struct run_report {
   std::uint64_t elapsed_us = 0;
   std::filesystem::path directory;
   network_summary network;
-  sim::counts faults, checked;    ///< faults that happened, and operations whose results were checked
-  std::vector<std::string> notes; ///< what the scenario says without effect
+  sim::counts faults, checked;        ///< faults that happened, and operations whose results were checked
+  std::vector<std::string> notes;     ///< what the scenario says without effect
+  std::set<std::string> idle_attacks; ///< the actions of `schedule` that name messages and have hit none, in words
   run_history history;
   std::vector<step_record> steps;
   std::vector<node_summary> nodes;

@@ -61,7 +61,9 @@ std::vector<fault_span> ends_of_lives(step_work& w) {
 std::vector<sim::engine_report> correct_reports(const std::string& name, step_work& w) {
   const auto ends = ends_of_lives(w);
   std::vector<sim::engine_report> reports;
+  std::size_t number = 0;
   for (auto& event : w.nodes.journal.events_after(0)) {
+    ++number;
     if (event.name != name || is_faulty(event.node, w)) continue;
     mark_texts(event.fields);
     if (const auto own = event.fields.find("engine_"); own != event.fields.end()) event.fields["engine"] = own->second;
@@ -70,7 +72,7 @@ std::vector<sim::engine_report> correct_reports(const std::string& name, step_wo
     const auto life =
         std::ranges::count_if(ends, [&](auto& f) { return f.place == event.node && f.from_us < event.at_us; });
     reports.push_back({static_cast<time_ms>(std::max<std::int64_t>(0, event.at_us)) / 1000, event.node, name,
-                       std::move(event.fields), static_cast<std::uint32_t>(life)});
+                       std::move(event.fields), static_cast<std::uint32_t>(life), number});
   }
   return reports;
 }
@@ -100,31 +102,55 @@ error nothing_to_check(const std::string& name, step_work& w) {
                                                             : journal.missing_text(name))};
 }
 
-step_action judge_reports(const std::string& name, const report_check& check) {
-  return [=](step_work& w) -> step_result {
-    const auto reports = correct_reports(name, w);
-    if (reports.empty()) return nothing_to_check(name, w);
-    HANSE_TRY(const auto found, check(reports));
-    if (!found) return step_outcome{reports.size(), std::to_string(reports.size()) + " reports of " + name + " agree"};
-    const auto text = printable(found->text, contradiction_size_max);
-    const auto last_us = mark_reports(*found, reports, w);
-    w.nodes.journal.add(trace_moment{last_us, "violation", "", text});
-    return error{errc::bad_value, text};
-  };
+/// Returns the reports of an event, unless `check` finds a contradiction among them.
+expected<std::vector<sim::engine_report>> agreeing_reports(const std::string& name, const report_check& check,
+                                                           step_work& w) {
+  auto reports = correct_reports(name, w);
+  if (reports.empty()) return nothing_to_check(name, w);
+  HANSE_TRY(const auto found, check(reports));
+  if (!found) return reports;
+  const auto text = printable(found->text, contradiction_size_max);
+  const auto last_us = mark_reports(*found, reports, w);
+  w.nodes.journal.add(trace_moment{last_us, "violation", "", text});
+  return error{errc::bad_value, text};
+}
+
+step_outcome agreement_of(std::size_t count, const std::string& name) {
+  return {count, std::to_string(count) + " reports of " + name + " agree"};
 }
 
 step_action check_events(step_reader& r) {
   const auto name = r.in.required_text("event");
   const auto by = r.in.texts("by"), same = r.in.texts("same");
   if (same.empty()) r.in.problem("", "the key \"same\" is missing; expected a list of fields, such as [\"node\"]");
-  return judge_reports(name, [=](const auto& reports) { return sim::find_disagreement(reports, by, same); });
+  const bool can_fail =
+      std::ranges::any_of(same, [&](const auto& field) { return std::ranges::count(by, field) == 0; });
+  return [=](step_work& w) -> step_result {
+    const auto check = [&](const auto& all) { return sim::find_disagreement(all, by, same); };
+    HANSE_TRY(const auto reports, agreeing_reports(name, check, w));
+    if (!can_fail)
+      w.nodes.journal.note_unjudged("check_events of \"" + name +
+                                    R"(" cannot fail, because "by" has all fields of "same")");
+    return agreement_of(can_fail ? reports.size() : 0, name);
+  };
 }
 
 step_action check_logs(step_reader& r) {
   const auto name = r.in.required_text("event");
   const auto entry = r.in.texts("entry");
   if (entry.empty()) r.in.problem("", "the key \"entry\" is missing; expected a list of fields, such as [\"block\"]");
-  return judge_reports(name, [=](const auto& reports) { return sim::find_fork(reports, entry); });
+  return [=](step_work& w) -> step_result {
+    const auto check = [&](const auto& all) { return sim::find_fork(all, entry); };
+    HANSE_TRY(const auto reports, agreeing_reports(name, check, w));
+    const auto unplaced = sim::count_unplaced(reports, entry);
+    if (unplaced > 0)
+      w.nodes.journal.note_unjudged("check_logs has not judged reports of \"" + name +
+                                    "\" after a restart, which fit nowhere in the other logs; check_events can judge "
+                                    "entries that have a number");
+    if (std::ranges::count(reports, reports.front().node, &sim::engine_report::node) == std::ssize(reports))
+      w.nodes.journal.note_unjudged("check_logs has had reports of \"" + name + "\" from only one node");
+    return agreement_of(reports.size() - unplaced, name);
+  };
 }
 
 /// Waits until the schedule and all faults have ended. Returns when the last fault did.
@@ -141,8 +167,26 @@ expected<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
   }
 }
 
-step_result await_progress(const std::string& name, const std::vector<std::string>& nodes, std::int64_t calm_us,
-                           milliseconds within, step_work& w) {
+/// Empty if a background step has begun another fault, so that the time has to begin again.
+using calm_verdict = std::optional<step_result>;
+
+/// Calls `judge` with the end of the last fault, until it has a verdict.
+step_result judge_after_faults(milliseconds schedule_lasts, step_work& w,
+                               const std::function<calm_verdict(std::int64_t)>& judge) {
+  while (true) {
+    HANSE_TRY(const auto calm_us, await_calm(schedule_lasts, w));
+    if (auto verdict = judge(calm_us)) return *std::move(verdict);
+  }
+}
+
+bool is_disturbed(std::int64_t from_us, std::int64_t to_us, step_work& w) {
+  return std::ranges::any_of(w.nodes.journal.faults(), [&](const fault_span& f) {
+    return f.from_us <= to_us && (!f.to_us || *f.to_us > from_us);
+  });
+}
+
+calm_verdict await_progress(const std::string& name, const std::vector<std::string>& nodes, std::int64_t calm_us,
+                            milliseconds within, step_work& w) {
   std::set<std::string> silent;
   for (const auto& node : nodes)
     if (!is_faulty(node, w)) silent.insert(node);
@@ -160,8 +204,9 @@ step_result await_progress(const std::string& name, const std::vector<std::strin
                                    " after the last fault"};
     }
     if (is_over) break;
-    HANSE_CHECK(w.scope.pause());
+    if (const auto paused = w.scope.pause(); !paused) return paused.error();
   }
+  if (is_disturbed(calm_us, limit_us, w)) return std::nullopt;
   const auto text = joined(std::vector<std::string>{silent.begin(), silent.end()}) + " did not report \"" + name +
                     "\" within " + std::to_string(within.count()) + " ms after the last fault";
   w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
@@ -176,26 +221,63 @@ milliseconds allow_for_faults(step_reader& r, milliseconds within) {
   return faults_last;
 }
 
+/// Returns the reports of `name` that have to be followed. Without `despite_crashes`, a crash excuses its node.
+expected<std::vector<sim::engine_report>> causes_of(const std::string& name, bool despite_crashes, step_work& w) {
+  auto causes = correct_reports(name, w);
+  if (causes.empty()) return nothing_to_check(name, w);
+  const auto ends = ends_of_lives(w);
+  const auto excused = std::erase_if(causes, [&](const sim::engine_report& cause) {
+    return !despite_crashes && std::cmp_less(cause.life, std::ranges::count(ends, cause.node, &fault_span::place));
+  });
+  if (causes.empty())
+    return error{errc::not_found, "inconclusive: each node that reported \"" + name + "\" has crashed since"};
+  if (excused > 0)
+    w.nodes.journal.note_unjudged("check_followed has not judged reports of \"" + name +
+                                  R"(" whose node has crashed since; "despite_crashes" includes them)");
+  return causes;
+}
+
+/// Returns whether the report that `cause` lacks may be among those that a crash has cut off from their commit.
+bool may_have_lost_follower(const sim::engine_report& cause, const std::vector<sim::engine_report>& effects,
+                            sim::follow_rule rule, step_work& w) {
+  for (const auto& lost : w.nodes.journal.lost_events())
+    rule.lost.push_back({static_cast<time_ms>(lost.at_us / 1000), lost.node, "", {}, 0, SIZE_MAX});
+  const auto found = sim::find_unfollowed({cause}, effects, rule);
+  return found && !*found;
+}
+
 /// Waits until each of `causes` is followed by the event `then`, or its time is up.
-step_result await_followers(const std::vector<sim::engine_report>& causes, const std::string& then,
-                            const sim::follow_rule& rule, step_work& w) {
-  while (true) {
+calm_verdict await_followers(std::vector<sim::engine_report> causes, const std::string& then,
+                             const sim::follow_rule& rule, std::int64_t calm_us, step_work& w) {
+  const auto name = causes.front().name;
+  while (!causes.empty()) {
     const auto now_ms = static_cast<time_ms>(w.nodes.journal.now_us() / 1000);
-    HANSE_TRY(const auto found, sim::find_unfollowed(causes, correct_reports(then, w), rule));
-    if (!found)
-      return step_outcome{causes.size(), std::to_string(causes.size()) + " reports of " + causes.front().name +
-                                             " were followed by " + then};
-    const auto deadline_ms = rule.deadline_of(found->reports.front());
+    const auto effects = correct_reports(then, w);
+    const auto found = sim::find_unfollowed(causes, effects, rule);
+    if (!found) return found.error();
+    if (!*found)
+      return step_outcome{causes.size(),
+                          std::to_string(causes.size()) + " reports of " + name + " were followed by " + then};
+    const auto& cause = (*found)->reports.front();
+    const auto deadline_ms = rule.deadline_of(cause);
+    const auto deadline_us = static_cast<std::int64_t>(1000 * deadline_ms);
     if (now_ms <= deadline_ms) {
-      HANSE_CHECK(wait_for(milliseconds{100}, w));
-      continue;
+      if (const auto waited = wait_for(milliseconds{100}, w); !waited) return waited.error();
+    } else if (is_disturbed(calm_us, deadline_us, w)) {
+      return std::nullopt;
+    } else if (may_have_lost_follower(cause, effects, rule, w)) {
+      w.nodes.journal.note_unjudged("check_followed has not judged reports of \"" + name + "\" that lack their \"" +
+                                    then + "\", because a crash right after a commit may have lost it");
+      std::erase_if(causes, [number = cause.number](const auto& c) { return c.number == number; });
+    } else {
+      const auto text = printable((*found)->text, contradiction_size_max) + ' ' + then + " within " +
+                        std::to_string(rule.within_ms) + " ms after that and the last fault";
+      mark_reports(**found, causes, w);
+      w.nodes.journal.add(trace_moment{deadline_us, "violation", "", text});
+      return error{errc::bad_value, text};
     }
-    const auto text = printable(found->text, contradiction_size_max) + ' ' + then + " within " +
-                      std::to_string(rule.within_ms) + " ms after that and the last fault";
-    mark_reports(*found, causes, w);
-    w.nodes.journal.add(trace_moment{static_cast<std::int64_t>(1000 * deadline_ms), "violation", "", text});
-    return error{errc::bad_value, text};
   }
+  return error{errc::not_found, "inconclusive: a crash right after a commit may have lost each \"" + then + '"'};
 }
 
 step_action check_followed(step_reader& r) {
@@ -214,21 +296,16 @@ step_action check_followed(step_reader& r) {
   if (given.nodes.empty()) given.nodes = r.names.nodes;
   given.within_ms = r.in.number("within_ms", 1, sim::duration_max_ms, 1);
   const auto faults_last = allow_for_faults(r, milliseconds{given.within_ms});
-  return [=](step_work& w) -> step_result {
-    HANSE_TRY(const auto calm_us, await_calm(faults_last, w));
-    auto rule = given;
-    rule.calm_ms = static_cast<time_ms>(calm_us / 1000);
-    std::erase_if(rule.nodes, [&](const std::string& node) { return is_faulty(node, w); });
-    if (rule.nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty"};
-    auto causes = correct_reports(name, w);
-    if (causes.empty()) return nothing_to_check(name, w);
-    const auto ends = ends_of_lives(w);
-    std::erase_if(causes, [&](const sim::engine_report& cause) {
-      return !despite_crashes && std::cmp_less(cause.life, std::ranges::count(ends, cause.node, &fault_span::place));
+  return [=](step_work& w) {
+    return judge_after_faults(faults_last, w, [&](std::int64_t calm_us) -> calm_verdict {
+      auto rule = given;
+      rule.calm_ms = static_cast<time_ms>(calm_us / 1000);
+      std::erase_if(rule.nodes, [&](const std::string& node) { return is_faulty(node, w); });
+      if (rule.nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty"};
+      auto causes = causes_of(name, despite_crashes, w);
+      if (!causes) return causes.error();
+      return await_followers(*std::move(causes), then, rule, calm_us, w);
     });
-    if (causes.empty())
-      return error{errc::not_found, "inconclusive: each node that reported \"" + name + "\" has crashed since"};
-    return await_followers(causes, then, rule, w);
   };
 }
 
@@ -241,9 +318,9 @@ step_action check_event_progress(step_reader& r) {
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   const auto faults_last = allow_for_faults(r, within);
-  return [=](step_work& w) -> step_result {
-    HANSE_TRY(const auto calm_us, await_calm(faults_last, w));
-    return await_progress(name, nodes, calm_us, within, w);
+  return [=](step_work& w) {
+    return judge_after_faults(faults_last, w,
+                              [&](std::int64_t calm_us) { return await_progress(name, nodes, calm_us, within, w); });
   };
 }
 

@@ -253,6 +253,7 @@ commit_fate fault_driver::commit(std::uint32_t node, std::size_t records) {
   if (n.has_failed_disk) return commit_fate::failed;
   if (n.crash && n.crash->x-- == 0) {
     const bool is_written = n.crash->flag;
+    if (is_written) on_unconfirmed_commit(node);
     crash_as_planned(node);
     return is_written ? commit_fate::written : commit_fate::lost;
   }

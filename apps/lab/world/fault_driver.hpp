@@ -69,6 +69,9 @@ public:
   /// Is told when a fault of one node begins or ends.
   std::function<void(sim::fault_kind what, std::uint32_t node, bool begins)> on_change = [](auto, auto, auto) {};
 
+  /// Is told when a node crashes after a commit is on its disk, and before the node has learnt that.
+  std::function<void(std::uint32_t node)> on_unconfirmed_commit = [](auto) {};
+
   sim::range start_ms{0, 0};  ///< a node stays down this much longer, as a process takes time to start
   bool loses_messages = true; ///< a partition loses the unreliable messages of engines
 

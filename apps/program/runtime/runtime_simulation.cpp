@@ -77,6 +77,9 @@ public:
       if (journal_ && !begins && (kind != "crash" || hosts_.empty() || hosts_.at(name).is_wanted))
         journal_->fault_ends(kind, name);
     };
+    driver_.on_unconfirmed_commit = [this](std::uint32_t node) {
+      if (journal_) journal_->may_have_lost_events(names_[node]);
+    };
     driver_.report = [this, judges = driver_.report](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
       if (what == sim::trace_kind::commit) note("commit", names_[node], "commit of " + std::to_string(records));
       judges(what, node, records);
@@ -460,6 +463,7 @@ private:
       detail = paths_in_words(paths_of(fault, names_));
     } else if (hits_messages(a.what)) {
       name = detail = link_in_words(a, names_);
+      for (const auto& only : {a.protocol, a.handler}) detail += only.empty() ? "" : ", only " + only;
     } else {
       return;
     }

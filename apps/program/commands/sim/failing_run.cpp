@@ -249,7 +249,7 @@ nlohmann::json with_attempt(nlohmann::json document, const sim::scenario& s, con
   const nlohmann::json keys = to_json(made);
   for (const auto* key : {"name", "seed", "faults", "schedule", "crash_within_ms"}) document[key] = keys[key];
   // The file has to pass once its bug is mended, although the engines may then send other messages.
-  if (std::ranges::any_of(a.faults.schedule, sim::is_attack)) document["attacks_may_miss"] = true;
+  if (std::ranges::any_of(a.faults.schedule, sim::names_messages)) document["attacks_may_miss"] = true;
   return document;
 }
 

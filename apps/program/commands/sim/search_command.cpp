@@ -73,8 +73,10 @@ public:
     for (const auto& rule : plan_.scenario.faults)
       if (rule.what == sim::fault_kind::faulty ? rule.count > 0 : rule.permille > 0)
         want_messages(rule.handler, rule.protocol);
-    for (const auto& a : a_.listed_faults&& plan_.schedule ? *plan_.schedule : script())
+    for (const auto& a : a_.listed_faults&& plan_.schedule ? *plan_.schedule : script()) {
       want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
+      if (names_messages(a) && !plan_.attacks_may_miss) idle_attacks_.insert(describe(a, plan_.scenario));
+    }
     if (!a_.listed_faults && !run_without_faults()) return;
     find_failure();
     if (c_.exit_code != exit_failed) report();
@@ -242,6 +244,8 @@ private:
     note_messages(t);
     for (const auto& [reason, n] : t.undone_turns)
       if (undone_turns_.size() < faults_shown_max || is_exception(reason)) undone_turns_[reason] += n;
+    std::erase_if(idle_attacks_, [&](const auto& attack) { return !t.idle_attacks.contains(attack); });
+    for (const auto& text : t.unjudged) ++unjudged_[text];
     for (const auto& [kind, n] : t.faults) faults_[kind] += n;
     for (const auto& [kind, n] : t.checked) checked_[kind] += n;
     for (const auto& [name, n] : t.events) events_[name] += n;
@@ -274,6 +278,7 @@ private:
       if (runs == 0) never.push_back("a message with a number in a field \"" + field + '"');
     for (const auto& [name, kind] : unseen_messages_)
       never.push_back("a message with the " + kind + " \"" + name + '"');
+    for (const auto& attack : idle_attacks_) never.push_back("a message for the attack \"" + attack + '"');
     return never;
   }
 
@@ -286,6 +291,8 @@ private:
                         (hits_engines(rule.what) ? "engine" : "message") + " in any run");
     if (has_whole_schedule() && !a_.listed_faults)
       notes.emplace_back("only the attacks of \"schedule\" were kept; --listed-faults keeps all of its actions");
+    for (const auto& [text, runs] : unjudged_)
+      notes.push_back("in " + std::to_string(runs) + " runs, " + printable(text));
     if (!undone_turns_.empty()) notes.push_back(undone_turns_in_words(undone_turns_));
     if (checked_.size() == 1 && checked_.contains("calls"))
       notes.emplace_back("only the steps that make calls have judged them; add a check such as check_history");
@@ -399,7 +406,8 @@ private:
   const steady_time began_ = steady_now();
   steady_time shown_ = began_;
   double found_after_ = 0;
-  sim::counts events_, handlers_, round_fields_, faults_, checked_, undone_turns_;
+  sim::counts events_, handlers_, round_fields_, faults_, checked_, undone_turns_, unjudged_;
+  std::set<std::string> idle_attacks_; ///< of the file, in words: those that have hit nothing in any run
   std::map<std::string, std::string> unseen_messages_; ///< names that faults aim at, with "handler" or "protocol"
   json difference_;                                    ///< between the failing run and its repetition
   std::uint64_t runs_done_ = 0, inconclusive_ = 0, shrinking_runs_ = 0;
