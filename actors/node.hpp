@@ -146,8 +146,9 @@ expected<unit> discover(const node_core& core, std::string_view protocol, const 
 
 /// Runs `work` in the actor `self`, like a message handler. Thread-safe.
 void run_in(const caf::strong_actor_ptr& self, std::function<void()> work);
-void when_handled(const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
-                  std::function<void(const caf::error&)> then);
+enum class progress { sent, handled };
+void when(progress point, const caf::strong_actor_ptr& self, const caf::strong_actor_ptr& receiver,
+          std::function<void(const caf::error&)> then);
 void run_in_background(caf::actor_system& system, std::function<void()> work);
 
 enum class hosting {
@@ -203,8 +204,17 @@ void in_background(Self* self, Call call, Then then) {
 /// handled all that `self` has sent through this handle so far. The error is empty, or says why that is unknown.
 template <class Self, class Handle>
 void when_handled(Self* self, const Handle& receiver, std::function<void(const caf::error&)> then) {
-  internal::when_handled(caf::actor_cast<caf::strong_actor_ptr>(self), caf::actor_cast<caf::strong_actor_ptr>(receiver),
-                         std::move(then));
+  internal::when(internal::progress::handled, caf::actor_cast<caf::strong_actor_ptr>(self),
+                 caf::actor_cast<caf::strong_actor_ptr>(receiver), std::move(then));
+}
+
+/// The same without a round trip. Runs `then` when the one-way messages so far have left this node, or have failed. The
+/// node lets them leave only as fast as the link and the receiver take them. The error says that the node or a
+/// monitored receiver has ended.
+template <class Self, class Handle>
+void when_sent(Self* self, const Handle& receiver, std::function<void(const caf::error&)> then) {
+  internal::when(internal::progress::sent, caf::actor_cast<caf::strong_actor_ptr>(self),
+                 caf::actor_cast<caf::strong_actor_ptr>(receiver), std::move(then));
 }
 
 /// The optional second constructor argument of an engine's state: the engine's identity, and handles in its name.

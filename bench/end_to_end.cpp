@@ -30,7 +30,8 @@ using figures = std::map<std::string, double>; // the output of a client
 struct child {
   pid_t pid = -1;
   FILE* out = nullptr;
-  int status = 0; ///< after join
+  int status = 0;    ///< after join
+  double sleeps = 0; ///< after join: how often its threads have waited
 
   child(const std::string& program, const std::string& role, const std::string& stack, const std::string& argument) {
     int ends[2];
@@ -58,6 +59,7 @@ struct child {
     rusage used{};
     fclose(out);
     wait4(pid, &status, 0, &used);
+    sleeps = static_cast<double>(used.ru_nvcsw);
     auto seconds = [](const timeval& t) {
       return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) / 1e6;
     };
@@ -93,6 +95,8 @@ figures run_pair(const std::string& program, const std::string& stack, const std
     failed = true;
   }
   if (const auto messages = result.extract("messages")) result["cpu_us_per_message"] = cpu * 1e6 / messages.mapped();
+  if (const auto trips = result.extract("round_trips"))
+    result["sleeps"] = (client.sleeps + server.sleeps) / trips.mapped();
   return result;
 }
 

@@ -110,12 +110,11 @@ void run_client(const process& self) {
   check(natsConnection_Subscribe(&subscription, connection, "answers", answered, &answers));
   const auto send = [&](const flood& traffic) {
     const std::vector<char> payload(traffic.size);
-    const auto send_burst = [&] {
-      for (std::uint64_t i = 0; i < traffic.messages; ++i)
-        check(natsConnection_Publish(connection, "sink", payload.data(), static_cast<int>(payload.size())));
-      check(natsConnection_PublishRequest(connection, "sink", "answers", "", 0));
+    const auto tell = [&] {
+      check(natsConnection_Publish(connection, "sink", payload.data(), static_cast<int>(payload.size())));
     };
-    send_bursts(traffic, send_burst, [&] { answers.acquire(); });
+    const auto call = [&] { check(natsConnection_PublishRequest(connection, "sink", "answers", "", 0)); };
+    send_flood(traffic, tell, call, [&] { answers.acquire(); });
   };
   const auto count = [&] {
     natsMsg* reply = nullptr;

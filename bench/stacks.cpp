@@ -55,21 +55,30 @@ void request_failed(const caf::error& why) {
   fail("a request failed: " + to_string(why));
 }
 
+/// How a sender of one-way messages learns that it may go on.
+enum class pacing { when_sent, blocking, call };
+
 /// Sends a flood to its sinks in turn.
 struct flooder {
   void send_burst() {
     for (std::uint64_t i = 0; i < traffic.messages; ++i) self->send(sinks[i % sinks.size()], payload);
-    self->request(sinks[sent++ % sinks.size()], caf::infinite, sync_atom_v)
-        .then(
-            [this](std::uint64_t) {
-              if (sent < traffic.bursts) send_burst();
-              if (++answered == traffic.bursts) done->release();
-            },
-            request_failed);
+    const auto& sink = sinks[sent++ % sinks.size()];
+    if (traffic.messages == 0 || paced_by == pacing::call)
+      self->request(sink, caf::infinite, sync_atom_v).then([this](std::uint64_t) { go_on(); }, request_failed);
+    else if (paced_by == pacing::when_sent)
+      hanse::when_sent(self, sink, [this](const caf::error& why) { why ? request_failed(why) : go_on(); });
+    else
+      hanse::internal::run_in(self->ctrl(), [this] { go_on(); });
+  }
+
+  void go_on() {
+    if (sent < traffic.bursts) send_burst();
+    if (++answered == traffic.bursts) done->release();
   }
 
   std::vector<sink_actor> sinks;
   flood traffic;
+  pacing paced_by;
   semaphore* done;
   caf::byte_buffer payload = caf::byte_buffer(traffic.size);
   caf::event_based_actor* self = nullptr;
@@ -77,15 +86,17 @@ struct flooder {
 };
 
 /// Runs the client's workload and ends the process, since nothing needs to shut down.
-[[noreturn]] void run_on(caf::actor_system& system, std::vector<sink_actor> sinks, const std::string& workload) {
+[[noreturn]] void run_on(caf::actor_system& system, std::vector<sink_actor> sinks, const std::string& workload,
+                         pacing paced_by) {
   const auto other = sinks.back();
   sinks.pop_back();
   semaphore done;
   const auto send = [&](const flood& traffic) {
-    flooder state{sinks, traffic, &done};
-    system.spawn([&state](caf::event_based_actor* self) {
+    flooder state{sinks, traffic, workload == "local" ? pacing::call : paced_by, &done};
+    const auto sender = system.spawn([&state](caf::event_based_actor* self) -> caf::behavior {
       state.self = self;
       for (std::uint64_t i = 0; i < state.traffic.under_way; ++i) state.send_burst();
+      return {[](sync_atom) {}};
     });
     done.acquire();
   };
@@ -178,7 +189,7 @@ void run_thin(const process& self) {
   hanse::system_config<caf::id_block::bench> config;
   caf::actor_system system{config};
   thin_end end{system, self};
-  if (!self.is_server) run_on(system, end.sinks, self.workload);
+  if (!self.is_server) run_on(system, end.sinks, self.workload, pacing::blocking);
   while (true) pause(); // the link ends this process when the client has gone
 }
 
@@ -209,7 +220,7 @@ void run_hanse(const process& self, settings which) {
     const auto id = self.workload == "local" ? spawn_sink() : value_or_fail(hanse::identity::parse(word));
     sinks.push_back(node->remote<sink_actor>(id, {.reliable = reliable}));
   }
-  run_on(system, sinks, self.workload);
+  run_on(system, sinks, self.workload, pacing::when_sent);
 }
 
 #ifdef BENCH_HAS_CAF_IO
@@ -234,7 +245,7 @@ void run_caf(const process& self) {
     sinks.push_back(self.workload == "local"
                         ? spawn_sink()
                         : value_or_fail(system.middleman().remote_actor<sink_actor>("127.0.0.1", port)));
-  run_on(system, sinks, self.workload);
+  run_on(system, sinks, self.workload, pacing::call);
 }
 #endif
 

@@ -18,19 +18,21 @@ inline double seconds_since(clock_type::time_point began) {
   return std::chrono::duration<double>(clock_type::now() - began).count();
 }
 
-/// Traffic in bursts. A burst is `messages` one-way messages of `size` bytes and then one call.
+/// Traffic in bursts. A burst is `messages` one-way messages of `size` bytes, or else one call. Each stack paces
+/// one-way messages in its own best way.
 struct flood {
-  std::uint64_t bursts, under_way; ///< at most `under_way` calls are unanswered
+  std::uint64_t bursts, under_way; ///< at most `under_way` bursts are unfinished, if the stack counts them
   std::uint64_t messages = 0;
   std::size_t size = 0;
 };
 
-/// Sends a flood from this thread. `await_answer` blocks until one more call is answered.
-template <class Send, class Await>
-void send_bursts(const flood& traffic, Send send_burst, Await await_answer) {
-  for (std::uint64_t i = 0; i < traffic.bursts + traffic.under_way; ++i) {
+/// Sends a flood from this thread. `tell` blocks under congestion, and `await_answer` until one more call is answered.
+template <class Tell, class Call, class Await>
+void send_flood(const flood& traffic, Tell tell, Call call, Await await_answer) {
+  for (std::uint64_t i = 0; i < traffic.bursts * traffic.messages; ++i) tell();
+  for (std::uint64_t i = 0; traffic.messages == 0 && i < traffic.bursts + traffic.under_way; ++i) {
     if (i >= traffic.under_way) await_answer();
-    if (i < traffic.bursts) send_burst();
+    if (i < traffic.bursts) call();
   }
 }
 
@@ -50,7 +52,7 @@ private:
 
 /// The client of a stack.
 struct client {
-  std::function<void(const flood&)> send; ///< returns when every call is answered
+  std::function<void(const flood&)> send; ///< returns when all is sent, and every call is answered
   std::function<std::uint64_t()> count;   ///< one call, to another receiver than that of the flood
 };
 

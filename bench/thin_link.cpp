@@ -17,6 +17,8 @@ namespace bench {
 
 namespace {
 
+constexpr std::size_t waiting_batches_max = 8;
+
 struct batch_head {
   std::uint64_t size = 0; ///< of the messages
   signature_bytes signature{};
@@ -69,6 +71,7 @@ void thin_link::start() {
 
 void thin_link::send(std::uint64_t request, std::uint32_t to, byte_view body) {
   std::unique_lock guard{mutex_};
+  has_room_.wait(guard, [this] { return waiting_.size() <= waiting_batches_max; });
   const bool is_first = waiting_.empty();
   if (is_first || waiting_.back().count == batch_size_max || waiting_.back().data.size() >= payload_target_max) {
     if (spare_.empty()) spare_.emplace_back();
@@ -91,6 +94,7 @@ void thin_link::write_batches() {
     has_batch_.wait(guard, [this] { return !waiting_.empty(); });
     auto data = std::move(waiting_.front().data);
     waiting_.pop_front();
+    if (waiting_.size() <= waiting_batches_max / 2) has_room_.notify_all();
     guard.unlock();
     const auto content = byte_view{data}.subspan(sizeof(batch_head));
     const batch_head first{content.size(), sign_single(key_, hash_of(content))};

@@ -29,8 +29,8 @@ public:
   /// Connects the two processes. In the workload `reliable`, each batch is written to disk before `take` gets it.
   thin_link(const process& self, receiver take);
 
-  void start(); ///< starts its threads
-  void send(std::uint64_t request, std::uint32_t to, hanse::byte_view body);
+  void start();                                                              ///< starts its threads
+  void send(std::uint64_t request, std::uint32_t to, hanse::byte_view body); ///< blocks under congestion
 
 private:
   struct batch {
@@ -57,7 +57,7 @@ private:
   std::unique_ptr<hanse::secure_session> session_;
 
   std::mutex mutex_; ///< guards the members below
-  std::condition_variable has_batch_;
+  std::condition_variable has_batch_, has_room_;
   std::deque<batch> waiting_;
   std::vector<hanse::bytes> spare_; ///< buffers are used again, so that none causes page faults
 };

@@ -61,7 +61,7 @@ double megabytes_per_s(const client& stack, std::uint64_t bursts) {
 } // namespace
 
 void run_workload(const std::string& name, const client& stack) {
-  const flood small{.bursts = 2000, .under_way = 8, .messages = 500, .size = 128};
+  const flood small{.bursts = 2000, .under_way = 16, .messages = 500, .size = 128};
   const flood calls{.bursts = 40'000, .under_way = 64};
   // The warm-up is too small to count as a transfer. After one, the next `count` would make Hanse pace the workload.
   if (stack.send) (void)bursts_per_s(stack, {.bursts = 10, .under_way = 1, .messages = 40, .size = 128});
@@ -73,7 +73,9 @@ void run_workload(const std::string& name, const client& stack) {
   } else if (name == "calls" || name == "many_calls" || name == "reliable") {
     print_figure("calls_per_s", bursts_per_s(stack, calls));
   } else if (name == "round_trip") {
-    print_round_trips(stack, 3000);
+    constexpr std::uint64_t round_trips = 5000;
+    print_round_trips(stack, round_trips);
+    print_figure("round_trips", static_cast<double>(scaled(round_trips)));
   } else if (name == "beside_bulk") { // round trips while large messages fill the connection
     std::atomic<bool> over = false;
     std::thread bulk{[&] {

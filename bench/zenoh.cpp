@@ -19,8 +19,8 @@ namespace bench::zenoh {
 
 namespace {
 
-void check(z_result_t result, const std::string& what) {
-  if (result < 0) fail("Zenoh: " + what + " failed with " + std::to_string(result));
+void check(z_result_t result, const char* what) {
+  if (result < 0) fail(std::string{"Zenoh: "} + what + " failed with " + std::to_string(result));
 }
 
 /// Returns a loopback endpoint that is free. Zenoh does not tell which port it has chosen itself.
@@ -148,14 +148,12 @@ void run_client(const process& self) {
     const std::vector<std::uint8_t> zeros(traffic.size + 1);
     z_owned_bytes_t payload, shared;
     check(z_bytes_copy_from_buf(&payload, zeros.data(), traffic.size), "a copy");
-    const auto send_burst = [&] {
-      for (std::uint64_t i = 0; i < traffic.messages; ++i) {
-        z_bytes_clone(&shared, z_loan(payload));
-        check(z_publisher_put(z_loan(publisher), z_move(shared), nullptr), "publishing");
-      }
-      sink.call();
+    const auto tell = [&] {
+      z_bytes_clone(&shared, z_loan(payload));
+      check(z_publisher_put(z_loan(publisher), z_move(shared), nullptr), "publishing");
     };
-    send_bursts(traffic, send_burst, [&] { (void)sink.await(); });
+    send_flood(
+        traffic, tell, [&] { sink.call(); }, [&] { (void)sink.await(); });
     z_drop(z_move(payload));
   };
   const auto count = [&] {

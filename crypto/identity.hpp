@@ -52,7 +52,9 @@ public:
   /// The key or the hash, without the kind.
   std::span<const std::byte, 32> bytes() const noexcept { return std::span<const std::byte, 33>{wire_}.subspan<1>(); }
 
-  friend bool operator==(const identity& a, const identity& b) noexcept { return equal(a.wire_, b.wire_); }
+  friend bool operator==(const identity& a, const identity& b) noexcept {
+    return a.kind() == b.kind() && equal(a.bytes(), b.bytes()); // compilers compare 32 bytes without a call, but not 33
+  }
   friend std::strong_ordering operator<=>(const identity& a, const identity& b) noexcept {
     return compare(a.wire_, b.wire_);
   }

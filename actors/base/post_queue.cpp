@@ -1,5 +1,6 @@
 #include "hanse/actors/base/post_queue.hpp"
 
+#include "hanse/actors/base/internal/departures.hpp"
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
 
 namespace hanse {
@@ -26,24 +27,25 @@ bool post_queue::add(post p, compat::host_type* host) {
 }
 
 bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments,
-                     compat::host_type* host) {
+                     compat::host_type* host, internal::departures* counted_by) {
   std::unique_lock guard{mutex_};
   if (closed_) return false;
   auto& burst = bursts_[pattern.message.destination];
   if (burst.sender == sender && waiting_[burst.place].count < burst_messages_max &&
-      burst.bodies.size() < burst_bytes_max) {
+      burst.bodies->size() < burst_bytes_max) {
     ++waiting_[burst.place].count;
   } else {
     end_burst(burst);
-    burst = {sender, waiting_.size()};
-    burst.bodies.reserve(burst_room_min);
+    burst = {sender, waiting_.size(), counted_by ? counted_by->new_body() : std::make_shared<bytes>()};
+    burst.bodies->reserve(burst_room_min);
     waiting_.push_back(pattern);
   }
   const auto size = header.size() + arguments.size();
-  if (const auto needed = burst.bodies.size() + blob_head_size_max + size; needed > burst.bodies.capacity())
-    burst.bodies.reserve(std::max(needed, std::min(burst_room_growth * burst.bodies.size(), burst_room_max)));
-  internal::append_blob_head(burst.bodies, size);
-  for (const auto part : {header, arguments}) burst.bodies.insert(burst.bodies.end(), part.begin(), part.end());
+  auto& bodies = *burst.bodies;
+  if (const auto needed = bodies.size() + blob_head_size_max + size; needed > bodies.capacity())
+    bodies.reserve(std::max(needed, std::min(burst_room_growth * bodies.size(), burst_room_max)));
+  internal::append_blob_head(bodies, size);
+  for (const auto part : {header, arguments}) bodies.insert(bodies.end(), part.begin(), part.end());
   return wake(guard, host);
 }
 
@@ -74,6 +76,11 @@ bool post_queue::empty() {
   return waiting_.empty() && results_.empty();
 }
 
+bool post_queue::is_closed() {
+  std::lock_guard guard{mutex_};
+  return closed_;
+}
+
 std::vector<post> post_queue::close() {
   std::lock_guard guard{mutex_};
   end_bursts();
@@ -85,7 +92,7 @@ std::vector<post> post_queue::close() {
 void post_queue::end_burst(open_burst& burst) {
   if (std::exchange(burst.sender, 0) == 0) return;
   auto& p = waiting_[burst.place];
-  const shared_bytes bodies{std::exchange(burst.bodies, {})};
+  const auto bodies = shared_bytes::sharing(std::move(burst.bodies));
   p.message.body = p.count > 1 ? bodies : bodies.slice(msgpack_reader{bodies.view()}.blob(body_size_max));
 }
 

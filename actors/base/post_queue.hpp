@@ -10,6 +10,10 @@
 
 namespace hanse {
 
+namespace internal {
+class departures;
+} // namespace internal
+
 inline constexpr std::size_t burst_messages_max = 512;    ///< per burst; half of what one signature can cover
 inline constexpr std::size_t burst_bytes_max = 64 * 1024; ///< per burst; larger: other messages wait longer
 inline constexpr std::size_t burst_body_size_max = 4096;  ///< larger bodies are not copied into bursts
@@ -25,7 +29,8 @@ public:
 
   /// Adds an unreliable one-way message that equals `pattern` except for its body, which has two parts. `sender`
   /// identifies the pattern: two patterns never have the same one. Returns false if the node has stopped.
-  bool add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments, compat::host_type* host);
+  bool add(std::uint64_t sender, const post& pattern, byte_view header, byte_view arguments, compat::host_type* host,
+           internal::departures* counted_by = nullptr);
 
   /// Adds the result of a reliable message. Its acknowledgement then shares a signature with the answers.
   void add(const handled& result, compat::host_type* host);
@@ -37,6 +42,7 @@ public:
   std::vector<post> take();
 
   bool empty();
+  bool is_closed();
 
   /// Like `take`, but `add` refuses messages from now on.
   std::vector<post> close();
@@ -46,7 +52,7 @@ private:
   struct open_burst {
     std::uint64_t sender = 0; ///< 0 after its end
     std::size_t place = 0;    ///< in `waiting_`
-    bytes bodies = {};
+    std::shared_ptr<bytes> bodies = {};
   };
 
   void end_burst(open_burst& burst);

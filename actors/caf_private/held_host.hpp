@@ -43,10 +43,29 @@ public:
   void wake(caf::resumable* job) {
     woken_.push_back(job);
   }
+
+  /// Lets each actor that is held handle one message on this thread. Those that it wakes are not held.
+  void step_woken() {
+    for (auto* job : std::exchange(woken_, {})) {
+      if (job->resume(next_ ? next_ : scheduler(), 1) == caf::resumable::resume_later)
+        woken_.push_back(job);
+      else
+        intrusive_ptr_release(job);
+    }
+  }
+
   held_host(const held_host&) = delete;
   held_host& operator=(const held_host&) = delete;
 
 private:
+  compat::host_type* scheduler() const {
+#ifdef HANSE_HAS_ANON_MAIL
+    return &actors_.scheduler();
+#else
+    return actors_.dummy_execution_unit();
+#endif
+  }
+
   caf::actor_system& actors_;
   compat::host_type* next_;
   std::vector<caf::resumable*> woken_;

@@ -177,10 +177,11 @@ lineage remote_actor::use() {
   return next;
 }
 
-void remote_actor::when_handled(caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done) {
+void remote_actor::when(progress point, caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done) {
   send({.kind = call_kind::barrier,
         .sender = std::move(sender),
-        .done = [done = std::move(done)](const caf::error& why, compat::host_type*) { done(why); }},
+        .done = [done = std::move(done)](const caf::error& why, compat::host_type*) { done(why); },
+        .stays_here = point == progress::sent},
        nullptr);
 }
 
@@ -236,6 +237,10 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     return false;
   }
   if (has_ended_ && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
+  if (message.stays_here) {
+    await_departures(std::move(message), host);
+    return true;
+  }
   handle_scope scope{*table_, source_};
   scope.knows_references = reader_ != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
@@ -261,6 +266,12 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   const bool is_posted = post_whole(std::move(message), how, *arguments, host);
   if (arguments->capacity() <= kept_buffer_max) buffer = std::move(*arguments);
   return is_posted;
+}
+
+void remote_actor::await_departures(outgoing barrier, compat::host_type* host) {
+  if (table_->posts().is_closed())
+    return fail(std::move(barrier), to_caf(error{errc::cancelled, "the node has stopped"}), host);
+  departures_->when_gone([done = std::move(barrier.done)] { done({}, nullptr); });
 }
 
 /// `passed`: the lineages of the handles among the arguments. The plan is valid until this thread plans again.
@@ -355,10 +366,13 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
   const bool is_tell = is_call && !message.request;
   const bool has_outcome = !is_tell || options_.reliable || options_.reports_failures;
   if (!has_outcome && !options_.traced && how.encoded_header.size() + arguments.size() <= burst_body_size_max)
-    return table_->posts().add(how.by->burst_key, how.by->pattern, how.encoded_header, arguments, host);
+    return table_->posts().add(how.by->burst_key, how.by->pattern, how.encoded_header, arguments, host,
+                               departures_.get());
   auto p = how.by->pattern;
   p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
-  p.message.body = shared_bytes{joined(how.encoded_header, arguments)};
+  auto body = is_tell ? departures_->new_body() : std::make_shared<bytes>();
+  *body = joined(how.encoded_header, arguments);
+  p.message.body = shared_bytes::sharing(std::move(body));
   if (message.request) p.message.in_reply_to = options_.idempotency_key;
   p.is_patient = !is_tell && message.deadline_ms == 0;
   p.message.transport.patient &= message.deadline_ms == 0;

@@ -1,6 +1,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/internal/lone_steps.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
@@ -272,10 +273,7 @@ void router_shell::finish() {
   for (auto* observer : services_->observers()) observer->performs(router_, out);
   for (auto& batch : out.writes) save(std::move(batch));
   if (!out.adverts.empty()) send_adverts(out.adverts);
-  for (auto& batch : out.to_links) {
-    services_->counters.sent.inc(count_messages(batch.messages));
-    compat::send(self_, actor_of<link_actor>(batch.link), std::move(batch.messages));
-  }
+  for (auto& batch : out.to_links) send_to_link(std::move(batch), out.to_links.size() == 1);
   for (auto& batch : out.to_carriers) {
     services_->counters.sent.inc(batch.messages.size());
     compat::send(self_, actor_of<carrier_actor>(batch.carrier), batch.node, std::move(batch.by),
@@ -307,6 +305,18 @@ void router_shell::finish() {
   timer_.set(self_, services_->jumps, router_.next_timer(), services_->now_ms(),
              [this] { run([this] { router_.tick(); }); });
   if (is_stopping_ && router_.may_stop(!posts_->empty())) stop();
+}
+
+/// An idle router signs and writes a lone message itself. In a simulation, the world decides who runs when.
+void router_shell::send_to_link(link_batch batch, bool is_only_batch) {
+  const auto count = count_messages(batch.messages);
+  services_->counters.sent.inc(count);
+  const auto link = actor_of<link_actor>(batch.link);
+  if (is_only_batch && count == 1 && internal::is_lone(count, batch.messages.front().message.body.size()) &&
+      !services_->is_simulated() && compat::mailbox_is_empty(self_))
+    internal::tell_on_this_thread(link, self_->context(), std::move(batch.messages));
+  else
+    compat::send(self_, link, std::move(batch.messages));
 }
 
 /// Sends each link all its adverts in one message, so that they share frames.

@@ -16,6 +16,8 @@ namespace {
 /// Output memory that an idle socket keeps.
 constexpr std::size_t kept_output = 4096;
 
+thread_local int ready_sockets = 0; ///< that the poller of this thread has just found
+
 } // namespace
 
 socket_poller::socket_poller() : state_(std::make_shared<state>()) {
@@ -61,11 +63,15 @@ void socket_poller::wait(std::uint64_t id, int fd, bool to_read, bool to_write) 
   ::epoll_ctl(state_->epoll.get(), EPOLL_CTL_MOD, fd, &event);
 }
 
+bool socket_poller::is_only_one_ready() noexcept {
+  return ready_sockets == 1;
+}
+
 void socket_poller::state::run() {
   std::array<epoll_event, 64> events;
   for (;;) {
-    const int count = ::epoll_wait(epoll.get(), events.data(), static_cast<int>(events.size()), -1);
-    for (int i = 0; i < count; ++i) {
+    ready_sockets = ::epoll_wait(epoll.get(), events.data(), static_cast<int>(events.size()), -1);
+    for (int i = 0; i < ready_sockets; ++i) {
       const auto id = events[static_cast<std::size_t>(i)].data.u64;
       if (id == 0) return;
       std::shared_ptr<const listener> ready;

@@ -17,7 +17,7 @@ inline constexpr std::size_t socket_read_max = 256 * 1024; ///< bytes of one rea
 /// Waits for sockets. Thread-safe.
 class socket_poller {
 public:
-  /// Called in the poller's thread with the socket's id, once for each `wait`. It must only send a message.
+  /// Called in the poller's thread with the socket's id, once for each `wait`. Other sockets wait meanwhile.
   using listener = std::function<void(std::uint64_t id)>;
 
   socket_poller(); ///< starts the thread
@@ -31,6 +31,9 @@ public:
 
   /// Calls the listener once, as soon as `fd` can be read or written, or has ended. Replaces an earlier wait.
   void wait(std::uint64_t id, int fd, bool to_read, bool to_write);
+
+  /// For a listener: whether its socket was the only one that the poller has found ready.
+  static bool is_only_one_ready() noexcept;
 
 private:
   /// The thread's data. The thread shares it, because a listener may drop the last handle of its poller.

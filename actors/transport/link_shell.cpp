@@ -1,6 +1,7 @@
 #include "hanse/actors/transport/link_shell.hpp"
 
 #include "hanse/actors/base/internal/adverts.hpp"
+#include "hanse/actors/base/internal/lone_steps.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
@@ -52,8 +53,13 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, cons
   compat::ignore_stray_errors(self_);
   note_marks(config.ours);
   if (wire.fd < 0) return;
-  socket_.emplace(std::move(wire.poller), socket_fd{wire.fd},
-                  [me = link_actor{self_}](std::uint64_t) { compat::anon_send(me, resume_atom_v); });
+  const auto on_ready = [me = link_actor{self_}, work = under_way_](std::uint64_t) {
+    if (work->is_idle && socket_poller::is_only_one_ready())
+      internal::tell_on_this_thread(me, nullptr, resume_atom_v);
+    else
+      compat::anon_send(me, resume_atom_v);
+  };
+  socket_.emplace(std::move(wire.poller), socket_fd{wire.fd}, on_ready);
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
@@ -345,8 +351,11 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
     // A false clock gains a peer at most clock_skew_max_ms in which to use a delegation.
     adjust_times(m.message, measured.clock_ahead_ms.value_or(0), measured.clock_error_ms);
   }
+  was_lone_ = socket_ && internal::is_lone(count, size);
   if (marks_.takes_over) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
+  else if (was_lone_ && compat::mailbox_is_empty(self_))
+    internal::tell_on_this_thread(peers_.router, self_->context(), received_atom_v, peer_, std::move(messages));
   else
     compat::send(self_, peers_.router, received_atom_v, peer_, std::move(messages));
 }
@@ -419,13 +428,15 @@ void link_shell::on_socket() {
     return;
   }
   if (!ended_ && !under_way_->paused) {
-    const auto data = socket_->read(debt_.read_max(services_->now_ms()));
+    const auto size_max = under_way_->is_idle ? internal::lone_bytes_max : socket_read_max;
+    const auto data = socket_->read(std::min(size_max, debt_.read_max(services_->now_ms())));
     if (data) services_->counters.bytes_received.inc(data->size());
     run([&](auto& fx) {
       if (!data) return link_.disconnected(data.error(), fx);
       link_.received(*data, services_->now_ms(), fx);
       debt_.note_read(data->size(), fx.data.size());
     });
+    if (data && data->size() >= internal::lone_bytes_max) was_lone_ = false;
   }
   if (!ended_ && !outbox_.empty()) send_waiting();
   wait_for_socket();
@@ -441,7 +452,9 @@ void link_shell::read_from_wire(bool at_any_rate) {
 }
 
 void link_shell::wait_for_socket() {
-  if (socket_) socket_->wait(!ended_ && !under_way_->paused);
+  if (!socket_) return;
+  under_way_->is_idle = was_lone_ && !ended_ && outbox_.empty() && socket_->pending() == 0;
+  socket_->wait(!ended_ && !under_way_->paused);
 }
 
 void link_shell::write(bytes& data) {

@@ -59,6 +59,7 @@ private:
     std::atomic<std::size_t> bytes{0};
     std::atomic<std::uint32_t> cost_ms{0}; ///< what handled messages have cost, until it is added to the debt
     std::atomic<bool> paused{false};       ///< reading pauses until half of the bytes are handled and the debt is paid
+    std::atomic<bool> is_idle{false};      ///< the next read is short, so the poller's thread may do it
   };
 
   void take(std::vector<outbound> messages);
@@ -120,6 +121,7 @@ private:
   delegation_cache issued_, verified_; ///< of our engines, and of the peer's
   std::uint64_t messages_in_ = 0, messages_out_ = 0;
   bool flush_sent_ = false;
+  bool was_lone_ = false; ///< the last message that has arrived
   std::shared_ptr<work_under_way> under_way_ = std::make_shared<work_under_way>();
   bool up_ = false, ended_ = false;
   bool leaving_ = false;    ///< no more messages come: this actor ends when its last bytes are written

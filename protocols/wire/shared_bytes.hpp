@@ -16,6 +16,14 @@ public:
   /// Takes ownership of `buffer` without copying it.
   explicit shared_bytes(bytes buffer) : buffer_(std::make_shared<const bytes>(std::move(buffer))), view_(*buffer_) {}
 
+  /// Shares a buffer that nobody changes any more. Precondition: it is not null.
+  static shared_bytes sharing(std::shared_ptr<const bytes> buffer) {
+    shared_bytes shared;
+    shared.view_ = *buffer;
+    shared.buffer_ = std::move(buffer);
+    return shared;
+  }
+
   static shared_bytes copy_of(byte_view view) { return shared_bytes{to_bytes(view)}; }
 
   /// The part `view` of this buffer, sharing its ownership. Precondition: `view` lies within `this->view()`.

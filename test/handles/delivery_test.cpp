@@ -80,6 +80,35 @@ TEST_CASE("a sender can wait without blocking until its messages are handled") {
   }
 }
 
+TEST_CASE("a sender learns from its own node that its messages have left, in the order in which it has asked") {
+  two_sides s;
+  const auto far = s.remote();
+  journal news;
+  const auto sender = s.watcher();
+  const auto send_batch = [&](const std::string& name, std::int32_t count) {
+    sender.run([&news, far, name, count](auto* self) {
+      for (std::int32_t i = 0; i < count; ++i) compat::send(self, far, i);
+      when_sent(self, far, [&news, name](const caf::error& why) { news.push_back(why ? "failed" : name); });
+    });
+  };
+  send_batch("first", 500);
+  send_batch("empty", 0);
+  s.w.run_for(0);
+  CHECK(news.empty()); // there is no link yet
+  REQUIRE(s.w.run_until([&] { return s.seen->size() == 500; }));
+  CHECK(news == journal{"first", "empty"});
+
+  send_batch("linked", 500);
+  s.w.run_for(0);
+  CHECK(news.back() == "linked");
+  CHECK(s.seen->size() == 500);
+
+  s.w["near"].stop();
+  send_batch("stopped", 1);
+  s.w.run_for(0);
+  CHECK(news.back() == "failed");
+}
+
 TEST_CASE("large arguments and answers travel in pieces, and keep the order of their sender") {
   two_sides s;
   for (const auto& to : {s.remote(), s.remote({.reliable = true}), s.child_of(s.remote())}) {

@@ -94,6 +94,36 @@ TEST_CASE("one-way messages wait at their sender while their engine is stuck, an
   CHECK(s.work.handled == sent);
 }
 
+/// Sends the numbers from `next` to `end`, and each only when the one before has left the node.
+void send_paced(caf::event_based_actor* self, const tally_actor& to, std::int32_t& next, std::int32_t end) {
+  compat::send(self, to, next++, large);
+  hanse::when_sent(self, to, [self, to, &next, end](const caf::error& why) {
+    if (!why && next < end) send_paced(self, to, next, end);
+  });
+}
+
+TEST_CASE("a sender that waits for its messages to leave stands still with a stuck engine, and loses nothing") {
+  const auto check_pacing = [](const std::string& from, const remote_options& options, std::size_t ahead_max) {
+    CAPTURE(from);
+    CAPTURE(options.reliable);
+    busy_node s;
+    s.w.set_handling_time("b", s.busy, test::world::stuck);
+    std::int32_t sent = 0;
+    const auto sender = s.w.actors().spawn([&](caf::event_based_actor* self) -> caf::behavior {
+      send_paced(self, s.handle(from, options), sent, 25);
+      return {[](caf::ok_atom) {}};
+    });
+    s.w.run_for(5000);
+    CHECK(std::cmp_less_equal(sent, ahead_max));
+    s.w.set_handling_time("b", s.busy, 10);
+    REQUIRE(s.w.run_until([&] { return s.work.handled.size() == 25; }));
+    CHECK(std::ranges::is_sorted(s.work.handled));
+  };
+  check_pacing("a", {}, internal::one_way_window_bytes / large.size() + 2);
+  check_pacing("a", {.reliable = true}, 1);
+  check_pacing("b", {.ttl_ms = 60'000}, 1);
+}
+
 TEST_CASE("reliable messages of many engines to a stuck one leave room for those to another") {
   busy_node s;
   s.w.set_handling_time("b", s.busy, test::world::stuck);

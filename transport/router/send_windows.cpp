@@ -30,7 +30,7 @@ bool send_windows::must_wait(const post& p) const {
 expected<unit> send_windows::hold(post& p, time_ms now) {
   auto& w = windows_.at(p.message.destination);
   if (w.held_bytes + memory_of(p) > held_one_way_bytes_max)
-    return error{errc::queue_full, "too many messages wait for a busy engine; pace them with hanse::when_handled"};
+    return error{errc::queue_full, "too many messages wait for a busy engine; pace them with hanse::when_sent"};
   holding_.insert(p.message.destination);
   w.held_bytes += memory_of(p);
   ++w.held_by_source[p.message.source];

@@ -2,6 +2,7 @@
 // `current_sender()`. It has no mailbox or thread: it encodes in the sender's thread, and decodes in the router's.
 #pragma once
 
+#include "hanse/actors/base/internal/departures.hpp"
 #include "hanse/actors/base/node_core.hpp"
 
 #include <list>
@@ -34,8 +35,8 @@ public:
   caller_info caller();
   caf::weak_actor_ptr gateway(); ///< through which its messages come
 
-  /// Calls `done` when the actor has handled what `sender` has sent so far.
-  void when_handled(caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done);
+  /// Calls `done` when what `sender` has sent so far has reached that point.
+  void when(progress point, caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done);
 
   /// Notes that the program has made this handle from an identity; see handle_table::note_call.
   void choose() noexcept { is_chosen_ = true; }
@@ -70,6 +71,7 @@ private:
     caf::mailbox_element_ptr request = {}; ///< without its content; null for a one-way message
     callback done = {};                    ///< gets the outcome, unless it is a request
     time_ms deadline_ms = 0;               ///< of a request; 0: none
+    bool stays_here = false;               ///< a barrier that only waits for the departure of earlier messages
   };
   /// An interface of the actor, and a post without kind and body from which its messages are made.
   struct binding {
@@ -104,6 +106,7 @@ private:
   bool send(outgoing&& message, compat::host_type* host);
   void send_in_turn(durable_engine& turn, outgoing message);
   bool transmit(outgoing&& message, compat::host_type* host);
+  void await_departures(outgoing barrier, compat::host_type* host);
   const plan& plan_for(const outgoing& message, passed_handles passed);
   const plan& usual_plan_for(const outgoing& message);
   const binding& bind(const engine_interface& interface);
@@ -122,6 +125,7 @@ private:
   const std::shared_ptr<handle_table> table_;
   const identity source_;
   const remote_options options_;
+  const std::shared_ptr<departures> departures_ = std::make_shared<departures>();
   std::atomic<reader_kind> reader_;
   std::atomic<bool> has_ended_{false}, has_lanes_{false}, is_chosen_{false};
   std::atomic<std::size_t> binding_count_{0};

@@ -1,0 +1,51 @@
+#include "hanse/actors/base/internal/departures.hpp"
+
+#include "hanse/crypto/internal/assertions.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+struct departures::counted_body {
+  explicit counted_body(std::shared_ptr<departures> all) : owner(std::move(all)) {
+    const std::lock_guard guard{owner->mutex_};
+    if (owner->batches_.empty() || owner->batches_.back().then) owner->batches_.emplace_back();
+    own = &owner->batches_.back();
+    ++own->bodies;
+  }
+  counted_body(const counted_body&) = delete;
+  counted_body& operator=(const counted_body&) = delete;
+
+  ~counted_body() {
+    std::unique_lock guard{owner->mutex_};
+    assert_that(own->bodies > 0, "a batch counts each of its bodies");
+    if (--own->bodies == 0 && own->then) owner->end_batches(guard);
+  }
+
+  bytes data;
+  std::shared_ptr<departures> owner;
+  batch* own = nullptr;
+};
+
+std::shared_ptr<bytes> departures::new_body() {
+  auto body = std::make_shared<counted_body>(shared_from_this());
+  return {body, &body->data};
+}
+
+void departures::when_gone(std::function<void()> then) {
+  std::unique_lock guard{mutex_};
+  if (batches_.empty() || batches_.back().then) batches_.emplace_back();
+  batches_.back().then = std::move(then);
+  end_batches(guard);
+}
+
+/// Reports the batches that are gone, unless an earlier one is still here. Releases the lock.
+void departures::end_batches(std::unique_lock<std::mutex>& guard) {
+  const auto is_here = [](const batch& b) { return b.bodies > 0 || !b.then; };
+  std::list<batch> gone;
+  gone.splice(gone.end(), batches_, batches_.begin(), std::ranges::find_if(batches_, is_here));
+  guard.unlock();
+  for (const auto& b : gone) b.then();
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,38 @@
+// Tells a sender when its one-way messages have left this node; see hanse::when_sent.
+//
+// A message may wait in a window, a stream, the pool or a link, and may fail in each. Its body goes with it, and is
+// freed when the node is done with the message. So the end of the body's memory is the news.
+#pragma once
+
+#include "hanse/protocols/wire/shared_bytes.hpp"
+
+#include <functional>
+#include <list>
+#include <mutex>
+
+namespace hanse::internal {
+
+/// The bodies of one handle that the node still holds. Thread-safe.
+class departures : public std::enable_shared_from_this<departures> {
+public:
+  /// Returns an empty body, which counts until its last owner has dropped it.
+  std::shared_ptr<bytes> new_body();
+
+  /// Calls `then`, in any thread, when all bodies that were made so far are gone. It must only send a message.
+  void when_gone(std::function<void()> then);
+
+private:
+  /// The bodies between two calls of `when_gone`.
+  struct batch {
+    std::size_t bodies = 0;
+    std::function<void()> then = {}; ///< empty while bodies may join
+  };
+  struct counted_body;
+
+  void end_batches(std::unique_lock<std::mutex>& guard);
+
+  std::mutex mutex_;
+  std::list<batch> batches_; ///< the oldest first
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,24 @@
+// Lets a lone message pass the node's own actors on one thread. Waking another thread takes longer than any of their
+// steps. Larger work still goes to the workers, so that it spreads over the cores.
+#pragma once
+
+#include "hanse/actors/caf_private/held_host.hpp"
+
+namespace hanse::internal {
+
+inline constexpr std::size_t lone_bytes_max = 4096; ///< larger: a socket's thread leaves other sockets waiting longer
+
+inline bool is_lone(std::size_t messages, std::size_t size_bytes) {
+  return messages == 1 && size_bytes < lone_bytes_max;
+}
+
+/// Sends a message to a link or the router. If that actor is idle, this thread handles the message before it returns.
+/// The actors that this wakes start on `next`, or else on the scheduler.
+template <class Handle, class... Ts>
+void tell_on_this_thread(const Handle& receiver, compat::host_type* next, Ts&&... xs) {
+  held_host host{receiver->home_system(), next};
+  compat::deliver(receiver, nullptr, caf::make_message_id(), caf::make_message(std::forward<Ts>(xs)...), &host);
+  host.step_woken();
+}
+
+} // namespace hanse::internal
