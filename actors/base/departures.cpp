@@ -1,3 +1,4 @@
+// See internal/departures.hpp.
 #include "hanse/actors/base/internal/departures.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"

@@ -351,7 +351,7 @@ TEST_CASE("gate: a stranger whose request is delegated to a closed engine does n
   }
   b.w.run_for(3000);
   CHECK(member.saw("the secret"));
-  CHECK(stranger.seen->size() == 200);
+  CHECK(stranger.saw("engine_down"));
   CHECK_FALSE(stranger.saw("the secret"));
   for (const auto& each : {member, stranger}) caf::anon_send_exit(each.handle, caf::exit_reason::kill);
 }

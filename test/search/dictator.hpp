@@ -55,6 +55,7 @@ private:
       std::this_thread::sleep_for(std::chrono::seconds{5});
     for (volatile bool spins = has_restarted_ && has_bug("spins"); spins;) {
     }
+    if (has_bug("stores_decisions")) store_.put("decided", d.sent_ms); // no bug, but its event now follows a commit
     context_.event("decided", {{"height", d.height}, {"round", d.round}, {"value", d.value}});
   }
 

@@ -134,7 +134,7 @@ class Liveness(Searching):
     def test_a_report_that_a_crash_has_cut_off_from_its_commit_blames_nobody(self):
         def crash(is_written):
             action = {"at_ms": 500, "do": "crash", "node": "r2", "commits": 0, "down_ms": 1, "last_one_done": is_written}
-            return replicas({**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}, schedule=[action], crash_within_ms=300)
+            return replicas({**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}, bug="stores_decisions", schedule=[action], crash_within_ms=300)
         self.assertIn("a crash right after a commit may have lost it", self.run_scenario("sim", crash(True))["notes"][0])
         self.refused("but r2 did not report decided", crash(False))
 
