@@ -156,8 +156,8 @@ void request(caf::event_based_actor* self, const observer& who, const subject_ac
   };
   self->add_multiplexed_response_handler(
       id.response_id(),
-      caf::behavior{[note, ends = who.ends](const caf::error& why) {
-                      if (means_gone(why))
+      caf::behavior{[note, self, ends = who.ends](const caf::error& why) {
+                      if (means_gone(why) || !self->current_sender()) // CAF 1.0 bounces with the exit reason
                         ends->insert("no answer");
                       else
                         note(text_of(why));

@@ -44,10 +44,13 @@ void seeded_system::run(std::size_t job) {
 }
 
 void seeded_system::kill(std::size_t job) {
-  if (auto* actor = internal::actor_in(impl_->jobs[job])) // urgent messages come first
-    actor->enqueue(compat::make_element(nullptr, caf::make_message_id(caf::message_priority::high),
-                                        caf::make_message(caf::exit_msg{actor->address(), caf::exit_reason::kill})),
-                   nullptr);
+  if (auto* actor = internal::actor_in(impl_->jobs[job])) { // urgent messages come first
+    const bool is_open =
+        actor->enqueue(compat::make_element(nullptr, caf::make_message_id(caf::message_priority::high),
+                                            caf::make_message(caf::exit_msg{actor->address(), caf::exit_reason::kill})),
+                       nullptr);
+    if (is_open) (void)compat::mailbox_is_empty(actor); // or CAF 1.x would first handle what it has fetched
+  }
   run(job);
 }
 
