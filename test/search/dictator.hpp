@@ -50,6 +50,7 @@ private:
     if (has_bug("fixed_timeout") && context_.now_ms() > d.sent_ms + patience_ms) return;
     if (has_restarted_ && has_bug("random")) d.value = std::to_string(std::random_device{}());
     if (has_restarted_ && has_bug("exits")) std::_Exit(3);
+    if (has_bug("exits_with_0")) std::exit(0);
     if (has_restarted_ && has_bug("hangs")) std::this_thread::sleep_for(std::chrono::hours{1});
     if (has_restarted_ && has_bug("is_slow") && !std::exchange(has_dozed, true))
       std::this_thread::sleep_for(std::chrono::seconds{5});

@@ -148,6 +148,19 @@ class Evidence(Searching):
         said = self.search(replicas({**AGREEMENT, "same": ["round"]}), "--seeds", "2", status=1)
         self.assertRegex(said, r'(?s)in 2 runs, check_events of "decided" cannot fail.*FAILED: no run has checked anything')
 
+    def test_a_contradiction_after_its_check_is_noted(self):
+        lie = {"do": "set", "node": "r1", "to": "r3", "where": {"height": 3}, "field": "value", "value": "w"}
+        scenario = {**replicas(schedule=[lie]), "steps": [{"do": "wait", "duration_ms": 500}, AGREEMENT, WAIT]}
+        self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", scenario)["notes"][0])
+
+    def test_a_fault_that_is_off_gives_a_check_no_more_time(self):
+        self.refused("within 1 ms", replicas({**FOLLOWED, "within_ms": 1}, links=[{"latency_ms": [20, 20]}], duration_ms=1550,
+                                             faults=[{"do": "loss", "permille": 0}]))
+
+    def test_an_engine_that_exits_with_0_is_no_pass(self):
+        Path("s.json").write_text(json.dumps(replicas(AGREEMENT, bug="exits_with_0")))
+        self.assertIn("an engine has ended the process", self.call(HANSE, "sim", "run", "s.json", status=1))
+
     def test_a_misspelt_position_fails_a_run_and_a_search(self):
         lie = {"do": "faulty", "node": "r1", "way": "change", "at_ms": 0, "until_ms": 1000}
         for attack in ({**lie, "where": {"heigth": 1}}, {"do": "drop", "where": {"heigth": 1}}):

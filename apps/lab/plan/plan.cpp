@@ -155,6 +155,7 @@ private:
       std::ranges::move(type.draw({scenario_, f, random, at, length, node}), std::back_inserter(out_));
     };
     const auto [from, to] = span(f.when);
+    if (type.timing == fault_timing::share && f.permille == 0) return; // it is off, so no check may wait for its end
     if (type.timing != fault_timing::moments) return occur(from, to - from, any_node);
     const auto victims = members(f.from);
     if (victims.empty() || f.follows_events()) return;

@@ -70,7 +70,7 @@ void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_
     }
     report.ok = false;
     report.inconclusive = true;
-    report.problem = "inconclusive: " + text + "; compare its handler and fields with the picture of --trace";
+    report.problem = "inconclusive: " + text + "; compare its times, handler and fields with the picture of --trace";
   }
 }
 
@@ -92,6 +92,10 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
     if (is_aimed && (hits == report.faults.end() || hits->second == 0))
       report.notes.push_back("this action has hit nothing: " + printable(describe(a, plan.scenario)));
   }
+  const auto drops_for_ever = [](const sim::action& a) { return a.what == sim::action_kind::drop && a.aim.stays; };
+  if (!report.ok && std::ranges::any_of(*plan.schedule, drops_for_ever))
+    report.notes.emplace_back("a \"drop\" stops the path of reliable messages, and causal order then holds up those of "
+                              "other senders, too; to leave messages out, let a faulty replica \"omit\" them");
   const bool is_script = !plan.schedule->empty() && std::ranges::all_of(*plan.schedule, sim::is_attack);
   if (is_script && !std::ranges::all_of(plan.scenario.faults, &sim::fault_rule::follows_events))
     report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
@@ -265,7 +269,20 @@ expected<unit> cluster_run::run_steps() {
   HANSE_CHECK(doubt);
   step_scope rest{deadline_, abort_};
   HANSE_CHECK(join({}, rest));
+  note_late_contradictions(rest);
   return ok();
+}
+
+/// A check judges the reports so far, and a scenario may break its rule afterwards on purpose. So this is only a note.
+void cluster_run::note_late_contradictions(step_scope& scope) {
+  step_work work{cluster_, scope};
+  for (const auto& step : plan_.steps) {
+    if (step.kind != "check_events" && step.kind != "check_logs") continue;
+    if (const auto again = step.run(work); !again && again.code() == errc::bad_value)
+      cluster_.journal.note_unjudged("the step \"" + step.name +
+                                     "\" came too early, and would FAIL at the end of the run; "
+                                     "move it behind the steps that wait");
+  }
 }
 
 /// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last

@@ -391,6 +391,8 @@ private:
     if (written.contains("picture")) c_.out << "See it:    " << shell_word(written.value("picture", "")) << '\n';
     if (written.contains("file") && !written.contains("picture"))
       c_.out << "There is no picture, because the run that draws it has not come to its end.\n";
+    if (failure_->outcome.problem.ends_with("exited with status 0"))
+      c_.out << "If the engine calls _exit, the repetition also ends with status 0, and without a verdict.\n";
     if (written.contains("file"))
       c_.out << "Repeat it: hanse sim run " << shell_word(written.value("file", "")) << '\n';
   }

@@ -11,7 +11,10 @@
 #include "hanse/program/commands/sim/measure_command.hpp"
 
 #include <CLI/CLI.hpp>
+#include <cstdlib>
 #include <fstream>
+
+#include <unistd.h>
 
 namespace hanse::app {
 namespace {
@@ -115,7 +118,31 @@ expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_
   return document;
 }
 
+/// Engines run in this process. While this object lives, an engine's `exit(0)` does not look like a pass.
+class exit_guard {
+public:
+  exit_guard() {
+    guarded_process = ::getpid();
+    (void)std::atexit(fail_if_guarded);
+    (void)std::at_quick_exit(fail_if_guarded);
+  }
+  ~exit_guard() { guarded_process = 0; }
+  exit_guard(const exit_guard&) = delete;
+  exit_guard& operator=(const exit_guard&) = delete;
+
+private:
+  static void fail_if_guarded() {
+    if (guarded_process != ::getpid()) return;
+    (void)std::fflush(stdout);
+    (void)std::fputs("FAILED: an engine has ended the process; let it quit or throw instead\n", stderr);
+    std::_Exit(exit_failed);
+  }
+
+  static inline pid_t guarded_process = 0;
+};
+
 void run_command(command_context& c, run_arguments a) {
+  const exit_guard guard;
   auto file = read_scenario(c, a, scenario_runner::simulator);
   if (!file) return;
   if (!file->seed) file->seed = 1;
