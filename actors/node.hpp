@@ -209,8 +209,8 @@ void when_handled(Self* self, const Handle& receiver, std::function<void(const c
 }
 
 /// The same without a round trip. Runs `then` when the one-way messages so far have left this node, or have failed. The
-/// node lets them leave only as fast as the link and the receiver take them. The error says that the node or a
-/// monitored receiver has ended.
+/// node lets them leave only as fast as the link and the receiver take them. The error says that the node has stopped,
+/// or that the handle has ended with its receiver.
 template <class Self, class Handle>
 void when_sent(Self* self, const Handle& receiver, std::function<void(const caf::error&)> then) {
   internal::when(internal::progress::sent, caf::actor_cast<caf::strong_actor_ptr>(self),

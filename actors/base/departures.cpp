@@ -3,7 +3,7 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 
-#include <algorithm>
+#include <utility>
 
 namespace hanse::internal {
 
@@ -18,9 +18,9 @@ struct departures::counted_body {
   counted_body& operator=(const counted_body&) = delete;
 
   ~counted_body() {
-    std::unique_lock guard{owner->mutex_};
+    const std::lock_guard guard{owner->mutex_};
     assert_that(own->bodies > 0, "a batch counts each of its bodies");
-    if (--own->bodies == 0 && own->then) owner->end_batches(guard);
+    if (--own->bodies == 0 && own->then) owner->end_batches();
   }
 
   bytes data;
@@ -34,19 +34,16 @@ std::shared_ptr<bytes> departures::new_body() {
 }
 
 void departures::when_gone(std::function<void()> then) {
-  std::unique_lock guard{mutex_};
+  const std::lock_guard guard{mutex_};
   if (batches_.empty() || batches_.back().then) batches_.emplace_back();
   batches_.back().then = std::move(then);
-  end_batches(guard);
+  end_batches();
 }
 
-/// Reports the batches that are gone, unless an earlier one is still here. Releases the lock.
-void departures::end_batches(std::unique_lock<std::mutex>& guard) {
-  const auto is_here = [](const batch& b) { return b.bodies > 0 || !b.then; };
-  std::list<batch> gone;
-  gone.splice(gone.end(), batches_, batches_.begin(), std::ranges::find_if(batches_, is_here));
-  guard.unlock();
-  for (const auto& b : gone) b.then();
+/// Reports the batches that are gone, unless an earlier one is still here. The lock keeps the reports in order.
+void departures::end_batches() {
+  for (; !batches_.empty() && batches_.front().bodies == 0 && batches_.front().then; batches_.pop_front())
+    std::exchange(batches_.front().then, {})();
 }
 
 } // namespace hanse::internal

@@ -130,6 +130,11 @@ caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms 
   return std::move(tick).as_disposable();
 }
 
+void node_services::run_soon(std::function<void()> work) const {
+  compat::deliver(ticker_, nullptr, caf::make_message_id(), caf::make_message(caf::make_action(std::move(work))),
+                  nullptr);
+}
+
 std::shared_ptr<void> node_services::tick_at_jumps(caf::weak_actor_ptr receiver) {
   return jumps.add(caf::weak_actor_ptr{ticker_.get()}, [receiver = std::move(receiver)] {
     if (const auto alive = receiver.lock())

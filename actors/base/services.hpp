@@ -111,6 +111,9 @@ public:
   /// clock's queue is full. So the clock would wait for itself, or for a lock that such a caller holds.
   caf::disposable tick_later(caf::weak_actor_ptr receiver, time_ms delay_ms) const;
 
+  /// Runs `work` on a worker, after the work of earlier calls. Takes no lock, so a destructor may call it.
+  void run_soon(std::function<void()> work) const;
+
   /// Sends such an actor a tick_atom whenever the node's clock has jumped, for as long as the result exists.
   std::shared_ptr<void> tick_at_jumps(caf::weak_actor_ptr receiver);
 
@@ -159,7 +162,7 @@ private:
 
   node_environment environment_;
   mutable node_clock clock_;
-  caf::strong_actor_ptr ticker_; ///< only runs the actions of `tick_later`
+  caf::strong_actor_ptr ticker_; ///< only runs the actions of `tick_later` and `run_soon`
   log_level level_;
   log_sink sink_;
   mutable std::mutex log_mutex_;

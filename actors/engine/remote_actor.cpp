@@ -178,10 +178,11 @@ lineage remote_actor::use() {
 }
 
 void remote_actor::when(progress point, caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done) {
+  const bool is_stored = options_.reliable && durable_engine::current(); // an outbox on disk frees bodies early
   send({.kind = call_kind::barrier,
         .sender = std::move(sender),
         .done = [done = std::move(done)](const caf::error& why, compat::host_type*) { done(why); },
-        .stays_here = point == progress::sent},
+        .stays_here = point == progress::sent && !is_stored},
        nullptr);
 }
 
@@ -194,7 +195,7 @@ bool remote_actor::send(outgoing&& message, compat::host_type* host) {
   }
   if (!where.at) {
     // The error of a one-way message has nowhere to go.
-    if (message.kind == call_kind::call && !message.content.match_elements<caf::error>())
+    if (message.done || (message.kind == call_kind::call && !message.content.match_elements<caf::error>()))
       fail(std::move(message),
            caf::make_error(caf::sec::unexpected_message,
                            "this caller takes no messages: send to remote(caller(self).id)"),
@@ -232,15 +233,15 @@ void remote_actor::send_in_turn(durable_engine& turn, outgoing message) {
 }
 
 bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
+  if (message.stays_here) {
+    await_departures(std::move(message.done));
+    return true;
+  }
   if (has_ended_ && (message.request || message.done)) {
     fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
     return false;
   }
   if (has_ended_ && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
-  if (message.stays_here) {
-    await_departures(std::move(message), host);
-    return true;
-  }
   handle_scope scope{*table_, source_};
   scope.knows_references = reader_ != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
@@ -268,10 +269,14 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   return is_posted;
 }
 
-void remote_actor::await_departures(outgoing barrier, compat::host_type* host) {
-  if (table_->posts().is_closed())
-    return fail(std::move(barrier), to_caf(error{errc::cancelled, "the node has stopped"}), host);
-  departures_->when_gone([done = std::move(barrier.done)] { done({}, nullptr); });
+/// It also waits if it will report an error, because an ended handle still sends one-way messages to an engine.
+void remote_actor::await_departures(callback done) {
+  auto report = [this, alive = caf::strong_actor_ptr{ctrl()}, done = std::move(done)] {
+    if (table_->posts().is_closed()) return done(to_caf(error{errc::cancelled, "the node has stopped"}), nullptr);
+    done(has_ended_ ? caf::make_error(caf::sec::request_receiver_down) : caf::error{}, nullptr);
+  };
+  departures_->when_gone(
+      [&services = table_->services(), report = std::move(report)]() mutable { services.run_soon(std::move(report)); });
 }
 
 /// `passed`: the lineages of the handles among the arguments. The plan is valid until this thread plans again.

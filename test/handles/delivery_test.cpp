@@ -103,6 +103,12 @@ TEST_CASE("a sender learns from its own node that its messages have left, in the
   CHECK(news.back() == "linked");
   CHECK(s.seen->size() == 500);
 
+  sender.run([&news, nobody = s.w["near"].remote<subject_actor>(identity{})](auto* self) {
+    when_sent(self, nobody, [&news](const caf::error& why) { news.emplace_back(why ? "no receiver" : "sent"); });
+  });
+  s.w.run_for(0);
+  CHECK(news.back() == "no receiver");
+
   s.w["near"].stop();
   send_batch("stopped", 1);
   s.w.run_for(0);

@@ -124,6 +124,60 @@ TEST_CASE("a sender that waits for its messages to leave stands still with a stu
   check_pacing("b", {.ttl_ms = 60'000}, 1);
 }
 
+TEST_CASE("a sender that goes on with a handle that has ended is still paced, and learns of the end") {
+  busy_node s;
+  const auto kept = s.handle();
+  REQUIRE(s.w.ask<void>(kept, 0, std::string{}));
+  s.w.cut_off("b");
+  s.w.run_for(60'000);
+  std::optional<caf::error> outcome;
+  const auto sender = s.w.actors().spawn([&](caf::event_based_actor* self) -> caf::behavior {
+    compat::send(self, kept, 1, std::string{});
+    when_sent(self, kept, [&outcome](const caf::error& why) { outcome = why; });
+    return {[](caf::ok_atom) {}};
+  });
+  s.w.run_for(100);
+  CHECK_FALSE(outcome); // the message waits for a link
+  REQUIRE(s.w.run_until([&] { return outcome.has_value(); }, 200'000));
+  CHECK(*outcome == caf::sec::request_receiver_down);
+}
+
+struct durable_sender {
+  durable_sender(tally_actor::pointer self, durable_context context, const identity& to, int* departures)
+      : self(self), next(context.remote<tally_actor>(to, {.reliable = true})), departures(departures) {}
+
+  tally_actor::behavior_type make_behavior() {
+    return {[this](std::int32_t number, const std::string& text) {
+      compat::send(self, next, number, text);
+      when_sent(self, next, [count = departures](const caf::error& why) { *count += why ? 0 : 1; });
+    }};
+  }
+
+  tally_actor::pointer self;
+  tally_actor next;
+  int* departures;
+};
+
+TEST_CASE("a durable engine learns that its reliable messages have left") {
+  int departures = 0;
+  busy_node s;
+  const auto sender = s.w["a"].spawn_engine<tally_actor, durable_sender>({}, s.busy, &departures);
+  REQUIRE(sender);
+  for (std::int32_t i = 0; i < 3; ++i) compat::anon_send(sender->handle, i, std::string{});
+  REQUIRE(s.w.run_until([&] { return departures == 3; }));
+  CHECK(s.work.handled == std::vector<std::int32_t>{0, 1, 2});
+}
+
+TEST_CASE("a slow engine handles nothing more after a simulated crash") {
+  busy_node s;
+  s.w.set_handling_time("b", s.busy, 100);
+  for (std::int32_t i = 0; i < 50; ++i) compat::anon_send(s.handle(), i, std::string{});
+  REQUIRE(s.w.run_until([&] { return s.work.handled.size() == 3; }));
+  s.w.crash("b");
+  s.w.run_for(10'000);
+  CHECK(s.work.handled.size() == 3);
+}
+
 TEST_CASE("reliable messages of many engines to a stuck one leave room for those to another") {
   busy_node s;
   s.w.set_handling_time("b", s.busy, test::world::stuck);

@@ -18,7 +18,7 @@ public:
   /// Returns an empty body, which counts until its last owner has dropped it.
   std::shared_ptr<bytes> new_body();
 
-  /// Calls `then`, in any thread, when all bodies that were made so far are gone. It must only send a message.
+  /// Calls `then` when all bodies that were made so far are gone. It runs in any thread, which may hold any lock.
   void when_gone(std::function<void()> then);
 
 private:
@@ -29,7 +29,7 @@ private:
   };
   struct counted_body;
 
-  void end_batches(std::unique_lock<std::mutex>& guard);
+  void end_batches();
 
   std::mutex mutex_;
   std::list<batch> batches_; ///< the oldest first

@@ -106,7 +106,7 @@ private:
   bool send(outgoing&& message, compat::host_type* host);
   void send_in_turn(durable_engine& turn, outgoing message);
   bool transmit(outgoing&& message, compat::host_type* host);
-  void await_departures(outgoing barrier, compat::host_type* host);
+  void await_departures(callback done);
   const plan& plan_for(const outgoing& message, passed_handles passed);
   const plan& usual_plan_for(const outgoing& message);
   const binding& bind(const engine_interface& interface);
