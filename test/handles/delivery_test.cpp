@@ -81,9 +81,9 @@ TEST_CASE("a sender can wait without blocking until its messages are handled") {
 }
 
 TEST_CASE("a sender learns from its own node that its messages have left, in the order in which it has asked") {
+  journal news;
   two_sides s;
   const auto far = s.remote();
-  journal news;
   const auto sender = s.watcher();
   const auto send_batch = [&](const std::string& name, std::int32_t count) {
     sender.run([&news, far, name, count](auto* self) {

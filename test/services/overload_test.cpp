@@ -106,9 +106,9 @@ TEST_CASE("a sender that waits for its messages to leave stands still with a stu
   const auto check_pacing = [](const std::string& from, const remote_options& options, std::size_t ahead_max) {
     CAPTURE(from);
     CAPTURE(options.reliable);
+    std::int32_t sent = 0;
     busy_node s;
     s.w.set_handling_time("b", s.busy, test::world::stuck);
-    std::int32_t sent = 0;
     const auto sender = s.w.actors().spawn([&](caf::event_based_actor* self) -> caf::behavior {
       send_paced(self, s.handle(from, options), sent, 25);
       return {[](caf::ok_atom) {}};
@@ -125,12 +125,12 @@ TEST_CASE("a sender that waits for its messages to leave stands still with a stu
 }
 
 TEST_CASE("a sender that goes on with a handle that has ended is still paced, and learns of the end") {
+  std::optional<caf::error> outcome;
   busy_node s;
   const auto kept = s.handle();
   REQUIRE(s.w.ask<void>(kept, 0, std::string{}));
   s.w.cut_off("b");
   s.w.run_for(60'000);
-  std::optional<caf::error> outcome;
   const auto sender = s.w.actors().spawn([&](caf::event_based_actor* self) -> caf::behavior {
     compat::send(self, kept, 1, std::string{});
     when_sent(self, kept, [&outcome](const caf::error& why) { outcome = why; });
