@@ -269,7 +269,7 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   return is_posted;
 }
 
-/// It also waits if it will report an error, because an ended handle still sends one-way messages to an engine.
+/// A handle that has ended still sends one-way messages to its engine. So even an error waits until they have left.
 void remote_actor::await_departures(callback done) {
   auto report = [this, alive = caf::strong_actor_ptr{ctrl()}, done = std::move(done)] {
     if (table_->posts().is_closed()) return done(to_caf(error{errc::cancelled, "the node has stopped"}), nullptr);

@@ -32,7 +32,7 @@ public:
   /// Calls the listener once, as soon as `fd` can be read or written, or has ended. Replaces an earlier wait.
   void wait(std::uint64_t id, int fd, bool to_read, bool to_write);
 
-  /// For a listener: whether its socket was the only one that the poller has found ready.
+  /// Tells a listener whether the poller has found no other socket ready.
   static bool is_only_one_ready() noexcept;
 
 private:

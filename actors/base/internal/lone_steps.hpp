@@ -13,7 +13,7 @@ inline bool is_lone(std::size_t messages, std::size_t size_bytes) {
 }
 
 /// Sends a message to a link or the router. If that actor is idle, this thread handles the message before it returns.
-/// The actors that this wakes start on `next`, or else on the scheduler.
+/// If the handler wakes other actors, they start on `next`. If `next` is null, they start on the scheduler.
 template <class Handle, class... Ts>
 void tell_on_this_thread(const Handle& receiver, compat::host_type* next, Ts&&... xs) {
   held_host host{receiver->home_system(), next};

@@ -35,7 +35,7 @@ public:
   caller_info caller();
   caf::weak_actor_ptr gateway(); ///< through which its messages come
 
-  /// Calls `done` when what `sender` has sent so far has reached that point.
+  /// Calls `done` when the earlier messages of `sender` have been sent or handled, as `point` says.
   void when(progress point, caf::strong_actor_ptr sender, std::function<void(const caf::error&)> done);
 
   /// Notes that the program has made this handle from an identity; see handle_table::note_call.

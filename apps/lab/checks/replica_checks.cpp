@@ -54,7 +54,7 @@ std::optional<std::size_t> place_in_log(const replica_log& log, const replica_lo
   return first;
 }
 
-/// By life and node, so those from the start come first.
+/// The reports of each life of each node. First lives come first.
 using log_parts = std::map<std::pair<std::uint32_t, std::string>, replica_log>;
 
 expected<log_parts> parts_of_logs(const std::vector<engine_report>& reports, const std::vector<std::string>& entry) {

@@ -10,7 +10,7 @@ inline misdeed_kind misdeed_of(const action& a) {
   return static_cast<misdeed_kind>(a.x);
 }
 
-/// Returns whether an action is an attack, or a misdeed for a handler or a position. A misspelt one hits nothing.
+/// Returns whether an action is an attack, or a misdeed that names a handler or a position.
 inline bool names_messages(const action& a) {
   if (is_attack(a) || a.what != action_kind::faulty) return is_attack(a);
   const bool hits_single_messages = misdeed_of(a) != misdeed_kind::twins && misdeed_of(a) != misdeed_kind::forget;

@@ -53,8 +53,8 @@ void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
   }
 }
 
-/// Makes a run inconclusive that has passed although an attack of its file has hit nothing. A misdeed for a handler
-/// only gets a note, because the files of failures that Hanse 0.4 has written must pass once their bug is mended.
+/// If an attack of the file has hit nothing, a passing run becomes inconclusive. A misdeed that names only a handler
+/// gets a note instead, because a failure file of Hanse 0.4 must pass once its bug is mended.
 void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_report& report) {
   if (!plan.schedule) return;
   std::size_t number = 0;
