@@ -125,6 +125,20 @@ TEST_CASE("equal members share the calls to their domain, and a slow one gets fe
   CHECK(s.done["c"].size() == 10);
 }
 
+TEST_CASE("when the quickest member hangs, the slow ones take over before its first call has timed out") {
+  job_service s;
+  s.work_ms["b"] = s.work_ms["c"] = 100;
+  for (int i = 0; i < 30; ++i) s.ask();
+  s.work_ms["a"] = 60'000;
+  s.done["a"].clear();
+  for (int i = 0; i < 20; ++i) {
+    s.call();
+    s.w.run_for(50);
+  }
+  CHECK(s.done["a"].size() >= 1);
+  CHECK(s.done["a"].size() <= 2);
+}
+
 TEST_CASE("under load, each of three members gets a third of 10,000 calls, and a slow one hardly shows") {
   job_service s;
   const auto healthy_ms = s.load(10'000);

@@ -172,21 +172,28 @@ TEST_CASE("no seed loses the events of a new member that others hear of late") {
 
 TEST_CASE("random mixtures of faults violate no invariant") {
   std::vector<std::uint64_t> seeds{
-      1797518316484, 1797518316921, 1797518317152,                       // each of these seeds showed a fault once
-      555003618,     777000653,     555000986,     555001376, 555002326, // these broke causal order, or lost events
-      1798204000910, // a block of an expelled member waited for ever
-      1798301010544, // an event waited for ever behind a second gap
-      1798305002138, // a ticket was newer than what its node had stored
-      1798306003168, // an event overtook another one that followed the history of a newcomer
-      1798308000118, // a node that left and came back believed for ever that it was a member
-      1798309024234, // the event of an unknown publisher was skipped without a report
-      1798310045686, // a history had a hole, because its sender had published before it joined
-      1798400004111, // a node sent its block before it was durable, crashed, and signed another one in its place
-      684,           // a large message was repeated while its ack waited behind a transfer
-      860,           // the same, after it had waited for a route
-      2988,          // a ping that was answered after a sleep made the peer's clock seem wrong
-      1798273202328, // events that waited for a topic's history were lost when their node left the domain
-      1798568921748, // a member called the domain before the idle member had entered it
+      1797518316484,
+      1797518316921,
+      1797518317152, // each of these seeds showed a fault once
+      555003618,
+      777000653,
+      555000986,
+      555001376,
+      555002326,      // these broke causal order, or lost events
+      1798204000910,  // a block of an expelled member waited for ever
+      1798301010544,  // an event waited for ever behind a second gap
+      1798305002138,  // a ticket was newer than what its node had stored
+      1798306003168,  // an event overtook another one that followed the history of a newcomer
+      1798308000118,  // a node that left and came back believed for ever that it was a member
+      1798309024234,  // the event of an unknown publisher was skipped without a report
+      1798310045686,  // a history had a hole, because its sender had published before it joined
+      1798400004111,  // a node sent its block before it was durable, crashed, and signed another one in its place
+      684,            // a large message was repeated while its ack waited behind a transfer
+      860,            // the same, after it had waited for a route
+      2988,           // a ping that was answered after a sleep made the peer's clock seem wrong
+      1798273202328,  // events that waited for a topic's history were lost when their node left the domain
+      1798568921748,  // a member called the domain before the idle member had entered it
+      17463576357076, // the quickest member of a domain hung, and got all calls
   };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {

@@ -31,17 +31,19 @@ struct member_standing {
 struct ranked_member {
   member_standing standing;
   std::optional<time_us> answer_time;
+  time_us silence = 0;
   route* way = nullptr;
 };
 
-/// Marks the members that are much slower than the quickest of those with the best merit. `probes`: spares the idle
-/// one that has waited longest for a call.
+/// Marks the members that are much slower than the quickest of those with the best merit. A member is no quicker than
+/// its silence, or it would get all calls when it hangs. `probes`: spares the idle one that has waited longest for a
+/// call.
 void mark_slow_members(std::vector<ranked_member>& all, bool probes) {
   const auto best = std::ranges::min(all, {}, &ranked_member::standing).standing;
   std::optional<time_us> quickest;
   for (const auto& m : all)
-    if (m.answer_time && m.standing.merit() == best.merit() && (!quickest || *m.answer_time < *quickest))
-      quickest = m.answer_time;
+    if (m.answer_time && m.standing.merit() == best.merit())
+      quickest = std::min(quickest.value_or(UINT64_MAX), std::max(*m.answer_time, m.silence));
   ranked_member* probed = nullptr;
   for (auto& m : all) {
     auto& s = m.standing;
@@ -105,7 +107,7 @@ void member_load::order(const envelope& message, std::vector<route>& members) {
       s.open = known.open;
       s.turn = known.last_copy;
     }
-    all.push_back({s, known.answer_time(), &way});
+    all.push_back({s, known.answer_time(), known.silence(scope_.now_us), &way});
   }
   if (all.empty()) return; // one of them may come back while the message waits
   if (key == 0) mark_slow_members(all, copies_ % slow_probe_calls == 0);
@@ -118,7 +120,7 @@ void member_load::order(const envelope& message, std::vector<route>& members) {
 
 void member_load::sent(const envelope& message, const identity& node) {
   auto& known = load_of(message, node);
-  ++known.open;
+  if (known.open++ == 0) known.awaited_us = scope_.now_us;
   known.last_copy = ++copies_;
 }
 
@@ -126,6 +128,7 @@ void member_load::answered(const envelope& message, const identity& node, time_u
   abandoned(message, node);
   auto& known = load_of(message, node);
   known.latest[known.answers++ % known.latest.size()] = scope_.now_us - sent_us;
+  known.awaited_us = scope_.now_us;
   known.serves_until = scope_.now() + served_memory_ms;
   known.failures = 0;
   known.pause_ms = known.paused_until = 0;

@@ -53,11 +53,13 @@ private:
     std::uint64_t answers = 0;
     std::uint64_t open = 0;      ///< copies without an outcome
     std::uint64_t last_copy = 0; ///< the number of the last copy that it got
+    time_us awaited_us = 0;      ///< since when its next answer is awaited, if it has open copies
     time_ms refuses_until = 0, serves_until = 0;
     std::uint32_t failures = 0; ///< in a row, up to member_failures_max
     time_ms pause_ms = 0, paused_until = 0;
 
     bool is_failing(time_ms now) const { return failures == member_failures_max && (now < paused_until || open > 0); }
+    time_us silence(time_us now) const { return open > 0 ? now - awaited_us : 0; }
     void pause(time_ms now, time_ms at_least_ms);
 
     /// The shortest of the latest times, so that one long job does not count. None before the first answer.
