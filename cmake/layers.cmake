@@ -88,9 +88,11 @@ option(HANSE_QUICK_BUILD "Compile the actors, the command line, examples and tes
 set(HANSE_QUICKEST $<IF:$<CXX_COMPILER_ID:GNU>,-Og,-O0>) # with -O0, GCC takes longer, because it emits every small function
 if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=0") # a sixth quicker, with the same checks
+  add_compile_options(-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/unchecked_pointers.txt -D_GLIBCXX_ASSERTIONS)
   if(CMAKE_CXX_COMPILER_VERSION MATCHES "^14" AND HANSE_SANITIZE MATCHES address)
     add_compile_options(-fsanitize-address-use-after-return=never) # its runtime leaves this check off anyway
     add_compile_options(-fsanitize-address-outline-instrumentation) # checks are calls: a fifth less to compile
+    add_compile_options("SHELL:-mllvm -instcombine-max-iterations=1") # as later versions do
   endif()
 endif()
 function(hanse_compile_quickly)

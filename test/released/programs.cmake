@@ -6,6 +6,8 @@ find_package(hanse ${RELEASE} REQUIRED)
 find_package(CLI11 REQUIRED)
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Og>) # GCC is quicker with it than with -O0
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>) # and if it seldom collects its garbage
+find_program(LLD ld.lld)
+add_link_options($<$<BOOL:${LLD}>:-fuse-ld=lld>) # test/package links with the system's linker
 enable_testing()
 
 # The examples' own CMakeLists.txt expects these.
