@@ -33,7 +33,7 @@ struct compare_arguments : cluster_arguments {
 /// A changed scenario.
 struct scenario_variant {
   std::string name;
-  std::string text; ///< takes much less memory than its JSON values
+  std::string text; ///< on one line, which takes much less memory than its JSON values and their lines
   scenario_variables variables;
 };
 
@@ -68,7 +68,7 @@ expected<unit> change_scenario(json& scenario, const std::string& change) try {
 expected<unit> change_variant(scenario_variant& v, const std::string& change) {
   HANSE_TRY(auto scenario, parse_json(v.text));
   HANSE_CHECK(change_scenario(scenario, change));
-  v.text = to_line(scenario, 1);
+  v.text = to_line(scenario);
   return ok();
 }
 
@@ -102,7 +102,7 @@ expected<std::vector<scenario_variant>> variants_of(const compare_arguments& a) 
   HANSE_TRY(const auto text, read_text_file(a.scenario, scenario_size_max));
   HANSE_TRY(const auto original, json_document::parse(text, a.scenario, scenario_size_max));
   HANSE_TRY(const auto variables, variables_of(a));
-  const auto unchanged = to_line(original.root(), 1);
+  const auto unchanged = to_line(original.root());
   std::vector<scenario_variant> all;
   for (const auto& change : a.variants) {
     all.push_back({change, unchanged, variables});
