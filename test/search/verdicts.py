@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-from scenario_kit import HANSE, Case, main
+from scenario_kit import ECHO, HANSE, Case, main
 
 PLUGIN = sys.argv.pop(2)
 WAIT = {"do": "wait", "duration_ms": 1500}
@@ -26,6 +26,14 @@ def replicas(*steps, bug="none", **more):
     engine = {"name": "d", "type": "dictator", "peers": "${peers:r/d}", "parameters": {"bug": bug}}
     return {"nodes": [{"name": "r", "count": 3, "config": {"plugins": [PLUGIN]}, "engines": [engine]}],
             "duration_ms": 1500, "steps_begin": "with_faults", "steps": [WAIT, *steps], **more}
+
+
+def echoes(faults=(), **load):
+    """c calls an echo at s ten times, and tolerates failures."""
+    step = {"do": "load", "from": ["c"], "to": "s/e", "protocol": "echo/1.0", "bodies": [["a"]], "per_second": 10, "seconds": 1,
+            "call_timeout_ms": 200, "failed_max": 10, **load}
+    return {"nodes": [{"name": "c"}, {"name": "s", "engines": ECHO}], "duration_ms": 1500, "steps_begin": "with_faults",
+            "faults": faults, "steps": [{"do": "add"}, step]}
 
 
 class Searching(Case):
@@ -79,6 +87,11 @@ class Attacks(Searching):
             self.assertRegex(report["problem"], "^inconclusive: this attack has hit no message")
         report = self.run_scenario("sim", replicas(AGREEMENT, schedule=[attack], attacks_may_miss=True))
         self.assertIn("Note: this attack has hit no message", report["said"])
+
+    def test_an_attack_hits_nothing_if_an_earlier_one_takes_all_its_messages(self):
+        attacks = [{"do": "delay", "handler": "decree", "late_ms": 20}, {"do": "drop", "where": {"height": 1}}]
+        self.assertRegex(self.run_scenario("sim", replicas(AGREEMENT, schedule=attacks), status=1)["problem"], "has hit no message: .*drop")
+        self.assertEqual(self.run_scenario("sim", replicas(AGREEMENT, schedule=attacks[::-1]))["notes"], [])
 
     def test_mistakes_are_named(self):
         for attack, text in (({"do": "delay"}, 'expected "late_ms"'), ({"do": "drop", "to": "r4"}, 'no node is called "r4"'),
@@ -183,6 +196,25 @@ class Evidence(Searching):
         self.assertEqual((report["faults"]["stuck"], report["notes"]), (0, ["faults[0] has hit no engine"]))
         loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "degree"}
         self.assertIn("Note: this action has hit nothing", self.run_scenario("sim", replicas(AGREEMENT, schedule=[loss]))["said"])
+
+    def test_a_fault_of_engines_is_noted_if_its_nodes_have_none(self):
+        for rule in ({"do": "stuck", "at_ms": [100]}, {"do": "faulty"}):
+            note = 'faults[0] has no effect: no node of "from" has engines'
+            self.assertIn(note, self.search(echoes([{**rule, "from": "c"}]), "--seeds", "2", status=0))
+            self.assertNotIn(note, self.run_scenario("sim", echoes([{**rule, "from": "s"}]))["said"])
+
+    def test_wrong_answers_of_a_load_are_noted_or_limited(self):
+        wrong = {"bodies": [["a"], ["b"]], "expect": ["a"]}
+        self.assertIn("got WRONG answers", self.run_scenario("sim", echoes(**wrong))["said"])
+        self.assertIn("got WRONG answers", self.search(echoes(**wrong), "--seeds", "2", status=0))
+        stall = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 500}]
+        self.refused('answers were wrong; c: another answer than expected: ["b"]', echoes(stall, wrong_max=0, **wrong))
+        self.assertEqual(self.run_scenario("sim", echoes(stall, wrong_max=0, expect=["a"]))["notes"], [])
+
+    def test_a_load_without_any_answer_is_noted_and_meets_no_limit(self):
+        outage = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 5000}]
+        self.assertEqual(self.run_scenario("sim", echoes(outage))["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])
+        self.refused("no call was answered", echoes(outage, at_most={"p99_us": 50000}))
 
     def test_a_search_of_the_listed_faults_keeps_a_whole_schedule(self):
         loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "decree"}

@@ -5,6 +5,7 @@
 #include "hanse/common/json/object_reader.hpp"
 #include "hanse/lab/plan/plan.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -47,6 +48,11 @@ struct scenario_step {
   bool repeat = false;                   ///< of `background`: repeats its steps until joined
   std::vector<std::string> names = {}; ///< of `join`: background steps, or empty for all; of `check_python`: its judge
 };
+
+/// Returns whether a step is of this kind, also in the background.
+inline bool has_step(const std::vector<scenario_step>& steps, std::string_view kind) {
+  return std::ranges::any_of(steps, [&](const auto& step) { return step.kind == kind || has_step(step.steps, kind); });
+}
 
 /// The network of the nodes: loopback, network namespaces, or namespaces only if they can be created.
 enum class network_kind { loopback, namespaces, automatic };

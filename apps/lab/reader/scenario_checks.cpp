@@ -1,6 +1,7 @@
 #include "hanse/lab/reader/scenario_checks.hpp"
 
 #include "hanse/lab/plan/fault_type.hpp"
+#include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/plan/partitions.hpp"
 #include "hanse/lab/steps/steps.hpp"
 
@@ -86,6 +87,17 @@ bool starts_with_engine(const scenario_file& f, const endpoint& e) {
   return std::ranges::any_of(engines, [&](const json& engine) { return engine.value("name", "") == e.engine; });
 }
 
+/// Returns whether a fault needs engines, and no node that it may hit can get one from the scenario.
+bool lacks_engines(const sim::fault_rule& rule, const scenario_file& f) {
+  const bool is_faulty = rule.what == fault_kind::faulty;
+  if (!is_faulty && !hits_engines(rule.what) && rule.on.empty()) return false;
+  if (f.is_plain || f.is_judged || has_step(f.steps, "spawn_engine") || has_step(f.steps, "move_engine")) return false;
+  const auto nodes = is_faulty ? suspects_of(f.scenario, rule) : nodes_of(f.scenario, rule.from);
+  return !nodes.empty() && std::ranges::all_of(nodes, [&](std::uint32_t i) {
+    return i < f.nodes.size() && f.nodes[i].config.value("engines", json::array()).empty();
+  });
+}
+
 } // namespace
 
 void check_rules(problem_list& problems, const json& root, const scenario_file& f) {
@@ -120,6 +132,7 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     const auto path = item_path("faults", i);
     for (const auto& key : keys_beside(s.faults[i])) note(true, path + "." + key, "this fault does not use it");
     note(is_rate_of_partitions(s.faults[i]) && s.node_count() == 1, path, "there is only one node");
+    note(lacks_engines(s.faults[i], f), path, "no node of \"from\" has engines");
     if (!f.is_plain && (s.faults[i].what == fault_kind::duplicate || s.faults[i].what == fault_kind::replay))
       notes.push_back(path + " tests the nodes, and no engine can see it: a node drops a message that it has had");
     for (const auto at : s.faults[i].at_ms)

@@ -394,7 +394,7 @@ void faulty_replicas::misbehave(misdeed& m, sending& s) {
   }
 }
 
-/// Of several attacks on one message, the first in the schedule decides.
+/// Of several attacks on one message, only the first in the schedule hits it.
 sim::message_fate faulty_replicas::scripted_fate(sending& s, const std::string& handler) {
   const auto sender = index_of(s.node);
   sim::message_fate fate;
@@ -403,13 +403,13 @@ sim::message_fate faulty_replicas::scripted_fate(sending& s, const std::string& 
     if (a.what == sim::action_kind::faulty || (a.a != sim::any_node && a.a != sender) || !is_aimed_at(m, s, handler))
       continue;
     m.hits.add(a, handler, index_of(s.to), s.fields());
-    if (!fate.is_normal()) continue;
     if (a.what == sim::action_kind::drop && !s.original.reliable)
       fate.is_lost = true;
     else if (a.what == sim::action_kind::drop || a.flag)
       fate.held_until = m.release;
     else
       fate.late_ms = a.z;
+    if (!fate.is_normal()) break;
   }
   return fate;
 }

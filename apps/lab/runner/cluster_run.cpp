@@ -70,7 +70,8 @@ void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_
     }
     report.ok = false;
     report.inconclusive = true;
-    report.problem = "inconclusive: " + text + "; compare its times, handler and fields with the picture of --trace";
+    report.problem = "inconclusive: " + text +
+                     "; compare its times, handler and fields with earlier attacks, and with the picture of --trace";
   }
 }
 

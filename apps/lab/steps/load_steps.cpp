@@ -164,7 +164,8 @@ struct load_tally {
   std::mutex mutex; ///< guards everything below
   std::vector<std::uint64_t> latencies_us;
   std::uint64_t failed = 0, repeated = 0;
-  std::string problem; ///< of the first failure
+  std::uint64_t wrong = 0; ///< of the failed calls, those with another answer than expected
+  std::string problem;     ///< of the first wrong answer, or else of the first failure
 };
 
 constexpr std::pair<const char*, double> load_percentiles[] = {
@@ -180,6 +181,7 @@ struct load_plan : call_plan {
   std::uint64_t seconds = 5; ///< duration
   std::uint32_t at_once = 8; ///< concurrent calls of each caller
   std::uint64_t failed_max = 0;
+  std::optional<std::uint64_t> wrong_max;
   std::map<std::string, std::uint64_t> at_most; ///< limits of figures such as p99_us
   std::uint32_t retries = 0;
   milliseconds call_timeout{30'000};
@@ -203,14 +205,28 @@ control_result attempt_in_load(const load_plan& plan, const endpoint& from, cons
   return std::move(made.reply);
 }
 
+/// Notes what `failed_max` has tolerated, and its user may not have had in mind.
+void note_tolerated(const load_plan& plan, const load_tally& t, run_journal& journal) {
+  const auto load = "a load of " + plan.protocol + " for " + plan.to.text();
+  if (t.wrong > 0 && !plan.wrong_max)
+    journal.note_unjudged(load + R"( got WRONG answers, which "failed_max" tolerates; write "wrong_max": 0 to fail)");
+  if (t.wrong == 0 && t.latencies_us.empty()) journal.note_unjudged(load + " got no answer to any of its calls");
+}
+
 step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
   const auto answered = t.latencies_us.size(), made = answered + t.failed, all = plan.calls() * plan.from.size();
   if (t.failed > plan.failed_max)
     return error{errc::bad_value,
                  std::to_string(t.failed) + " of " + std::to_string(made) + " calls failed; " + t.problem};
+  if (t.wrong > plan.wrong_max.value_or(t.wrong))
+    return error{errc::bad_value,
+                 std::to_string(t.wrong) + " of " + std::to_string(made) + " answers were wrong; " + t.problem};
   if (made < all) return error{errc::timed_out, std::to_string(made) + " of " + std::to_string(all) + " calls made"};
+  if (answered == 0 && !plan.at_most.empty())
+    return error{errc::bad_value, "no call was answered, so no latency is within \"at_most\"; " + t.problem};
   json figures{{"calls", answered},
                {"failed", t.failed},
+               {"wrong", t.wrong},
                {"repeated", t.repeated},
                {"per_second", std::round(static_cast<double>(answered) / seconds * 10) / 10}};
   auto text = std::to_string(answered) + " calls, " + figures["per_second"].dump() + "/s";
@@ -245,7 +261,10 @@ public:
       ending.clear();
     }
     if (w_.scope.abort.is_set()) return errc::cancelled;
-    return judge_load(plan_, tally_, std::max(1e-6, std::chrono::duration<double>(steady_now() - begin_).count()));
+    const auto seconds = std::max(1e-6, std::chrono::duration<double>(steady_now() - begin_).count());
+    auto verdict = judge_load(plan_, tally_, seconds);
+    if (verdict) note_tolerated(plan_, tally_, w_.nodes.journal);
+    return verdict;
   }
 
 private:
@@ -302,10 +321,12 @@ private:
     std::lock_guard lock{tally_.mutex};
     tally_.repeated += repeated > 0;
     if (sample.is_answered)
-      tally_.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
-    else if (++tally_.failed == 1)
-      tally_.problem =
-          from.text() + ": " + (reply ? "another answer than expected: " + compact(*reply) : to_string(reply.error()));
+      return tally_.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
+    ++tally_.failed;
+    if (reply && ++tally_.wrong == 1)
+      tally_.problem = from.text() + ": another answer than expected: " + compact(*reply);
+    else if (tally_.failed == 1)
+      tally_.problem = from.text() + ": " + to_string(reply.error());
   }
 
   const load_plan& plan_;
@@ -352,6 +373,7 @@ step_action load_step(step_reader& r) {
   plan.seconds = r.in.number("seconds", 1, 86'400, 5);
   plan.at_once = r.in.count("at_once", 1, 64, 8);
   plan.failed_max = r.in.number("failed_max", 0, 1'000'000, 0);
+  if (r.in.has("wrong_max")) plan.wrong_max = r.in.number("wrong_max", 0, 1'000'000, 0);
   r.in.object("at_most", [&](object_reader& limits) {
     for (const auto& [name, part] : load_percentiles)
       if (limits.has(name)) plan.at_most[name] = limits.number(name, 1, wire_number_max, 0);

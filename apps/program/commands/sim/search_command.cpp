@@ -32,17 +32,6 @@ struct search_arguments : cluster_arguments {
   std::string failures = ".";
 };
 
-bool judges_progress(const std::vector<scenario_step>& steps) {
-  return std::ranges::any_of(steps, [](const scenario_step& step) {
-    return step.kind == "check_progress" || step.kind == "check_followed" || judges_progress(step.steps);
-  });
-}
-
-bool has_python_judge(const std::vector<scenario_step>& steps) {
-  return std::ranges::any_of(
-      steps, [](const scenario_step& step) { return step.kind == "check_python" || has_python_judge(step.steps); });
-}
-
 /// Returns the first difference between a failing run and its repetition, or null if there is none.
 json difference_between(const trial& first, const trial& again) {
   const auto ending = [](const trial& t) { return t.kind.empty() ? "the run passes" : t.problem; };
@@ -65,9 +54,8 @@ public:
         runs_(c, a_, a_.jobs, interrupts_.abort, [this] { show_progress(); }) {}
 
   void run() {
-    runs_.waits_for_python = has_python_judge(plan_.steps) || std::ranges::any_of(plan_.nodes, [](scenario_node n) {
-                               return !take_programs(n.config).empty();
-                             });
+    const auto has_programs = [](scenario_node n) { return !take_programs(n.config).empty(); };
+    runs_.waits_for_python = has_step(plan_.steps, "check_python") || std::ranges::any_of(plan_.nodes, has_programs);
     runs_.set_patience(patience::confirming);
     runs_.stories = trial_runs::story_choice::failing;
     for (const auto& rule : plan_.scenario.faults)
@@ -201,9 +189,10 @@ private:
     if (std::ranges::none_of(t->undone_turns, [](const auto& entry) { return is_exception(entry.first); }))
       document_.emplace("undone_turns", "fail");
     if (!t->has_hung) runs_.expect_time(seconds());
-    explorer_.emplace(plan_.scenario, a_.from_seed,
-                      sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages,
-                                    judges_progress(plan_.steps), script()});
+    const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
+    explorer_.emplace(
+        plan_.scenario, a_.from_seed,
+        sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages, judges_progress, script()});
     return true;
   }
 
@@ -284,7 +273,7 @@ private:
 
   /// Returns what makes a search without a failure worth less than it seems.
   std::vector<std::string> doubts() const {
-    std::vector<std::string> notes;
+    auto notes = plan_.notes;
     for (std::size_t i = 0; i < plan_.scenario.faults.size(); ++i)
       if (const auto& rule = plan_.scenario.faults[i]; has_had_no_effect(rule, faults_))
         notes.push_back("faults[" + std::to_string(i) + "] has hit no " +
