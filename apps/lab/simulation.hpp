@@ -12,6 +12,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 
 namespace hanse::sim {
 
@@ -40,6 +41,7 @@ struct run_result {
   counts undone_turns = {};                 ///< of durable engines on correct nodes, by their reasons
   std::vector<action> adversary_deeds = {}; ///< these repeat the run in place of the actions `adversary`
   std::vector<action> restated = {};        ///< see faulty_replicas::restated
+  std::set<std::string> hit_aims = {};      ///< see fault_driver::hit_aims
 };
 
 struct run_options {

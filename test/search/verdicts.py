@@ -197,6 +197,30 @@ class Evidence(Searching):
         loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "degree"}
         self.assertIn("Note: this action has hit nothing", self.run_scenario("sim", replicas(AGREEMENT, schedule=[loss]))["said"])
 
+    def test_the_hits_of_one_fault_do_not_hide_that_another_has_none(self):
+        loss, stuck = {"do": "loss", "permille": 300}, {"do": "stuck", "at_ms": [100]}
+        omit = {"do": "faulty", "from": "r1", "ways": ["omit"]}
+        for rule, key, wrong, right in ((loss, "handler", "degree", "decree"), (stuck, "engine", "b", "d"), (omit, "handler", "degree", "decree")):
+            notes = self.run_scenario("sim", replicas(AGREEMENT, faults=[{**rule, key: right}, {**rule, key: wrong}]))["notes"]
+            self.assertEqual([note.partition(" has hit no ")[0] for note in notes], ["faults[1]"])
+        said = self.search(echoes([{**loss, "protocol": "echo/2.0"}]), "--seeds", "4", status=0)
+        self.assertRegex(said, "(?s)loss [1-9].*Note: faults.0. has hit no message in any run")
+
+    def test_a_fault_that_finds_no_node_is_noted(self):
+        early = {"do": "crash", "from": "last:decided", "at_ms": [0]}
+        self.assertEqual(self.run_scenario("sim", replicas(AGREEMENT, faults=[early]))["notes"], ["faults[0] has hit no node"])
+
+    def test_progress_is_judged_after_a_fault_that_an_event_has_set_off_late(self):
+        late = {"do": "pause", "from": "r", "on": "decided", "from_ms": 1200, "after_ms": 900, "length_ms": 100}
+        self.run_scenario("sim", replicas({**PROGRESS, "name": "progress"}, {"do": "kill", "node": "r1"}, faults=[late]), "--record", "record.json")
+        faults = json.loads(Path("record.json").read_text())["faults"]
+        self.assertEqual([f["kind"] for f in faults][-2:], ["pause", "crash"])
+
+    def test_a_fault_after_the_last_check_of_progress_is_noted(self):
+        steps = (PROGRESS, WAIT, {"do": "kill", "node": "r1"})
+        self.assertIn("a fault began after the step", self.run_scenario("sim", replicas(*steps))["said"])
+        self.assertEqual(self.run_scenario("sim", replicas(*steps[:2]))["notes"], [])
+
     def test_a_fault_of_engines_is_noted_if_its_nodes_have_none(self):
         for rule in ({"do": "stuck", "at_ms": [100]}, {"do": "faulty"}):
             note = 'faults[0] has no effect: no node of "from" has engines'

@@ -5,6 +5,8 @@
 #include "hanse/lab/plan/counts.hpp"
 #include "hanse/lab/plan/plan.hpp"
 
+#include <set>
+
 namespace hanse::sim {
 
 /// Says which keys of a rule decide when its fault happens.
@@ -44,8 +46,14 @@ inline const fault_type& type_of(fault_kind kind) {
   return all_fault_types()[static_cast<std::size_t>(kind)];
 }
 
-/// Returns whether a rule makes nodes faulty or chooses messages by name, and `happened` has no hit of its kind.
-bool has_had_no_effect(const fault_rule& rule, const counts& happened);
+/// Names a kind of fault together with the protocol, handler and engine that it is limited to. So the hits of one fault
+/// do not hide that another fault of its kind has none.
+std::string aim_name(std::string_view kind, const std::string& protocol, const std::string& handler,
+                     const std::string& engine = {});
+std::string aim_name(const action& a);
+
+/// Returns what a rule has failed to hit, such as "message", or nothing if it has had an effect or is turned off.
+std::string_view missed_by(const fault_rule& rule, const counts& happened, const std::set<std::string>& hit_aims);
 
 inline constexpr std::string_view asynchrony_name = "asynchrony";
 

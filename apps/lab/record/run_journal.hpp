@@ -9,6 +9,7 @@
 #include "hanse/lab/plan/plan.hpp"
 #include "hanse/lab/record/event_logs.hpp"
 
+#include <atomic>
 #include <deque>
 #include <memory>
 #include <mutex>
@@ -102,7 +103,8 @@ public:
   run_journal(bool is_measured, bool is_traced) : is_traced(is_traced), is_measured_(is_measured) {}
 
   const bool is_traced;
-  bool keeps_calls = false; ///< asks for the lines of calls, even if no step judges them
+  bool keeps_calls = false;                 ///< asks for the lines of calls, even if no step judges them
+  std::atomic<bool> is_in_schedule = false; ///< so another fault may still begin
   const steady_time started = steady_now();
   std::int64_t micros_at(steady_time time) const;
   std::int64_t now_us() const { return micros_at(steady_now()); }

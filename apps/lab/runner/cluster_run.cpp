@@ -56,12 +56,13 @@ void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
 /// If an attack of the file has hit nothing, a passing run becomes inconclusive. A misdeed that names only a handler
 /// gets a note instead, because a failure file of Hanse 0.4 must pass once its bug is mended.
 void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_report& report) {
-  if (!plan.schedule) return;
   std::size_t number = 0;
   for (const auto& a : plan.actions) {
     if (!intercepts(a.what)) continue;
     const auto found = hits.find('#' + std::to_string(number++));
-    if (!names_messages(a) || (found != hits.end() && found->second > 0)) continue;
+    const bool has_hit = found != hits.end() && found->second > 0;
+    if (has_hit) report.hit_aims.insert(aim_name(a));
+    if (has_hit || !plan.schedule || !names_messages(a)) continue;
     report.idle_attacks.insert(describe(a, plan.scenario));
     const auto text = "this attack has hit no message: " + printable(describe(a, plan.scenario));
     if (!report.ok || plan.attacks_may_miss || (!is_attack(a) && a.aim.where.empty())) {
@@ -75,13 +76,19 @@ void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_
   }
 }
 
-/// Adds a note for each rule that has chosen messages or nodes, and has then done nothing to them.
+/// Processes count the hits of faults of messages only by their kinds.
+void assume_hit_aims(const scenario_file& plan, run_report& report) {
+  for (const auto& a : plan.actions)
+    if (hits_messages(a.what) && report.history.hit_payloads.contains(std::string{to_string(a.what)}))
+      report.hit_aims.insert(aim_name(a));
+}
+
+/// Adds a note for each rule that has had no effect.
 void note_idle_rules(const scenario_file& plan, run_report& report) {
   if (plan.schedule || report.interrupted) return;
   for (std::size_t i = 0; i < plan.scenario.faults.size(); ++i)
-    if (const auto& rule = plan.scenario.faults[i]; sim::has_had_no_effect(rule, report.faults))
-      report.notes.push_back("faults[" + std::to_string(i) + "] has hit no " +
-                             (hits_engines(rule.what) ? "engine" : "message"));
+    if (const auto missed = missed_by(plan.scenario.faults[i], report.faults, report.hit_aims); !missed.empty())
+      report.notes.push_back("faults[" + std::to_string(i) + "] has hit no " + std::string{missed});
 }
 
 /// The same for the actions of a schedule that name a handler, a protocol or an engine.
@@ -90,7 +97,7 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
   for (const auto& a : *plan.schedule) {
     const bool is_aimed = hits_messages(a.what) ? !(a.handler + a.protocol).empty() : !a.engine.empty();
     const auto hits = report.faults.find(std::string{to_string(a.what)});
-    if (is_aimed && (hits == report.faults.end() || hits->second == 0))
+    if (is_aimed && (hits == report.faults.end() || hits->second == 0 || !report.hit_aims.contains(aim_name(a))))
       report.notes.push_back("this action has hit nothing: " + printable(describe(a, plan.scenario)));
   }
   const auto drops_for_ever = [](const sim::action& a) { return a.what == sim::action_kind::drop && a.aim.stays; };
@@ -197,6 +204,7 @@ void cluster_run::conclude(run_report& report) {
   report.nodes = cluster_.nodes();
   if (auto* simulation = cluster_.simulation()) {
     report.simulated = simulation->result();
+    report.hit_aims = report.simulated->hit_aims;
     doubt_missing_rounds(report.simulated->round_fields, report);
     doubt_idle_attacks(plan_, report.simulated->attack_hits, report);
     if (const auto& undone = report.simulated->undone_turns; !undone.empty())
@@ -206,6 +214,7 @@ void cluster_run::conclude(run_report& report) {
   }
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);
+  if (!report.simulated) assume_hit_aims(plan_, report);
   note_idle_rules(plan_, report);
   note_idle_actions(plan_, report);
   for (const auto& text : report.history.unjudged) report.notes.push_back(printable(text));
@@ -284,6 +293,13 @@ void cluster_run::note_late_contradictions(step_scope& scope) {
                                      "\" came too early, and would FAIL at the end of the run; "
                                      "move it behind the steps that wait");
   }
+  const auto last = std::ranges::find(records_.rbegin(), records_.rend(), "check_progress", &step_record::kind);
+  const auto is_later = [&](const fault_span& f) {
+    return std::cmp_greater(f.from_us, last->started_us + last->elapsed_us);
+  };
+  if (last != records_.rend() && std::ranges::any_of(cluster_.journal.faults(), is_later))
+    cluster_.journal.note_unjudged("a fault began after the step \"" + last->name +
+                                   "\", so no step has judged the progress after it");
 }
 
 /// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last

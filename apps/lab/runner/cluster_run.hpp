@@ -29,6 +29,7 @@ struct run_report {
   sim::counts faults, checked;        ///< faults that happened, and operations whose results were checked
   std::vector<std::string> notes;     ///< what the scenario says without effect
   std::set<std::string> idle_attacks; ///< the actions of `schedule` that name messages and have hit none, in words
+  std::set<std::string> hit_aims;     ///< see sim::aim_name
   run_history history;
   std::vector<step_record> steps;
   std::vector<node_summary> nodes;

@@ -40,12 +40,12 @@ step_action wait_for_event(step_reader& r) {
 }
 
 /// Quotes the texts that look like other values, so that "1" differs from 1. Python lists them in the field as_text.
+/// A text that begins with a quote looks like such a text.
 void mark_texts(std::map<std::string, std::string>& fields) {
   const auto listed = fields.find("as_text");
-  if (listed == fields.end()) return;
-  const auto names = ',' + listed->second + ',';
+  const auto names = listed == fields.end() ? "" : ',' + listed->second + ',';
   for (auto& [name, value] : fields)
-    if (names.find(',' + name + ',') != names.npos) value = '\'' + value + '\'';
+    if (names.find(',' + name + ',') != names.npos || value.starts_with('\'')) value = '\'' + value + '\'';
 }
 
 /// Returns the faults that have ended a life of a node.
@@ -158,7 +158,8 @@ expected<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
   const auto& journal = w.nodes.journal;
   while (true) {
     const auto left = schedule_lasts - milliseconds{(journal.now_us() - journal.work_began_us()) / 1000};
-    if (const auto calm_us = journal.calm_since_us(); left.count() <= 0 && calm_us) return *calm_us;
+    const auto calm_us = journal.calm_since_us();
+    if (left.count() <= 0 && !journal.is_in_schedule && calm_us) return *calm_us;
     const auto waited = wait_for(std::max(left, milliseconds{100}), w);
     if (!waited && waited.code() == errc::timed_out && left.count() <= 0)
       return error{errc::timed_out,

@@ -295,7 +295,9 @@ scenario_step schedule_step(const scenario_file& f, std::vector<scenario_step> w
   const auto run = [list = std::make_shared<playlist>(std::move(list))](step_work& w) -> step_result {
     w.nodes.journal.work_begins();
     const auto begin = steady_now();
+    w.nodes.journal.is_in_schedule = true;
     auto outcome = perform_all(*list, w);
+    w.nodes.journal.is_in_schedule = false;
     if (!outcome && outcome.code() == errc::timed_out && outcome.error().detail.empty())
       return error{errc::timed_out, "the time is up after " +
                                         std::to_string(std::chrono::ceil<milliseconds>(steady_now() - begin).count()) +

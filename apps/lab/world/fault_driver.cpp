@@ -1,5 +1,6 @@
 #include "hanse/lab/world/fault_driver.hpp"
 
+#include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/internal/adversary.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/world/world.hpp"
@@ -178,6 +179,7 @@ void fault_driver::hinder_engines(sim::action a, time_ms until) {
   const auto node = a.a;
   if (std::ranges::none_of(world_.engines_of(names_[node]), [&a](const auto& e) { return hits(a, e.second); })) return;
   if (a.what != sim::action_kind::failing) ++happened_[std::string{to_string(a.what)}];
+  hit_engine_aims_.insert(aim_name(a));
   a.y = until;
   nodes_[node].of_engines.push_back(std::move(a));
   update_engines(node);
@@ -324,6 +326,12 @@ sim::counts fault_driver::happened() const {
   for (const auto& [kind, payloads] : world_.wires().counts().hits) all[std::string{to_string(kind)}] = payloads;
   if (world_.failed_requests() > 0) all["failing"] = world_.failed_requests();
   all.insert(world_.faulty().happened().begin(), world_.faulty().happened().end());
+  return all;
+}
+
+std::set<std::string> fault_driver::hit_aims() const {
+  auto all = world_.wires().counts().hit_aims;
+  all.insert(hit_engine_aims_.begin(), hit_engine_aims_.end());
   return all;
 }
 

@@ -60,6 +60,9 @@ public:
   /// the requests.
   sim::counts happened() const;
 
+  /// Returns the aims of the faults of messages and engines that have taken effect (sim::aim_name).
+  std::set<std::string> hit_aims() const;
+
   /// Returns actions that repeat what the action `adversary` has done.
   std::vector<sim::action> adversary_deeds() const;
 
@@ -117,6 +120,7 @@ private:
   std::optional<sim::plan_runner> runner_;
   std::unique_ptr<sim::adversary> adversary_; ///< null unless the schedule of `run` has one
   sim::counts happened_;
+  std::set<std::string> hit_engine_aims_;
   std::shared_ptr<void> is_alive_ = std::make_shared<unit>(); ///< for the actions that it has planned
 };
 

@@ -1,5 +1,6 @@
 #include "hanse/lab/world/wiring.hpp"
 
+#include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/codec.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
@@ -248,7 +249,9 @@ std::vector<time_ms> wiring::draw_delays(const stream_end& end, byte_view payloa
   std::vector<time_ms> delays{0};
   for (const auto& f : faults_) {
     if ((!f.from.empty() && f.from != end.here) || (!f.to.empty() && f.to != end.there)) continue;
-    if (strike(f, payload, now_, random_, delays)) ++counts_.hits[f.what];
+    if (!strike(f, payload, now_, random_, delays)) continue;
+    ++counts_.hits[f.what];
+    counts_.hit_aims.insert(sim::aim_name(to_string(f.what), f.protocol, f.handler));
   }
   return delays;
 }

@@ -55,6 +55,7 @@ private:
 struct wire_counts {
   std::uint64_t bytes = 0, payloads = 0, lost = 0, repeated = 0, late = 0;
   std::map<sim::action_kind, std::uint64_t> hits; ///< payloads that each kind of fault has affected
+  std::set<std::string> hit_aims = {};            ///< see sim::aim_name
 };
 
 class wiring final : public mem_wires {

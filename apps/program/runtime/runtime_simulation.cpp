@@ -266,6 +266,7 @@ public:
     auto ran = run_.result();
     ran.round_fields = world_.faulty().round_fields();
     ran.attack_hits = world_.faulty().attack_counts();
+    ran.hit_aims = driver_.hit_aims();
     ran.undone_turns = undone_turns_;
     ran.adversary_deeds = driver_.adversary_deeds();
     ran.restated = world_.faulty().restated();

@@ -159,6 +159,7 @@ class Programs(Test):
             check = {"do": "check_events", "event": "value", "same": ["value"]}
             return not sim.run(scenario(*(call("report_as", text) for text in texts), wait(10), check), check=False).problem
         self.assertEqual([agree("1", "'1'"), agree("{'a': {1, 9}, 'b': 2}", "{'b': 2, 'a': {9, 1}}")], [False, True])
+        self.assertFalse(agree("'1'", "\"'1'\""))
 
     def test_neither_wait_nor_the_settings_of_logging_hide_an_exception(self):
         for what in "waited", "silenced":

@@ -234,6 +234,7 @@ private:
     for (const auto& [reason, n] : t.undone_turns)
       if (undone_turns_.size() < faults_shown_max || is_exception(reason)) undone_turns_[reason] += n;
     std::erase_if(idle_attacks_, [&](const auto& attack) { return !t.idle_attacks.contains(attack); });
+    hit_aims_.merge(t.hit_aims);
     for (const auto& text : t.unjudged) ++unjudged_[text];
     for (const auto& [kind, n] : t.faults) faults_[kind] += n;
     for (const auto& [kind, n] : t.checked) checked_[kind] += n;
@@ -275,9 +276,8 @@ private:
   std::vector<std::string> doubts() const {
     auto notes = plan_.notes;
     for (std::size_t i = 0; i < plan_.scenario.faults.size(); ++i)
-      if (const auto& rule = plan_.scenario.faults[i]; has_had_no_effect(rule, faults_))
-        notes.push_back("faults[" + std::to_string(i) + "] has hit no " +
-                        (hits_engines(rule.what) ? "engine" : "message") + " in any run");
+      if (const auto missed = missed_by(plan_.scenario.faults[i], faults_, hit_aims_); !missed.empty())
+        notes.push_back("faults[" + std::to_string(i) + "] has hit no " + std::string{missed} + " in any run");
     if (has_whole_schedule() && !a_.listed_faults)
       notes.emplace_back("only the attacks of \"schedule\" were kept; --listed-faults keeps all of its actions");
     for (const auto& [text, runs] : unjudged_)
@@ -398,6 +398,7 @@ private:
   steady_time shown_ = began_;
   double found_after_ = 0;
   sim::counts events_, handlers_, round_fields_, faults_, checked_, undone_turns_, unjudged_;
+  std::set<std::string> hit_aims_;
   std::set<std::string> idle_attacks_; ///< of the file, in words: those that have hit nothing in any run
   std::map<std::string, std::string> unseen_messages_; ///< names that faults aim at, with "handler" or "protocol"
   json difference_;                                    ///< between the failing run and its repetition
@@ -444,7 +445,7 @@ void add_search_command(CLI::App& sim, command_context& context) {
   s->add_option("--jobs", a->jobs, "How many runs at once; by default one for each core that it may use")
       ->check(CLI::Range(1, 1024));
   s->add_flag("--listed-faults", a->listed_faults, "Add no faults to those that the scenario lists");
-  s->add_option("--failures", a->failures, "Directory for sim-failure-SEED.json and .html")
+  s->add_option("--failures", a->failures, "An existing directory for sim-failure-SEED.json and .html")
       ->check(CLI::ExistingDirectory)
       ->capture_default_str();
   s->footer("Exit status 1 if a run fails, or if none checked anything.\n\nExample:\n  hanse sim search raft.json");

@@ -22,7 +22,7 @@ namespace hanse::app {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, handlers,
                                    round_fields, work_ms, event_faults, landmarks, has_hung, undone_turns,
                                    message_names, usual_handlers, has_engine_messages, adversary_deeds, restated, story,
-                                   idle_attacks, unjudged)
+                                   idle_attacks, hit_aims, unjudged)
 
 namespace {
 
@@ -88,6 +88,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   t.faults = report.faults;
   t.checked = report.checked;
   t.idle_attacks = report.idle_attacks;
+  t.hit_aims = report.hit_aims;
   t.unjudged = report.history.unjudged;
   for (const auto& event : report.history.events) ++t.events[event.name];
   t.work_ms = static_cast<time_ms>(report.history.ended_us - report.history.work_began_us.value_or(0)) / 1000;

@@ -16,9 +16,9 @@ struct trial {
   bool has_died = false;        ///< its process has crashed or was killed, so nothing else is known
   bool has_hung = false;        ///< an engine has not returned
   sim::counts faults, checked, events, handlers, round_fields, undone_turns;
-  std::set<std::string> message_names;          ///< the handlers and the protocols of its messages
-  std::set<std::string> idle_attacks, unjudged; ///< see run_report and run_history
-  std::vector<std::string> usual_handlers;      ///< see sim::briefing
+  std::set<std::string> message_names;                    ///< the handlers and the protocols of its messages
+  std::set<std::string> idle_attacks, hit_aims, unjudged; ///< see run_report and run_history
+  std::vector<std::string> usual_handlers;                ///< see sim::briefing
   bool has_engine_messages = false;
   time_ms work_ms = 0;                   ///< from the first load to the end
   std::vector<sim::action> event_faults; ///< what the rules that follow events have done
