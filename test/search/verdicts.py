@@ -235,6 +235,13 @@ class Evidence(Searching):
         self.refused('answers were wrong; c: another answer than expected: ["b"]', echoes(stall, wrong_max=0, **wrong))
         self.assertEqual(self.run_scenario("sim", echoes(stall, wrong_max=0, expect=["a"]))["notes"], [])
 
+    def test_keys_of_a_load_or_an_asynchrony_that_cannot_act_are_noted_or_refused(self):
+        self.assertIn('Note: "expect": null has no effect', self.run_scenario("sim", echoes(expect=None))["said"])
+        self.assertIn("Note: faults[0].to_ms has no effect", self.run_scenario("sim", echoes([{"do": "asynchrony", "to_ms": 5000}]))["said"])
+        for keys, text in (({"wrong_max": 0}, 'without "expect"'), ({"at_most": {"p98_us": 1}}, "p99_us")):
+            Path("s.json").write_text(json.dumps(echoes(**keys)))
+            self.assertIn(text, self.call(HANSE, "sim", "run", "s.json", status=1))
+
     def test_a_load_without_any_answer_is_noted_and_meets_no_limit(self):
         outage = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 5000}]
         self.assertEqual(self.run_scenario("sim", echoes(outage))["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])

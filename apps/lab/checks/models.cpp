@@ -13,7 +13,8 @@ bool is_call_of(const recorded_call& call, std::string_view operation, std::size
 
 error call_outside_model(const recorded_call& call, const std::string& known) {
   return {errc::bad_value, "the model knows " + known + ", but not \"" + call.operation + "\" with " +
-                               std::to_string(call.arguments.size()) + " arguments"};
+                               std::to_string(call.arguments.size()) +
+                               " arguments; in a scenario, \"ignore\" leaves such calls out"};
 }
 
 std::optional<std::string> state_if(bool fits, const std::string& state) {

@@ -132,6 +132,8 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     const auto path = item_path("faults", i);
     for (const auto& key : keys_beside(s.faults[i])) note(true, path + "." + key, "this fault does not use it");
     note(is_rate_of_partitions(s.faults[i]) && s.node_count() == 1, path, "there is only one node");
+    note(type_of(s.faults[i].what).name == sim::asynchrony_name && s.faults[i].when.to_ms > s.duration_ms,
+         path + ".to_ms", "the asynchrony ends sooner, with \"duration_ms\"; raise that");
     note(lacks_engines(s.faults[i], f), path, "no node of \"from\" has engines");
     if (!f.is_plain && (s.faults[i].what == fault_kind::duplicate || s.faults[i].what == fault_kind::replay))
       notes.push_back(path + " tests the nodes, and no engine can see it: a node drops a message that it has had");

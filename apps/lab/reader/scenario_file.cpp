@@ -649,6 +649,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   for (const auto* key : {"steps", "schedule", "defaults"}) (void)in.find(key);
   in.finish();
   if (!problems.empty()) return problems.to_error();
+  f.notes.insert(f.notes.end(), names.notes.begin(), names.notes.end());
   for (auto& note : unused_keys(document.root(), f, runner)) f.notes.push_back(std::move(note));
   return f;
 }

@@ -125,16 +125,24 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
   return {std::move(reply), std::move(line)};
 }
 
+/// Returns null if any reply is right.
+json read_expected_reply(step_reader& r) {
+  const auto* expect = r.in.find("expect");
+  if (expect && expect->is_null())
+    r.names.notes.insert(R"("expect": null has no effect: it accepts any answer; an answer without a value is [])");
+  return expect ? *expect : json{};
+}
+
 /// Calls an engine one or more times and compares each reply with the expected one.
 step_action call_step(step_reader& r) {
   const auto from = r.place_to_choose("from");
   const call_plan plan{r};
   const auto body = r.in.required_list("body");
-  const auto* expected_reply = r.in.find("expect");
-  const auto expect = expected_reply ? *expected_reply : json{};
+  const auto expect = read_expected_reply(r);
   const auto expect_error = r.in.text("expect_error");
   r.check_code("expect_error", expect_error);
-  if (expected_reply && !expect_error.empty()) r.in.problem("expect_error", "this and \"expect\" exclude each other");
+  if (r.in.has("expect") && !expect_error.empty())
+    r.in.problem("expect_error", "this and \"expect\" exclude each other");
   const auto count = r.count();
   return [=](step_work& w) -> step_result {
     if (plan.to.is_fixed) HANSE_CHECK(plan.to.identity(w)); // a missing engine is not the error that is expected
@@ -367,16 +375,17 @@ step_action load_step(step_reader& r) {
   load_plan plan{r};
   plan.from = r.places("from");
   plan.bodies = read_bodies(r.in);
-  if (const auto* expect = r.in.find("expect")) plan.expect = *expect;
+  plan.expect = read_expected_reply(r);
   plan.per_second = r.in.decimal("per_second", 100'000);
   if (plan.per_second <= 0) r.in.problem("per_second", "expected calls per second of each of \"from\", more than 0");
   plan.seconds = r.in.number("seconds", 1, 86'400, 5);
   plan.at_once = r.in.count("at_once", 1, 64, 8);
   plan.failed_max = r.in.number("failed_max", 0, 1'000'000, 0);
   if (r.in.has("wrong_max")) plan.wrong_max = r.in.number("wrong_max", 0, 1'000'000, 0);
+  if (plan.wrong_max && plan.expect.is_null()) r.in.problem("wrong_max", "no answer is wrong without \"expect\"");
   r.in.object("at_most", [&](object_reader& limits) {
     for (const auto& [name, part] : load_percentiles)
-      if (limits.has(name)) plan.at_most[name] = limits.number(name, 1, wire_number_max, 0);
+      if (const auto us = limits.number(name, 1, wire_number_max, 0); us > 0) plan.at_most[name] = us;
   });
   if (plan.calls() * plan.from.size() > calls_max)
     r.in.problem("per_second", "more than 1000000 calls in all: fewer, or not so long");

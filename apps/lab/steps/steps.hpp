@@ -26,6 +26,7 @@ struct scenario_names {
   bool shapes_links = false, runs_commands = false;
   bool is_simulated = false;
   std::optional<std::string> given_file;     ///< the variable "file", if the command line sets it
+  std::set<std::string> notes;               ///< what the steps say without effect
   std::vector<std::string> called_protocols; ///< by an earlier step
   /// The calls of these protocols are kept for a check. Earlier steps share the set, to see what later ones add.
   std::shared_ptr<std::set<std::string>> checked_protocols = std::make_shared<std::set<std::string>>();

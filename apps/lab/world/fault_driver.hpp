@@ -54,6 +54,7 @@ public:
   void heal();
 
   bool is_up(std::uint32_t node) const;
+  bool has_failed_disk(std::uint32_t node) const { return nodes_[node].has_failed_disk; } ///< so it is stopping
   bool will_restart(std::uint32_t node) const { return nodes_[node].is_down; }
 
   /// Returns the faults that have taken effect. A fault of messages counts the payloads that it hit, and `failing`

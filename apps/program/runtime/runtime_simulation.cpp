@@ -388,6 +388,9 @@ private:
     const auto reads_fields = [](const sim::action& a) {
       return intercepts(a.what) || a.what == sim::action_kind::adversary;
     };
+    const auto on_failure = [this, index = h.index](const std::string& problem) {
+      if (!driver_.has_failed_disk(index)) fail_for_engine(problem); // otherwise, its node has stopped the engine
+    };
     return {.world = world_,
             .backend = *h.backend,
             .node = name,
@@ -397,7 +400,7 @@ private:
             .needs_field_names = std::ranges::any_of(plan_.actions, reads_fields),
             .picture = picture_.get(),
             .abort = abort_,
-            .on_failure = [this](const std::string& problem) { fail_for_engine(problem); }};
+            .on_failure = on_failure};
   }
 
   /// Waits until the programs of a node host their engines, or a fault has ended them.

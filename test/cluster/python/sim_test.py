@@ -165,6 +165,13 @@ class Programs(Test):
         for what in "waited", "silenced":
             self.assertIn("has raised ZeroDivisionError", sim.run(scenario(call("do", what)), check=False).problem)
 
+    def test_a_program_is_not_blamed_if_a_disk_error_stops_its_engine(self):
+        engines = [{"name": "broadcast", "command": ["python3", str(EXAMPLES / "broadcast.py")]}]
+        run = sim.run({"nodes": [{"name": "replica", "count": 4, "engines": engines}], "links": [{"latency_ms": [2, 12]}],
+                       "duration_ms": 151, "steps_begin": "with_faults", "steps": [wait(300)],
+                       "schedule": [{"do": "disk_error", "node": "replica1", "at_ms": 100, "down_ms": 1}]}, seed=510)
+        self.assertEqual(run.report.faults["disk_error"], 1)
+
     def test_a_cancellation_that_escapes_from_a_handler_fails_the_run(self):
         self.assertIn("has raised CancelledError", sim.run(scenario(call("await_cancelled", expect_error="in_doubt")), check=False).problem)
 
