@@ -124,14 +124,14 @@ bool reliable_sender::take_ack(out_stream& s, const unicast_ack& ack, time_ms no
 }
 
 /// Selective acks show gaps. A message is sent again if it has not arrived, but several later ones have. Timeouts would
-/// take too long for the lost end of a wide flight, so there one later copy suffices (RACK, RFC 8985).
+/// take too long for the lost end of a flight, so one later copy suffices, too (RACK, RFC 8985).
 void reliable_sender::retransmit_gaps(out_stream& s, const unicast_ack& ack, time_ms now, unicast_effects& out) {
   const auto highest = ack.settled + std::max(ack.held.size(), ack.settled_later.size());
   std::size_t burst = 0; // a forged ack must not trigger a whole window
   const bool is_wide = s.window_end() < s.next_tx;
   for (auto seq = s.base; seq < s.window_end() && burst < (is_wide ? stream_window_max : retry_burst_max); ++seq) {
     auto& m = s.at(seq);
-    if (seq + reorder_tolerance > highest && (!is_wide || m.sent_ms >= s.proof_ms)) break;
+    if (seq + reorder_tolerance > highest && m.sent_ms >= s.proof_ms) break;
     if (m.state != out_state::in_flight || !may_repeat(s, m, config_, now)) continue;
     if (m.transmissions > 1 && m.sent_ms >= path_of(s, now).unread_since_ms) continue;
     transmit(s, m, now, out);

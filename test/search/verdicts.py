@@ -82,6 +82,7 @@ class Attacks(Searching):
 
     def test_an_attack_that_hits_nothing_makes_the_run_inconclusive(self):
         for attack in ({"do": "drop", "handler": "degree"}, {"do": "drop", "where": {"heigth": 1}},
+                       {"do": "set", "node": "r1", "field": "value", "value": "v"},
                        {"do": "set", "node": "r1", "field": "height", "value": "no number"}):
             report = self.run_scenario("sim", replicas(AGREEMENT, schedule=[attack]), status=1)
             self.assertRegex(report["problem"], "^inconclusive: this attack has hit no message")
@@ -92,6 +93,11 @@ class Attacks(Searching):
         attacks = [{"do": "delay", "handler": "decree", "late_ms": 20}, {"do": "drop", "where": {"height": 1}}]
         self.assertRegex(self.run_scenario("sim", replicas(AGREEMENT, schedule=attacks), status=1)["problem"], "has hit no message: .*drop")
         self.assertEqual(self.run_scenario("sim", replicas(AGREEMENT, schedule=attacks[::-1]))["notes"], [])
+
+    def test_another_seed_keeps_a_script_and_says_that_it_discards_other_actions(self):
+        drop, pause = {"do": "drop", "to": "r2"}, {"do": "pause", "node": "r2", "at_ms": 0, "until_ms": 100}
+        self.assertGreater(self.run_scenario("sim", replicas(AGREEMENT, schedule=[drop]), "--seed", "2")["faults"]["drop"], 0)
+        self.assertIn("Note: schedule has no effect", self.run_scenario("sim", replicas(AGREEMENT, schedule=[pause]), "--seed", "2")["said"])
 
     def test_mistakes_are_named(self):
         for attack, text in (({"do": "delay"}, 'expected "late_ms"'), ({"do": "drop", "to": "r4"}, 'no node is called "r4"'),
@@ -206,7 +212,8 @@ class Evidence(Searching):
         said = self.search(echoes([{**loss, "protocol": "echo/2.0"}]), "--seeds", "4", status=0)
         self.assertRegex(said, "(?s)loss [1-9].*Note: faults.0. has hit no message in any run")
 
-    def test_a_fault_that_finds_no_node_is_noted(self):
+    def test_a_fault_that_finds_no_node_or_no_message_is_noted(self):
+        self.assertEqual(self.run_scenario("sim", echoes([{"do": "asynchrony"}], **{"from": ["s"]}))["notes"], ["faults[0] has hit no message"])
         early = {"do": "crash", "from": "last:decided", "at_ms": [0]}
         self.assertEqual(self.run_scenario("sim", replicas(AGREEMENT, faults=[early]))["notes"], ["faults[0] has hit no node"])
 
@@ -238,7 +245,7 @@ class Evidence(Searching):
     def test_keys_of_a_load_or_an_asynchrony_that_cannot_act_are_noted_or_refused(self):
         self.assertIn('Note: "expect": null has no effect', self.run_scenario("sim", echoes(expect=None))["said"])
         self.assertIn("Note: faults[0].to_ms has no effect", self.run_scenario("sim", echoes([{"do": "asynchrony", "to_ms": 5000}]))["said"])
-        for keys, text in (({"wrong_max": 0}, 'without "expect"'), ({"at_most": {"p98_us": 1}}, "p99_us")):
+        for keys, text in (({"wrong_max": 0}, 'without "expect"'), ({"at_most": {"p98_us": 1}}, 'did you mean "p90_us"')):
             Path("s.json").write_text(json.dumps(echoes(**keys)))
             self.assertIn(text, self.call(HANSE, "sim", "run", "s.json", status=1))
 

@@ -39,6 +39,7 @@ std::string_view missed_by(const fault_rule& rule, const counts& happened, const
   const bool has_missed = is_aimed && !hit_aims.contains(aim_name(type.name, rule.protocol, rule.handler, rule.engine));
   if (rule.what == fault_kind::faulty)
     return rule.count > 0 && (has_missed || std::ranges::none_of(words<misdeed_kind>, has_happened)) ? "message" : "";
+  if (type.name == asynchrony_name) return has_happened("delay") ? "" : "message";
   if (!has_missed && has_happened(type.counted_as)) return "";
   if (type.timing == fault_timing::share) return rule.permille > 0 ? "message" : "";
   const bool is_on =

@@ -633,7 +633,11 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
     }
   if (problems.empty()) read_schedule(in, f);
   if (seed) f.seed = seed;
-  if (seed || nodes != 0) f.schedule.reset(); // it belongs to the seed and the nodes of the file
+  const bool is_script = f.schedule && !f.schedule->empty() && std::ranges::all_of(*f.schedule, sim::is_attack);
+  if (f.schedule && ((seed && !is_script) || nodes != 0)) { // it belongs to the seed and the nodes of the file
+    if (!f.schedule->empty()) f.notes.emplace_back("schedule has no effect: the command line gives a seed or the nodes");
+    f.schedule.reset();
+  }
   if (problems.empty()) {
     if (nodes != 0 && nodes < f.scenario.groups.size())
       return error{errc::bad_value,

@@ -387,7 +387,7 @@ void faulty_replicas::misbehave(misdeed& m, sending& s) {
       changed = a.aim.field.empty() || !value ? fields.change(s.key, replica.earlier, random, replica.program_keys)
                                               : fields.set(a.aim.field, *value, s.key, replica.program_keys);
     }
-    if (!changed) return;
+    if (!changed || changed->arguments == first.arguments) return;
     if (a.z == 0) s.copies.erase(s.copies.begin());
     s.copies.insert(a.z == 0 ? s.copies.begin() : s.copies.end(), {changed->arguments, first.late_ms + a.z});
     hit((a.z == 0 ? "with " : "sent again " + later + " with ") + changed->in_words, &*changed);

@@ -169,7 +169,7 @@ class Programs(Test):
         engines = [{"name": "broadcast", "command": ["python3", str(EXAMPLES / "broadcast.py")]}]
         run = sim.run({"nodes": [{"name": "replica", "count": 4, "engines": engines}], "links": [{"latency_ms": [2, 12]}],
                        "duration_ms": 151, "steps_begin": "with_faults", "steps": [wait(300)],
-                       "schedule": [{"do": "disk_error", "node": "replica1", "at_ms": 100, "down_ms": 1}]}, seed=510)
+                       "schedule": [{"do": "disk_error", "node": "replica1", "at_ms": 100, "down_ms": 1}], "seed": 510})
         self.assertEqual(run.report.faults["disk_error"], 1)
 
     def test_a_cancellation_that_escapes_from_a_handler_fails_the_run(self):

@@ -127,6 +127,20 @@ TEST_CASE("reliable unicast: a message that selective acks show as missing is se
   CHECK(a.told().empty()); // not again within a round trip
 }
 
+TEST_CASE("reliable unicast: after a whole burst was lost, the ack of the first copies brings the next ones at once") {
+  script_node a;
+  for (message_id i = 1; i <= 40; ++i) a.sent('a', 'b', i, t0);
+  auto now = t0;
+  std::size_t copies = 0;
+  while ((copies = a.take_all<unicast_transmit>().size()) == 0) a.tick(now = *a.machine.next_timer());
+  REQUIRE(copies < 40);
+  for (int acks = 0; acks < 2; ++acks) {
+    a.control('b', 'a', unicast_ack{t0 * 1000 + 1, copies, {}, {}, {}, false}, now += 10);
+    copies += a.take_all<unicast_transmit>().size();
+  }
+  CHECK(copies == 40);
+}
+
 TEST_CASE("reliable unicast: an expired message fails at its sender, which tells the receiver to skip it") {
   script_node a, b;
   a.sent('a', 'b', 1, t0, 1000); // this message is lost
