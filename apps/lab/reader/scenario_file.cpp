@@ -635,7 +635,8 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
   if (seed) f.seed = seed;
   const bool is_script = f.schedule && !f.schedule->empty() && std::ranges::all_of(*f.schedule, sim::is_attack);
   if (f.schedule && ((seed && !is_script) || nodes != 0)) { // it belongs to the seed and the nodes of the file
-    if (!f.schedule->empty()) f.notes.emplace_back("schedule has no effect: the command line gives a seed or the nodes");
+    if (!f.schedule->empty())
+      f.notes.emplace_back("schedule has no effect: the command line gives a seed or the nodes");
     f.schedule.reset();
   }
   if (problems.empty()) {
