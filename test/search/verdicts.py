@@ -249,6 +249,10 @@ class Evidence(Searching):
             Path("s.json").write_text(json.dumps(echoes(**keys)))
             self.assertIn(text, self.call(HANSE, "sim", "run", "s.json", status=1))
 
+    def test_a_search_shows_the_notes_of_the_run_that_fails(self):
+        said = self.search(echoes(expect=None, at_most={"p50_us": 1}), status=1)
+        self.assertRegex(said, '(?s)Note: "expect": null has no effect.*FAILED')
+
     def test_a_load_without_any_answer_is_noted_and_meets_no_limit(self):
         outage = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 5000}]
         self.assertEqual(self.run_scenario("sim", echoes(outage))["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])

@@ -109,6 +109,19 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
 }
 
+/// After a failure of progress, says so if the nodes hold messages back, because the engines may then be innocent.
+void note_held_messages(const std::vector<step_record>& steps, run_report& report) {
+  const auto lacks_progress = [](const step_record& r) {
+    return r.code == errc::bad_value && (r.kind == "check_progress" || r.kind == "check_followed");
+  };
+  if (report.simulated->held_messages == 0 || std::ranges::none_of(steps, lacks_progress)) return;
+  report.notes.push_back(
+      std::to_string(report.simulated->held_messages) +
+      " reliable messages still waited at their receivers' nodes. A faulty or crashed sender can hold "
+      "up the messages that causally follow its own until these expire, usually after 30 s; "
+      "try a longer \"within_ms\"");
+}
+
 /// Checks the invariants after the last step, and counts the misdeeds. A simulation does both while it runs.
 void judge_processes(cluster& nodes, const stop_event& abort, run_report& report) {
   const stop_event never; // a failed step has set `abort`
@@ -205,6 +218,7 @@ void cluster_run::conclude(run_report& report) {
   if (auto* simulation = cluster_.simulation()) {
     report.simulated = simulation->result();
     report.hit_aims = report.simulated->hit_aims;
+    note_held_messages(records_, report);
     doubt_missing_rounds(report.simulated->round_fields, report);
     doubt_idle_attacks(plan_, report.simulated->attack_hits, report);
     if (const auto& undone = report.simulated->undone_turns; !undone.empty())

@@ -111,6 +111,7 @@ run_result simulated_run::result() {
   r.converged_ms = converged_at_ == 0 ? 0 : converged_at_ - run_.healed_ms;
   r.real_signatures = has_real_signatures_;
   r.checked = checked();
+  for (std::uint32_t i = 0; i < run_.nodes.size(); ++i) r.held_messages += node(i).held_messages();
   r.faults = faults_.happened();
   if (const auto liars = std::ranges::count_if(run_.nodes, [](const auto& n) { return !n->honest(); }))
     r.faults["byzantine"] = static_cast<std::uint64_t>(liars);

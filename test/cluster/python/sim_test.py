@@ -42,6 +42,12 @@ def scenario(*steps, count=1, arguments=(), **more):
     return {"nodes": [{"name": "a", "count": count, "engines": engines}], "steps": list(steps), **more}
 
 
+def broadcasts(*steps, **more):
+    engines = [{"name": "broadcast", "command": ["python3", str(EXAMPLES / "broadcast.py")]}]
+    return {"nodes": [{"name": "replica", "count": 4, "engines": engines}], "links": [{"latency_ms": [2, 12]}],
+            "steps_begin": "with_faults", "steps": list(steps), **more}
+
+
 def call(*body, to="a/plain", **more):
     return {"do": "call", "from": to.partition("/")[0], "to": to, "protocol": to.partition("/")[2] + "/1.0", "body": body, **more}
 
@@ -166,11 +172,17 @@ class Programs(Test):
             self.assertIn("has raised ZeroDivisionError", sim.run(scenario(call("do", what)), check=False).problem)
 
     def test_a_program_is_not_blamed_if_a_disk_error_stops_its_engine(self):
-        engines = [{"name": "broadcast", "command": ["python3", str(EXAMPLES / "broadcast.py")]}]
-        run = sim.run({"nodes": [{"name": "replica", "count": 4, "engines": engines}], "links": [{"latency_ms": [2, 12]}],
-                       "duration_ms": 151, "steps_begin": "with_faults", "steps": [wait(300)],
-                       "schedule": [{"do": "disk_error", "node": "replica1", "at_ms": 100, "down_ms": 1}], "seed": 510})
+        fault = {"do": "disk_error", "node": "replica1", "at_ms": 100, "down_ms": 1}
+        run = sim.run(broadcasts(wait(300), duration_ms=151, schedule=[fault], seed=510))
         self.assertEqual(run.report.faults["disk_error"], 1)
+
+    def test_a_failure_of_progress_says_that_messages_wait_for_one_of_a_faulty_replica(self):
+        faults = [{"do": "loss", "node": "replica4", "to": "replica3", "permille": 1000, "at_ms": 0, "until_ms": 300},
+                  {"do": "faulty", "node": "replica4", "way": "omit", "at_ms": 290, "until_ms": 300, "stays": True},
+                  {"do": "crash", "node": "replica4", "at_ms": 300, "down_ms": 0}]
+        progress = {"do": "check_progress", "event": "delivered", "nodes": ["replica3"], "within_ms": 2000}
+        with self.assertRaisesRegex(sim.Failure, r"Note: \d+ reliable messages still waited"):
+            sim.run(broadcasts(progress, duration_ms=500, schedule=faults), out=self.folder)
 
     def test_a_cancellation_that_escapes_from_a_handler_fails_the_run(self):
         self.assertIn("has raised CancelledError", sim.run(scenario(call("await_cancelled", expect_error="in_doubt")), check=False).problem)

@@ -45,7 +45,8 @@ public:
   std::string unsettled() const;
   std::string domain_unsettled() const;
   void check_bounds();
-  std::vector<std::uint32_t> neighbours() const;                             ///< the honest nodes that it has a link to
+  std::vector<std::uint32_t> neighbours() const; ///< the honest nodes that it has a link to
+  std::size_t held_messages() const { return alive() ? router_->streams().pending : 0; }
   const advert_store& adverts() const { return router_->known().adverts(); } ///< precondition: alive()
   domain_view_at sight() const;                                              ///< precondition: alive()
   std::size_t events_held() const; ///< the number of received events that wait for others

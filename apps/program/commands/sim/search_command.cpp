@@ -296,7 +296,7 @@ private:
     const bool has_checked = std::ranges::any_of(checked_, [](const auto& kind) { return kind.second > 0; });
     const bool lacks_evidence =
         !failure_ && (!has_checked || inconclusive_ == runs_done_ || (inconclusive_ > 0 && !has_judged_faults_));
-    const auto notes = failure_ ? std::vector<std::string>{} : doubts();
+    const auto notes = failure_ ? failure_->outcome.notes : doubts();
     json summary{{"scenario", plan_.scenario.name},
                  {"from_seed", a_.from_seed},
                  {"seeds", runs_done_},

@@ -22,7 +22,7 @@ namespace hanse::app {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, handlers,
                                    round_fields, work_ms, event_faults, landmarks, has_hung, undone_turns,
                                    message_names, usual_handlers, has_engine_messages, adversary_deeds, restated, story,
-                                   idle_attacks, hit_aims, unjudged)
+                                   idle_attacks, hit_aims, unjudged, notes)
 
 namespace {
 
@@ -101,6 +101,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   if (report.ok) return t;
   if (report.simulated) t.adversary_deeds = report.simulated->adversary_deeds;
   if (report.simulated) t.restated = report.simulated->restated;
+  t.notes = report.notes;
   t.kind = t.problem = report.problem;
   t.is_inconclusive = report.inconclusive;
   const auto step =

@@ -54,7 +54,7 @@ def run(scenario: Scenario, *, seed: int | None = None, judge: Judge | None = No
             done.picture.write_text(done._page, encoding="utf-8")
     if done.problem and check:
         faults = [f"{f.at_ms:g} {f.kind} {f.detail or f.place}" for f in done.faults()]
-        raise Failure(_failure_text(done.seed, done.problem, faults, done.picture), done) from command.raised
+        raise Failure(_failure_text(done.seed, done.problem, faults, done.report.get("notes", []), done.picture), done) from command.raised
     return done
 
 
@@ -86,14 +86,14 @@ def search(scenario: Scenario, *, judge: Judge | None = None, seeds: int | None 
             warnings.warn(note, stacklevel=2)
         return summary
     if found["has_died"] or found["has_hung"]:  # repeating it would crash or hang, too
-        text = _failure_text(found["seed"], found["problem"], found["actions"], found.get("picture")) + _difference_text(found)
+        text = _failure_text(found["seed"], found["problem"], found["actions"], summary["notes"], found.get("picture")) + _difference_text(found)
         raise Failure(f"{text}\nRepeat it: hanse sim run {shlex.quote(found['file'])}", summary=summary)
     with _Command(found["file"], judge, None) as command:
         again = command.run(None)
     again.picture = Path(found["picture"]) if "picture" in found else None
     is_in_file = judge is None or "<" not in judges.name_of(judge)
     repeat = f"hanse sim run {shlex.quote(found['file'])}" if is_in_file else f"hanse.sim.run({found['file']!r}, judge=…)"
-    text = _failure_text(again.seed, found["problem"], found["actions"], again.picture) + f"\nRepeat it: {repeat}"
+    text = _failure_text(again.seed, found["problem"], found["actions"], summary["notes"], again.picture) + f"\nRepeat it: {repeat}"
     if "difference" in found:
         text += _difference_text(found)
     elif not again.problem:
@@ -108,9 +108,10 @@ def _difference_text(found: Mapping[str, Any]) -> str:
             f"\n  first: {found['difference']['first']}\n  again: {found['difference']['again']}")
 
 
-def _failure_text(seed: int, problem: str, faults: list[str], picture: Path | str | None) -> str:
+def _failure_text(seed: int, problem: str, faults: list[str], notes: list[str], picture: Path | str | None) -> str:
     lines = [f"seed {seed}: {problem}", "Its faults, with their times in ms:" if faults else "It needs no planned fault."]
-    return "\n".join(lines + [f"  {fault}" for fault in faults] + [f"See it:    {picture}"] * (picture is not None))
+    lines += [f"  {fault}" for fault in faults] + [f"Note: {note}" for note in notes]
+    return "\n".join(lines + [f"See it:    {picture}"] * (picture is not None))
 
 
 def _folder(out: Folder) -> Path:
