@@ -172,6 +172,20 @@ class Evidence(Searching):
         scenario = {**replicas(schedule=[lie]), "steps": [{"do": "wait", "duration_ms": 500}, AGREEMENT, WAIT]}
         self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", scenario)["notes"][0])
 
+    def test_a_report_that_is_not_followed_after_its_check_is_noted(self):
+        steps = [{"do": "wait", "duration_ms": 500}, {**FOLLOWED, "at": "each", "nodes": ["r2"]}, WAIT]
+        late = {"do": "stop_engine", "node": "r2", "name": "d"}, WAIT
+        self.assertEqual(self.run_scenario("sim", {**replicas(), "steps": steps})["notes"], [])
+        self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", {**replicas(), "steps": [*steps, *late]})["notes"][0])
+
+    def test_a_check_that_has_met_no_pair_of_reports_is_noted(self):
+        lone = {"do": "check_events", "event": "proposed", "by": ["height", "round"], "same": ["engine"]}
+        self.assertIn("has compared no reports", self.run_scenario("sim", replicas(lone))["notes"][0])
+        self.assertEqual(self.run_scenario("sim", replicas({**lone, "same": ["node"]}, AGREEMENT))["notes"], [])
+
+    def test_calls_of_a_load_that_do_not_fit_the_engine_are_noted(self):
+        self.assertIn("failed with unsupported_version", self.search(echoes(protocol="echo/9.0"), "--seeds", "1", status=1))
+
     def test_a_fault_that_is_off_gives_a_check_no_more_time(self):
         self.refused("within 1 ms", replicas({**FOLLOWED, "within_ms": 1}, links=[{"latency_ms": [20, 20]}], duration_ms=1550,
                                              faults=[{"do": "loss", "permille": 0}]))

@@ -293,15 +293,16 @@ expected<unit> cluster_run::run_steps() {
   HANSE_CHECK(doubt);
   step_scope rest{deadline_, abort_};
   HANSE_CHECK(join({}, rest));
-  note_late_contradictions(rest);
+  note_late_contradictions();
   return ok();
 }
 
 /// A check judges the reports so far, and a scenario may break its rule afterwards on purpose. So this is only a note.
-void cluster_run::note_late_contradictions(step_scope& scope) {
-  step_work work{cluster_, scope};
+void cluster_run::note_late_contradictions() {
+  step_scope no_time{steady_now(), abort_};
+  step_work work{cluster_, no_time};
   for (const auto& step : plan_.steps) {
-    if (step.kind != "check_events" && step.kind != "check_logs") continue;
+    if (step.kind != "check_events" && step.kind != "check_logs" && step.kind != "check_followed") continue;
     if (const auto again = step.run(work); !again && again.code() == errc::bad_value)
       cluster_.journal.note_unjudged("the step \"" + step.name +
                                      "\" came too early, and would FAIL at the end of the run; "

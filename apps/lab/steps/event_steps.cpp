@@ -119,18 +119,33 @@ step_outcome agreement_of(std::size_t count, const std::string& name) {
   return {count, std::to_string(count) + " reports of " + name + " agree"};
 }
 
+/// Returns whether two reports have the same values in the fields `by`. Precondition: all reports have these fields.
+bool has_pair(const std::vector<sim::engine_report>& reports, const std::vector<std::string>& by) {
+  std::set<std::vector<std::string>> keys;
+  return std::ranges::any_of(reports, [&](const sim::engine_report& report) {
+    std::vector<std::string> key;
+    for (const auto& field : by) key.push_back(report.fields.at(field));
+    return !keys.insert(std::move(key)).second;
+  });
+}
+
 step_action check_events(step_reader& r) {
   const auto name = r.in.required_text("event");
   const auto by = r.in.texts("by"), same = r.in.texts("same");
   if (same.empty()) r.in.problem("", "the key \"same\" is missing; expected a list of fields, such as [\"node\"]");
   const bool can_fail =
       std::ranges::any_of(same, [&](const auto& field) { return std::ranges::count(by, field) == 0; });
+  // If "a term has one leader" or "a node votes once" holds, no two reports have to meet.
+  const bool needs_pairs = std::ranges::count(by, "node") + std::ranges::count(same, "node") == 0;
   return [=](step_work& w) -> step_result {
     const auto check = [&](const auto& all) { return sim::find_disagreement(all, by, same); };
     HANSE_TRY(const auto reports, agreeing_reports(name, check, w));
     if (!can_fail)
       w.nodes.journal.note_unjudged("check_events of \"" + name +
                                     R"(" cannot fail, because "by" has all fields of "same")");
+    else if (needs_pairs && !has_pair(reports, by))
+      w.nodes.journal.note_unjudged("check_events has compared no reports of \"" + name +
+                                    R"(", because no two agree in "by")");
     return agreement_of(can_fail ? reports.size() : 0, name);
   };
 }
@@ -294,6 +309,8 @@ step_action check_followed(step_reader& r) {
                          : at == "each" ? place::each
                                         : place::any,
                          r.nodes()};
+  if (at == "same" && !given.nodes.empty())
+    r.names.notes.insert(R"("nodes" of check_followed has no effect: "at": "same" judges every node)");
   if (given.nodes.empty()) given.nodes = r.names.nodes;
   given.within_ms = r.in.number("within_ms", 1, sim::duration_max_ms, 1);
   const auto faults_last = allow_for_faults(r, milliseconds{given.within_ms});

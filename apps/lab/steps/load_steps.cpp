@@ -167,13 +167,18 @@ step_action call_step(step_reader& r) {
   };
 }
 
+bool is_misfit(errc code) {
+  return code == errc::schema_mismatch || code == errc::unsupported_protocol || code == errc::unsupported_version;
+}
+
 /// The results of all calls of a load.
 struct load_tally {
   std::mutex mutex; ///< guards everything below
   std::vector<std::uint64_t> latencies_us;
   std::uint64_t failed = 0, repeated = 0;
-  std::uint64_t wrong = 0; ///< of the failed calls, those with another answer than expected
-  std::string problem;     ///< of the first wrong answer, or else of the first failure
+  std::uint64_t wrong = 0;  ///< of the failed calls, those with another answer than expected
+  errc misfit = errc::none; ///< an error which says that a call does not fit its engine
+  std::string problem;      ///< of the first wrong answer, or else of the first failure
 };
 
 constexpr std::pair<const char*, double> load_percentiles[] = {
@@ -218,7 +223,11 @@ void note_tolerated(const load_plan& plan, const load_tally& t, run_journal& jou
   const auto load = "a load of " + plan.protocol + " for " + plan.to.text();
   if (t.wrong > 0 && !plan.wrong_max)
     journal.note_unjudged(load + R"( got WRONG answers, which "failed_max" tolerates; write "wrong_max": 0 to fail)");
-  if (t.wrong == 0 && t.latencies_us.empty()) journal.note_unjudged(load + " got no answer to any of its calls");
+  if (t.misfit != errc::none)
+    journal.note_unjudged(load + " had calls that failed with " + std::string{to_string(t.misfit)} +
+                          "; compare its protocol and bodies with the engine");
+  else if (t.wrong == 0 && t.latencies_us.empty())
+    journal.note_unjudged(load + " got no answer to any of its calls");
 }
 
 step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
@@ -331,6 +340,7 @@ private:
     if (sample.is_answered)
       return tally_.latencies_us.push_back(static_cast<std::uint64_t>(sample.ended_us - sample.due_us));
     ++tally_.failed;
+    if (!reply && is_misfit(reply.code())) tally_.misfit = reply.code();
     if (reply && ++tally_.wrong == 1)
       tally_.problem = from.text() + ": another answer than expected: " + compact(*reply);
     else if (tally_.failed == 1)
