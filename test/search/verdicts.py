@@ -178,6 +178,18 @@ class Evidence(Searching):
         self.assertEqual(self.run_scenario("sim", {**replicas(), "steps": steps})["notes"], [])
         self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", {**replicas(), "steps": [*steps, *late]})["notes"][0])
 
+    def test_a_report_is_no_evidence_as_its_own_follower(self):
+        self.refused("each report would follow itself", replicas({**FOLLOWED, "then": "proposed", "at": "each", "nodes": ["r1"]}))
+
+    def test_an_expected_invariant_that_nothing_tries_is_noted(self):
+        scenario = {"nodes": [{"name": "n", "count": 2}], "duration_ms": 2000, "workload": [{"do": "send"}], "expect": ["event_order", "authentic"]}
+        self.assertEqual(self.run_scenario("sim", scenario)["notes"], ['expect event_order has no effect: nothing tries this invariant without "topics"'])
+
+    def test_a_node_without_engines_is_named_if_a_check_demands_its_events(self):
+        scenario = replicas({**PROGRESS, "nodes": ["r2", "x"]})
+        scenario["nodes"].append({"name": "x"})
+        self.refused("Note: x starts without engines", scenario)
+
     def test_a_check_that_has_met_no_pair_of_reports_is_noted(self):
         lone = {"do": "check_events", "event": "proposed", "by": ["height", "round"], "same": ["engine"]}
         self.assertIn("has compared no reports", self.run_scenario("sim", replicas(lone))["notes"][0])

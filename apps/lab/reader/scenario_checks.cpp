@@ -87,6 +87,16 @@ bool starts_with_engine(const scenario_file& f, const endpoint& e) {
   return std::ranges::any_of(engines, [&](const json& engine) { return engine.value("name", "") == e.engine; });
 }
 
+/// Returns the key that a scenario lacks to try an invariant, or nothing.
+std::string key_needed_for(sim::invariant what, const scenario_file& f) {
+  using enum sim::invariant;
+  const auto& s = f.scenario;
+  if (what == event_order || what == event_once || what == no_event_lost) return s.topics.empty() ? "topics" : "";
+  if (what == members_agree || what == values_kept || what == no_false_proof) return s.domain ? "" : "domain";
+  const auto hinders = [](const sim::fault_rule& rule) { return hits_engines(rule.what); };
+  return what == idle_answers && !f.schedule && std::ranges::none_of(s.faults, hinders) ? "stuck" : "";
+}
+
 /// Returns whether a fault needs engines, and no node that it may hit can get one from the scenario.
 bool lacks_engines(const sim::fault_rule& rule, const scenario_file& f) {
   const bool is_faulty = rule.what == fault_kind::faulty;
@@ -139,6 +149,10 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
       notes.push_back(path + " tests the nodes, and no engine can see it: a node drops a message that it has had");
     for (const auto at : s.faults[i].at_ms)
       note(at >= s.duration_ms, path + ".at_ms " + std::to_string(at), "it is not before \"duration_ms\"");
+  }
+  for (const auto what : s.expect) {
+    const auto key = key_needed_for(what, f);
+    note(!key.empty(), "expect " + std::string{to_string(what)}, "nothing tries this invariant without \"" + key + '"');
   }
   for (const auto& a : f.actions)
     if (f.is_judged && root.contains("schedule") && !is_work(a.what) && a.at >= s.duration_ms)

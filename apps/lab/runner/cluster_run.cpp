@@ -109,12 +109,17 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
 }
 
-/// After a failure of progress, says so if the nodes hold messages back, because the engines may then be innocent.
-void note_held_messages(const std::vector<step_record>& steps, run_report& report) {
-  const auto lacks_progress = [](const step_record& r) {
+/// After a failure of progress, notes what may be the cause in place of the engines.
+void note_obstacles(const scenario_file& plan, const std::vector<step_record>& steps, run_report& report) {
+  const auto failed = std::ranges::find_if(steps, [](const step_record& r) {
     return r.code == errc::bad_value && (r.kind == "check_progress" || r.kind == "check_followed");
-  };
-  if (report.simulated->held_messages == 0 || std::ranges::none_of(steps, lacks_progress)) return;
+  });
+  if (failed == steps.end()) return;
+  for (const auto& node : plan.nodes)
+    if (node.config.value("engines", nlohmann::json::array()).empty() &&
+        failed->problem.find(' ' + node.name + " did not report") != std::string::npos)
+      report.notes.push_back(node.name + R"( starts without engines; the key "nodes" can leave it out of the check)");
+  if (!report.simulated || report.simulated->held_messages == 0) return;
   report.notes.push_back(
       std::to_string(report.simulated->held_messages) +
       " reliable messages still waited at their receivers' nodes. A faulty or crashed sender can hold "
@@ -218,7 +223,6 @@ void cluster_run::conclude(run_report& report) {
   if (auto* simulation = cluster_.simulation()) {
     report.simulated = simulation->result();
     report.hit_aims = report.simulated->hit_aims;
-    note_held_messages(records_, report);
     doubt_missing_rounds(report.simulated->round_fields, report);
     doubt_idle_attacks(plan_, report.simulated->attack_hits, report);
     if (const auto& undone = report.simulated->undone_turns; !undone.empty())
@@ -229,6 +233,7 @@ void cluster_run::conclude(run_report& report) {
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);
   if (!report.simulated) assume_hit_aims(plan_, report);
+  note_obstacles(plan_, records_, report);
   note_idle_rules(plan_, report);
   note_idle_actions(plan_, report);
   for (const auto& text : report.history.unjudged) report.notes.push_back(printable(text));

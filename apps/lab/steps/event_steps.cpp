@@ -322,6 +322,13 @@ step_action check_followed(step_reader& r) {
       if (rule.nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty"};
       auto causes = causes_of(name, despite_crashes, w);
       if (!causes) return causes.error();
+      const auto follows_itself = [&](const auto& cause) {
+        return name == then && rule.nodes == std::vector{cause.node};
+      };
+      if (std::ranges::all_of(*causes, follows_itself))
+        return error{errc::not_found,
+                     "inconclusive: each report would follow itself, because only its own node has to report \"" +
+                         then + '"'};
       return await_followers(*std::move(causes), then, rule, calm_us, w);
     });
   };
