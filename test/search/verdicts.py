@@ -249,10 +249,11 @@ class Evidence(Searching):
         faults = json.loads(Path("record.json").read_text())["faults"]
         self.assertEqual([f["kind"] for f in faults][-2:], ["pause", "crash"])
 
-    def test_a_fault_after_the_last_check_of_progress_is_noted(self):
-        steps = (PROGRESS, WAIT, {"do": "kill", "node": "r1"})
-        self.assertIn("a fault began after the step", self.run_scenario("sim", replicas(*steps))["said"])
-        self.assertEqual(self.run_scenario("sim", replicas(*steps[:2]))["notes"], [])
+    def test_a_fault_after_the_last_check_or_the_last_check_of_progress_is_noted(self):
+        kill = {"do": "kill", "node": "r1"}
+        for steps in ((PROGRESS, WAIT, kill, AGREEMENT), (AGREEMENT, WAIT, kill)):
+            self.assertIn("a fault began after the step", self.run_scenario("sim", replicas(*steps))["said"])
+        self.assertEqual(self.run_scenario("sim", replicas(kill, AGREEMENT, WAIT))["notes"], [])
 
     def test_a_fault_of_engines_is_noted_if_its_nodes_have_none(self):
         for rule in ({"do": "stuck", "at_ms": [100]}, {"do": "faulty"}):

@@ -299,6 +299,7 @@ expected<unit> cluster_run::run_steps() {
   step_scope rest{deadline_, abort_};
   HANSE_CHECK(join({}, rest));
   note_late_contradictions();
+  note_late_work();
   return ok();
 }
 
@@ -313,13 +314,27 @@ void cluster_run::note_late_contradictions() {
                                      "\" came too early, and would FAIL at the end of the run; "
                                      "move it behind the steps that wait");
   }
-  const auto last = std::ranges::find(records_.rbegin(), records_.rend(), "check_progress", &step_record::kind);
-  const auto is_later = [&](const fault_span& f) {
-    return std::cmp_greater(f.from_us, last->started_us + last->elapsed_us);
+}
+
+/// Notes the faults and the calls that came too late for the checks.
+void cluster_run::note_late_work() {
+  const auto end_of = [](const step_record& r) { return r.started_us + r.elapsed_us; };
+  const auto last_of = [&](auto is_of_kind) -> const step_record* {
+    const auto found = std::ranges::find_if(records_.rbegin(), records_.rend(), is_of_kind, &step_record::kind);
+    return found == records_.rend() ? nullptr : &*found;
   };
-  if (last != records_.rend() && std::ranges::any_of(cluster_.journal.faults(), is_later))
-    cluster_.journal.note_unjudged("a fault began after the step \"" + last->name +
-                                   "\", so no step has judged the progress after it");
+  auto& journal = cluster_.journal;
+  const auto faults = journal.faults();
+  for (const std::string_view kind : {"check_progress", "check_"})
+    if (const auto* check = last_of([&](const std::string& k) { return k.starts_with(kind); }))
+      if (std::ranges::any_of(faults, [&](const fault_span& f) { return std::cmp_greater(f.from_us, end_of(*check)); }))
+        journal.note_unjudged("a fault began after the step \"" + check->name + "\", which has not judged it");
+  const auto* check = last_of([](const std::string& k) { return k == "check_history" || k == "check_python"; });
+  for (std::size_t i = 0; check && i < plan_.steps.size(); ++i)
+    if (const auto& step = plan_.steps[i]; step.line != 0 && end_of(records_[i + 1]) > end_of(*check) &&
+                                           (has_step({step}, "load") || has_step({step}, "call")))
+      journal.note_unjudged("the step \"" + step.name + "\" ended after \"" + check->name +
+                            "\", which has judged only earlier calls");
 }
 
 /// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last

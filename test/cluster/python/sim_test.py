@@ -318,6 +318,12 @@ class Judges(Test):
         self.assertEqual(repr(sorted(event.items())), repr(sorted(expected.items())))
         self.assertEqual([same.arguments, same.result], [[[b"\1", "1", None]], ([b"\1", "1", None], {"text": "0x01", "real": float("inf")})])
 
+    def test_calls_after_the_last_judge_are_noted(self):
+        (self.folder / "judge.py").write_text("def judge(run):\n    assert run.calls()\n")
+        add, check = self.CALCULATOR["steps"][0], {"do": "check_python", "judge": f"{self.folder}/judge.py:judge"}
+        self.assertEqual(sim.run({**self.CALCULATOR, "steps": [add, check]}).report.notes, [])
+        self.assertIn("has judged only earlier calls", sim.run({**self.CALCULATOR, "steps": [add, check, wait(10), add]}).report.notes[0])
+
     def test_a_judge_gets_a_result_that_plain_json_cannot_hold(self):
         self.assertEqual([c.result for c in sim.run(scenario(call("table"))).calls()], [{1: 2}])
 
