@@ -169,8 +169,13 @@ class Evidence(Searching):
 
     def test_a_contradiction_after_its_check_is_noted(self):
         lie = {"do": "set", "node": "r1", "to": "r3", "where": {"height": 3}, "field": "value", "value": "w"}
-        scenario = {**replicas(schedule=[lie]), "steps": [{"do": "wait", "duration_ms": 500}, AGREEMENT, WAIT]}
-        self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", scenario)["notes"][0])
+        for check in (AGREEMENT, {"do": "parallel", "steps": [AGREEMENT]}, {"do": "background", "name": "b", "steps": [AGREEMENT]}):
+            scenario = {**replicas(schedule=[lie]), "steps": [{"do": "wait", "duration_ms": 500}, check, WAIT]}
+            self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", scenario)["notes"][0])
+
+    def test_twins_cannot_stay(self):
+        twins = {"do": "faulty", "from": "r1", "ways": ["twins"], "stays": True}
+        self.assertIn("faults[0].stays has no effect", self.run_scenario("sim", replicas(faults=[twins]))["said"])
 
     def test_a_report_that_is_not_followed_after_its_check_is_noted(self):
         steps = [{"do": "wait", "duration_ms": 500}, {**FOLLOWED, "at": "each", "nodes": ["r2"]}, WAIT]
@@ -251,7 +256,7 @@ class Evidence(Searching):
 
     def test_a_fault_after_the_last_check_or_the_last_check_of_progress_is_noted(self):
         kill = {"do": "kill", "node": "r1"}
-        for steps in ((PROGRESS, WAIT, kill, AGREEMENT), (AGREEMENT, WAIT, kill)):
+        for steps in ((PROGRESS, WAIT, kill, AGREEMENT), ({"do": "parallel", "steps": [AGREEMENT]}, WAIT, kill)):
             self.assertIn("a fault began after the step", self.run_scenario("sim", replicas(*steps))["said"])
         self.assertEqual(self.run_scenario("sim", replicas(kill, AGREEMENT, WAIT))["notes"], [])
 

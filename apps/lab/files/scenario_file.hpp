@@ -44,12 +44,12 @@ struct scenario_step {
   std::size_t line = 0;
   milliseconds timeout{30'000};
   step_action run = {};                  ///< empty for `background` and `join`, which cluster_run performs
-  std::vector<scenario_step> steps = {}; ///< of `background`
+  std::vector<scenario_step> steps = {}; ///< of `background` and `parallel`
   bool repeat = false;                   ///< of `background`: repeats its steps until joined
   std::vector<std::string> names = {}; ///< of `join`: background steps, or empty for all; of `check_python`: its judge
 };
 
-/// Returns whether a step is of this kind, also in the background.
+/// Returns whether a step is of this kind, also inside a group.
 inline bool has_step(const std::vector<scenario_step>& steps, std::string_view kind) {
   return std::ranges::any_of(steps, [&](const auto& step) { return step.kind == kind || has_step(step.steps, kind); });
 }

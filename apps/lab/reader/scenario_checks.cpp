@@ -144,6 +144,10 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     note(is_rate_of_partitions(s.faults[i]) && s.node_count() == 1, path, "there is only one node");
     note(type_of(s.faults[i].what).name == sim::asynchrony_name && s.faults[i].when.to_ms > s.duration_ms,
          path + ".to_ms", "the asynchrony ends sooner, with \"duration_ms\"; raise that");
+    const auto& ways = s.faults[i].ways;
+    const auto ends = [](auto way) { return way == sim::misdeed_kind::twins || way == sim::misdeed_kind::forget; };
+    note(s.faults[i].stays && !ways.empty() && std::ranges::all_of(ways, ends), path + ".stays",
+         "twins and forget cannot stay");
     note(lacks_engines(s.faults[i], f), path, "no node of \"from\" has engines");
     if (!f.is_plain && (s.faults[i].what == fault_kind::duplicate || s.faults[i].what == fault_kind::replay))
       notes.push_back(path + " tests the nodes, and no engine can see it: a node drops a message that it has had");

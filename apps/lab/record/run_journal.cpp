@@ -106,6 +106,17 @@ void run_journal::count_checked(const std::string& kind, std::uint64_t count) {
   history_.checked[kind] += count;
 }
 
+void run_journal::step_ends(const std::string& kind, const std::string& name) {
+  std::lock_guard lock{mutex_};
+  std::erase_if(last_steps_, [&](const ended_step& step) { return step.kind == kind; });
+  last_steps_.insert(last_steps_.begin(), {kind, name, now_us()});
+}
+
+std::vector<ended_step> run_journal::last_steps() const {
+  std::lock_guard lock{mutex_};
+  return last_steps_;
+}
+
 void run_journal::note_unjudged(std::string text) {
   std::lock_guard lock{mutex_};
   history_.unjudged.insert(std::move(text));

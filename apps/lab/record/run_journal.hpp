@@ -96,6 +96,11 @@ struct run_history {
   std::vector<reported_event> lost_events; ///< without a name: a simulated crash has cut off the events of a commit
 };
 
+struct ended_step {
+  std::string kind, name;
+  std::int64_t at_us = 0;
+};
+
 /// Thread-safe.
 class run_journal {
 public:
@@ -119,6 +124,8 @@ public:
   void add(trace_moment moment); ///< does nothing unless the run is traced
   void count_checked(const std::string& kind, std::uint64_t count);
   void note_unjudged(std::string text);
+  void step_ends(const std::string& kind, const std::string& name);
+  std::vector<ended_step> last_steps() const; ///< the last one of each kind, the most recent first
   void count_hits(const std::string& kind, std::uint64_t payloads);
 
   /// Returns the whole record, and leaves an empty one.
@@ -177,6 +184,7 @@ private:
   event_logs logs_;
   mutable std::mutex mutex_; ///< guards the members below
   run_history history_;
+  std::vector<ended_step> last_steps_;
   std::size_t changes_kept_ = 0;                   ///< in all moments
   std::map<std::string, sim::call_history> calls_; ///< by protocol
   std::map<std::string, std::size_t> latest_;      ///< the index of the most recent event of each name

@@ -127,6 +127,37 @@ void note_obstacles(const scenario_file& plan, const std::vector<step_record>& s
       "try a longer \"within_ms\"");
 }
 
+/// A check judges the reports so far, and a scenario may break its rule afterwards on purpose. So this is only a note.
+void note_late_contradictions(const std::vector<scenario_step>& steps, step_work& work) {
+  for (const auto& step : steps) {
+    note_late_contradictions(step.steps, work);
+    if (step.kind != "check_events" && step.kind != "check_logs" && step.kind != "check_followed") continue;
+    if (const auto again = step.run(work); !again && again.code() == errc::bad_value)
+      work.nodes.journal.note_unjudged("the step \"" + step.name +
+                                       "\" came too early, and would FAIL at the end of the run; "
+                                       "move it behind the steps that wait");
+  }
+}
+
+/// Notes the faults and the calls that came too late for the checks.
+void note_late_work(run_journal& journal) {
+  const auto steps = journal.last_steps();
+  const auto faults = journal.faults();
+  for (const std::string_view kind : {"check_progress", "check_"}) {
+    const auto check = std::ranges::find_if(steps, [&](const ended_step& s) { return s.kind.starts_with(kind); });
+    const auto is_later = [&](const fault_span& f) { return f.from_us > check->at_us; };
+    if (check != steps.end() && std::ranges::any_of(faults, is_later))
+      journal.note_unjudged("a fault began after the step \"" + check->name + "\", which has not judged it");
+  }
+  const auto check = std::ranges::find_if(
+      steps, [](const ended_step& s) { return s.kind == "check_history" || s.kind == "check_python"; });
+  if (check == steps.end()) return;
+  for (auto later = steps.begin(); later != check; ++later)
+    if (later->kind == "call" || later->kind == "load")
+      journal.note_unjudged("the step \"" + later->name + "\" ended after \"" + check->name +
+                            "\", which has judged only earlier calls");
+}
+
 /// Checks the invariants after the last step, and counts the misdeeds. A simulation does both while it runs.
 void judge_processes(cluster& nodes, const stop_event& abort, run_report& report) {
   const stop_event never; // a failed step has set `abort`
@@ -298,43 +329,11 @@ expected<unit> cluster_run::run_steps() {
   HANSE_CHECK(doubt);
   step_scope rest{deadline_, abort_};
   HANSE_CHECK(join({}, rest));
-  note_late_contradictions();
-  note_late_work();
-  return ok();
-}
-
-/// A check judges the reports so far, and a scenario may break its rule afterwards on purpose. So this is only a note.
-void cluster_run::note_late_contradictions() {
   step_scope no_time{steady_now(), abort_};
-  step_work work{cluster_, no_time};
-  for (const auto& step : plan_.steps) {
-    if (step.kind != "check_events" && step.kind != "check_logs" && step.kind != "check_followed") continue;
-    if (const auto again = step.run(work); !again && again.code() == errc::bad_value)
-      cluster_.journal.note_unjudged("the step \"" + step.name +
-                                     "\" came too early, and would FAIL at the end of the run; "
-                                     "move it behind the steps that wait");
-  }
-}
-
-/// Notes the faults and the calls that came too late for the checks.
-void cluster_run::note_late_work() {
-  const auto end_of = [](const step_record& r) { return r.started_us + r.elapsed_us; };
-  const auto last_of = [&](auto is_of_kind) -> const step_record* {
-    const auto found = std::ranges::find_if(records_.rbegin(), records_.rend(), is_of_kind, &step_record::kind);
-    return found == records_.rend() ? nullptr : &*found;
-  };
-  auto& journal = cluster_.journal;
-  const auto faults = journal.faults();
-  for (const std::string_view kind : {"check_progress", "check_"})
-    if (const auto* check = last_of([&](const std::string& k) { return k.starts_with(kind); }))
-      if (std::ranges::any_of(faults, [&](const fault_span& f) { return std::cmp_greater(f.from_us, end_of(*check)); }))
-        journal.note_unjudged("a fault began after the step \"" + check->name + "\", which has not judged it");
-  const auto* check = last_of([](const std::string& k) { return k == "check_history" || k == "check_python"; });
-  for (std::size_t i = 0; check && i < plan_.steps.size(); ++i)
-    if (const auto& step = plan_.steps[i]; step.line != 0 && end_of(records_[i + 1]) > end_of(*check) &&
-                                           (has_step({step}, "load") || has_step({step}, "call")))
-      journal.note_unjudged("the step \"" + step.name + "\" ended after \"" + check->name +
-                            "\", which has judged only earlier calls");
+  step_work at_once{cluster_, no_time};
+  note_late_contradictions(plan_.steps, at_once);
+  note_late_work(cluster_.journal);
+  return ok();
 }
 
 /// Notes what each node has sent, twice in each interval and once after `ended`. A node that crashes takes its last

@@ -68,8 +68,6 @@ private:
 
   expected<unit> bring_up();
   expected<unit> run_steps();
-  void note_late_contradictions();
-  void note_late_work();
   void sample_traffic(const stop_event& ended);
   expected<unit> run_step(const scenario_step& step, step_record& record);
   void start_background(const scenario_step& step, step_record& record);

@@ -38,9 +38,9 @@ void allow_for(step_reader& r, const std::vector<scenario_step>& steps) {
 }
 
 step_action parallel(step_reader& r) {
-  const auto steps = read_inner_steps(r);
-  allow_for(r, steps);
-  return [steps](step_work& w) -> step_result {
+  r.step.steps = read_inner_steps(r);
+  allow_for(r, r.step.steps);
+  return [steps = r.step.steps](step_work& w) -> step_result {
     std::vector<step_result> outcomes(steps.size(), errc::internal);
     run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
     step_outcome all{0, "", !steps.empty()};
@@ -102,6 +102,7 @@ step_result perform(const scenario_step& step, step_work& work) {
   const auto kind = all_step_kinds().find(step.kind); // the steps that follow from rules count for themselves
   if (outcome && kind != all_step_kinds().end() && kind->second.checks)
     work.nodes.journal.count_checked(kind->second.checks, outcome->count);
+  if (step.line != 0) work.nodes.journal.step_ends(step.kind, step.name);
   return outcome;
 }
 
