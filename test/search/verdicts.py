@@ -238,7 +238,7 @@ class Evidence(Searching):
         loss, stuck = {"do": "loss", "permille": 300}, {"do": "stuck", "at_ms": [100]}
         omit = {"do": "faulty", "from": "r1", "ways": ["omit"]}
         for rule, key, wrong, right in ((loss, "handler", "degree", "decree"), (stuck, "engine", "b", "d"), (omit, "handler", "degree", "decree")):
-            notes = self.run_scenario("sim", replicas(AGREEMENT, faults=[{**rule, key: right}, {**rule, key: wrong}]))["notes"]
+            notes = self.run_scenario("sim", replicas(ANY_DECISION, faults=[{**rule, key: right}, {**rule, key: wrong}]))["notes"]
             self.assertEqual([note.partition(" has hit no ")[0] for note in notes], ["faults[1]"])
         said = self.search(echoes([{**loss, "protocol": "echo/2.0"}]), "--seeds", "4", status=0)
         self.assertRegex(said, "(?s)loss [1-9].*Note: faults.0. has hit no message in any run")
