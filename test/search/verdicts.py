@@ -285,6 +285,16 @@ class Evidence(Searching):
         said = self.search(echoes(expect=None, at_most={"p50_us": 1}), status=1)
         self.assertRegex(said, '(?s)Note: "expect": null has no effect.*FAILED')
 
+    def test_calls_that_follow_each_other_without_a_pause_are_not_concurrent(self):
+        self.run_scenario("sim", {**echoes(at_once=1, per_second=100, history="calls"), "links": [{"latency_ms": [10, 20]}]})
+        calls = [json.loads(line) for line in Path("calls").read_text().splitlines()]
+        self.assertEqual({later["at_us"] - call["at_us"] - call["took_us"] for call, later in zip(calls, calls[1:])}, {1})
+
+    def test_failed_max_covers_the_calls_that_a_load_has_no_time_for(self):
+        stall, slow = [{"do": "stuck", "from": "s", "at_ms": [300], "length_ms": 5000}], {"at_once": 1, "call_timeout_ms": 9000, "timeout_s": 2}
+        self.assertIn("had no time for all its calls", self.run_scenario("sim", echoes(stall, **slow))["said"])
+        self.refused("of 10 calls made", echoes(stall, failed_max=2, **slow))
+
     def test_a_load_without_any_answer_is_noted_and_meets_no_limit(self):
         outage = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 5000}]
         self.assertEqual(self.run_scenario("sim", echoes(outage))["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])

@@ -106,6 +106,16 @@ void run_journal::count_checked(const std::string& kind, std::uint64_t count) {
   history_.checked[kind] += count;
 }
 
+std::int64_t run_journal::stamp_call() {
+  std::lock_guard lock{mutex_};
+  return last_stamp_us_ = std::max({now_us(), last_stamp_us_, last_outcome_us_ + 1});
+}
+
+std::int64_t run_journal::stamp_outcome() {
+  std::lock_guard lock{mutex_};
+  return last_outcome_us_ = last_stamp_us_ = std::max(now_us(), last_stamp_us_);
+}
+
 void run_journal::step_ends(const std::string& kind, const std::string& name) {
   std::lock_guard lock{mutex_};
   std::erase_if(last_steps_, [&](const ended_step& step) { return step.kind == kind; });

@@ -169,6 +169,11 @@ public:
   void call_ends(const std::string& protocol, std::size_t number, sim::recorded_call call);
   sim::call_history calls_of(const std::string& protocol) const;
 
+  /// Return the time for a call that begins or ends now. A call that begins after another has ended gets a later time,
+  /// although virtual time may stand still in between.
+  std::int64_t stamp_call();
+  std::int64_t stamp_outcome();
+
   /// Adds the line of a call, or replaces the one with this number. Returns the number.
   std::size_t keep_call_line(std::string line, std::optional<std::size_t> number);
   std::vector<std::string> call_lines() const;
@@ -185,6 +190,7 @@ private:
   mutable std::mutex mutex_; ///< guards the members below
   run_history history_;
   std::vector<ended_step> last_steps_;
+  std::int64_t last_stamp_us_ = 0, last_outcome_us_ = -1;
   std::size_t changes_kept_ = 0;                   ///< in all moments
   std::map<std::string, sim::call_history> calls_; ///< by protocol
   std::map<std::string, std::size_t> latest_;      ///< the index of the most recent event of each name

@@ -65,7 +65,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
                           step_work& w) {
   auto& journal = w.nodes.journal;
   json line{{"due_us", journal.micros_at(due)},
-            {"at_us", journal.now_us()},
+            {"at_us", journal.stamp_call()},
             {"took_us", 0},
             {"from", caller.text()},
             {"to", plan.to.text()},
@@ -91,7 +91,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     HANSE_TRY(const auto from, w.nodes.choose(caller, w.scope));
     HANSE_TRY(const auto to, plan.to.choose(from, w));
     HANSE_TRY(const auto identity, to.identity(w));
-    line.update({{"from", from.text()}, {"to", to.text()}, {"at_us", journal.now_us()}});
+    line.update({{"from", from.text()}, {"to", to.text()}, {"at_us", journal.stamp_call()}});
     w.scope.involve(from.node);
     if (!w.nodes.summary_of(from.node).running) return error{errc::unreachable, from.node + " is not running"};
     if (plan.checked_protocols->contains(plan.protocol)) {
@@ -108,7 +108,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
   const bool has_lost_its_node = !reply && (reply.error() == errc::link_closed || reply.error() == errc::cancelled);
   if (has_lost_its_node && is_sent && plan.reliable && !w.scope.abort.is_set())
     reply = error{errc::in_doubt, to_string(reply.error()) + "; it may have been handled"};
-  line["took_us"] = journal.now_us() - line["at_us"].get<std::int64_t>();
+  line["took_us"] = journal.stamp_outcome() - line["at_us"].get<std::int64_t>();
   if (reply)
     line.update({{"reply", *reply}, {"outcome", "ok"}});
   else
@@ -223,6 +223,9 @@ void note_tolerated(const load_plan& plan, const load_tally& t, run_journal& jou
   const auto load = "a load of " + plan.protocol + " for " + plan.to.text();
   if (t.wrong > 0 && !plan.wrong_max)
     journal.note_unjudged(load + R"( got WRONG answers, which "failed_max" tolerates; write "wrong_max": 0 to fail)");
+  if (t.latencies_us.size() + t.failed < plan.calls() * plan.from.size())
+    journal.note_unjudged(load +
+                          R"( had no time for all its calls, which "failed_max" tolerates; lower "call_timeout_ms")");
   if (t.misfit != errc::none)
     journal.note_unjudged(load + " had calls that failed with " + std::string{to_string(t.misfit)} +
                           "; compare its protocol and bodies with the engine");
@@ -238,7 +241,9 @@ step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
   if (t.wrong > plan.wrong_max.value_or(t.wrong))
     return error{errc::bad_value,
                  std::to_string(t.wrong) + " of " + std::to_string(made) + " answers were wrong; " + t.problem};
-  if (made < all) return error{errc::timed_out, std::to_string(made) + " of " + std::to_string(all) + " calls made"};
+  if (made < all && all - answered > plan.failed_max)
+    return error{errc::timed_out, std::to_string(made) + " of " + std::to_string(all) +
+                                      R"( calls made; raise "timeout_s", or lower "call_timeout_ms")"};
   if (answered == 0 && !plan.at_most.empty())
     return error{errc::bad_value, "no call was answered, so no latency is within \"at_most\"; " + t.problem};
   json figures{{"calls", answered},
