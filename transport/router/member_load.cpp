@@ -35,9 +35,9 @@ struct ranked_member {
   route* way = nullptr;
 };
 
-/// Marks the members that are much slower than the quickest of those with the best merit. A member is no quicker than
-/// its silence, or it would get all calls when it hangs. `probes`: spares the idle one that has waited longest for a
-/// call.
+/// Marks the members that are much slower than the quickest of those with the best merit. A member that keeps us
+/// waiting does not count as quick, or it would get all calls when it hangs. `probes`: spares the idle one that has
+/// waited longest for a call.
 void mark_slow_members(std::vector<ranked_member>& all, bool probes) {
   const auto best = std::ranges::min(all, {}, &ranked_member::standing).standing;
   std::optional<time_us> quickest;

@@ -46,8 +46,8 @@ inline const fault_type& type_of(fault_kind kind) {
   return all_fault_types()[static_cast<std::size_t>(kind)];
 }
 
-/// Names a kind of fault together with the protocol, handler and engine that it is limited to. So the hits of one fault
-/// do not hide that another fault of its kind has none.
+/// Names a kind of fault together with the protocol, handler and engine that it is limited to. Hits are noted under
+/// this name, so that we can tell which of two faults of one kind has hit nothing.
 std::string aim_name(std::string_view kind, const std::string& protocol, const std::string& handler,
                      const std::string& engine = {});
 std::string aim_name(const action& a);

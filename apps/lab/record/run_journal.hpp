@@ -169,8 +169,8 @@ public:
   void call_ends(const std::string& protocol, std::size_t number, sim::recorded_call call);
   sim::call_history calls_of(const std::string& protocol) const;
 
-  /// Return the time for a call that begins or ends now. A call that begins after another has ended gets a later time,
-  /// although virtual time may stand still in between.
+  /// These give the times of a call's beginning and of its outcome. Virtual time may stand still between an outcome and
+  /// the next call, but that call still gets a later time.
   std::int64_t stamp_call();
   std::int64_t stamp_outcome();
 

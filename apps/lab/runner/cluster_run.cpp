@@ -109,7 +109,7 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
 }
 
-/// After a failure of progress, notes what may be the cause in place of the engines.
+/// If a check of progress has failed, notes the possible causes outside of the engines.
 void note_obstacles(const scenario_file& plan, const std::vector<step_record>& steps, run_report& report) {
   const auto failed = std::ranges::find_if(steps, [](const step_record& r) {
     return r.code == errc::bad_value && (r.kind == "check_progress" || r.kind == "check_followed");

@@ -40,7 +40,7 @@ step_action wait_for_event(step_reader& r) {
 }
 
 /// Quotes the texts that look like other values, so that "1" differs from 1. Python lists them in the field as_text.
-/// A text that begins with a quote looks like such a text.
+/// A text that already begins with a quote is quoted again, so that it differs from these.
 void mark_texts(std::map<std::string, std::string>& fields) {
   const auto listed = fields.find("as_text");
   const auto names = listed == fields.end() ? "" : ',' + listed->second + ',';
