@@ -157,6 +157,22 @@ class Liveness(Searching):
         self.assertIn("a crash right after a commit may have lost it", self.run_scenario("sim", crash(True))["notes"][0])
         self.refused("but r2 did not report decided", crash(False))
 
+    def test_the_survivors_of_a_node_that_stays_down_are_judged(self):
+        everyone = {**PROGRESS, "nodes": ["r2", "r3"]}, {**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}
+        self.run_scenario("sim", replicas({"do": "kill", "node": "r3", "stays": True}, *everyone))
+        self.refused('r2, r3 did not report "decided"', replicas({"do": "kill", "node": "r1", "stays": True}, PROGRESS))
+        self.refused('give that step "stays": true', replicas({"do": "kill", "node": "r3"}, PROGRESS))
+
+    def test_a_check_of_progress_waits_for_a_fault_that_outlasts_its_own_timeout(self):
+        self.run_scenario("sim", replicas({**PROGRESS, "timeout_s": 1}, faults=[{"do": "pause", "from": "r2", "at_ms": [100], "length_ms": 5000}]))
+
+    def test_a_wrong_answer_is_no_progress(self):
+        def progress(expect):
+            scenario = echoes(expect=expect)
+            return {**scenario, "steps": [*scenario["steps"], {"do": "check_progress", "protocol": "echo/1.0", "within_ms": 500}]}
+        self.run_scenario("sim", progress(["a"]))
+        self.refused("no call was answered within 500 ms", progress(["b"]))
+
     def test_the_time_of_a_check_begins_again_after_a_fault_in_the_background(self):
         pause = {"do": "background", "name": "pause", "steps": [{"do": "pause", "node": "r2", "length_ms": 2000}]}
         self.run_scenario("sim", {**replicas(), "steps": [{"do": "add"}, pause, PROGRESS]})
@@ -172,6 +188,32 @@ class Evidence(Searching):
         for check in (AGREEMENT, {"do": "parallel", "steps": [AGREEMENT]}, {"do": "background", "name": "b", "steps": [AGREEMENT]}):
             scenario = {**replicas(schedule=[lie]), "steps": [{"do": "wait", "duration_ms": 500}, check, WAIT]}
             self.assertIn("would FAIL at the end of the run", self.run_scenario("sim", scenario)["notes"][0])
+
+    def test_a_search_fails_if_only_its_faults_break_a_rule_after_the_check(self):
+        def early(check, wait_ms, **more):
+            return {**replicas(**more), "steps": [{"do": "add"}, {"do": "wait", "duration_ms": wait_ms}, check, WAIT]}
+        lie = {"do": "set", "node": "r1", "to": "r3", "where": {"height": 3}, "field": "value", "value": "w"}
+        self.assertIn("FAILED: in the last run, the step", self.search(early(AGREEMENT, 500, schedule=[lie]), "--seeds", "20", status=1))
+        one_height = {"do": "check_events", "event": "decided", "same": ["height"]}
+        self.assertIn("would FAIL at the end", self.search(early(one_height, 300), "--seeds", "4", status=0))
+
+    def test_a_search_without_any_fault_says_so(self):
+        self.assertIn("Note: no run has had a fault", self.search(replicas(AGREEMENT), "--listed-faults", "--seeds", "1", status=0))
+
+    def test_a_failure_of_nodes_without_links_names_the_missing_step(self):
+        scenario = echoes(failed_max=0)
+        self.refused("Note: no step links the nodes", {"nodes": scenario["nodes"], "steps": scenario["steps"][1:]})
+
+    def test_a_fault_may_name_one_node_of_a_group(self):
+        self.run_scenario("sim", replicas(AGREEMENT, faults=[{"do": "crash", "from": "r2", "at_ms": [100, 500, 900], "length_ms": 100}]),
+                          "--record", "record.json")
+        self.assertEqual([f["place"] for f in json.loads(Path("record.json").read_text())["faults"]], ["r2"] * 3)
+        self.refused('to: expected "*", a group or a node', replicas(faults=[{"do": "loss", "to": "r4", "permille": 1}]))
+
+    def test_a_drop_of_reliable_messages_counts_as_a_drop(self):
+        report = self.run_scenario("sim", {**echoes(reliable=True, **{"from": ["c/e"]}), "nodes": [{"name": name, "engines": ECHO} for name in "cs"],
+                                           "schedule": [{"do": "drop", "node": "c", "until_ms": 300}]})
+        self.assertEqual((report["faults"]["drop"] > 0, report["faults"].get("delay", 0)), (True, 0))
 
     def test_twins_cannot_stay(self):
         twins = {"do": "faulty", "from": "r1", "ways": ["twins"], "stays": True}
@@ -231,6 +273,8 @@ class Evidence(Searching):
     def test_a_fault_of_a_misspelt_engine_or_handler_is_noted_and_not_counted(self):
         report = self.run_scenario("sim", replicas(AGREEMENT, faults=[{"do": "stuck", "engine": "b", "at_ms": [100]}]))
         self.assertEqual((report["faults"]["stuck"], report["notes"]), (0, ["faults[0] has hit no engine"]))
+        self.assertIn('FAILED: no seed has reached an engine "b"',
+                      self.search(replicas(AGREEMENT, faults=[{"do": "stuck", "engine": "b", "at_ms": [100]}]), "--seeds", "2", status=1))
         loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "degree"}
         self.assertIn("Note: this action has hit nothing", self.run_scenario("sim", replicas(AGREEMENT, schedule=[loss]))["said"])
 

@@ -23,6 +23,7 @@ struct recorded_call {
   std::int64_t due_us = 0; ///< when the client wanted to send it; its latency counts from here
   std::int64_t sent_us = 0;
   std::int64_t answered_us = 0; ///< or when the client gave up
+  bool is_wrong = false;        ///< the client expected another answer, so this one is no progress
   friend bool operator==(const recorded_call&, const recorded_call&) = default;
 };
 

@@ -1,6 +1,6 @@
 #include "hanse/lab/keys/scenario_keys.hpp"
 
-#include "hanse/lab/plan/misdeeds.hpp"
+#include "hanse/lab/plan/plan.hpp"
 #include "hanse/protocols/dissemination/dissemination.hpp"
 
 #include <algorithm>
@@ -22,14 +22,12 @@ public:
     for (const auto& g : scenario_.groups) nodes += g.count;
     if (scenario_.groups.empty()) problem("nodes", "expected at least one group of nodes");
     if (nodes > nodes_max) number("nodes", nodes, 1, nodes_max);
+    if (nodes <= nodes_max) node_names_ = node_names(scenario_);
+    std::ranges::sort(node_names_);
     visit_keys(*this, scenario_);
     if (nodes > 1) number("contacts", scenario_.contacts, 0, nodes - 1);
-    if (nodes <= nodes_max) {
-      auto names = node_names(scenario_);
-      std::ranges::sort(names);
-      if (const auto twice = std::ranges::adjacent_find(names); twice != names.end())
-        problem("nodes", "two nodes are called \"" + *twice + "\"");
-    }
+    if (const auto twice = std::ranges::adjacent_find(node_names_); twice != node_names_.end())
+      problem("nodes", "two nodes are called \"" + *twice + "\"");
     std::uint64_t sends = 0;
     for (const auto& w : scenario_.workload) sends += w.per_minute * scenario_.duration_ms / 60'000 * nodes;
     if (problems_.empty() && sends > actions_max)
@@ -108,11 +106,16 @@ private:
 
   void check(const fault_rule& f) {
     check(f.when);
-    if (f.what != fault_kind::faulty || !problems_.empty()) return;
-    if (const auto suspects = suspects_of(scenario_, f); suspects.empty())
-      problem("from", "expected \"*\", a group or a node, found \"" + f.from + "\"");
-    else
-      number("count", f.count, 0, suspects.size());
+    if (type_of(f.what).timing != fault_timing::moments || !f.from.starts_with(last_reporter_prefix))
+      check_nodes("from", f.from);
+    check_nodes("to", f.to);
+    if (f.what == fault_kind::faulty && problems_.empty())
+      number("count", f.count, 0, nodes_of(scenario_, f.from).size());
+  }
+
+  void check_nodes(const std::string& key, const std::string& name) {
+    if (name == "*" || is_one_of(scenario_.groups, name) || std::ranges::binary_search(node_names_, name)) return;
+    problem(key, "expected \"*\", a group or a node, found \"" + name + "\"");
   }
 
   void check(const workload_rule& w) {
@@ -139,6 +142,7 @@ private:
   }
 
   const scenario& scenario_;
+  std::vector<std::string> node_names_; ///< sorted; empty if there are too many nodes
   std::string path_;
   std::vector<std::string> problems_;
 };

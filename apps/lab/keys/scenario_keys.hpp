@@ -74,11 +74,8 @@ void visit_keys(auto& v, some<fault_rule> auto& f) {
   v.key("do", f.what);
   const auto timing = type_of(f.what).timing;
   const auto may_follow_events = timing == fault_timing::moments;
-  if ((may_follow_events && f.from.starts_with(last_reporter_prefix)) || f.what == fault_kind::faulty)
-    v.key("from", f.from);
-  else
-    v.group("from", f.from);
-  v.group("to", f.to);
+  v.key("from", f.from);
+  v.key("to", f.to);
   if (may_follow_events) {
     v.key("on", f.on);
     v.range("after_ms", f.after_ms.min, f.after_ms.max, 0, duration_max_ms);

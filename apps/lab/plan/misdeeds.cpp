@@ -220,10 +220,7 @@ void exchange_nodes(action& a, std::uint32_t surplus, std::uint32_t faulty) {
 } // namespace
 
 std::vector<std::uint32_t> suspects_of(const scenario& s, const fault_rule& rule) {
-  auto suspects = nodes_of(s, rule.from);
-  for (std::uint32_t node = 0; suspects.empty() && node < s.node_count(); ++node)
-    if (node_name(s, node) == rule.from) suspects.push_back(node);
-  return suspects;
+  return nodes_of(s, rule.from);
 }
 
 std::vector<action> draw_misdeeds(const scenario& s, const fault_rule& rule, time_ms from, time_ms to,

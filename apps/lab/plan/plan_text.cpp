@@ -98,6 +98,8 @@ std::vector<std::string> node_names(const scenario& s) {
 
 bool in_group(const scenario& s, std::uint32_t index, std::string_view group) {
   if (group == "*") return true;
+  if (std::ranges::count(s.groups, group, &node_group::name) == 0)
+    return index < s.node_count() && node_name(s, index) == group;
   for (const auto& g : s.groups) {
     if (index < g.count) return g.name == group;
     index -= g.count;

@@ -99,10 +99,9 @@ std::string key_needed_for(sim::invariant what, const scenario_file& f) {
 
 /// Returns whether a fault needs engines, and no node that it may hit can get one from the scenario.
 bool lacks_engines(const sim::fault_rule& rule, const scenario_file& f) {
-  const bool is_faulty = rule.what == fault_kind::faulty;
-  if (!is_faulty && !hits_engines(rule.what) && rule.on.empty()) return false;
+  if (rule.what != fault_kind::faulty && !hits_engines(rule.what) && rule.on.empty()) return false;
   if (f.is_plain || f.is_judged || has_step(f.steps, "spawn_engine") || has_step(f.steps, "move_engine")) return false;
-  const auto nodes = is_faulty ? suspects_of(f.scenario, rule) : nodes_of(f.scenario, rule.from);
+  const auto nodes = nodes_of(f.scenario, rule.from);
   return !nodes.empty() && std::ranges::all_of(nodes, [&](std::uint32_t i) {
     return i < f.nodes.size() && f.nodes[i].config.value("engines", json::array()).empty();
   });

@@ -42,6 +42,11 @@ void run_journal::fault_ends(const std::string& kind, const std::string& place) 
   }
 }
 
+void run_journal::stays_down(const std::string& node) {
+  std::lock_guard lock{mutex_};
+  for (auto& fault : history_.faults) fault.stays |= !fault.to_us && fault.kind == "crash" && fault.place == node;
+}
+
 std::vector<fault_span> run_journal::faults() const {
   std::lock_guard lock{mutex_};
   return history_.faults;
@@ -50,8 +55,9 @@ std::vector<fault_span> run_journal::faults() const {
 std::optional<std::int64_t> run_journal::calm_since_us() const {
   auto calm_us = work_began_us();
   for (const auto& fault : faults()) {
-    if (!fault.to_us) return std::nullopt;
-    calm_us = std::max(calm_us, *fault.to_us);
+    const auto since_us = fault.calm_since_us();
+    if (!since_us) return std::nullopt;
+    calm_us = std::max(calm_us, *since_us);
   }
   return calm_us;
 }

@@ -30,6 +30,10 @@ struct fault_span {
   std::int64_t from_us = 0;
   std::optional<std::int64_t> to_us = {}; ///< empty while the fault lasts
   std::string detail = {};                ///< the paths of a partition
+  bool stays = false;                     ///< the checks of progress do not wait for its end
+
+  /// Returns since when it has not disturbed a check of progress, or nothing.
+  std::optional<std::int64_t> calm_since_us() const { return stays && !to_us ? from_us : to_us; }
 };
 
 /// What one node has sent between two looks at its counters.
@@ -137,9 +141,11 @@ public:
   std::int64_t work_began_us() const;
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
+  void stays_down(const std::string& node);                           ///< marks the crash that has begun
   std::vector<fault_span> faults() const;
 
-  /// Returns when the last fault ended, or else when the work began. Returns nothing while a fault lasts.
+  /// Returns when the last fault ended, or else when the work began. Returns nothing while a fault lasts that does
+  /// not stay.
   std::optional<std::int64_t> calm_since_us() const;
 
   // --- events of engines ---

@@ -430,7 +430,10 @@ void faulty_replicas::cross_network(sending& s) {
     if (fate.is_normal()) fate = std::move(decided);
   }
   if (fate.is_normal() || (is_reliable && (fate.is_lost || to == sim::any_node))) return;
-  note(to_string(fate.is_lost ? sim::action_kind::drop : sim::action_kind::delay), s,
+  const bool is_dropped = fate.is_lost || std::ranges::any_of(misdeeds_, [&](const misdeed& m) {
+                            return m.what.what == sim::action_kind::drop && m.release == fate.held_until;
+                          });
+  note(to_string(is_dropped ? sim::action_kind::drop : sim::action_kind::delay), s,
        fate.is_lost      ? "lost"
        : fate.held_until ? "held back"
                          : std::to_string(fate.late_ms) + " ms late");

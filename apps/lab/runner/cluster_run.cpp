@@ -109,6 +109,13 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
 }
 
+/// Simulated nodes cannot find each other by themselves.
+void note_missing_links(const scenario_file& plan, run_report& report) {
+  if (report.ok || !report.simulated || plan.nodes.size() < 2 || plan.is_judged) return;
+  if (!has_step(plan.steps, "add") && !has_step(plan.steps, "domain_join"))
+    report.notes.emplace_back(R"(no step links the nodes; begin with {"do": "add"})");
+}
+
 /// If a check of progress has failed, notes the possible causes outside of the engines.
 void note_obstacles(const scenario_file& plan, const std::vector<step_record>& steps, run_report& report) {
   const auto failed = std::ranges::find_if(steps, [](const step_record& r) {
@@ -127,15 +134,12 @@ void note_obstacles(const scenario_file& plan, const std::vector<step_record>& s
       "try a longer \"within_ms\"");
 }
 
-/// A check judges the reports so far, and a scenario may break its rule afterwards on purpose. So this is only a note.
-void note_late_contradictions(const std::vector<scenario_step>& steps, step_work& work) {
+/// Repeats the checks at the end of a run. A scenario may break their rules afterwards on purpose, so the run passes.
+void find_early_checks(const std::vector<scenario_step>& steps, step_work& work, std::set<std::string>& names) {
   for (const auto& step : steps) {
-    note_late_contradictions(step.steps, work);
+    find_early_checks(step.steps, work, names);
     if (step.kind != "check_events" && step.kind != "check_logs" && step.kind != "check_followed") continue;
-    if (const auto again = step.run(work); !again && again.code() == errc::bad_value)
-      work.nodes.journal.note_unjudged("the step \"" + step.name +
-                                       "\" came too early, and would FAIL at the end of the run; "
-                                       "move it behind the steps that wait");
+    if (const auto again = step.run(work); !again && again.code() == errc::bad_value) names.insert(step.name);
   }
 }
 
@@ -183,6 +187,11 @@ std::string undone_turns_in_words(const sim::counts& by_reason) {
   const auto& example = (thrown == by_reason.end() ? by_reason.begin() : thrown)->first;
   return "durable engines have undone " + std::to_string(count) + " turns, as for " +
          printable(example, reason_size_max) + R"(; if that is intended, write "undone_turns": "expected")";
+}
+
+std::string early_check_in_words(const std::string& step) {
+  return "the step \"" + step +
+         "\" came too early, and would FAIL at the end of the run; move it behind the steps that wait";
 }
 
 struct cluster_run::background {
@@ -264,10 +273,12 @@ void cluster_run::conclude(run_report& report) {
   report.history = cluster_.journal.finish();
   report.faults = faults_that_happened(plan_.scenario, report);
   if (!report.simulated) assume_hit_aims(plan_, report);
+  note_missing_links(plan_, report);
   note_obstacles(plan_, records_, report);
   note_idle_rules(plan_, report);
   note_idle_actions(plan_, report);
   for (const auto& text : report.history.unjudged) report.notes.push_back(printable(text));
+  report.early_checks = early_checks_;
   report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
   if (!report.kept) {
@@ -331,7 +342,8 @@ expected<unit> cluster_run::run_steps() {
   HANSE_CHECK(join({}, rest));
   step_scope no_time{steady_now(), abort_};
   step_work at_once{cluster_, no_time};
-  note_late_contradictions(plan_.steps, at_once);
+  find_early_checks(plan_.steps, at_once, early_checks_);
+  for (const auto& name : early_checks_) cluster_.journal.note_unjudged(early_check_in_words(name));
   note_late_work(cluster_.journal);
   return ok();
 }

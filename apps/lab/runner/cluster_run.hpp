@@ -30,6 +30,7 @@ struct run_report {
   std::vector<std::string> notes;     ///< what the scenario says without effect
   std::set<std::string> idle_attacks; ///< the actions of `schedule` that name messages and have hit none, in words
   std::set<std::string> hit_aims;     ///< see sim::aim_name
+  std::set<std::string> early_checks; ///< the names of the steps that have passed, but would fail at the end
   run_history history;
   std::vector<step_record> steps;
   std::vector<node_summary> nodes;
@@ -42,6 +43,8 @@ struct run_report {
 
 /// Returns a note for a verdict. Precondition: a turn was undone.
 std::string undone_turns_in_words(const sim::counts& by_reason);
+
+std::string early_check_in_words(const std::string& step);
 
 /// Returns the document for `--report` and `--json`, which docs/guide/cluster.md describes.
 nlohmann::json to_json(const run_report& report);
@@ -86,6 +89,7 @@ private:
   stop_event& abort_;
   cluster cluster_;
   steady_time deadline_;
+  std::set<std::string> early_checks_;
   std::vector<step_record> records_;  ///< one for starting the nodes, one for each step; not resized during the run
   std::list<background> backgrounds_; ///< used only by the thread in run(), except for what their members say
 };

@@ -177,8 +177,8 @@ expected<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
     if (left.count() <= 0 && !journal.is_in_schedule && calm_us) return *calm_us;
     const auto waited = wait_for(std::max(left, milliseconds{100}), w);
     if (!waited && waited.code() == errc::timed_out && left.count() <= 0)
-      return error{errc::timed_out,
-                   "a fault has not ended; start each node that a step has killed, and heal each partition"};
+      return error{errc::timed_out, "a fault has not ended; heal each partition, and start each node that a step has "
+                                    R"(killed, or give that step "stays": true)"};
     HANSE_CHECK(waited);
   }
 }
@@ -197,16 +197,24 @@ step_result judge_after_faults(milliseconds schedule_lasts, step_work& w,
 
 bool is_disturbed(std::int64_t from_us, std::int64_t to_us, step_work& w) {
   return std::ranges::any_of(w.nodes.journal.faults(), [&](const fault_span& f) {
-    return f.from_us <= to_us && (!f.to_us || *f.to_us > from_us);
+    return f.from_us <= to_us && f.calm_since_us().value_or(INT64_MAX) > from_us;
   });
+}
+
+/// Returns those of `nodes` that have to make progress. Fails if all are faulty or stay down.
+expected<std::vector<std::string>> survivors_of(std::vector<std::string> nodes, step_work& w) {
+  std::erase_if(nodes, [&](const std::string& node) { return is_faulty(node, w); });
+  for (const auto& fault : w.nodes.journal.faults())
+    if (fault.stays && !fault.to_us) std::erase(nodes, fault.place);
+  if (nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty or stay down"};
+  return nodes;
 }
 
 calm_verdict await_progress(const std::string& name, const std::vector<std::string>& nodes, std::int64_t calm_us,
                             milliseconds within, step_work& w) {
-  std::set<std::string> silent;
-  for (const auto& node : nodes)
-    if (!is_faulty(node, w)) silent.insert(node);
-  if (silent.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty"};
+  const auto survivors = survivors_of(nodes, w);
+  if (!survivors) return survivors.error();
+  std::set<std::string> silent{survivors->begin(), survivors->end()};
   const auto limit_us = calm_us + std::chrono::microseconds{within}.count();
   const auto count = silent.size();
   for (std::size_t known = 0;;) {
@@ -229,12 +237,10 @@ calm_verdict await_progress(const std::string& name, const std::vector<std::stri
   return error{errc::bad_value, text};
 }
 
-/// Returns how long the faults go on beside a step, and gives the step this time and `within`.
+/// Returns how long faults begin beside a step. Gives the step time until the last one has ended, and `within`.
 milliseconds allow_for_faults(step_reader& r, milliseconds within) {
-  const bool is_beside_faults = std::ranges::count(r.names.backgrounds, "work and faults") > 0;
-  const milliseconds faults_last{is_beside_faults ? r.names.scenario->duration_ms : 0};
-  r.step.timeout += faults_last + within;
-  return faults_last;
+  r.step.timeout += r.names.schedule_timeout.value_or(milliseconds{0}) + within;
+  return milliseconds{r.names.schedule_timeout ? r.names.scenario->duration_ms : 0};
 }
 
 /// Returns the reports of `name` that have to be followed. Without `despite_crashes`, a crash excuses its node.
@@ -318,8 +324,9 @@ step_action check_followed(step_reader& r) {
     return judge_after_faults(faults_last, w, [&](std::int64_t calm_us) -> calm_verdict {
       auto rule = given;
       rule.calm_ms = static_cast<time_ms>(calm_us / 1000);
-      std::erase_if(rule.nodes, [&](const std::string& node) { return is_faulty(node, w); });
-      if (rule.nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty"};
+      auto survivors = survivors_of(rule.nodes, w);
+      if (!survivors) return survivors.error();
+      rule.nodes = *std::move(survivors);
       auto causes = causes_of(name, despite_crashes, w);
       if (!causes) return causes.error();
       const auto follows_itself = [&](const auto& cause) {

@@ -130,7 +130,8 @@ step_action check_progress(step_reader& r) {
     bool calls_went_on = false;
     for (const auto& call : w.nodes.journal.calls_of(protocol)) {
       if (call.sent_us < calm_us) continue;
-      if (call.outcome == sim::call_outcome::ok) answered_us = std::min(answered_us, call.answered_us);
+      if (call.outcome == sim::call_outcome::ok && !call.is_wrong)
+        answered_us = std::min(answered_us, call.answered_us);
       calls_went_on = calls_went_on || call.answered_us > limit_us;
     }
     if (answered_us <= limit_us)

@@ -63,6 +63,8 @@ step_action check_python(step_reader& r) {
     if (checked == 0)
       return error{errc::not_found,
                    "inconclusive: the judge has read no event and no answered call; " + verdict.value("available", "")};
+    for (const auto& name : verdict.value("missed", std::vector<std::string>{}))
+      journal.note_unjudged("the judge has found no " + name + "; is that the right name?");
     return step_outcome{checked, std::to_string(checked) + " events and answers pass"};
   };
 }

@@ -54,6 +54,11 @@ struct call_plan {
   }
 };
 
+/// `expect` is null if any answer is right.
+bool is_wrong(const control_result& reply, const json& expect) {
+  return reply && !expect.is_null() && *reply != expect;
+}
+
 /// One attempt of a call.
 struct call_attempt {
   control_result reply;
@@ -61,8 +66,8 @@ struct call_attempt {
 };
 
 /// Makes one attempt, and keeps it in the journal if a step will check it. The caller and the receiver are chosen now.
-call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const json& body, steady_time due,
-                          step_work& w) {
+call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const json& body, const json& expect,
+                          steady_time due, step_work& w) {
   auto& journal = w.nodes.journal;
   json line{{"due_us", journal.micros_at(due)},
             {"at_us", journal.stamp_call()},
@@ -119,7 +124,11 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
          to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error())));
   const auto is_at_faulty = [&](const char* key) { return is_faulty(endpoint::parse(line[key]).node, w); };
   if (!is_sent || (!is_at_faulty("from") && !is_at_faulty("to"))) { // otherwise, its outcome stays unknown
-    if (number) journal.call_ends(plan.protocol, *number, *call_of_line(line));
+    if (number) {
+      auto ended = *call_of_line(line);
+      ended.is_wrong = is_wrong(reply, expect);
+      journal.call_ends(plan.protocol, *number, std::move(ended));
+    }
     keep_line();
   }
   return {std::move(reply), std::move(line)};
@@ -150,7 +159,7 @@ step_action call_step(step_reader& r) {
     HANSE_TRY(const auto filled_expect, w.nodes.fill(expect, w.scope));
     std::string what;
     for (std::uint32_t i = 0; i < count; ++i) {
-      const auto [reply, line] = attempt_call(plan, from, filled_body, steady_now(), w);
+      const auto [reply, line] = attempt_call(plan, from, filled_body, filled_expect, steady_now(), w);
       what = line["from"].get<std::string>() + " -> " + line["to"].get<std::string>() + ": ";
       if (!expect_error.empty()) {
         if (reply) return error{errc::bad_value, "expected the error " + expect_error + ", got an answer"};
@@ -158,7 +167,7 @@ step_action call_step(step_reader& r) {
         what += "refused: " + expect_error;
       } else {
         if (!reply) return reply.error();
-        if (!expect.is_null() && *reply != filled_expect)
+        if (is_wrong(reply, filled_expect))
           return error{errc::bad_value, "expected " + compact(filled_expect) + ", got " + compact(*reply)};
         what += compact(*reply);
       }
@@ -207,12 +216,12 @@ struct load_plan : call_plan {
 };
 
 /// Makes one attempt of a load's call, which is written to the open file `history` unless that is none.
-control_result attempt_in_load(const load_plan& plan, const endpoint& from, const json& body, steady_time due,
-                               const unique_fd& history, step_work& w) {
+control_result attempt_in_load(const load_plan& plan, const endpoint& from, const json& body, const json& expect,
+                               steady_time due, const unique_fd& history, step_work& w) {
   HANSE_TRY(const auto filled, w.nodes.fill(body, w.scope));
   step_scope scope{std::min(w.scope.deadline, steady_now() + plan.call_timeout), w.scope.abort};
   step_work alone{w.nodes, scope};
-  auto made = attempt_call(plan, from, filled, due, alone);
+  auto made = attempt_call(plan, from, filled, expect, due, alone);
   for (const auto& node : scope.involved()) w.scope.involve(node);
   if (history) HANSE_CHECK(write_all(history.get(), as_byte_view(to_line(made.line) + "\n"), plan.history));
   return std::move(made.reply);
@@ -332,13 +341,12 @@ private:
     auto& journal = w_.nodes.journal;
     const auto& body = plan_.bodies[w_.nodes.random_below(plan_.bodies.size())];
     const auto attempt = [&] {
-      return without_exceptions([&] { return attempt_in_load(plan_, from, body, due, history_, w_); });
+      return without_exceptions([&] { return attempt_in_load(plan_, from, body, expect_, due, history_, w_); });
     };
     auto reply = attempt();
     std::uint32_t repeated = 0;
     for (; !reply && repeated < plan_.retries && !w_.scope.abort.is_set(); ++repeated) reply = attempt();
-    const call_sample sample{journal.micros_at(due), journal.now_us(),
-                             reply && (expect_.is_null() || *reply == expect_)};
+    const call_sample sample{journal.micros_at(due), journal.now_us(), reply && !is_wrong(reply, expect_)};
     journal.add(sample);
     std::lock_guard lock{tally_.mutex};
     tally_.repeated += repeated > 0;

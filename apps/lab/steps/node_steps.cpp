@@ -81,6 +81,8 @@ step_action process(step_reader& r) {
   const auto names = r.required_nodes(true);
   const auto length = action == "restart" || action == "resume" ? milliseconds{0} : r.length();
   const auto kind = action == "kill" ? outage_kind::crash : action == "stop" ? outage_kind::stop : outage_kind::pause;
+  const bool stays = action == "kill" && r.in.flag("stays");
+  if (stays && length.count() > 0) r.in.problem("stays", R"(this and "length_ms" exclude each other)");
   return [=](step_work& w) -> step_result {
     HANSE_TRY(const auto nodes, choose_nodes(names, w));
     if (length.count() > 0) {
@@ -96,6 +98,7 @@ step_action process(step_reader& r) {
       const auto restarts = action == "restart" && (done || done.error() == errc::not_found);
       if (!done && !restarts) return done.error();
       if (restarts) HANSE_CHECK(w.nodes.start(node, w.scope));
+      if (stays) w.nodes.journal.stays_down(node);
     }
     return step_outcome{nodes.size(), joined(nodes)};
   };

@@ -66,7 +66,10 @@ public:
     const auto is_beside = schedule && steps_begin_with_faults();
     file_.steps_begin_with_faults = is_beside;
     if (rules_.domain && file_.is_judged && !file_.is_plain && in_.has("steps")) share_domain();
-    if (is_beside) names_.backgrounds.push_back(schedule->name);
+    if (is_beside) {
+      names_.backgrounds.push_back(schedule->name);
+      names_.schedule_timeout = schedule->timeout;
+    }
     auto own = read_own_steps();
     auto rest = own.begin();
     if (is_beside) {

@@ -22,6 +22,7 @@ struct scenario_names {
   std::vector<std::string> nodes;
   std::vector<std::string> engines;                                ///< on any node
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
+  std::optional<milliseconds> schedule_timeout;                    ///< if the work and the faults run beside the steps
   network_kind network = network_kind::loopback;
   bool shapes_links = false, runs_commands = false;
   bool is_simulated = false;

@@ -318,6 +318,12 @@ class Judges(Test):
         self.assertEqual(repr(sorted(event.items())), repr(sorted(expected.items())))
         self.assertEqual([same.arguments, same.result], [[[b"\1", "1", None]], ([b"\1", "1", None], {"text": "0x01", "real": float("inf")})])
 
+    def test_a_name_that_a_judge_asks_for_in_vain_is_noted(self):
+        def judge(run):
+            assert run.calls("add") and not run.calls("ad") + run.events("overflow")
+        notes = sim.run(self.CALCULATOR, judge=judge).report.notes
+        self.assertEqual([note.partition(";")[0] for note in notes], ['the judge has found no call "ad"', 'the judge has found no event "overflow"'])
+
     def test_calls_after_the_last_judge_are_noted(self):
         (self.folder / "judge.py").write_text("def judge(run):\n    assert run.calls()\n")
         add, check = self.CALCULATOR["steps"][0], {"do": "check_python", "judge": f"{self.folder}/judge.py:judge"}

@@ -32,6 +32,10 @@ struct search_arguments : cluster_arguments {
   std::string failures = ".";
 };
 
+bool is_counted(const sim::counts::value_type& kind) {
+  return kind.second > 0;
+}
+
 /// Returns the first difference between a failing run and its repetition, or null if there is none.
 json difference_between(const trial& first, const trial& again) {
   const auto ending = [](const trial& t) { return t.kind.empty() ? "the run passes" : t.problem; };
@@ -182,6 +186,7 @@ private:
     if (fails_without_faults_) failure_ = {calm, {plan_.seed.value_or(1)}, *t};
     events_ = t->events;
     handlers_ = t->handlers;
+    calm_early_checks_ = t->early_checks;
     if (!document_.contains("duration_ms") && !document_.contains("duration_s") && t->work_ms > 0)
       plan_.scenario.duration_ms = t->work_ms;
     note_messages(*t);
@@ -223,7 +228,7 @@ private:
     runs_.run(next, [&](trial t) {
       take(std::move(under_way_.front()), std::move(t));
       under_way_.pop_front();
-      return !failure_ && c_.exit_code != exit_failed;
+      return !failure_ && early_check_.empty() && c_.exit_code != exit_failed;
     });
   }
 
@@ -236,12 +241,14 @@ private:
     std::erase_if(idle_attacks_, [&](const auto& attack) { return !t.idle_attacks.contains(attack); });
     hit_aims_.merge(t.hit_aims);
     for (const auto& text : t.unjudged) ++unjudged_[text];
+    for (const auto& step : t.early_checks)
+      if (explorer_ && !calm_early_checks_.contains(step)) early_check_ = early_check_in_words(step);
     for (const auto& [kind, n] : t.faults) faults_[kind] += n;
     for (const auto& [kind, n] : t.checked) checked_[kind] += n;
     for (const auto& [name, n] : t.events) events_[name] += n;
     for (const auto& [name, n] : t.handlers) handlers_[name] += n;
     for (const auto& [name, n] : t.round_fields) round_fields_[name] += n;
-    const bool has_faults = std::ranges::any_of(t.faults, [](const auto& kind) { return kind.second > 0; });
+    const bool has_faults = std::ranges::any_of(t.faults, is_counted);
     has_judged_faults_ |= has_faults && !t.is_inconclusive;
     if (t.is_inconclusive) {
       ++inconclusive_;
@@ -268,6 +275,9 @@ private:
       if (runs == 0) never.push_back("a message with a number in a field \"" + field + '"');
     for (const auto& [name, kind] : unseen_messages_)
       never.push_back("a message with the " + kind + " \"" + name + '"');
+    for (const auto& rule : plan_.scenario.faults)
+      if (!rule.engine.empty() && !missed_by(rule, faults_, hit_aims_).empty())
+        never.push_back("an engine \"" + rule.engine + "\" with the fault " + std::string{type_of(rule.what).name});
     for (const auto& attack : idle_attacks_) never.push_back("a message for the attack \"" + attack + '"');
     return never;
   }
@@ -278,6 +288,7 @@ private:
     for (std::size_t i = 0; i < plan_.scenario.faults.size(); ++i)
       if (const auto missed = missed_by(plan_.scenario.faults[i], faults_, hit_aims_); !missed.empty())
         notes.push_back("faults[" + std::to_string(i) + "] has hit no " + std::string{missed} + " in any run");
+    if (std::ranges::none_of(faults_, is_counted)) notes.emplace_back("no run has had a fault");
     if (has_whole_schedule() && !a_.listed_faults)
       notes.emplace_back("only the attacks of \"schedule\" were kept; --listed-faults keeps all of its actions");
     for (const auto& [text, runs] : unjudged_)
@@ -289,13 +300,14 @@ private:
   }
 
   void report() {
-    const auto never = failure_ ? std::vector<std::string>{} : never_reached();
+    const bool has_ended_early = failure_ || !early_check_.empty();
+    const auto never = has_ended_early ? std::vector<std::string>{} : never_reached();
     std::vector<std::string> idle_handlers;
     for (const auto& [name, users] : handlers_)
       if (users == 0) idle_handlers.push_back(name);
-    const bool has_checked = std::ranges::any_of(checked_, [](const auto& kind) { return kind.second > 0; });
+    const bool has_checked = std::ranges::any_of(checked_, is_counted);
     const bool lacks_evidence =
-        !failure_ && (!has_checked || inconclusive_ == runs_done_ || (inconclusive_ > 0 && !has_judged_faults_));
+        !has_ended_early && (!has_checked || inconclusive_ == runs_done_ || (inconclusive_ > 0 && !has_judged_faults_));
     const auto notes = failure_ ? failure_->outcome.notes : doubts();
     json summary{{"scenario", plan_.scenario.name},
                  {"from_seed", a_.from_seed},
@@ -313,16 +325,17 @@ private:
                  {"interrupted", interrupts_.abort.is_set()}};
     if (inconclusive_ > 0) summary["inconclusive_example"] = inconclusive_example_;
     if (failure_) summary["failure"] = write_failure();
-    if (failure_ || lacks_evidence || !never.empty()) c_.exit_code = exit_failed;
+    if (!early_check_.empty()) summary["early_check"] = early_check_;
+    if (has_ended_early || lacks_evidence || !never.empty()) c_.exit_code = exit_failed;
     c_.print(summary, [&] {
       c_.out << printable(plan_.scenario.name) << ": " << runs_done_ << " seeds in " << static_cast<int>(found_after_)
-             << " s, " << (failure_ ? "then a failure" : "no failure");
+             << " s, " << (has_ended_early ? "then a failure" : "no failure");
       if (inconclusive_ > 0)
         c_.out << "; in " << inconclusive_ << ", the faults left nothing to check, as in "
                << printable(inconclusive_example_);
       c_.out << "\nFaults: " << sim::counts_text(faults_) << ". Checked: " << sim::counts_text(checked_) << ".\n";
       if (!events_.empty()) c_.out << "Events: " << printable(sim::counts_text(events_)) << ".\n";
-      if (!failure_ && !idle_handlers.empty())
+      if (!has_ended_early && !idle_handlers.empty())
         c_.out << "Handlers that no run has reached: " << printable(joined(idle_handlers)) << ".\n";
       if (!plan_.nodes.empty() && faults_["duplicate"] + faults_["replay"] > 0)
         c_.out << "Note: no engine sees a duplicate or a replay, because its node drops them.\n";
@@ -331,6 +344,7 @@ private:
         c_.out << "FAILED: no run has checked anything" << (has_checked ? " under faults" : "; add steps that check")
                << '\n';
       if (!never.empty()) c_.out << "FAILED: no seed has reached " << printable(joined(never)) << '\n';
+      if (!early_check_.empty()) c_.out << "FAILED: in the last run, " << printable(early_check_) << '\n';
       if (failure_) print_failure(summary["failure"]);
     });
   }
@@ -404,6 +418,8 @@ private:
   json difference_;                                    ///< between the failing run and its repetition
   std::uint64_t runs_done_ = 0, inconclusive_ = 0, shrinking_runs_ = 0;
   std::string inconclusive_example_;
+  std::set<std::string> calm_early_checks_; ///< the scenario breaks the rules of these steps on purpose
+  std::string early_check_;                 ///< in words: another step whose rule was broken after it had passed
   std::optional<failing_run> failure_;
   bool fails_without_faults_ = false;
   bool is_generous_ = false;       ///< a run has been so slow that it seemed to hang

@@ -22,7 +22,7 @@ namespace hanse::app {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, handlers,
                                    round_fields, work_ms, event_faults, landmarks, has_hung, undone_turns,
                                    message_names, usual_handlers, has_engine_messages, adversary_deeds, restated, story,
-                                   idle_attacks, hit_aims, unjudged, notes)
+                                   idle_attacks, hit_aims, unjudged, early_checks, notes)
 
 namespace {
 
@@ -90,6 +90,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   t.idle_attacks = report.idle_attacks;
   t.hit_aims = report.hit_aims;
   t.unjudged = report.history.unjudged;
+  t.early_checks = report.early_checks;
   for (const auto& event : report.history.events) ++t.events[event.name];
   t.work_ms = static_cast<time_ms>(report.history.ended_us - report.history.work_began_us.value_or(0)) / 1000;
   t.event_faults = report.history.event_faults;
@@ -112,6 +113,9 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   t.problem = step->name + ": " + step->problem;
   t.has_hung = t.problem.find("HANSE_STEP_SECONDS sets this limit") != std::string::npos;
   t.is_inconclusive |= step->line == 0 && step->code == errc::not_found;
+  // The search has its own rules that follow events, so the number of a rule says nothing to the user.
+  if (const auto why = t.problem.find("no engine has reported"); step->line == 0 && why != std::string::npos)
+    t.problem = "a fault waited for an event, but " + t.problem.substr(why);
   return t;
 }
 

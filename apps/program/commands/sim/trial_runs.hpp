@@ -18,6 +18,7 @@ struct trial {
   sim::counts faults, checked, events, handlers, round_fields, undone_turns;
   std::set<std::string> message_names;                    ///< the handlers and the protocols of its messages
   std::set<std::string> idle_attacks, hit_aims, unjudged; ///< see run_report and run_history
+  std::set<std::string> early_checks;                     ///< see run_report
   std::vector<std::string> notes;                         ///< only after a failure
   std::vector<std::string> usual_handlers;                ///< see sim::briefing
   bool has_engine_messages = false;

@@ -76,6 +76,8 @@ def search(scenario: Scenario, *, judge: Judge | None = None, seeds: int | None 
     if summary["interrupted"]:
         raise KeyboardInterrupt
     if not found:
+        if "early_check" in summary:
+            raise Failure(f"in the last run, {summary['early_check']}", summary=summary)
         if summary["never"]:
             raise Failure(f"no run has reached {', '.join(summary['never'])}", summary=summary)
         if summary["lacks_evidence"] and summary["inconclusive"]:

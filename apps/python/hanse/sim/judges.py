@@ -106,7 +106,7 @@ def _judge(record: dict[str, Any], given: Mapping[str, Judge]) -> tuple[dict[str
     events = sorted({event["event"] for event in run._events if event["node"] not in run.faulty})
     answers = sorted({call["operation"] for call in run._calls if call["outcome"] == "ok"})
     available = f"the run has the events [{', '.join(events)}] and answers to [{', '.join(answers)}]"
-    return {"checked": len(run._read), "available": available}, None
+    return {"checked": len(run._read), "available": available, "missed": sorted(run._missed)}, None
 
 
 def _check_result(result: object) -> None:

@@ -40,11 +40,14 @@ class Run:
         self._calls = list(map(_call_of, record["calls"]))
         self._faults: list[dict[str, Any]] = record["faults"]
         self._read: set[int] = set()  # the ids of the events and answered calls that a caller has got
+        self._missed: set[str] = set()  # in words: the names for which a caller has asked in vain
 
     def events(self, name: str | None = None) -> list[Record]:
         """Returns the events of correct nodes in their order: `at_ms`, `node`, `event`, `engine` and their own fields."""
         found = [event for event in self._events if name in (None, event["event"]) and event["node"] not in self.faulty]
         self._read.update(map(id, found))
+        if name is not None and not found:
+            self._missed.add(f'event "{name}"')
         return found
 
     def calls(self, operation: str | None = None, *, outcome: str | None = None) -> list[Record]:
@@ -54,6 +57,8 @@ class Run:
             raise ValueError(f"an outcome is one of {', '.join(OUTCOMES)}, not {outcome!r}")
         found = [call for call in self._calls if operation in (None, call["operation"]) and outcome in (None, call["outcome"])]
         self._read.update(id(call) for call in found if call["outcome"] == "ok")
+        if operation is not None and all(call["operation"] != operation for call in self._calls):
+            self._missed.add(f'call "{operation}"')
         return found
 
     def faults(self) -> list[Record]:
