@@ -166,6 +166,12 @@ class Liveness(Searching):
     def test_a_check_of_progress_waits_for_a_fault_that_outlasts_its_own_timeout(self):
         self.run_scenario("sim", replicas({**PROGRESS, "timeout_s": 1}, faults=[{"do": "pause", "from": "r2", "at_ms": [100], "length_ms": 5000}]))
 
+    def test_a_clock_that_was_ahead_gives_durable_timers_that_much_more_time(self):
+        def jump(**keys):
+            return replicas(PROGRESS, schedule=[{"do": "clock_jump", "node": "r1", "at_ms": 500, "by_ms": 5000, **keys}])
+        self.assertIn("allow 5000 ms more", self.run_scenario("sim", jump())["notes"][0])
+        self.assertEqual(self.run_scenario("sim", jump(behind=True))["notes"], [])
+
     def test_a_wrong_answer_is_no_progress(self):
         def progress(expect):
             scenario = echoes(expect=expect)
@@ -196,6 +202,12 @@ class Evidence(Searching):
         self.assertIn("FAILED: in the last run, the step", self.search(early(AGREEMENT, 500, schedule=[lie]), "--seeds", "20", status=1))
         one_height = {"do": "check_events", "event": "decided", "same": ["height"]}
         self.assertIn("would FAIL at the end", self.search(early(one_height, 300), "--seeds", "4", status=0))
+
+    def test_a_check_without_evidence_hides_no_contradiction_after_a_wait(self):
+        lie = {"do": "set", "node": "r1", "to": "r3", "field": "value", "value": "v" * 5000 + "w"}
+        other = {**lie, "to": "r2", "value": "v" * 5000 + "x"}
+        said = self.run_scenario("sim", replicas({**AGREEMENT, "event": "suggested"}, WAIT, AGREEMENT, schedule=[lie, other]), status=1)["said"]
+        self.assertRegex(said, r'value="v+…v+[wx]", and later r. reported value="v+…v+[wx]"')
 
     def test_a_search_without_any_fault_says_so(self):
         self.assertIn("Note: no run has had a fault", self.search(replicas(AGREEMENT), "--listed-faults", "--seeds", "1", status=0))

@@ -24,6 +24,16 @@ expected<std::string> report_in_words(const engine_report& report, const std::ve
   return words;
 }
 
+/// Shortens a long text to its beginning and the place where it first differs from `other`.
+std::string excerpt_of(const std::string& text, const std::string& other) {
+  constexpr std::size_t part_size = 60; // bytes; two excerpts have to fit into an error
+  if (text.size() <= 4 * part_size) return text;
+  const auto common = static_cast<std::size_t>(std::ranges::mismatch(text, other).in1 - text.begin());
+  const auto from = std::max(common, 2 * part_size) - part_size;
+  return text.substr(0, part_size) + (from > part_size ? "…" : "") + text.substr(from, 2 * part_size) +
+         (from + 2 * part_size < text.size() ? "…" : "");
+}
+
 struct log_entry {
   std::string text;
   const engine_report* report = nullptr;
@@ -36,8 +46,8 @@ found_report fork_between(const replica_log& log, std::size_t offset, const repl
     const auto &ours = log[offset + i], &theirs = part[i];
     if (ours.text != theirs.text)
       return contradicting_report{"the logs fork at entry " + std::to_string(offset + i + 1) + ": " +
-                                      ours.report->node + " reported " + ours.text + ", and " + theirs.report->node +
-                                      " reported " + theirs.text,
+                                      ours.report->node + " reported " + excerpt_of(ours.text, theirs.text) + ", and " +
+                                      theirs.report->node + " reported " + excerpt_of(theirs.text, ours.text),
                                   {*ours.report, *theirs.report}};
   }
   return std::nullopt;
@@ -95,7 +105,8 @@ expected<found_report> find_disagreement(const std::vector<engine_report>& repor
     const auto& first = firsts.try_emplace(key, log_entry{values, &report}).first->second;
     if (first.text != values)
       return found_report{{report.name + (key.empty() ? "" : ' ' + key) + ": " + first.report->node + " reported " +
-                               first.text + ", and later " + report.node + " reported " + values,
+                               excerpt_of(first.text, values) + ", and later " + report.node + " reported " +
+                               excerpt_of(values, first.text),
                            {*first.report, report}}};
   }
   return found_report{};

@@ -327,11 +327,12 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
   shown_.step_ended(record);
 }
 
-/// Stops at the first step that fails. But a check without evidence must not hide what the checks right after it find.
+/// Stops at the first step that fails. But a check without evidence must not hide what the following checks find.
 expected<unit> cluster_run::run_steps() {
   expected<unit> doubt = ok();
   for (std::size_t i = 0; i < plan_.steps.size(); ++i) {
-    if (!doubt && !plan_.steps[i].kind.starts_with("check_") && plan_.steps[i].kind != "join") break;
+    const auto& kind = plan_.steps[i].kind;
+    if (!doubt && !kind.starts_with("check_") && kind != "join" && kind != "wait") break;
     HANSE_CHECK(check_backgrounds());
     const auto done = run_step(plan_.steps[i], records_[i + 1]);
     if (!done && !is_inconclusive(records_[i + 1])) return done;

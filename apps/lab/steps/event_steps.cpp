@@ -309,7 +309,7 @@ step_action check_followed(step_reader& r) {
   if (name == then && !name.empty() && at != "each")
     r.in.problem("then", "a report would follow itself; expected another event, or \"at\": \"each\"");
   const auto despite_crashes = r.in.flag("despite_crashes");
-  r.in.require("within_ms", "the time from a report, or from the end of the last fault, to the one that follows");
+  const auto within = r.within("the time from a report, or from the end of the last fault, to the one that follows");
   sim::follow_rule given{r.in.texts("same"),
                          at == "same"   ? place::same
                          : at == "each" ? place::each
@@ -318,8 +318,8 @@ step_action check_followed(step_reader& r) {
   if (at == "same" && !given.nodes.empty())
     r.names.notes.insert(R"("nodes" of check_followed has no effect: "at": "same" judges every node)");
   if (given.nodes.empty()) given.nodes = r.names.nodes;
-  given.within_ms = r.in.number("within_ms", 1, sim::duration_max_ms, 1);
-  const auto faults_last = allow_for_faults(r, milliseconds{given.within_ms});
+  given.within_ms = static_cast<time_ms>(within.count());
+  const auto faults_last = allow_for_faults(r, within);
   return [=](step_work& w) {
     return judge_after_faults(faults_last, w, [&](std::int64_t calm_us) -> calm_verdict {
       auto rule = given;
@@ -345,8 +345,7 @@ step_action check_followed(step_reader& r) {
 
 step_action check_event_progress(step_reader& r) {
   const auto name = r.in.required_text("event");
-  r.in.require("within_ms", "the time from the end of the last fault to a report");
-  const milliseconds within{r.in.number("within_ms", 1, sim::duration_max_ms, 1)};
+  const auto within = r.within("the time from the end of the last fault to a report");
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   const auto faults_last = allow_for_faults(r, within);

@@ -109,6 +109,8 @@ step_action check_history(step_reader& r) {
     std::erase_if(history, [&](const auto& call) { return std::ranges::count(ignored, call.operation) > 0; });
     auto filled = check;
     HANSE_TRY(filled.jepsen, w.nodes.fill_text(check.jepsen, w.scope));
+    if (!w.nodes.faulty_nodes.empty() && count_calls(history, sim::call_outcome::ok) == 0)
+      w.nodes.journal.note_unjudged("check_history ignores the answers to calls from or to faulty nodes");
     HANSE_CHECK(filled.prepare(history));
     HANSE_TRY(const auto verdict, has_order               ? judge_order(check, history, w)
                                   : check.model == "echo" ? judge_echoes(history)
@@ -121,11 +123,10 @@ step_action check_history(step_reader& r) {
 step_action check_progress(step_reader& r) {
   if (r.in.has("event")) return check_event_progress(r);
   const auto protocol = read_checked_protocol(r);
-  r.in.require("within_ms", "the time from the end of the last fault to an answer");
-  const auto within_ms = r.in.number("within_ms", 1, sim::duration_max_ms, 1);
+  const auto within_ms = r.within("the time from the end of the last fault to an answer").count();
   return [=](step_work& w) -> step_result {
     const auto calm_us = w.nodes.journal.calm_since_us().value_or(w.nodes.journal.now_us());
-    const auto limit_us = calm_us + 1000 * static_cast<std::int64_t>(within_ms);
+    const auto limit_us = calm_us + 1000 * within_ms;
     auto answered_us = INT64_MAX;
     bool calls_went_on = false;
     for (const auto& call : w.nodes.journal.calls_of(protocol)) {

@@ -25,6 +25,16 @@ bool has_step(const json& steps, const std::string& kind) {
          });
 }
 
+/// Returns the most that a fault may put a clock ahead.
+milliseconds clock_ahead_in(const scenario_file& f) {
+  time_ms most = 0;
+  for (const auto& a : f.actions)
+    if (a.what == sim::action_kind::clock_jump && !a.flag) most = std::max(most, a.x);
+  for (const auto& rule : f.scenario.faults)
+    if (rule.what == sim::fault_kind::clock_jump && rule.follows_events()) most = std::max(most, rule.length_ms.max);
+  return milliseconds{std::min(most, sim::clock_jump_max_ms)};
+}
+
 /// Ends the faults that steps have left.
 step_result recover(step_work& w) {
   for (const auto& node : w.nodes.nodes()) {
@@ -70,6 +80,7 @@ public:
       names_.backgrounds.push_back(schedule->name);
       names_.schedule_timeout = schedule->timeout;
     }
+    names_.clock_ahead = clock_ahead_in(file_);
     auto own = read_own_steps();
     auto rest = own.begin();
     if (is_beside) {

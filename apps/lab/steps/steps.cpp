@@ -233,6 +233,14 @@ milliseconds step_reader::length() {
   return length;
 }
 
+milliseconds step_reader::within(const char* meaning) {
+  in.require("within_ms", meaning);
+  if (names.clock_ahead.count() > 0)
+    names.notes.insert("the checks of progress allow " + std::to_string(names.clock_ahead.count()) +
+                       " ms more, because durable timers are that late after a clock was ahead");
+  return milliseconds{in.number("within_ms", 1, sim::duration_max_ms, 1)} + names.clock_ahead;
+}
+
 void step_reader::check_code(const std::string& key, const std::string& code) {
   if (!code.empty() && code != "internal" && errc_of(code) == errc::internal)
     in.problem(key, "expected the name of an error such as \"no_route\", found \"" + code + "\"");
@@ -255,7 +263,11 @@ control_result call(step_work& w, const endpoint& from, const std::string& to, c
   } else {
     request["body"] = body;
   }
-  HANSE_TRY(auto answer, w.nodes.ask(from.node, request, w.scope));
+  auto asked = w.nodes.ask(from.node, request, w.scope);
+  if (!asked && asked.code() == errc::schema_mismatch && std::ranges::any_of(body, &json::is_object))
+    return error{asked.code(),
+                 asked.error().detail + "; in a scenario, write a struct of C++ as the list of its fields"};
+  HANSE_TRY(auto answer, std::move(asked));
   if (exact_reply) *exact_reply = answer.at("exact_reply");
   spell_out_body(answer, "reply");
   return answer.at("reply");

@@ -23,6 +23,7 @@ struct scenario_names {
   std::vector<std::string> engines;                                ///< on any node
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
   std::optional<milliseconds> schedule_timeout;                    ///< if the work and the faults run beside the steps
+  milliseconds clock_ahead{0};                                     ///< the most that a fault may put a clock ahead
   network_kind network = network_kind::loopback;
   bool shapes_links = false, runs_commands = false;
   bool is_simulated = false;
@@ -80,6 +81,9 @@ struct step_reader {
 
   /// Reads "length_ms" of a fault that ends by itself, and gives the step this time. 0: the key is missing.
   milliseconds length();
+
+  /// Reads "within_ms" of a check of progress, and adds the time by which a corrected clock delays durable timers.
+  milliseconds within(const char* meaning);
 
   std::uint32_t count() { return in.count("count", 1, 10'000'000, 1); }
 

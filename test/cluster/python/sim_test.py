@@ -95,6 +95,12 @@ class Programs(Test):
         self.assertEqual([event.count for event in run.events("later")], [1])
         self.assertEqual(run.logs["a"].count("serving a\n"), 2)
 
+    def test_a_timer_that_is_late_after_its_clock_was_ahead_blames_nobody(self):
+        followed = {"do": "check_followed", "event": "added", "then": "later", "within_ms": 2500, "despite_crashes": True}
+        run = sim.run(scenario(wait(1000), call("relay", "durable", "durable/1.0", "add"), followed, duration_ms=1500, steps_begin="with_faults",
+                               schedule=[{"do": "clock_jump", "node": "a", "at_ms": 100, "by_ms": 9000}]))
+        self.assertAlmostEqual(run.events("later")[0].at_ms - run.events("added")[0].at_ms, 2000 + 9000, delta=100)
+
     def test_the_conversation_of_a_durable_object_outlasts_a_crash(self):
         ask = call("relay", "durable", "durable/1.0", "ask", "q", "${identity:a2/plain}", to="a1/plain")
         run = sim.run(scenario({"do": "add"}, call("process", to="a2/plain"), {"do": "kill", "node": "a2"}, ask, {"do": "kill", "node": "a1", "length_ms": 100},

@@ -52,7 +52,8 @@ private:
     return {best_.document, {best_.attempt.seed, {std::move(changed), best_.attempt.faults.event_rules}}, {}};
   }
 
-  /// Runs candidates side by side, and takes the first with which the same failure happens.
+  /// Runs candidates side by side, and takes the first with which the same failure happens. No further check may lose
+  /// its evidence, because the file has to pass once its bug is mended.
   std::optional<std::size_t> take_first_failing(std::vector<failing_run> candidates) {
     std::size_t started = 0, taken = 0;
     std::optional<std::size_t> found;
@@ -62,7 +63,7 @@ private:
       return std::make_optional(with_attempt(candidate.document, scenario_, candidate.attempt));
     };
     runs_.run(next, [&](trial t) {
-      if (t.fails_like(best_.outcome)) found = taken;
+      if (t.fails_like(best_.outcome) && t.failed_steps <= best_.outcome.failed_steps) found = taken;
       candidates[taken++].outcome = std::move(t);
       return !found;
     });

@@ -165,7 +165,7 @@ private:
     if (steady_now() < shown_ + search_progress_every) return;
     shown_ = steady_now();
     if (failure_)
-      c_.err << failure_->attempt.faults.schedule.size() << " actions are left\n" << std::flush;
+      c_.err << "Actions in the failing run: " << failure_->attempt.faults.schedule.size() << '\n' << std::flush;
     else
       c_.err << runs_done_ << " seeds in " << static_cast<int>(seconds()) << " s, " << features() << " features\n"
              << std::flush;

@@ -22,7 +22,7 @@ namespace hanse::app {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, handlers,
                                    round_fields, work_ms, event_faults, landmarks, has_hung, undone_turns,
                                    message_names, usual_handlers, has_engine_messages, adversary_deeds, restated, story,
-                                   idle_attacks, hit_aims, unjudged, early_checks, notes)
+                                   idle_attacks, hit_aims, unjudged, early_checks, notes, failed_steps)
 
 namespace {
 
@@ -105,6 +105,8 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   t.notes = report.notes;
   t.kind = t.problem = report.problem;
   t.is_inconclusive = report.inconclusive;
+  t.failed_steps =
+      static_cast<std::size_t>(std::ranges::count(report.steps, step_record::state::failed, &step_record::status));
   const auto step =
       std::ranges::find(report.steps.rbegin(), report.steps.rend(), step_record::state::failed, &step_record::status);
   if (step == report.steps.rend()) return t; // the last one, because earlier ones may be checks without evidence
@@ -115,7 +117,7 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   t.is_inconclusive |= step->line == 0 && step->code == errc::not_found;
   // The search has its own rules that follow events, so the number of a rule says nothing to the user.
   if (const auto why = t.problem.find("no engine has reported"); step->line == 0 && why != std::string::npos)
-    t.problem = "a fault waited for an event, but " + t.problem.substr(why);
+    t.problem = "a fault of the file or of the search waited for an event, but " + t.problem.substr(why);
   return t;
 }
 

@@ -22,6 +22,7 @@ struct trial {
   std::vector<std::string> notes;                         ///< only after a failure
   std::vector<std::string> usual_handlers;                ///< see sim::briefing
   bool has_engine_messages = false;
+  std::size_t failed_steps = 0;          ///< all but the last are checks without evidence
   time_ms work_ms = 0;                   ///< from the first load to the end
   std::vector<sim::action> event_faults; ///< what the rules that follow events have done
   std::vector<sim::landmark> landmarks;
