@@ -172,6 +172,11 @@ class Liveness(Searching):
         self.assertIn("allow 5000 ms more", self.run_scenario("sim", jump())["notes"][0])
         self.assertEqual(self.run_scenario("sim", jump(behind=True))["notes"], [])
 
+    def test_a_node_restarts_although_a_crash_is_due_while_it_stops(self):
+        for at_ms in range(1500, 1504):
+            crash = {"do": "crash", "from": "r2", "at_ms": [at_ms], "length_ms": 100}
+            self.run_scenario("sim", replicas({"do": "restart", "node": "r2"}, PROGRESS, faults=[crash], duration_ms=2000))
+
     def test_a_wrong_answer_is_no_progress(self):
         def progress(expect):
             scenario = echoes(expect=expect)

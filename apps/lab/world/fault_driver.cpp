@@ -35,7 +35,7 @@ fault_driver::~fault_driver() {
 }
 
 bool fault_driver::is_up(std::uint32_t node) const {
-  return world_.has_power(names_[node]);
+  return world_.has_power(names_[node]) && !spared_.contains(node);
 }
 
 void fault_driver::run(const sim::scenario& s, std::uint64_t seed, std::vector<sim::action> schedule,
@@ -205,7 +205,13 @@ void fault_driver::update_engines(std::uint32_t node) {
     world_.set_handling_time(names_[node], id, each_ms);
     world_.set_failing(names_[node], id, fails);
   }
+  world_.release_stopped_engines(names_[node]);
   std::erase_if(faults, is_over);
+}
+
+void fault_driver::heal_engines(std::uint32_t node) {
+  for (auto& a : nodes_[node].of_engines) a.y = 0;
+  update_engines(node);
 }
 
 // --- nodes ---
@@ -235,6 +241,14 @@ void fault_driver::forget(std::uint32_t node) {
   if (n.is_down) return;
   n = {n.stops + 1, false, false, n.has_wrong_clock, false, false, 0, 0, {}, {}};
   update_pause(node);
+}
+
+void fault_driver::spare_during(std::uint32_t node, const std::function<void()>& shut_down) {
+  heal_engines(node);
+  forget(node);
+  spared_.insert(node);
+  shut_down();
+  spared_.erase(node);
 }
 
 void fault_driver::crash_as_planned(std::uint32_t node) {
@@ -307,8 +321,7 @@ void fault_driver::heal() {
     auto& n = nodes_[node];
     crash_as_planned(node); // it has waited in vain for its commit
     n.disk_error.reset();
-    for (auto& a : n.of_engines) a.y = 0;
-    update_engines(node);
+    heal_engines(node);
     if (n.has_wrong_clock) world_.set_clock(names_[node], 0);
     if (n.has_wrong_clock) on_change(sim::fault_kind::clock_jump, node, false);
     if (std::exchange(n.has_wrong_clock, false) || n.has_failed_disk) reboot(node, 0);

@@ -50,6 +50,10 @@ public:
   void block(host_paths paths, host_paths losing);
   void forget(std::uint32_t node); ///< the caller ends the node, and with it the faults that wait for its commits
 
+  /// Calls `shut_down`, which ends a node in good order and waits for its actors. So the node's engines recover first,
+  /// and the node counts as down for the faults that begin meanwhile.
+  void spare_during(std::uint32_t node, const std::function<void()>& shut_down);
+
   /// Ends all faults: nodes run, clocks are right, and messages pass.
   void heal();
 
@@ -99,6 +103,7 @@ private:
   void update_pause(std::uint32_t node);
   void hinder_engines(sim::action a, time_ms until);
   void update_engines(std::uint32_t node);
+  void heal_engines(std::uint32_t node);
   void keep_down(std::uint32_t node, time_ms down_ms);
   void crash_as_planned(std::uint32_t node);
   commit_fate commit(std::uint32_t node, std::size_t records);
@@ -110,6 +115,7 @@ private:
   node_switches switches_;
   std::vector<node_state> nodes_;
   std::vector<decltype(disk::on_commit)> earlier_on_commit_; ///< by node; they still decide if no fault does
+  std::set<std::uint32_t> spared_;
   bool follows_events_ = false;
   std::set<std::pair<time_ms, time_ms>> partitions_; ///< by begin and end, because each blocks many paths
   struct blockage {

@@ -552,12 +552,30 @@ engine_entry world::entry_of(const std::string& name, const identity& engine) co
   throw failure{"the engine runs on " + name};
 }
 
+namespace {
+
+caf::actor_id handling_actor_of(const engine_entry& entry) {
+  return (entry.engine ? entry.engine : entry.gateway).as<caf::strong_actor_ptr>()->id();
+}
+
+} // namespace
+
 void world::set_handling_time(const std::string& name, const identity& engine, time_ms each_ms) {
-  const auto entry = entry_of(name, engine);
-  const auto actor = (entry.engine ? entry.engine : entry.gateway).as<caf::strong_actor_ptr>()->id();
+  const auto actor = handling_actor_of(entry_of(name, engine));
   slow_engines_.erase(actor);
   if (each_ms != 0) slow_engines_[actor].each_ms = each_ms;
   system_.put_back(busy_group + life_of(actor));
+}
+
+void world::release_stopped_engines(const std::string& name) {
+  std::set<caf::actor_id> running;
+  for (const auto& [id, engine] : engines_of(name)) running.insert(handling_actor_of(entry_of(name, id)));
+  std::erase_if(slow_engines_, [&](const auto& slow) {
+    const auto number = life_of(slow.first);
+    if (lives_[number].of != &hosts_.at(name) || lives_[number].is_dead || running.contains(slow.first)) return false;
+    system_.put_back(busy_group + number);
+    return true;
+  });
 }
 
 void world::set_failing(const std::string& name, const identity& engine, bool fails) {

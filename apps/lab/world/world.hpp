@@ -161,6 +161,9 @@ public:
   void set_handling_time(const std::string& name, const identity& engine, time_ms each_ms);
   static constexpr time_ms stuck = UINT64_MAX;
 
+  /// Lets the slow and stuck engines that a node has stopped handle their last messages at once, so that they end.
+  void release_stopped_engines(const std::string& name);
+
   /// Answers each request that comes to an engine through its node with `engine_error`, before the engine sees it. It
   /// holds until the node stops, and has no effect on a durable engine.
   void set_failing(const std::string& name, const identity& engine, bool fails);

@@ -312,8 +312,9 @@ private:
     auto& h = hosts_.at(name);
     h.is_wanted = false;
     std::lock_guard lock{h.changing};
+    if (!crashes) return driver_.spare_during(h.index, [&] { shut_down(name, h, false); });
     if (!is_twin(name)) driver_.forget(h.index);
-    shut_down(name, h, crashes);
+    shut_down(name, h, true);
   }
 
   expected<unit> boot(const std::string& name, host& h) {

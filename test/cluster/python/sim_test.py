@@ -95,6 +95,14 @@ class Programs(Test):
         self.assertEqual([event.count for event in run.events("later")], [1])
         self.assertEqual(run.logs["a"].count("serving a\n"), 2)
 
+    def test_a_node_restarts_although_its_engine_is_stuck(self):
+        held_up = {"do": "load", "from": ["a"], "to": "a/plain", "protocol": "plain/1.0", "body": ["process"], "per_second": 2, "seconds": 1,
+                   "call_timeout_ms": 100, "failed_max": 2}
+        for before in ([], [{"do": "stop_engine", "node": "a", "name": "plain"}]):
+            run = sim.run(scenario(wait(200), held_up, *before, {"do": "restart", "node": "a"}, call("process"), duration_ms=1500,
+                                   steps_begin="with_faults", faults=[{"do": "stuck", "at_ms": [100], "length_ms": 5000}]))
+            self.assertEqual([c.outcome for c in run.calls("process")], ["unknown", "unknown", "ok"])
+
     def test_a_timer_that_is_late_after_its_clock_was_ahead_blames_nobody(self):
         followed = {"do": "check_followed", "event": "added", "then": "later", "within_ms": 2500, "despite_crashes": True}
         run = sim.run(scenario(wait(1000), call("relay", "durable", "durable/1.0", "add"), followed, duration_ms=1500, steps_begin="with_faults",
