@@ -130,8 +130,9 @@ expected<unit> cluster::make_keys(const node& n) {
   for (const auto& engine : config.engines) {
     const auto place = endpoint{n.name, engine.name}.text();
     if (!plan_.named_at_start.contains(place)) continue;
-    HANSE_CHECK(make_private_directory(config.data_dir));
     const auto usual_file = config.data_path() / "engines" / (engine.name + ".key");
+    for (const auto& folder : {config.data_path(), usual_file.parent_path()})
+      HANSE_CHECK(make_private_directory(folder));
     HANSE_TRY(const auto identity, provide_key(engine.key_file.empty() ? usual_file : engine.key_file, random()));
     identities_.put(place, identity);
   }

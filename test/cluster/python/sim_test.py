@@ -103,6 +103,10 @@ class Programs(Test):
                                    steps_begin="with_faults", faults=[{"do": "stuck", "at_ms": [100], "length_ms": 5000}]))
             self.assertEqual([c.outcome for c in run.calls("process")], ["unknown", "unknown", "ok"])
 
+    def test_a_node_has_a_program_beside_an_engine_whose_identity_is_named_at_the_start(self):
+        both = scenario(call("process"), call("add", 0, 1, to="a/calculator"), arguments=["${identity:a/calculator}"])
+        sim.run(both, judge=has_added_once)
+
     def test_a_timer_that_is_late_after_its_clock_was_ahead_blames_nobody(self):
         followed = {"do": "check_followed", "event": "added", "then": "later", "within_ms": 2500, "despite_crashes": True}
         run = sim.run(scenario(wait(1000), call("relay", "durable", "durable/1.0", "add"), followed, duration_ms=1500, steps_begin="with_faults",
