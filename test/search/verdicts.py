@@ -356,6 +356,18 @@ class Evidence(Searching):
         self.assertIn("had no time for all its calls", self.run_scenario("sim", echoes(stall, **slow))["said"])
         self.refused("of 10 calls made", echoes(stall, failed_max=2, **slow))
 
+    def test_a_load_keeps_its_times_if_its_receiver_is_down_or_paused_when_it_begins(self):
+        for kind in ("crash", "pause"):
+            scenario = echoes([{"do": kind, "from": "s", "at_ms": [0], "length_ms": 2500}])
+            scenario["steps"].insert(1, {"do": "wait", "duration_ms": 300})
+            load, = (step for step in self.run_scenario("sim", scenario)["steps"] if step["do"] == "load")
+            self.assertEqual(load["figures"]["failed"], 10)
+
+    def test_a_misspelt_round_is_no_pass_whatever_the_misdeeds_of_the_seed_are(self):
+        forgets = {"do": "faulty", "from": "r2", "ways": ["forget"]}
+        self.refused('a number in a field "rond"', replicas(AGREEMENT, faults=[{**forgets, "round": "rond"}]))
+        self.run_scenario("sim", replicas(AGREEMENT, faults=[{**forgets, "round": "round"}]))
+
     def test_a_load_without_any_answer_is_noted_and_meets_no_limit(self):
         outage = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 5000}]
         self.assertEqual(self.run_scenario("sim", echoes(outage))["notes"], ["a load of echo/1.0 for s/e got no answer to any of its calls"])

@@ -150,9 +150,16 @@ expected<unit> cluster::start_all(step_scope& scope) {
   return run_in_parallel(nodes_.size(), platform().starts_at_once, [&](std::size_t i) {
     step_scope alone{scope.deadline, scope.abort}; // only the logs of nodes that fail are shown
     auto started = start(nodes_[i].name, alone);
+    if (started) learn_engines(nodes_[i], alone);
     if (!started) scope.involve(nodes_[i].name);
     return started;
   });
+}
+
+/// A step may need these identities while a fault keeps their node from answering.
+void cluster::learn_engines(const node& n, step_scope& scope) {
+  for (const auto& engine : n.config.value("engines", json::array()))
+    (void)identity_of({n.name, engine.value("name", "")}, scope); // a step that needs it reports the error
 }
 
 expected<unit> cluster::start(const std::string& name, step_scope& scope) {
@@ -269,10 +276,8 @@ expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope)
   if (e.engine.empty()) return error{errc::not_found, e.node + " has not been ready yet"};
   HANSE_TRY(const auto answer, ask(e.node, {{"command", "engines"}}, scope));
   for (const auto& engine : answer.at("engines"))
-    if (engine.value("local", false) && engine.value("name", "") == e.engine) {
-      identities_.put(e.text(), engine.at("identity"));
-      return engine.at("identity").get<std::string>();
-    }
+    if (engine.value("local", false)) note_engine({e.node, engine.value("name", "")}, engine.at("identity"));
+  if (auto known = identities_.get(e.text())) return known;
   return error{errc::not_found, e.node + " has no engine \"" + e.engine + "\""};
 }
 

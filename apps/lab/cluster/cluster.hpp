@@ -139,6 +139,8 @@ public:
   /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
   expected<std::string> identity_of(const endpoint& e, step_scope& scope);
 
+  void note_engine(const endpoint& e, const std::string& identity) { identities_.put(e.text(), identity); }
+
   /// Narrows a place to one node. "last:EVENT" means the node that reported the event most recently; this waits if
   /// none has yet. For a group, the seed chooses one of its nodes.
   expected<endpoint> choose(endpoint place, step_scope& scope);
@@ -183,6 +185,7 @@ private:
 
   const node& find(const std::string& name) const;
   expected<unit> make_keys(const node& n);
+  void learn_engines(const node& n, step_scope& scope);
   expected<program_launch> launch_of(const node& n, const engine_program& program, step_scope& scope);
   expected<nlohmann::json> value_of(const std::string& variable, step_scope& scope);
 

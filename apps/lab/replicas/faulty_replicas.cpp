@@ -136,7 +136,7 @@ void faulty_replicas::prepare(const std::vector<std::string>& names, const std::
     is_used_ = true;
     misdeeds_.push_back({a});
     if (a.at == 0) misdeeds_.back().until_ms = UINT64_MAX;
-    if (!a.aim.round.empty()) round_fields_.emplace(a.aim.round, 0);
+    if (!a.aim.round.empty()) add_round_field(a.aim.round);
     if (a.what != sim::action_kind::faulty) continue;
     auto& state = state_of(names[a.a]);
     state.is_faulty = true;

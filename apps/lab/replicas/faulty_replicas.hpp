@@ -110,6 +110,7 @@ public:
 
   /// Returns the fields from which misdeeds read the round. A field's count is 1 if any message had it, otherwise 0.
   const sim::counts& round_fields() const noexcept { return round_fields_; }
+  void add_round_field(const std::string& field) { round_fields_.emplace(field, 0); }
 
   /// Is told what a misdeed has done to a message, perhaps within an actor.
   std::function<void(const std::string& node, const std::string& peer, const std::string& text)> report;

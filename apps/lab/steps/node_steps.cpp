@@ -142,7 +142,10 @@ step_action spawn_engine(step_reader& r) {
     json request{{"command", "spawn_engine"}, {"name", name}, {"type", type}, {"parameters", filled}};
     if (!serves.empty()) request["serves"] = serves;
     if (!callers.empty()) request["callers"] = callers;
-    for (const auto& node : nodes) HANSE_CHECK(w.nodes.ask(node, request, w.scope));
+    for (const auto& node : nodes) {
+      HANSE_TRY(const auto spawned, w.nodes.ask(node, request, w.scope));
+      w.nodes.note_engine({node, name}, spawned.at("identity"));
+    }
     return step_outcome{nodes.size(), name + " at " + joined(nodes)};
   };
 }

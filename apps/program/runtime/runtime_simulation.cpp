@@ -65,6 +65,9 @@ public:
       real_values_.emplace();
     world_.wires().has_relays =
         std::ranges::any_of(plan.nodes, [](const auto& n) { return n.config.contains("relay"); });
+    if (!plan.schedule && !sim::faulty_nodes(plan.actions).empty())
+      for (const auto& rule : plan.scenario.faults) // a wrong name counts even if this seed aims at no round
+        if (rule.count > 0 && !rule.round.empty()) world_.faulty().add_round_field(rule.round);
     if (!hosts_.empty()) driver_.start_ms = node_start_ms;
     run_.on_fault = [this](const auto& fault, bool is_caused) { note_fault(fault, is_caused); };
     world_.faulty().report = [this](const std::string& node, const std::string& peer, const std::string& text) {
