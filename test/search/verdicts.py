@@ -158,9 +158,10 @@ class Liveness(Searching):
         self.refused("but r2 did not report decided", crash(False))
 
     def test_the_survivors_of_a_node_that_stays_down_are_judged(self):
-        everyone = {**PROGRESS, "nodes": ["r2", "r3"]}, {**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}
-        self.run_scenario("sim", replicas({"do": "kill", "node": "r3", "stays": True}, *everyone))
+        self.run_scenario("sim", replicas({"do": "kill", "node": "r3", "stays": True}, PROGRESS, {**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}))
         self.refused('r2, r3 did not report "decided"', replicas({"do": "kill", "node": "r1", "stays": True}, PROGRESS))
+        self.refused('each node that reported "proposed" stays down',
+                     replicas({"do": "kill", "node": "r1", "stays": True}, {**FOLLOWED, "at": "same", "despite_crashes": True}))
         self.refused('give that step "stays": true', replicas({"do": "kill", "node": "r3"}, PROGRESS))
 
     def test_a_check_of_progress_waits_for_a_fault_that_outlasts_its_own_timeout(self):

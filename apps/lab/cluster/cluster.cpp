@@ -276,7 +276,8 @@ expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope)
   if (e.engine.empty()) return error{errc::not_found, e.node + " has not been ready yet"};
   HANSE_TRY(const auto answer, ask(e.node, {{"command", "engines"}}, scope));
   for (const auto& engine : answer.at("engines"))
-    if (engine.value("local", false)) note_engine({e.node, engine.value("name", "")}, engine.at("identity"));
+    if (const auto name = engine.value("name", ""); engine.value("local", false) && !name.empty())
+      note_engine({e.node, name}, engine.at("identity"));
   if (auto known = identities_.get(e.text())) return known;
   return error{errc::not_found, e.node + " has no engine \"" + e.engine + "\""};
 }

@@ -42,7 +42,7 @@ void run_journal::fault_ends(const std::string& kind, const std::string& place) 
   }
 }
 
-void run_journal::stays_down(const std::string& node) {
+void run_journal::keep_down(const std::string& node) {
   std::lock_guard lock{mutex_};
   for (auto& fault : history_.faults) fault.stays |= !fault.to_us && fault.kind == "crash" && fault.place == node;
 }

@@ -141,7 +141,7 @@ public:
   std::int64_t work_began_us() const;
   void fault_begins(const std::string& kind, const std::string& place, const std::string& detail = {});
   void fault_ends(const std::string& kind, const std::string& place); ///< does nothing if there is no such fault
-  void stays_down(const std::string& node);                           ///< marks the crash that has begun
+  void keep_down(const std::string& node);                            ///< says that its present crash stays
   std::vector<fault_span> faults() const;
 
   /// Returns when the last fault ended, or else when the work began. Returns nothing while a fault lasts that does

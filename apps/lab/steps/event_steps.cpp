@@ -201,11 +201,14 @@ bool is_disturbed(std::int64_t from_us, std::int64_t to_us, step_work& w) {
   });
 }
 
+bool stays_down(const std::string& node, step_work& w) {
+  return std::ranges::any_of(w.nodes.journal.faults(),
+                             [&](const fault_span& f) { return f.stays && !f.to_us && f.place == node; });
+}
+
 /// Returns those of `nodes` that have to make progress. Fails if all are faulty or stay down.
 expected<std::vector<std::string>> survivors_of(std::vector<std::string> nodes, step_work& w) {
-  std::erase_if(nodes, [&](const std::string& node) { return is_faulty(node, w); });
-  for (const auto& fault : w.nodes.journal.faults())
-    if (fault.stays && !fault.to_us) std::erase(nodes, fault.place);
+  std::erase_if(nodes, [&](const std::string& node) { return is_faulty(node, w) || stays_down(node, w); });
   if (nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty or stay down"};
   return nodes;
 }
@@ -329,6 +332,9 @@ step_action check_followed(step_reader& r) {
       rule.nodes = *std::move(survivors);
       auto causes = causes_of(name, despite_crashes, w);
       if (!causes) return causes.error();
+      if (rule.at == place::same) std::erase_if(*causes, [&](const auto& cause) { return stays_down(cause.node, w); });
+      if (causes->empty())
+        return error{errc::not_found, "inconclusive: each node that reported \"" + name + "\" stays down"};
       const auto follows_itself = [&](const auto& cause) {
         return name == then && rule.nodes == std::vector{cause.node};
       };

@@ -98,7 +98,7 @@ step_action process(step_reader& r) {
       const auto restarts = action == "restart" && (done || done.error() == errc::not_found);
       if (!done && !restarts) return done.error();
       if (restarts) HANSE_CHECK(w.nodes.start(node, w.scope));
-      if (stays) w.nodes.journal.stays_down(node);
+      if (stays) w.nodes.journal.keep_down(node);
     }
     return step_outcome{nodes.size(), joined(nodes)};
   };

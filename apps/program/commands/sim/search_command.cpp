@@ -179,7 +179,8 @@ private:
     if (!t || t->is_broken) c_.exit_code = exit_failed;
     if (!t || t->is_broken) return false;
     if (t->is_inconclusive) {
-      c_.fail("search for faults", {errc::bad_config, "the scenario checks nothing without any: " + t->problem});
+      c_.fail("search for faults", {errc::bad_config, "the scenario checks nothing without any: " + t->problem +
+                                                          "; let a step wait or call before the check"});
       return false;
     }
     fails_without_faults_ = !t->kind.empty();
