@@ -44,6 +44,7 @@ struct run_report {
 /// Returns a note for a verdict. Precondition: a turn was undone.
 std::string undone_turns_in_words(const sim::counts& by_reason);
 
+/// Returns the note for one of `run_report::early_checks`.
 std::string early_check_in_words(const std::string& step);
 
 /// Returns the document for `--report` and `--json`, which docs/guide/cluster.md describes.
