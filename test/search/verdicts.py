@@ -73,6 +73,10 @@ class Attacks(Searching):
         decided = self.decisions({"do": "set", "node": "r1", "to": "r3", "where": {"height": 1, "round": 0}, "field": "value", "value": "w"})
         self.assertEqual([key for key, (_, value) in decided.items() if value != "v"], [("r3", 1, 0)])
 
+    def test_a_field_of_an_answer_is_set(self):
+        lie = {"do": "set", "node": "s", "handler": "reply", "field": "#1", "value": "b"}
+        self.refused('another answer than expected: ["b"]', {**echoes(expect=["a"], wrong_max=0), "schedule": [lie]})
+
     def test_processes_follow_a_script_too(self):
         script = [{"do": "set", "node": "r1", "to": "r3", "field": "value", "value": "w", "until_ms": 2000},
                   {"do": "drop", "handler": "decree", "to": "r2", "where": {"round": 1}, "until_ms": 2000}]
@@ -184,6 +188,14 @@ class Liveness(Searching):
             return {**scenario, "steps": [*scenario["steps"], {"do": "check_progress", "protocol": "echo/1.0", "within_ms": 500}]}
         self.run_scenario("sim", progress(["a"]))
         self.refused("no call was answered within 500 ms", progress(["b"]))
+
+    def test_progress_is_inconclusive_if_no_call_of_correct_nodes_was_due(self):
+        def progress(faults, **load):
+            scenario = echoes(faults, seconds=4, **load)
+            return {**scenario, "steps": [*scenario["steps"], {"do": "check_progress", "protocol": "echo/1.0", "within_ms": 300}]}
+        self.refused("inconclusive: no call was due", progress([{"do": "pause", "from": "s", "at_ms": [200], "length_ms": 100}], per_second=1))
+        self.refused("inconclusive: the calls did not go on for 300 ms after the last fault; calls from or to faulty nodes",
+                     progress([{"do": "faulty", "from": "s", "ways": ["repeat"]}]))
 
     def test_the_time_of_a_check_begins_again_after_a_fault_in_the_background(self):
         pause = {"do": "background", "name": "pause", "steps": [{"do": "pause", "node": "r2", "length_ms": 2000}]}

@@ -358,12 +358,14 @@ bool faulty_replicas::is_aimed_at(const misdeed& m, sending& s, const std::strin
 void faulty_replicas::misbehave(misdeed& m, sending& s) {
   const auto& a = m.what;
   const auto way = misdeed_of(a);
-  if (way == misdeed_kind::twins || way == misdeed_kind::forget || !is_aimed_at(m, s, s.handler) || s.copies.empty())
+  const bool is_named_reply = a.handler == sim::reply_handler && s.original.message.kind == message_kind::reply;
+  const auto& handler = is_named_reply ? a.handler : s.handler;
+  if (way == misdeed_kind::twins || way == misdeed_kind::forget || !is_aimed_at(m, s, handler) || s.copies.empty())
     return;
   if (a.handler.empty() && a.flag && !picks_handler(a.aim.pick, s.handler)) return;
   const auto later = std::to_string(a.z) + " ms later";
   const auto hit = [&](const std::string& text, const changed_message* change = nullptr) {
-    m.hits.add(a, s.handler, index_of(s.to), s.fields(), change);
+    m.hits.add(a, handler, index_of(s.to), s.fields(), change);
     note(to_string(way), s, text);
   };
   auto first = s.copies.front();

@@ -109,7 +109,8 @@ step_action check_history(step_reader& r) {
     std::erase_if(history, [&](const auto& call) { return std::ranges::count(ignored, call.operation) > 0; });
     auto filled = check;
     HANSE_TRY(filled.jepsen, w.nodes.fill_text(check.jepsen, w.scope));
-    if (!w.nodes.faulty_nodes.empty() && count_calls(history, sim::call_outcome::ok) == 0)
+    if (std::ranges::any_of(history, &sim::recorded_call::is_at_faulty) &&
+        count_calls(history, sim::call_outcome::ok) == 0)
       w.nodes.journal.note_unjudged("check_history ignores the answers to calls from or to faulty nodes");
     HANSE_CHECK(filled.prepare(history));
     HANSE_TRY(const auto verdict, has_order               ? judge_order(check, history, w)
@@ -123,14 +124,19 @@ step_action check_history(step_reader& r) {
 step_action check_progress(step_reader& r) {
   if (r.in.has("event")) return check_event_progress(r);
   const auto protocol = read_checked_protocol(r);
+  for (const auto* key : {"node", "nodes"})
+    if (r.in.find(key)) r.in.problem(key, R"(this key needs "event"; with "protocol", any answer is progress)");
   const auto within_ms = r.within("the time from the end of the last fault to an answer").count();
   return [=](step_work& w) -> step_result {
     const auto calm_us = w.nodes.journal.calm_since_us().value_or(w.nodes.journal.now_us());
     const auto limit_us = calm_us + 1000 * within_ms;
     auto answered_us = INT64_MAX;
-    bool calls_went_on = false;
-    for (const auto& call : w.nodes.journal.calls_of(protocol)) {
+    bool calls_went_on = false, was_due = false;
+    auto calls = w.nodes.journal.calls_of(protocol);
+    const bool ignores_some = std::erase_if(calls, std::mem_fn(&sim::recorded_call::is_at_faulty)) > 0;
+    for (const auto& call : calls) {
       if (call.sent_us < calm_us) continue;
+      was_due = was_due || call.due_us <= limit_us;
       if (call.outcome == sim::call_outcome::ok && !call.is_wrong)
         answered_us = std::min(answered_us, call.answered_us);
       calls_went_on = calls_went_on || call.answered_us > limit_us;
@@ -138,8 +144,10 @@ step_action check_progress(step_reader& r) {
     if (answered_us <= limit_us)
       return step_outcome{1, "an answer came " + duration_text(static_cast<std::uint64_t>(answered_us - calm_us)) +
                                  " after the last fault"};
-    const auto period = std::to_string(within_ms) + " ms after the last fault";
+    const auto period = std::to_string(within_ms) + " ms after the last fault" +
+                        (ignores_some ? "; calls from or to faulty nodes do not count" : "");
     if (!calls_went_on) return error{errc::not_found, "inconclusive: the calls did not go on for " + period};
+    if (!was_due) return error{errc::not_found, "inconclusive: no call was due within " + period};
     const auto text = "no call was answered within " + period;
     w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
     return error{errc::bad_value, text};

@@ -78,7 +78,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
             {"reply", nullptr},
             {"error", ""},
             {"outcome", "unknown"}};
-  bool is_sent = false;
+  bool is_sent = false, is_at_faulty = false;
   std::optional<std::size_t> number, line_number; // in the journal
   const bool keeps_line = journal.keeps_calls || plan.checked_protocols->contains(judged_in_python);
   std::string exact_reply;
@@ -99,8 +99,10 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     line.update({{"from", from.text()}, {"to", to.text()}, {"at_us", journal.stamp_call()}});
     w.scope.involve(from.node);
     if (!w.nodes.summary_of(from.node).running) return error{errc::unreachable, from.node + " is not running"};
+    is_at_faulty = is_faulty(from.node, w) || is_faulty(to.to.node, w);
     if (plan.checked_protocols->contains(plan.protocol)) {
       HANSE_TRY(auto begun, call_of_line(line));
+      begun.is_at_faulty = is_at_faulty;
       number = journal.call_begins(plan.protocol, std::move(begun));
     }
     is_sent = true;
@@ -122,8 +124,7 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
   if (journal.is_traced && is_sent)
     draw("answer", endpoint::parse(line["from"]).node,
          to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error())));
-  const auto is_at_faulty = [&](const char* key) { return is_faulty(endpoint::parse(line[key]).node, w); };
-  if (!is_sent || (!is_at_faulty("from") && !is_at_faulty("to"))) { // otherwise, its outcome stays unknown
+  if (!is_at_faulty) { // otherwise, its outcome stays unknown
     if (number) {
       auto ended = *call_of_line(line);
       ended.is_wrong = is_wrong(reply, expect);
