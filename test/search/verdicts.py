@@ -227,6 +227,17 @@ class Evidence(Searching):
         said = self.run_scenario("sim", replicas({**AGREEMENT, "event": "suggested"}, WAIT, AGREEMENT, schedule=[lie, other]), status=1)["said"]
         self.assertRegex(said, r'value="v+…v+[wx]", and later r. reported value="v+…v+[wx]"')
 
+    def test_a_check_without_evidence_is_inconclusive_in_a_group_too(self):
+        idle = {**AGREEMENT, "event": "suggested"}
+        for group in ({"do": "parallel", "steps": [idle]}, {"do": "background", "name": "b", "steps": [WAIT, idle]}):
+            self.assertTrue(self.run_scenario("sim", replicas(group, {"do": "join"}), status=1)["inconclusive"])
+        both = {"do": "parallel", "steps": [idle, {"do": "check_events", "event": "decided", "same": ["height"]}]}
+        self.assertFalse(self.run_scenario("sim", replicas(both), status=1)["inconclusive"])
+
+    def test_a_fault_that_waits_for_its_event_in_vain_blames_nobody_at_a_join(self):
+        scenario = replicas({"do": "join"}, ANY_DECISION, faults=[{"do": "pause", "on": "suggested"}], duration_ms=3000)
+        self.assertRegex(self.search(scenario, "--listed-faults", "--seeds", "2", status=1), "no failure; in 2, the faults left nothing to check")
+
     def test_a_search_without_any_fault_says_so(self):
         self.assertIn("Note: no run has had a fault", self.search(replicas(AGREEMENT), "--listed-faults", "--seeds", "1", status=0))
 

@@ -159,7 +159,8 @@ expected<unit> cluster::start_all(step_scope& scope) {
 /// A step may need these identities while a fault keeps their node from answering.
 void cluster::learn_engines(const node& n, step_scope& scope) {
   for (const auto& engine : n.config.value("engines", json::array()))
-    (void)identity_of({n.name, engine.value("name", "")}, scope); // a step that needs it reports the error
+    if (const auto name = engine.value("name", ""); plan_.used_engines.contains(name))
+      (void)identity_of({n.name, name}, scope); // the step that needs it reports the error
 }
 
 expected<unit> cluster::start(const std::string& name, step_scope& scope) {

@@ -95,6 +95,7 @@ struct scenario_file {
   std::vector<scenario_node> nodes = {};     ///< empty in a plain simulation without a `config`
   std::set<std::string> named_at_start = {}; ///< NODE or NODE/ENGINE, whose identity a configuration needs
   std::vector<scenario_step> steps = {};     ///< the file's own, and those that follow from the rules of `scenario`
+  std::set<std::string> used_engines = {};   ///< the names of those that steps refer to
 };
 
 /// Returns whether the run has faults, at planned times or after events.

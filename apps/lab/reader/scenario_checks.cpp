@@ -232,6 +232,7 @@ void check_late_variables(problem_list& problems, json root, const scenario_name
     const auto group = nodes_called(f.scenario, place.node);
     if (group.empty() || variable.starts_with("identity:"))
       if (const auto why = unknown("node", names.nodes, place.node); !why.empty()) return why;
+    if (!at_start) f.used_engines.insert(place.engine);
     if (!at_start) return place.engine.empty() ? "" : unknown("engine", names.engines, place.engine);
     for (const auto& node : group) {
       f.named_at_start.insert(endpoint{node, place.engine}.text());

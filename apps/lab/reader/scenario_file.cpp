@@ -515,6 +515,7 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
     f.steps = read_own_steps();
     link_peers(in, f);
   }
+  f.used_engines = names.used_engines;
   f.shapes_links = names.shapes_links;
   f.runs_commands = names.runs_commands;
   f.stores_content = !names.contents.empty();

@@ -36,9 +36,11 @@ sim::counts faults_that_happened(const sim::scenario& s, const run_report& repor
   return faults;
 }
 
+/// A group of steps, and the `join` that waits for it, fail with the error of a check in that group.
 bool is_inconclusive(const step_record& r) {
-  return r.status == step_record::state::failed && r.kind.starts_with("check_") &&
-         (r.code == errc::not_found || r.code == errc::timed_out);
+  return r.status == step_record::state::failed &&
+         (r.kind.starts_with("check_") ? r.code == errc::not_found || r.code == errc::timed_out
+                                       : lacks_evidence({r.code, r.problem}));
 }
 
 /// Makes a run inconclusive that has passed although its misdeeds had no round to aim at. Other faults may have kept

@@ -44,8 +44,11 @@ step_action parallel(step_reader& r) {
     std::vector<step_result> outcomes(steps.size(), errc::internal);
     run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
     step_outcome all{0, "", !steps.empty()};
+    const auto has_failed = [](const step_result& one) { return !one && !lacks_evidence(one.error()); };
+    const bool has_failure = std::ranges::any_of(outcomes, has_failed); // a doubt must not hide it
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
       const auto& one = outcomes[i];
+      if (has_failure && !has_failed(one)) continue;
       if (!one) return error{one.code(), steps[i].name + ": " + one.error().detail};
       all.count += one->count;
       all.skipped = all.skipped && one->skipped;
@@ -95,6 +98,11 @@ const step_kinds& all_step_kinds() {
     return all;
   }();
   return kinds;
+}
+
+bool lacks_evidence(const error& problem) {
+  return (problem.code == errc::not_found || problem.code == errc::timed_out) &&
+         problem.detail.find("inconclusive: ") != std::string::npos;
 }
 
 step_result perform(const scenario_step& step, step_work& work) {
@@ -156,6 +164,11 @@ void step_reader::check(const std::string& key, const char* what, const std::vec
     in.problem(key, std::string{"no "} + what + " is called \"" + name + "\"" + suggestion(name, known));
 }
 
+void step_reader::use_engine(const std::string& key, const std::string& name) {
+  check(key, "engine", names.engines, name);
+  names.used_engines.insert(name);
+}
+
 std::string step_reader::named(const std::string& key, const char* what, const std::vector<std::string>& known) {
   auto name = in.required_text(key);
   check(key, what, known, name);
@@ -193,14 +206,14 @@ std::vector<std::string> step_reader::required_nodes(bool may_follow_events) {
 endpoint step_reader::place(const std::string& key) {
   auto e = endpoint::parse(in.required_text(key));
   check(key, "node", names.nodes, e.node);
-  check(key, "engine", names.engines, e.engine);
+  use_engine(key, e.engine);
   return e;
 }
 
 endpoint step_reader::place_to_choose(const std::string& key) {
   auto e = endpoint::parse(in.required_text(key));
   if (key != "to" || e.node != callers_node) expand(key, e.node, true);
-  check(key, "engine", names.engines, e.engine);
+  use_engine(key, e.engine);
   return e;
 }
 
@@ -214,7 +227,7 @@ std::vector<endpoint> step_reader::places(const std::string& key) {
   std::vector<endpoint> list;
   for (const auto& text : in.texts(key)) {
     const auto e = endpoint::parse(text);
-    check(key, "engine", names.engines, e.engine);
+    use_engine(key, e.engine);
     for (auto& one : expand(key, e.node, true)) list.push_back({std::move(one), e.engine});
   }
   if (list.empty()) in.problem("", "the key \"" + key + "\" is missing; expected a list of nodes or NODE/ENGINE");

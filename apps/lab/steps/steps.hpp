@@ -16,11 +16,15 @@ struct step_work {
 /// form, the step fails.
 step_result perform(const scenario_step& step, step_work& work);
 
+/// Returns whether an error is that of a check which had no evidence either way.
+bool lacks_evidence(const error& problem);
+
 /// The names that steps may use, to check them while they are read.
 struct scenario_names {
   const sim::scenario* scenario = nullptr; ///< has the groups of nodes
   std::vector<std::string> nodes;
   std::vector<std::string> engines;                                ///< on any node
+  std::set<std::string> used_engines;                              ///< those that a step has referred to
   std::vector<std::string> backgrounds, domains, topics, contents; ///< made by an earlier step
   std::optional<milliseconds> schedule_timeout;                    ///< if the work and the faults run beside the steps
   milliseconds clock_ahead{0};                                     ///< the most that a fault may put a clock ahead
@@ -94,6 +98,8 @@ struct step_reader {
   void check_code(const std::string& key, const std::string& code);
 
 private:
+  void use_engine(const std::string& key, const std::string& name);
+
   /// Returns the nodes that a name stands for, after it has checked the name.
   std::vector<std::string> expand(const std::string& key, const std::string& name, bool may_follow_events);
 };

@@ -114,9 +114,13 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   if (report.simulated && report.simulated->violation) t.kind = to_string(report.simulated->violation->what);
   t.problem = step->name + ": " + step->problem;
   t.has_hung = t.problem.find("HANSE_STEP_SECONDS sets this limit") != std::string::npos;
-  t.is_inconclusive |= step->line == 0 && step->code == errc::not_found;
+  const auto is_own_doubt = [&](const step_record& r) { // a `join` of the file repeats the error of such a step
+    return r.line == 0 && r.code == errc::not_found && r.problem == step->problem;
+  };
+  if (std::ranges::none_of(report.steps, is_own_doubt)) return t;
+  t.is_inconclusive = true;
   // The search has its own rules that follow events, so the number of a rule says nothing to the user.
-  if (const auto why = t.problem.find("no engine has reported"); step->line == 0 && why != std::string::npos)
+  if (const auto why = t.problem.find("no engine has reported"); why != std::string::npos)
     t.problem = "a fault of the file or of the search waited for an event, but " + t.problem.substr(why);
   return t;
 }
