@@ -139,7 +139,7 @@ public:
   /// Returns the identity of a node or engine as text. It is requested only once, because it never changes.
   expected<std::string> identity_of(const endpoint& e, step_scope& scope);
 
-  /// Saves `identity_of` its request, which a fault of the node could keep from being answered.
+  /// Remembers the identity of an engine, so that `identity_of` need not ask a node that may be down.
   void note_engine(const endpoint& e, const std::string& identity) { identities_.put(e.text(), identity); }
 
   /// Narrows a place to one node. "last:EVENT" means the node that reported the event most recently; this waits if

@@ -185,8 +185,7 @@ std::string describe(const action& a, const scenario& s);
 std::string node_name(const scenario& s, std::uint32_t index);
 std::vector<std::string> node_names(const scenario& s);
 
-/// Returns whether node `index` is in `group`. Every node is in "*". If no group has the name, it may be that of a
-/// node.
+/// Returns whether node `index` is in `group`. Every node is in "*". `group` may also name a single node.
 bool in_group(const scenario& s, std::uint32_t index, std::string_view group);
 
 /// Returns the nodes of `group`, ascending.

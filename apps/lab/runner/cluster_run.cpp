@@ -111,7 +111,7 @@ void note_idle_actions(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back("\"schedule\" has replaced the rules in \"faults\"; only a search combines the two");
 }
 
-/// Simulated nodes cannot find each other by themselves.
+/// Adds a note to a failed simulation if no step has linked its nodes.
 void note_missing_links(const scenario_file& plan, run_report& report) {
   if (report.ok || !report.simulated || plan.nodes.size() < 2 || plan.is_judged) return;
   if (!has_step(plan.steps, "add") && !has_step(plan.steps, "domain_join"))
@@ -136,7 +136,8 @@ void note_obstacles(const scenario_file& plan, const std::vector<step_record>& s
       "try a longer \"within_ms\"");
 }
 
-/// Repeats the checks at the end of a run. A scenario may break their rules afterwards on purpose, so the run passes.
+/// Repeats the checks at the end of a run, and adds the failing ones to `names`. The run still passes, because a
+/// scenario may break a rule on purpose after its check.
 void find_early_checks(const std::vector<scenario_step>& steps, step_work& work, std::set<std::string>& names) {
   for (const auto& step : steps) {
     find_early_checks(step.steps, work, names);
@@ -329,7 +330,8 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
   shown_.step_ended(record);
 }
 
-/// Stops at the first step that fails. But a check without evidence must not hide what the following checks find.
+/// Stops at the first step that fails. After an inconclusive check, it goes on with checks, waits and joins, because a
+/// later check may find a real failure.
 expected<unit> cluster_run::run_steps() {
   expected<unit> doubt = ok();
   for (std::size_t i = 0; i < plan_.steps.size(); ++i) {

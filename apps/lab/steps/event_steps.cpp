@@ -206,7 +206,7 @@ bool stays_down(const std::string& node, step_work& w) {
                              [&](const fault_span& f) { return f.stays && !f.to_us && f.place == node; });
 }
 
-/// Returns those of `nodes` that have to make progress. Fails if all are faulty or stay down.
+/// Returns `nodes` without the nodes that are faulty or stay down. Fails if no node is left.
 expected<std::vector<std::string>> survivors_of(std::vector<std::string> nodes, step_work& w) {
   std::erase_if(nodes, [&](const std::string& node) { return is_faulty(node, w) || stays_down(node, w); });
   if (nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty or stay down"};
@@ -240,7 +240,7 @@ calm_verdict await_progress(const std::string& name, const std::vector<std::stri
   return error{errc::bad_value, text};
 }
 
-/// Returns how long faults begin beside a step. Gives the step time until the last one has ended, and `within`.
+/// Extends a step's timeout by the time of the faults and by `within`. Returns for how long new faults may begin.
 milliseconds allow_for_faults(step_reader& r, milliseconds within) {
   r.step.timeout += r.names.schedule_timeout.value_or(milliseconds{0}) + within;
   return milliseconds{r.names.schedule_timeout ? r.names.scenario->duration_ms : 0};

@@ -52,8 +52,8 @@ private:
     return {best_.document, {best_.attempt.seed, {std::move(changed), best_.attempt.faults.event_rules}}, {}};
   }
 
-  /// Runs candidates side by side, and takes the first with which the same failure happens. No further check may lose
-  /// its evidence, because the file has to pass once its bug is mended.
+  /// Runs candidates side by side, and takes the first that fails in the same way. Skips a candidate that has more
+  /// inconclusive checks, because its file would not pass once the bug is mended.
   std::optional<std::size_t> take_first_failing(std::vector<failing_run> candidates) {
     std::size_t started = 0, taken = 0;
     std::optional<std::size_t> found;
