@@ -19,7 +19,6 @@
 #include "hanse/actors/store/store_shell.hpp"
 #include "hanse/actors/transport/transport_shell.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
-#include "hanse/crypto/blake3.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/transport/router/start_notices.hpp"
 
@@ -207,8 +206,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   tuning.link.ours.protocols.push_back(whole_batches_protocol);
   tuning.link.ours.protocols.push_back(delegations_protocol);
   tuning.link.ours.protocols.push_back(wide_streams_protocol);
-  // A simulation brings its own sessions. Its runs must not depend on the processor or on optional libraries.
-  if (has_blake3() && !tuning.sessions) tuning.link.ours.protocols.push_back(blake3_protocol);
+  if (core->services->machine().reads_blake3) tuning.link.ours.protocols.push_back(blake3_protocol);
   HANSE_TRY(t.sessions, tuning.sessions ? std::move(tuning.sessions) : tls_sessions(*core->key));
   auto pool = std::move(tuning.pool);
   pool.self = self;

@@ -1,10 +1,10 @@
 // SHA-256 by OpenSSL's direct functions. Through EVP, a short message takes 270 ns more, twice the time of its hash.
 #include "hanse/crypto/sha256.hpp"
 
-#include <openssl/crypto.h>
+#include "hanse/crypto/internal/instructions.hpp"
+
 #include <openssl/sha.h>
 
-#include <cstdio>
 #include <type_traits>
 
 namespace hanse {
@@ -27,15 +27,7 @@ digest sha256(std::initializer_list<byte_view> parts) noexcept {
 }
 
 bool has_sha256_instructions() noexcept {
-  static const bool has = [] {
-    constexpr int x86_bit = 29, arm_bit = 4; // as the manual page OPENSSL_ia32cap and OpenSSL's arm_arch.h define them
-    const auto* settings = OpenSSL_version(OPENSSL_CPU_INFO);
-    unsigned long long features = 0;
-    if (std::sscanf(settings, "CPUINFO: OPENSSL_ia32cap=%*x:%llx", &features) == 1)
-      return (features >> x86_bit & 1) != 0;
-    return std::sscanf(settings, "CPUINFO: OPENSSL_armcap=%llx", &features) == 1 && (features >> arm_bit & 1) != 0;
-  }();
-  return has;
+  return internal::usable_instructions().has_sha256;
 }
 
 sha256_stream::sha256_stream() noexcept {

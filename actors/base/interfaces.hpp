@@ -83,6 +83,7 @@ CAF_ADD_ATOM(hanse, hanse, resume_atom)
 CAF_ADD_ATOM(hanse, hanse, established_atom)
 CAF_ADD_ATOM(hanse, hanse, credit_atom)
 CAF_ADD_ATOM(hanse, hanse, adverts_atom)
+CAF_ADD_ATOM(hanse, hanse, sealed_atom)
 CAF_ADD_ATOM(hanse, hanse, drained_atom)
 CAF_ADD_ATOM(hanse, hanse, closed_atom)
 CAF_ADD_ATOM(hanse, hanse, datagrams_atom)
@@ -318,6 +319,7 @@ using link_actor =
                      caf::result<void>(credit_atom),           // enough input was handled to read on
                      caf::result<void>(start_link_atom, caf::strong_actor_ptr), // mem://: the peer's link
                      caf::result<void>(adverts_atom, std::vector<bytes>),
+                     caf::result<void>(sealed_atom, std::vector<bytes>), // payloads that a test has made
                      caf::result<void>(drained_atom),                 // from itself: no more messages will come
                      caf::result<void>(closed_atom, std::string),     // mem://: the peer's link is gone
                      caf::result<void>(close_link_atom, error, bool), // true: sends what waits first

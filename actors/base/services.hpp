@@ -7,6 +7,8 @@
 #include "hanse/actors/base/log.hpp"
 #include "hanse/actors/base/messages.hpp"
 #include "hanse/actors/base/node_clock.hpp"
+#include "hanse/crypto/blake3.hpp"
+#include "hanse/crypto/sha256.hpp"
 #include "hanse/protocols/wire/path.hpp"
 
 #include <caf/disposable.hpp>
@@ -37,6 +39,13 @@ inline constexpr std::size_t trace_events_max = 16384; ///< remembered per node;
 inline constexpr std::uint32_t log_window_ms = 10'000;
 inline constexpr std::uint64_t log_lines_max = 50; ///< per event and window, because other nodes can cause most events
 
+/// The choices of a node that follow from its machine. A simulation draws them from its seed.
+struct machine_traits {
+  bool has_sha256 = has_sha256_instructions();
+  bool reads_blake3 = has_blake3();
+  bool steps_lone_messages = true; ///< link and router pass them on one thread (internal/lone_steps.hpp)
+};
+
 /// What the test kit (hanse/test/world.hpp) replaces to run nodes with a seed and in virtual time. By default, the real
 /// ones are used.
 struct node_environment {
@@ -50,6 +59,7 @@ struct node_environment {
   bool shares_metrics = false;
   /// Runs in the store's thread before each commit. It can sleep to slow the commit, or return an error to fail it.
   std::function<expected<unit>()> before_commit = {};
+  machine_traits machine = {};
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -93,6 +103,7 @@ public:
   time_ms now_ms() const { return now_us() / 1000; }
 
   random_source& random() const noexcept { return *environment_.random; }
+  const machine_traits& machine() const noexcept { return environment_.machine; }
   const std::vector<node_observer*>& observers() const noexcept { return environment_.observers; }
 
   /// Returns false outside of the test kit, where actors run by themselves; see node_environment.

@@ -307,13 +307,13 @@ void router_shell::finish() {
   if (is_stopping_ && router_.may_stop(!posts_->empty())) stop();
 }
 
-/// An idle router signs and writes a lone message itself. In a simulation, the world decides who runs when.
+/// An idle router signs and writes a lone message itself.
 void router_shell::send_to_link(link_batch batch, bool is_only_batch) {
   const auto count = count_messages(batch.messages);
   services_->counters.sent.inc(count);
   const auto link = actor_of<link_actor>(batch.link);
   if (is_only_batch && count == 1 && internal::is_lone(count, batch.messages.front().message.body.size()) &&
-      !services_->is_simulated() && compat::mailbox_is_empty(self_))
+      services_->machine().steps_lone_messages && compat::mailbox_is_empty(self_))
     internal::tell_on_this_thread(link, self_->context(), std::move(batch.messages));
   else
     compat::send(self_, link, std::move(batch.messages));

@@ -87,6 +87,13 @@ link_actor::behavior_type link_shell::make_behavior() {
           }
         });
       },
+      [this](sealed_atom, const std::vector<bytes>& payloads) {
+        run([&](auto& fx) {
+          for (const auto& payload : payloads)
+            if (auto sent = link_.send_data(payload, fx); !sent)
+              services_->refuse("payload_not_sent", peer_, sent.error());
+        });
+      },
       [this](closed_atom, const std::string& why) {
         read_from_wire(true);
         run([&](auto& fx) { link_.disconnected({errc::link_closed, why}, fx); });
@@ -216,7 +223,7 @@ void link_shell::send_waiting(bool at_any_rate) {
 bytes link_shell::payload_of(const key_pair& key, std::span<const message_burst> messages, bytes buffer) {
   const auto is_proven = [this](const auto& m) { return has_inner_proof(*m.first, m.count, services_->self, peer_); };
   if (reads_unsigned_ && std::ranges::all_of(messages, is_proven)) return pack_unsigned(messages);
-  const auto form = fastest_form(link_.batches(), messages);
+  const auto form = fastest_form(link_.batches(), messages, services_->machine().has_sha256);
   const auto is_from_first = [&](const auto& m) { return m.first->source == messages.front().first->source; };
   if (std::ranges::all_of(messages, is_from_first))
     return seal(key, messages, services_->random(), form, std::move(buffer));
@@ -351,7 +358,7 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
     // A false clock gains a peer at most clock_skew_max_ms in which to use a delegation.
     adjust_times(m.message, measured.clock_ahead_ms.value_or(0), measured.clock_error_ms);
   }
-  was_lone_ = socket_ && internal::is_lone(count, size);
+  was_lone_ = services_->machine().steps_lone_messages && (socket_ || simulated_wire()) && internal::is_lone(count, size);
   if (marks_.takes_over) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
   else if (was_lone_ && compat::mailbox_is_empty(self_))

@@ -5,7 +5,6 @@
 
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/encryption/chacha20.hpp"
-#include "hanse/crypto/sha256.hpp"
 #include "hanse/protocols/wire/internal/envelope_parts.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -49,8 +48,9 @@ byte_view bytes_of(std::span<const digest> hashes) noexcept {
 }
 
 /// Returns the hash that is signed for a whole batch. `content` is the part of the payload after the signature.
+/// A build without BLAKE3 meets that form only in a simulation, where SHA-256 stands in.
 digest hash_whole(payload_kind kind, byte_view content) noexcept {
-  const auto hash = kind == payload_kind::blake3_whole ? blake3(content) : sha256(content);
+  const auto hash = kind == payload_kind::blake3_whole && has_blake3() ? blake3(content) : sha256(content);
   return sha256({as_byte_view(whole_context), std::array{static_cast<std::byte>(kind)}, hash.view()});
 }
 
@@ -96,7 +96,7 @@ void write_payload_head(msgpack_writer& out, payload_kind kind, bool has_delegat
 bool read_payload_head(msgpack_reader& in, payload_kind& kind) {
   const auto count = in.array(codec_tokens_max);
   if (in.unsigned_integer() != payload_version) in.fail(errc::bad_version);
-  kind = internal::read_number<payload_kind>(in, has_blake3() ? payload_kind::blake3_whole : payload_kind::whole);
+  kind = internal::read_number<payload_kind>(in, payload_kind::blake3_whole);
   const bool is_known = kind <= payload_kind::alone_from_list || kind >= payload_kind::whole;
   const bool has_delegations = kind >= payload_kind::whole && count == field_count_of(kind) + 1;
   if (!is_known || (count != field_count_of(kind) && !has_delegations)) in.fail(errc::bad_value);
@@ -167,12 +167,13 @@ std::vector<delegation> read_delegations(msgpack_reader& in, const identity& nod
   return all;
 }
 
-/// Checks that the signer of a batch may sign this message, if the batch's delegations are valid.
+/// Checks that the signer of a batch may sign this message, if the batch's delegations are valid. A false source has
+/// the same error as in a payload with one message, where it cannot be told from a broken signature.
 expected<unit> check_signer(const unopened_batch& payload, const envelope& e) {
   if (e.source == payload.source) return ok();
   const auto d = std::ranges::lower_bound(payload.delegations, e.source, {}, &delegation::engine);
   if (d == payload.delegations.end() || d->engine != e.source)
-    return error{errc::wrong_signer, "source of a message in a batch"};
+    return error{errc::bad_signature, "the source of a message has not signed its batch"};
   if (e.expires_ms() > d->until_ms) return error{errc::wrong_signer, "a message outlives its source's delegation"};
   return ok();
 }
@@ -317,8 +318,8 @@ bytes seal_as_node(const key_pair& node, std::span<const message_burst> messages
   return seal_batch(node, messages, random, static_cast<payload_kind>(form), std::move(buffer), delegations);
 }
 
-batch_form fastest_form(batch_form newest, std::span<const message_burst> messages) noexcept {
-  if (newest != batch_form::blake3_whole || !has_sha256_instructions()) return newest;
+batch_form fastest_form(batch_form newest, std::span<const message_burst> messages, bool has_sha256) noexcept {
+  if (newest != batch_form::blake3_whole || !has_sha256) return newest;
   std::size_t size = 0;
   for (const auto& burst : messages) size += burst.first->body.size();
   return size >= blake3_size_min ? newest : batch_form::whole;

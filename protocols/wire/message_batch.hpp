@@ -2,6 +2,7 @@
 // batch is signed by its only source, or by the node of all its sources. Layout: docs/reference/wire.md.
 #pragma once
 
+#include "hanse/crypto/sha256.hpp"
 #include "hanse/crypto/signatures/signature.hpp"
 #include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/delegation.hpp"
@@ -28,9 +29,10 @@ enum class batch_form : std::uint8_t {
   blake3_whole = 8, ///< the same with BLAKE3 in place of SHA-256; only for nodes that have it (blake3.hpp)
 };
 
-/// Returns the form that signs these messages fastest on this processor, for a peer that reads all forms up to
-/// `newest`.
-batch_form fastest_form(batch_form newest, std::span<const message_burst> messages) noexcept;
+/// Returns the form that signs these messages fastest on a processor with or without SHA instructions, for a peer that
+/// reads all forms up to `newest`.
+batch_form fastest_form(batch_form newest, std::span<const message_burst> messages,
+                        bool has_sha256 = has_sha256_instructions()) noexcept;
 
 /// The hash of a message that signatures and proofs cover: over all bytes of its envelope.
 digest message_hash(byte_view message) noexcept;

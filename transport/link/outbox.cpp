@@ -16,11 +16,6 @@ std::size_t payload_target_for(const envelope& e, std::size_t usual) {
   return e.body.size() >= bulk_message_min && e.protocol.name == "hanse.circuit" ? circuit_payload_target : usual;
 }
 
-/// Tests send messages with a wrong key. Such a message must not spoil a batch of others.
-bool has_own_key(const outbound& m) {
-  return m.signer->identity() == m.message.source;
-}
-
 } // namespace
 
 /// If an ack waited behind a transfer, the peer would repeat what it acknowledges. It must not overtake unreliable
@@ -97,7 +92,7 @@ expected<std::size_t> outbox::send_next(std::size_t room, time_us now, const sen
     const auto delegations = source_count > 1 ? source_count * delegation_size_max : 0;
     const bool fits = count + m.count <= batch_size_max && source_count <= sources_max_ &&
                       with_it + delegations <= std::min(room, payload_target_for(m.message, payload_target_));
-    if (!messages.empty() && (!fits || (is_new && !(has_own_key(first) && has_own_key(m))))) return false;
+    if (!messages.empty() && !fits) return false;
     if (is_new) sources.insert(known, m.message.source);
     if (m.is_patient && !m.message.stream && m.message.expires_ms() <= now / 1000) m.message.sent_ms = now / 1000;
     used = with_it;

@@ -2,6 +2,7 @@
 // copies. Sources: RFC 8446, RFC 7301 (ALPN), OpenSSL 3.0 manual pages.
 #include "hanse/transport/session/tls_session.hpp"
 
+#include "hanse/crypto/internal/instructions.hpp"
 #include "hanse/transport/session/internal/tls_alpn.hpp"
 #include "hanse/transport/session/internal/tls_certificate.hpp"
 
@@ -25,17 +26,6 @@ constexpr unsigned idle_messages_max = 32;
 constexpr std::size_t record_overhead = 5 + 1 + 16; // header, content type, tag (RFC 8446 section 5.2)
 
 const std::string stream_alpn{"\x07hanse/1"};
-
-// AES without hardware leaks its key through timing and is slower than ChaCha20.
-bool has_hardware_aes() noexcept {
-#if defined(__x86_64__) || defined(__i386__)
-  return __builtin_cpu_supports("aes");
-#elif defined(__ARM_FEATURE_AES) || defined(__ARM_FEATURE_CRYPTO)
-  return true;
-#else
-  return false;
-#endif
-}
 
 class tls_session final : public secure_session {
 public:
@@ -277,7 +267,9 @@ expected<unit> tls_session::export_secret(std::string_view label, byte_view cont
 }
 
 bool configure_protocol(SSL_CTX* ctx) {
-  const char* suites = has_hardware_aes() ? "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"
+  // AES without hardware leaks its key through timing and is slower than ChaCha20.
+  const bool prefers_aes = internal::usable_instructions().has_aes;
+  const char* suites = prefers_aes ? "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"
                                           : "TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256";
   SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
                                SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);

@@ -4,6 +4,7 @@
 #include "hanse/actors/engine/body.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/protocols/wire/message_batch.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse::test {
@@ -13,18 +14,20 @@ expected<unit> forge_messages(node& from, const identity& target, std::string_vi
   using hanse::internal::ask;
   const auto& core = *from.core();
   HANSE_TRY(const auto link, ask<caf::strong_actor_ptr>(core, core.router, get_link_atom_v, target));
-  const auto stranger = key_pair::generate(core.services->random());
-  outbound m;
-  m.signer = kind == "impostor" ? stranger : *core.key;
-  m.message.source = claim ? claim : kind == "replay" ? from.id() : stranger.identity();
-  m.message.destination = target;
-  m.message.protocol = node_protocol();
-  m.message.body = shared_bytes{*encode_body(std::string{"ping"})};
-  for (std::uint32_t i = 0; i < count; ++i) { // one by one, so that each gets a signature of its own
-    m.message.sent_ms = core.services->now_ms();
-    m.message.id = std::max(core.services->now_us(), m.message.id + 1);
-    for (int copies = kind == "replay" ? 2 : 1; copies > 0; --copies)
-      HANSE_CHECK(ask<unit>(core, caf::actor_cast<link_actor>(link), std::vector{m}));
+  const auto key = kind == "impostor" ? key_pair::generate(core.services->random()) : *core.key;
+  envelope m;
+  m.source = claim ? claim : key.identity();
+  m.destination = target;
+  m.protocol = node_protocol();
+  m.body = shared_bytes{*encode_body(std::string{"ping"})};
+  for (std::uint32_t i = 0; i < count; ++i) {
+    m.sent_ms = core.services->now_ms();
+    m.id = std::max(core.services->now_us(), m.id + 1);
+    const auto wire = encode(m);
+    auto signature = sign_single(key, message_hash(wire));
+    if (kind == "broken_signature") signature.front() ^= std::byte{1};
+    const std::vector<bytes> copies(kind == "replay" ? 2 : 1, wrap(wire, {signature}));
+    HANSE_CHECK(ask<unit>(core, caf::actor_cast<link_actor>(link), sealed_atom_v, copies));
   }
   return ok();
 }

@@ -6,8 +6,8 @@
 namespace hanse::test {
 
 /// Sends `count` messages to the engine `target`, past the router. `kind` is "broken_signature", "replay" or
-/// "impostor". An impostor has a key that this node does not host, or says that it is `claim`. Errors: `unreachable`
-/// (no link).
+/// "impostor". The first two come from the node itself. An impostor has a key that this node does not host, and may say
+/// that it is `claim`. Errors: `unreachable` (no link).
 expected<unit> forge_messages(node& from, const identity& target, std::string_view kind, std::uint32_t count,
                               const identity& claim = {});
 

@@ -32,6 +32,20 @@ void end_at_once(const caf::strong_actor_ptr& actor) {
                     caf::make_message(caf::exit_msg{actor->address(), caf::exit_reason::kill}), nullptr);
 }
 
+/// Returns numbers that follow from the seed and the name alone, whatever else the world has drawn.
+seeded_random random_for(std::uint64_t seed, const std::string& name) {
+  const auto hash = blake2b_256({as_byte_view(std::to_string(seed)), as_byte_view(name)});
+  std::uint64_t drawn = 0;
+  for (const auto b : hash.view().first(8)) drawn = drawn << 8 | std::to_integer<std::uint64_t>(b);
+  return seeded_random{drawn};
+}
+
+machine_traits draw_machine(seeded_random random) {
+  return {.has_sha256 = random.below(2) == 0,
+          .reads_blake3 = random.below(4) != 0,
+          .steps_lone_messages = random.below(2) == 0};
+}
+
 replica_stage stage_in(world& w) {
   const auto save_table = [&w](const std::string& node, const std::string& table) {
     return [&w, node, table, rows = w.disk_of(node).tables[table]] { w.disk_of(node).tables[table] = rows; };
@@ -152,10 +166,7 @@ world::~world() {
 
 const key_pair& world::key(const std::string& name) {
   if (const auto known = keys_.find(name); known != keys_.end()) return known->second;
-  const auto hash = blake2b_256({as_byte_view(std::to_string(seed_)), as_byte_view(name)});
-  std::uint64_t drawn = 0;
-  for (const auto b : hash.view().first(8)) drawn = drawn << 8 | std::to_integer<std::uint64_t>(b);
-  seeded_random random{drawn};
+  auto random = random_for(seed_, name);
   return keys_.emplace(name, key_pair::generate(random)).first->second;
 }
 
@@ -206,6 +217,7 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     return start + system_.now_us() + 1000 * slept_ms_;
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
+  environment.machine = draw_machine(random_for(seed_, "machine of " + name));
   environment.run_actors = [this, number = h.life](const auto& done) {
     // A planned action that calls the node gets a worker, because no fault can end while it waits.
     const auto workers = depth_ > 0 ? std::exchange(workers_, 0) : workers_;

@@ -3,7 +3,6 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/transport/link_shell.hpp"
 #include "hanse/common/base/wall_clock.hpp"
-#include "hanse/crypto/blake3.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/program/runtime/names.hpp"
 
@@ -196,7 +195,6 @@ expected<unit> allow_message_faults(node_tuning& tuning, const key_pair& key) {
   tuning.sessions = [tls = std::move(tls)](link_role role, const link_config& link) -> std::unique_ptr<secure_session> {
     return std::make_unique<disturbed_session>(tls(role, link));
   };
-  if (has_blake3()) tuning.link.ours.protocols.push_back(blake3_protocol); // as a node does with sessions of its own
   return ok();
 }
 

@@ -252,15 +252,13 @@ TEST_CASE("the signature of a whole batch is the one that the reference describe
   CHECK(equal(signature, sign_single(key(1), covered)));
 }
 
-TEST_CASE("a whole batch is refused if it names another form, or has a message of another source") {
-  auto messages = plain_envelopes(2);
+TEST_CASE("a whole batch is refused if it names another form") {
+  const auto messages = plain_envelopes(2);
   auto payload = sealed(key(1), messages, 1, batch_form::whole);
   for (const auto form : {1, 2, 4, 5, 8}) {
     payload[2] = static_cast<std::byte>(form);
     CHECK(open_error(payload) != errc::none);
   }
-  messages[1].source = id(3);
-  CHECK(open_error(sealed(key(1), messages, 1, batch_form::whole)) == errc::wrong_signer);
 }
 
 TEST_CASE("a single message can be signed with BLAKE3, and no bit of it can change" * doctest::skip(!has_blake3())) {
@@ -273,10 +271,11 @@ TEST_CASE("a single message can be signed with BLAKE3, and no bit of it can chan
 TEST_CASE("large batches are hashed with BLAKE3 if the peer reads it, and small ones only without SHA instructions") {
   auto message = plain_envelope();
   const std::array<message_burst, 1> burst{{{&message}}};
-  CHECK((fastest_form(batch_form::blake3_whole, burst) == batch_form::whole) == has_sha256_instructions());
+  CHECK(fastest_form(batch_form::blake3_whole, burst, true) == batch_form::whole);
+  CHECK(fastest_form(batch_form::blake3_whole, burst, false) == batch_form::blake3_whole);
   message.body = shared_bytes{bytes(65'536)};
   for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole})
-    CHECK(fastest_form(form, burst) == form);
+    for (const bool has_sha256 : {false, true}) CHECK(fastest_form(form, burst, has_sha256) == form);
 }
 
 TEST_CASE("the hashes of a list are salted, so that a forwarded message does not confirm guesses about the others") {
@@ -391,11 +390,22 @@ TEST_CASE("the signature is checked before an envelope is decoded") {
   CHECK(open_error(out.view()) == errc::bad_signature);
 }
 
-TEST_CASE("a batch is refused if it contains a message of another source") {
-  auto messages = plain_envelopes(3);
-  messages[2].source = id(2);
-  CHECK(open_error(sealed(key(1), messages)) == errc::wrong_signer);
-  CHECK(open_error(sealed(key(2), plain_envelopes(3))) == errc::wrong_signer);
+TEST_CASE("a false source and a broken signature are refused for one reason in every form") {
+  for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole})
+    for (const std::size_t count : {1, 3}) {
+      CAPTURE(static_cast<int>(form));
+      CAPTURE(count);
+      auto messages = plain_envelopes(count);
+      auto payload = sealed(key(1), messages, 1, form);
+      REQUIRE(open_error(payload) == errc::none);
+      const auto read = read_payload(shared_bytes{bytes{payload}}).value();
+      const auto signature = read.signed_hash ? std::get<signature_bytes>(read.signature.value) : read.batch.signature;
+      *std::ranges::search(payload, signature).begin() ^= std::byte{1};
+      CHECK(open_error(payload) == errc::bad_signature);
+      CHECK(open_error(sealed(key(2), messages, 1, form)) == errc::bad_signature);
+      messages.back().source = id(2);
+      CHECK(open_error(sealed(key(1), messages, 1, form)) == errc::bad_signature);
+    }
 }
 
 TEST_CASE("a message is refused if another key than its source's signed it") {
