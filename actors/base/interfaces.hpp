@@ -320,9 +320,9 @@ using link_actor =
                      caf::result<void>(start_link_atom, caf::strong_actor_ptr), // mem://: the peer's link
                      caf::result<void>(adverts_atom, std::vector<bytes>),
                      caf::result<void>(sealed_atom, std::vector<bytes>), // payloads that a test has made
-                     caf::result<void>(drained_atom),                 // from itself: no more messages will come
-                     caf::result<void>(closed_atom, std::string),     // mem://: the peer's link is gone
-                     caf::result<void>(close_link_atom, error, bool), // true: sends what waits first
+                     caf::result<void>(drained_atom),                    // from itself: no more messages will come
+                     caf::result<void>(closed_atom, std::string),        // mem://: the peer's link is gone
+                     caf::result<void>(close_link_atom, error, bool),    // true: sends what waits first
                      caf::result<void>(flush_atom)>;
 
 } // namespace hanse

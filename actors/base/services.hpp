@@ -9,6 +9,7 @@
 #include "hanse/actors/base/node_clock.hpp"
 #include "hanse/crypto/blake3.hpp"
 #include "hanse/crypto/sha256.hpp"
+#include "hanse/protocols/wire/capacity.hpp"
 #include "hanse/protocols/wire/path.hpp"
 
 #include <caf/disposable.hpp>
@@ -60,6 +61,7 @@ struct node_environment {
   /// Runs in the store's thread before each commit. It can sleep to slow the commit, or return an error to fail it.
   std::function<expected<unit>()> before_commit = {};
   machine_traits machine = {};
+  internal::capacity capacity = {};
 };
 
 /// Counts what the node does. One increment is two relaxed atomic additions.
@@ -104,6 +106,7 @@ public:
 
   random_source& random() const noexcept { return *environment_.random; }
   const machine_traits& machine() const noexcept { return environment_.machine; }
+  const internal::capacity& capacity() const noexcept { return environment_.capacity; }
   const std::vector<node_observer*>& observers() const noexcept { return environment_.observers; }
 
   /// Returns false outside of the test kit, where actors run by themselves; see node_environment.
@@ -158,6 +161,7 @@ public:
   node_counters counters;
   /// A peer of release 0.2 has linked. It refuses an event that names its handler, so only ambiguous ones do that.
   std::atomic<bool> has_met_0_2{false};
+  std::atomic<bool> are_domains_loading{true}; ///< the node has not read their members from its disk yet
   const identity self;
   std::function<void(const error&)> on_fatal; ///< set before the actors start
   const std::shared_ptr<internal::supervisor> supervisor;

@@ -309,7 +309,8 @@ private:
       HANSE_TRY(large, table_->pieces.take(to.header->transfer));
     }
     auto call = decode(to, large.room ? byte_view{large.arguments} : question.value_or(a.payload));
-    if (!call && options_.durable) options_.durable->set_unreadable(call.error());
+    const bool is_refused = call.code() == errc::permission_denied && !a.in.was_kept; // its sender still has it
+    if (!call && !is_refused && options_.durable) options_.durable->set_unreadable(call.error());
     if (!call) return call.error();
     static_cast<internal::remote_actor*>(to.sender->get())->note_arrival();
     const auto mid = open_request_for(a, *call, question, host);

@@ -47,7 +47,8 @@ router_shell::router_shell(pointer self, services_ptr services, const key_pair& 
                            transport_actor transport, store_actor store, std::weak_ptr<const node_core> core)
     : self_(self), services_(std::move(services)), posts_(std::move(posts)), transport_(std::move(transport)),
       store_(std::move(store)), core_(std::move(core)),
-      router_(key, std::move(options), std::move(pool), services_->random(), *this, services_->now_us()) {
+      router_(key, std::move(options), std::move(pool), services_->random(), *this, services_->now_us(),
+              services_->capacity()) {
   if (services_->is_simulated()) internal::start_audits();
   compat::ignore_stray_errors(self_);
   router_.set_domains_loading(true);
@@ -223,7 +224,10 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](set_members_atom, domain_members& d) {
         return answer_of(run([&] { return router_.known().set_domain(std::move(d)); }));
       },
-      [this](set_members_atom) { run([&] { router_.set_domains_loading(false); }); },
+      [this](set_members_atom) {
+        services_->are_domains_loading = false;
+        run([&] { router_.set_domains_loading(false); });
+      },
   };
 }
 

@@ -358,7 +358,8 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
     // A false clock gains a peer at most clock_skew_max_ms in which to use a delegation.
     adjust_times(m.message, measured.clock_ahead_ms.value_or(0), measured.clock_error_ms);
   }
-  was_lone_ = services_->machine().steps_lone_messages && (socket_ || simulated_wire()) && internal::is_lone(count, size);
+  was_lone_ =
+      services_->machine().steps_lone_messages && (socket_ || simulated_wire()) && internal::is_lone(count, size);
   if (marks_.takes_over) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
   else if (was_lone_ && compat::mailbox_is_empty(self_))

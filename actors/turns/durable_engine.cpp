@@ -110,6 +110,7 @@ private:
   public:
     explicit step(turn_shell& engine) : engine_(engine), guard_(engine.mutex_) {
       engine_.machine_->set_time(engine_.services_->now_us());
+      engine_.machine_->set_domains_loading(engine_.services_->are_domains_loading);
     }
     step(const step&) = delete;
     step& operator=(const step&) = delete;
@@ -184,8 +185,12 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
     machine->tick();
   });
   at_jumps_ = services_->tick_at_jumps(caf::weak_actor_ptr{sink_.get()});
-  internal::turn_config config{id_, services_->self, quota_bytes, sink_,
-                               from_caf(caf::make_error(caf::sec::runtime_error))};
+  internal::turn_config config{id_,
+                               services_->self,
+                               quota_bytes,
+                               sink_,
+                               from_caf(caf::make_error(caf::sec::runtime_error)),
+                               services_->capacity()};
   machine_ = std::make_unique<internal::turn_machine>(std::move(config), internal::rows_of(std::move(disk), id_),
                                                       services_->random(), services_->now_us());
   const auto loaded = machine_->load();

@@ -80,6 +80,7 @@ verdict gate::decide(const visit& v) const {
     return {verdict::kind::not_yet, {errc::queue_full, "the engine's node is still loading its domains; try again"}};
   if (v.what == purpose::send_piece && v.is_awaited) return {};
   if (!result) return result;
+  if (v.flaw.code != errc::none) return {verdict::kind::no, v.flaw};
   if (v.names_reference) return refused("an engine has no references", errc::bad_value);
   if (v.what == purpose::supervise && !may_supervise(*this, v))
     return refused("only the supervisors of an engine may end it, link it to themselves or send it an error; "
@@ -107,9 +108,18 @@ bool gate::admits_node(purpose what, const identity& node,
          (access && std::ranges::any_of(access->individuals(), passes_there));
 }
 
+visit visit_of(const envelope& message, const identity& node) {
+  const party signer{message.source, node};
+  const auto call = read_call(message.body.view());
+  if (!call) return {.signer = signer, .flaw = call.error()};
+  auto v = visit_of(call->header, signer);
+  v.arguments = call->arguments;
+  if (is_stored_answer(message, call->header)) v.what = purpose::answer;
+  return v;
+}
+
 visit visit_of(const call_header& header, const party& signer) {
   visit v{.signer = signer, .named = header.named, .names_reference = static_cast<bool>(header.target)};
-  if (header.kind == call_kind::answer) v.what = purpose::answer;
   if (header.kind == call_kind::piece) v.what = purpose::send_piece;
   if (header.kind == call_kind::link || header.kind == call_kind::exit) v.what = purpose::supervise;
   if (header.kind == call_kind::hold || header.kind == call_kind::release || header.kind == call_kind::down)

@@ -1,8 +1,8 @@
 // The gate decides what another party may do to an engine, and learn about it. All rules are in `gate::decide`.
 //
 // The router asks the gate before it keeps or delivers anything for an engine with rules, and before it tells another
-// node of the engine. The engine's gateway asks again when it decodes a message, because only the gateway knows the
-// handlers. Neither has rules of its own.
+// node of the engine. A durable engine asks again when the turn of a stored message begins, and the gateway of a C++
+// engine when it decodes a message, because only the gateway knows the handlers. None of them has rules of its own.
 #pragma once
 
 #include "hanse/protocols/routing/engine_access.hpp"
@@ -34,9 +34,13 @@ struct visit {
   bool is_awaited = false;          ///< the engine waits for an answer of the signer
   bool are_domains_loading = false; ///< the node has not read the members of its domains from its disk yet
   byte_view arguments = {};         ///< of a call, if the asker cannot decode them
+  error flaw = {};                  ///< why the message cannot be read; only an admitted party learns that
 };
 
-/// Returns the visit that a message with this header makes.
+/// Returns the visit that a message from this node makes. It has a view of the message's arguments.
+visit visit_of(const envelope& message, const identity& node);
+
+/// The same for a message with this header that is on its way to a handler.
 visit visit_of(const call_header& header, const party& signer);
 
 struct verdict {

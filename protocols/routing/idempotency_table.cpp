@@ -51,11 +51,14 @@ expected<unit> idempotency_table::restore(const record& r) {
   HANSE_CHECK(in.finish());
   if (e.end.kind == message_kind::ask)
     e.end = {message_kind::fault, doubt("its node stopped while the engine handled it")};
-  if (entries_.insert_or_assign(key{caller, engine, number}, std::move(e)).second) ++per_caller_[caller];
+  if (!entries_.insert_or_assign(key{caller, engine, number}, std::move(e)).second) return ok();
+  ++per_caller_[caller];
+  key_shares_.restore({});
   return ok();
 }
 
-expected<idempotency_table::verdict> idempotency_table::take(const envelope& request, time_ms now) {
+expected<idempotency_table::verdict> idempotency_table::take(const envelope& request, time_ms now,
+                                                             const account& from) {
   const key k{request.source, request.destination, request.in_reply_to};
   const auto hash = blake2b_256({as_byte_view(request.protocol.name), split_call(request.body.view()).arguments});
   if (const auto i = entries_.find(k); i != entries_.end()) {
@@ -67,12 +70,17 @@ expected<idempotency_table::verdict> idempotency_table::take(const envelope& req
     return verdict{};
   }
   const auto count = per_caller_.find(request.source);
-  if (entries_.size() >= idempotent_requests_max ||
-      (count != per_caller_.end() && count->second >= idempotent_per_caller_max))
-    return error{errc::queue_full, "too many idempotency keys are remembered; each is for an hour"};
+  if (count != per_caller_.end() && count->second >= per_caller_max_)
+    return error{errc::queue_full, "too many idempotency keys of this caller are remembered; each is for an hour"};
+  if (!key_shares_.take(from.node, 1, from.established)) {
+    const auto holder = key_shares_.largest_user();
+    return error{errc::queue_full, "too many idempotency keys are remembered, most of them " +
+                                       (holder ? "for the node " + to_short_string(holder) : "from before a restart") +
+                                       "; each is for an hour"};
+  }
   ++per_caller_[request.source];
   open_.emplace(std::pair{request.source, request.id}, k);
-  const auto& e = entries_.emplace(k, entry{hash, now + idempotency_ms, {request.id}}).first->second;
+  const auto& e = entries_.emplace(k, entry{hash, now + idempotency_ms, {request.id}, {}, from.node}).first->second;
   return verdict{true, {}, record_of(k, &e)};
 }
 
@@ -87,8 +95,7 @@ std::pair<std::vector<message_id>, std::optional<record>> idempotency_table::ans
   std::erase(others, answer.in_reply_to);
   if (!was_handled(answer)) { // the engine did not handle it, so it may get a repetition
     auto gone = record_of(i->first, nullptr);
-    forget(answer.destination);
-    entries_.erase(i);
+    erase(i);
     return {std::move(others), std::move(gone)};
   }
   const bool is_kept = answer.body.size() <= idempotent_answer_max;
@@ -99,7 +106,7 @@ std::pair<std::vector<message_id>, std::optional<record>> idempotency_table::ans
 
 void idempotency_table::undo(const envelope& request) {
   const auto found = open_.extract(std::pair{request.source, request.id});
-  if (found && entries_.erase(found.mapped()) != 0) forget(request.source);
+  if (const auto i = found ? entries_.find(found.mapped()) : entries_.end(); i != entries_.end()) erase(i);
 }
 
 void idempotency_table::reopen(const envelope& request) {
@@ -110,9 +117,11 @@ void idempotency_table::reopen(const envelope& request) {
   open_.emplace(std::pair{request.source, request.id}, k);
 }
 
-void idempotency_table::forget(const identity& caller) {
-  const auto count = per_caller_.find(caller);
+idempotency_table::table::iterator idempotency_table::erase(table::iterator gone) {
+  const auto count = per_caller_.find(std::get<0>(gone->first));
   if (--count->second == 0) per_caller_.erase(count);
+  key_shares_.give_back(gone->second.node);
+  return entries_.erase(gone);
 }
 
 void idempotency_table::engine_removed(const identity& engine) {
@@ -132,9 +141,8 @@ std::vector<record> idempotency_table::sweep(time_ms now) {
     }
     const auto& caller = std::get<0>(i->first);
     for (const auto id : i->second.waiting) open_.erase(std::pair{caller, id});
-    forget(caller);
     gone.push_back(record_of(i->first, nullptr));
-    i = entries_.erase(i);
+    i = erase(i);
   }
   return gone;
 }

@@ -5,7 +5,9 @@
 
 #include "hanse/crypto/hash.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
+#include "hanse/protocols/wire/capacity.hpp"
 #include "hanse/protocols/wire/durable.hpp"
+#include "hanse/protocols/wire/quota.hpp"
 
 #include <map>
 #include <tuple>
@@ -14,8 +16,6 @@ namespace hanse {
 
 inline constexpr std::string_view idempotency_records = "idempotency"; ///< the table where they are stored
 inline constexpr std::uint32_t idempotency_ms = ttl_max_ms;            ///< how long an answer is remembered
-inline constexpr std::size_t idempotent_requests_max = 65'536;         ///< remembered at once
-inline constexpr std::size_t idempotent_per_caller_max = 4096;
 inline constexpr std::size_t idempotent_answer_max = 4096; ///< bytes; larger answers are repeated as `in_doubt`
 
 class idempotency_table {
@@ -31,11 +31,17 @@ public:
     std::optional<record> change = {};
   };
 
-  /// Restores a record. Unanswered requests are in doubt. Errors: those of msgpack_reader, `bad_version`.
+  idempotency_table() : idempotency_table(internal::capacity{}) {}
+  explicit idempotency_table(const internal::capacity& limits)
+      : per_caller_max_(limits.idempotency_keys_per_caller), key_shares_(limits.idempotency_keys) {}
+
+  /// Restores a record, which takes room but no node's share. Unanswered requests are in doubt. Errors: those of
+  /// msgpack_reader, `bad_version`.
   expected<unit> restore(const record& r);
 
-  /// Adds a request with a key. Errors: `bad_value` (the key belongs to another request), `queue_full`.
-  expected<verdict> take(const envelope& request, time_ms now);
+  /// Adds a request with a key, and charges `from` for it. Errors: `bad_value` (the key belongs to another request),
+  /// `queue_full`.
+  expected<verdict> take(const envelope& request, time_ms now, const account& from = {});
 
   /// Whether the request's key is remembered.
   bool knows(const envelope& request) const {
@@ -66,12 +72,16 @@ private:
     time_ms forget_ms = 0;
     std::vector<message_id> waiting = {}; ///< ids of the requests; empty once there is an outcome
     outcome end = {};
+    identity node = {}; ///< whose share it takes
   };
+  using table = std::map<key, entry>;
 
   static record record_of(const key& k, const entry* e); ///< null: erases it
-  void forget(const identity& caller);
+  table::iterator erase(table::iterator gone);
 
-  std::map<key, entry> entries_;
+  std::size_t per_caller_max_;
+  quota<> key_shares_;
+  table entries_;
   std::map<identity, std::size_t> per_caller_;
   std::map<std::pair<identity, message_id>, key> open_; ///< by caller and request
 };

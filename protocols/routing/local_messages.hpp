@@ -153,10 +153,11 @@ struct inbound {
   channel_ptr channel = {};                ///< for services: the link to `peer` when the message is delivered
   bool skip_replay_check = false;          ///< it came in a bundle, which has passed the checks of time and replay
   std::size_t count = 1;                   ///< above 1: a burst (protocols/wire/burst.hpp), which services never get
-  account sender_node = {};   ///< of a reliable message to a durable engine: the node that is charged for its mark
+  account sender_node = {};   ///< of a message to a durable engine: the node that is charged for what the engine keeps
   time_ms deadline_ms = 0;    ///< of a request, by this node's clock; 0: its caller has not said
   bool needs_outcome = false; ///< its caller may rely on the three outcomes: it is reliable, or a request to a domain
   bool was_kept = false;      ///< a durable engine has skipped or postponed it, and now reads it from its store
+  outbox_position position = {}; ///< of a reliable message to a program's engine, whose header the router removes
 };
 
 /// The engine has handled (or refused) a reliable delivery.

@@ -18,6 +18,10 @@ std::int64_t row_growth(std::string_view row, std::size_t old_size, std::size_t 
   return static_cast<std::int64_t>(row_cost(row, size)) - static_cast<std::int64_t>(row_cost(row, old_size));
 }
 
+std::string share_row(const identity& node) {
+  return row_key(row_kind::share, node ? as_text(node.wire()) : std::string_view{});
+}
+
 } // namespace
 
 expected<unit> engine_state::check_entry(std::string_view key, std::size_t size, std::size_t size_max) {
@@ -128,6 +132,38 @@ expected<unit> engine_state::check_quota(const std::string& what) const {
 error engine_state::beyond_quota(const std::string& what) const {
   return {errc::table_full, what + " exceeds the engine's quota of " + std::to_string(quota_bytes_) +
                                 " bytes; erase keys, or raise store_quota_bytes"};
+}
+
+expected<std::uint64_t> engine_state::held_by(const identity& node) const {
+  HANSE_TRY(const auto stored, rows_.get(share_row(node)));
+  return only_number_in(stored);
+}
+
+expected<unit> engine_state::check_share(const account& from, std::size_t size) const {
+  if (!from.node || from.node == host_) return ok();
+  HANSE_TRY(const auto held, held_by(from.node));
+  HANSE_TRY(const auto all, held_by({}));
+  const auto free =
+      quota_bytes_ - std::min(quota_bytes_, header_.used_bytes + static_cast<std::uint64_t>(added_bytes_));
+  if (fits_share(free + all, all, held, size, from.established)) return ok();
+  if (all == 0) return beyond_quota("the message");
+  return error{errc::table_full, "the messages that the engine keeps for the node " + to_short_string(from.node) +
+                                     " take " + std::to_string(held) + " bytes and those of other nodes " +
+                                     std::to_string(all - held) +
+                                     ", so its share of the quota is full; wait, or raise store_quota_bytes"};
+}
+
+/// Hanse 0.5 has kept messages without counting them, so a node may give back more than it holds.
+expected<unit> engine_state::change_share(const identity& node, std::int64_t growth) {
+  if (!node || node == host_) return ok();
+  for (const auto& holder : {node, identity{}}) {
+    HANSE_TRY(const auto held, held_by(holder));
+    growth = std::max(growth, -static_cast<std::int64_t>(held));
+    if (growth == 0) break;
+    const auto after = held + static_cast<std::uint64_t>(growth);
+    rows_.turn[share_row(holder)] = after == 0 ? bytes{} : encode_array(after);
+  }
+  return ok();
 }
 
 expected<unit> engine_state::replace_timer(std::string_view name, bytes value) {

@@ -5,14 +5,25 @@
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
+namespace {
 
-void keep_message(engine_state& state, const std::string& prefix, std::uint64_t number, const inbound& in) {
+constexpr std::size_t kept_overhead_bytes = 512; ///< about what the rows of a message take beside its body
+
+std::size_t kept_cost(const inbound& in) {
+  return kept_overhead_bytes + in.message.body.size();
+}
+
+} // namespace
+
+expected<unit> keep_message(engine_state& state, const std::string& prefix, std::uint64_t number, const inbound& in) {
+  HANSE_CHECK(state.check_share(in.sender_node, kept_cost(in)));
   auto message = in.message;
   const auto id = std::exchange(message.id, number);
   if (message.stream) message.stream->deps.clear();
   for (auto& [row, value] : tail_rows_of(message)) state.replace(std::move(row), 0, std::move(value));
   const auto node = in.peer ? std::optional{in.peer} : std::nullopt;
   state.replace(prefix + sortable(number), 0, encode_array(id, node, hanse::encode(head_of(std::move(message)))));
+  return state.change_share(in.peer, static_cast<std::int64_t>(kept_cost(in)));
 }
 
 expected<kept_message> read_kept_message(const turn_rows& rows, std::string row, byte_view value) {
@@ -43,7 +54,8 @@ expected<unit> erase_kept_message(engine_state& state, const kept_message& kept)
   auto stored = kept.in.message;
   stored.id = kept.number;
   for (auto& row : tail_keys_of(stored)) HANSE_CHECK(state.write(std::move(row), {}));
-  return state.write(kept.row, {});
+  HANSE_CHECK(state.write(kept.row, {}));
+  return state.change_share(kept.in.peer, -static_cast<std::int64_t>(kept_cost(kept.in)));
 }
 
 inbound without_arguments(const inbound& request) {
@@ -52,6 +64,7 @@ inbound without_arguments(const inbound& request) {
   const auto header_size = body.size() - split_call(body.view()).arguments.size();
   bare.message.body = shared_bytes::copy_of(body.view().first(header_size));
   bare.peer = request.peer;
+  bare.sender_node = request.sender_node;
   return bare;
 }
 

@@ -2,13 +2,13 @@
 // conversation is a message of the object to itself, which names its handler.
 #pragma once
 
+#include "hanse/protocols/wire/capacity.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
 namespace hanse {
 
 inline constexpr std::size_t object_key_size_max = 256; ///< bytes of an object's key, or of the name of its timer
 inline constexpr std::size_t questions_max = 1024;      ///< in one conversation
-inline constexpr std::size_t postponed_max = 1024;      ///< messages of one object; one sender gets at most half
 inline constexpr std::size_t stored_answer_size_max = 900 * 1024;      ///< bytes of the results in one answer
 inline constexpr time_ms conversation_timeout_ms = 7 * 24 * 3'600'000; ///< unless the object sets another
 

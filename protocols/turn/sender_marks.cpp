@@ -72,6 +72,7 @@ bool sender_marks::make_room(const account& node, time_ms now) {
 }
 
 std::optional<errc> sender_marks::screen(const inbound& in, const outbox_position& position, time_ms now) {
+  screened_ = {in.message.source, in.sender_node};
   if (!marks_.contains(in.message.source) && !make_room(in.sender_node, now)) return errc::table_full;
   const auto known = marks_.find(in.message.source);
   if (position.number != 0) {
@@ -96,6 +97,7 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
     mark.node = in.sender_node.node;
     mark.is_charged = mark_shares_.take(mark.node);
   }
+  mark.is_established = in.sender_node.established;
   auto& stream = mark.stream;
   if (stream.epoch != in.delivery->epoch) stream = {in.delivery->epoch, 0, stream.retain_until_ms, {}, {}};
   // The messages in between were answers, or were refused. A stream that is restored must not confirm the latter.
@@ -109,6 +111,12 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   stream.retain_until_ms = std::max(stream.retain_until_ms, std::max(now, in.message.expires_ms()) + clock_skew_max_ms);
   mark.number = std::max(mark.number, position.number);
   changed_.insert(in.message.source);
+}
+
+account sender_marks::node_of(const identity& sender) const {
+  if (sender == screened_.first) return screened_.second;
+  const auto known = marks_.find(sender);
+  return known == marks_.end() ? account{} : account{known->second.node, known->second.is_established};
 }
 
 void sender_marks::write(time_ms now) {

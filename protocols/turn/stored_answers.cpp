@@ -12,27 +12,28 @@ question_outcome unusable_answer(const std::string& why) {
 
 question_id question_id_of(const envelope& message) {
   if (message.kind != message_kind::ask) return {};
-  const auto header = decode_call_header(split_call(message.body.view()).header);
-  return header ? header->question : question_id{};
+  const auto call = read_call(message.body.view());
+  return call ? call->header.question : question_id{};
 }
 
 question_id arrived_question_of(const envelope& message) {
   if (message.kind != message_kind::ask || !message.stream || message.in_reply_to != 0) return {};
-  const auto header = decode_call_header(split_call(message.body.view()).header);
-  return header && header->kind == call_kind::call && header->position.number != 0 ? header->question : question_id{};
+  const auto call = read_call(message.body.view());
+  if (!call || call->header.kind != call_kind::call || call->header.position.number == 0) return {};
+  return call->header.question;
 }
 
 std::optional<question_outcome> outcome_of_reply(byte_view body) {
-  const auto [encoded, results] = split_call(body);
-  const auto header = encoded.empty() ? call_header{} : decode_call_header(encoded);
-  if (!header) return unusable_answer("cannot be read");
-  if (header->kind == call_kind::answer) return std::nullopt;
-  if (header->kind == call_kind::failure) { // [fault, the error as CAF has it]
+  const auto call = read_call(body);
+  if (!call) return unusable_answer("cannot be read");
+  const auto results = call->arguments;
+  if (call->header.kind == call_kind::answer) return std::nullopt;
+  if (call->header.kind == call_kind::failure) { // [fault, the error as CAF has it]
     msgpack_reader in{results};
     in.array_exactly(2);
     return outcome_of_fault(in.blob(codec_size_max));
   }
-  if (header->transfer || results.size() > stored_answer_size_max)
+  if (call->header.transfer || results.size() > stored_answer_size_max)
     return unusable_answer("has more than " + std::to_string(stored_answer_size_max) + " bytes");
   return question_outcome{std::nullopt, to_bytes(results)};
 }
@@ -61,16 +62,15 @@ post as_stored_answer(const post& reply, const question_id& question) {
 }
 
 bool is_stored_answer(const envelope& message) {
-  if (message.kind != message_kind::tell || message.protocol.name != actors_protocol().name) return false;
-  const auto header = decode_call_header(split_call(message.body.view()).header);
-  return header && header->kind == call_kind::answer;
+  if (message.protocol.name != actors_protocol().name) return false; // saves reading most messages
+  const auto call = read_call(message.body.view());
+  return call && is_stored_answer(message, call->header);
 }
 
 expected<std::pair<question_id, question_outcome>> read_stored_answer(const envelope& message) {
-  const auto [encoded, payload] = split_call(message.body.view());
-  HANSE_TRY(const auto header, decode_call_header(encoded));
-  HANSE_TRY(auto outcome, decode_question_outcome(payload));
-  return std::pair{header.question, std::move(outcome)};
+  HANSE_TRY(const auto call, read_call(message.body.view()));
+  HANSE_TRY(auto outcome, decode_question_outcome(call.arguments));
+  return std::pair{call.header.question, std::move(outcome)};
 }
 
 } // namespace hanse::internal

@@ -43,9 +43,9 @@ expected<unit> turn_inputs::load() {
 void turn_inputs::add(inbound in) {
   turn_input input{std::move(in), next_arrival()};
   if (const auto& m = input.in.message; input.in.delivery) {
-    if (const auto header = decode_call_header(split_call(m.body.view()).header)) {
-      input.position = header->position;
-      input.lacks_pieces = header->transfer && input.position.number != 0;
+    if (const auto call = read_call(m.body.view())) {
+      input.position = call->header.position;
+      input.lacks_pieces = call->header.transfer && input.position.number != 0;
     }
     const auto number = input.position.number;
     input.name = row_key(row_kind::mark, as_text(m.source.wire())) + sortable(number != 0 ? number : m.id);

@@ -12,6 +12,7 @@ namespace {
 
 constexpr time_ms suspect_jitter_ms = 200; ///< so that one engine's crashes are not counted for the others' inputs
 constexpr time_ms key_sweep_ms = 60'000;
+constexpr time_ms members_poll_ms = 20; ///< how often an engine looks whether its node has loaded its domains
 
 bool answers_request(const post& p, const envelope& request) {
   return is_answer_kind(p.message) && p.message.in_reply_to == request.id && p.message.destination == request.source;
@@ -19,6 +20,14 @@ bool answers_request(const post& p, const envelope& request) {
 
 bool is_reliable_request(const envelope& e) {
   return e.kind == message_kind::ask && e.stream;
+}
+
+/// Whether the input stands for a message that the engine has skipped or postponed.
+bool is_stored_message(const turn_input& input) {
+  if (input.timer.empty()) return !input.skipped.empty();
+  const auto name = engine_state::timer_name(input.timer);
+  const auto of_object = parse_object_timer(name);
+  return of_object && of_object->part == object_part::retry;
 }
 
 void write_key_record(turn_rows::changes& to, record r) {
@@ -51,6 +60,7 @@ void turn_machine::reopen_keys() {
 
 void turn_machine::describe(engine_entry& entry) {
   entry.is_durable = true;
+  gate_ = {config_.node, entry.access, entry.supervisors, true};
   entry.streams = marks_.streams(config_.engine, now());
   is_actor_ = std::exchange(entry.reads_call_headers, true); // they have the numbers of messages
   const auto& protocol = entry.protocols.empty() ? actors_protocol() : entry.protocols[0];
@@ -230,6 +240,7 @@ time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), outbox_.next_timer());
   if (life_ == life::open) due = std::min(due, callers_.next_timer());
+  if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
   return due;
@@ -275,11 +286,17 @@ std::optional<inbound> turn_machine::begin_next(std::uint64_t before) {
       survives(inputs_.add_notice(own_message_, *notice_, header_.last_number));
     survives(inputs_.add_skipped());
     auto* input = inputs_.front();
-    if (!input || input->arrival >= before || !is_cleared(*input)) break;
+    if (!input || input->arrival >= before || (lacks_members() && is_stored_message(*input)) || !is_cleared(*input))
+      break;
     if (auto in = begin_with(inputs_.pop())) return in;
   }
   if (before == UINT64_MAX) flush();
   return std::nullopt;
+}
+
+/// Whether the gate cannot judge a stored message yet.
+bool turn_machine::lacks_members() const {
+  return are_domains_loading_ && gate_.access && gate_.access->names_domain();
 }
 
 /// Returns false while the try of a suspect input is on its way to the disk.
@@ -348,7 +365,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
     set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
   }
-  if (!open_with(std::move(input))) return std::nullopt;
+  if (!open_with(std::move(input)) || !is_still_admitted()) return std::nullopt;
   auto in = for_handlers(turn_->input->in);
   if (!in) abort(in.error(), false);
   if (!in || !is_first_with_its_key()) return std::nullopt;
@@ -397,6 +414,16 @@ bool turn_machine::open_with(turn_input input) {
   return false;
 }
 
+/// Ends the open turn and returns false if the gate refuses its stored message. The rules, or the members of a domain,
+/// may have changed since the router has admitted it.
+bool turn_machine::is_still_admitted() {
+  const auto& in = turn_->input->in;
+  if (!gate_.access || !in.was_kept || !in.peer || is_object_message(in.message)) return true;
+  const auto decided = gate_.decide(visit_of(in.message, in.peer));
+  if (!decided) end_without_handler(decided.why);
+  return static_cast<bool>(decided);
+}
+
 /// Ends the open turn and returns false if its request repeats an idempotency key.
 bool turn_machine::is_first_with_its_key() {
   const auto& request = turn_->input->in.message;
@@ -404,7 +431,7 @@ bool turn_machine::is_first_with_its_key() {
       turn_->input->in.was_kept)
     return true;
   sweep_keys();
-  auto known = keys_.take(request, now());
+  auto known = keys_.take(request, now(), turn_->input->in.sender_node);
   if (known && known->is_first) {
     write_key_record(rows_.turn, *std::move(known->change));
     turn_->has_new_key = true;
@@ -492,7 +519,7 @@ expected<bool> turn_machine::skip() {
   if (!input || input->name.empty()) return false;
   if (!input->skipped.empty()) return true;
   const auto number = header_.next_number(now_us_);
-  keep_message(state_, row_key(row_kind::skipped), number, input->in);
+  HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), number, input->in));
   HANSE_CHECK(state_.check_quota("a skipped message"));
   inputs_.note_skipped(number);
   return true;
@@ -561,6 +588,12 @@ identity turn_machine::payer() const {
   return input && (input->position.number != 0 || !input->cursor.empty()) ? input->in.message.source : identity{};
 }
 
+/// Each engine of this node has a share of its own.
+account turn_machine::account_of_asker(const identity& asker) const {
+  const auto from = marks_.node_of(asker);
+  return from.node && from.node != config_.node ? from : account{asker, true};
+}
+
 expected<unit> turn_machine::check_room() {
   std::vector<const post*> stored;
   for (const auto& output : turn_->outputs)
@@ -573,6 +606,7 @@ expected<unit> turn_machine::check_room() {
   }
   post doubt; // stands for the answer that `end_turn` stores if the turn has given none
   if (const auto& input = turn_->input; stored.empty() && input && is_reliable_request(input->in.message)) {
+    doubt.message.kind = message_kind::fault;
     doubt.message.destination = input->in.message.source;
     stored.push_back(&doubt);
   }
@@ -689,7 +723,10 @@ void turn_machine::postpone(const turn_input& timer) {
 
 /// Consumes an input without its handler.
 void turn_machine::set_aside(turn_input input, const error& why) {
-  if (!open_with(std::move(input))) return;
+  if (open_with(std::move(input))) end_without_handler(why);
+}
+
+void turn_machine::end_without_handler(const error& why) {
   keep_input(why);
   if (const auto& m = turn_->input->in.message; m.kind == message_kind::ask)
     answer_turn(refusal_for(m, {why.code, "the message was set aside: " + why.detail}));
@@ -883,8 +920,8 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
   if (sends_again && kept.is_for_object()) {
     HANSE_CHECK(objects_.repeat(kept.message.message.body.view()));
   } else if (sends_again && kept.node) { // it comes like a skipped one, so that it stays that of its sender
-    keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_),
-                 {.message = kept.message.message, .peer = kept.node});
+    HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_),
+                             {.message = kept.message.message, .peer = kept.node}));
     inputs_.note_skipped(0);
   } else if (sends_again) {
     send(std::move(kept.message));

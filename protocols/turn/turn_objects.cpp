@@ -15,23 +15,14 @@ expected<unit> check_object_text(std::string_view text, const std::string& what)
   return ok();
 }
 
-expected<std::uint64_t> only_number_in(byte_view row) {
-  std::uint64_t number = 0;
-  if (row.empty()) return number;
-  msgpack_reader in{row};
-  read_array(in, number);
-  HANSE_CHECK(in.finish());
-  return number;
-}
-
 error uncounted_message() {
   return {errc::internal, "the object has more postponed messages than it has counted"};
 }
 
 post late_answer_to(const envelope& request, const question_outcome& outcome, const std::string& types) {
-  const auto header = decode_call_header(split_call(request.body.view()).header);
+  const auto call = read_call(request.body.view());
   auto body = outcome.fault ? hanse::encode(*outcome.fault) : bytes{};
-  if (!outcome.fault && header && header->types) body = hanse::encode(call_header{.types = types});
+  if (!outcome.fault && call && call->header.types) body = hanse::encode(call_header{.types = types});
   append(body, outcome.results);
   auto p = reply_to(request.destination, request, shared_bytes{std::move(body)});
   if (outcome.fault) p.message.kind = message_kind::fault;
@@ -55,6 +46,7 @@ void turn_objects::store(const open_object& object) {
 }
 
 expected<std::optional<bytes>> turn_objects::open(std::string_view key) {
+  turn_.is_for_object = true; // even if its key is refused
   HANSE_CHECK(check_object_text(key, "the key of an object"));
   if (turn_.object) return error{errc::permission_denied, "a turn works on one object; send the other one a message"};
   HANSE_TRY(turn_.object, load(key));
@@ -213,20 +205,21 @@ expected<std::uint64_t> turn_objects::promise() {
   turn_.is_promised = true;
   if (turn_.message->message.kind != message_kind::ask) return std::uint64_t{0};
   const auto number = header_.next_number(now_us_);
-  keep_message(state_, object_row(object->key, object_part::promise), number, without_arguments(*turn_.message));
+  HANSE_CHECK(
+      keep_message(state_, object_row(object->key, object_part::promise), number, without_arguments(*turn_.message)));
   return number;
 }
 
 expected<unit> turn_objects::answer(std::string_view key, std::uint64_t promise, const question_outcome& outcome,
                                     const std::string& types) {
-  auto row = object_row(key, object_part::promise, sortable(promise));
+  const auto row = object_row(key, object_part::promise, sortable(promise));
   HANSE_TRY(const auto stored, rows_.get(row));
   if (stored.empty())
     return error{errc::not_found, "this promise of the object \"" + std::string{key} + "\" is answered already"};
   if (outcome.results.size() > stored_answer_size_max)
     return error{errc::too_long, "a promised answer has at most " + std::to_string(stored_answer_size_max) + " bytes"};
   HANSE_TRY(const auto request, read_kept_message(rows_, row, stored));
-  state_.replace(std::move(row), stored.size(), {});
+  HANSE_CHECK(erase_kept_message(state_, request));
   send_(late_answer_to(request.in.message, outcome, types));
   return ok();
 }
@@ -248,11 +241,12 @@ expected<unit> turn_objects::keep_postponed(open_object& object) {
   const auto sender = in.peer ? in.peer : in.message.source;
   HANSE_TRY(const auto held, count_postponed(object.key, sender, 0));
   // A durable sender would repeat a message that is refused with `queue_full`, and hold up its later ones.
-  if (!turn_.is_own && object.head.postponed + held >= postponed_max)
+  if (!turn_.is_own &&
+      !fits_share(postponed_max_, object.head.postponed, held, 1, !in.sender_node.node || in.sender_node.established))
     return error{errc::rate_limited, "too many messages wait for the object \"" + object.key + "\"; try again later"};
   HANSE_CHECK(count_postponed(object.key, sender, +1));
   const auto number = header_.next_number(now_us_);
-  keep_message(state_, object_row(object.key, object_part::postponed), number, in);
+  HANSE_CHECK(keep_message(state_, object_row(object.key, object_part::postponed), number, in));
   if (turn_.is_own) {
     HANSE_TRY(const auto own, decode_object_message(in.message.body.view()));
     if (own.timer)

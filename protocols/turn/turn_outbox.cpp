@@ -23,12 +23,11 @@ std::size_t window_cost(const envelope& e, std::size_t successes) {
 }
 
 shared_bytes with_position(const shared_bytes& body, const outbox_position& position) {
-  const auto [encoded, arguments] = split_call(body.view());
-  auto header = encoded.empty() ? call_header{} : decode_call_header(encoded);
-  if (!header) return body; // the receiver refuses it
-  header->position = position;
-  auto numbered = encode(*header);
-  append(numbered, arguments);
+  auto call = read_call(body.view());
+  if (!call) return body; // the receiver refuses it
+  call->header.position = position;
+  auto numbered = encode(call->header);
+  append(numbered, call->arguments);
   return shared_bytes{std::move(numbered)};
 }
 
@@ -37,6 +36,10 @@ shared_bytes with_position(const shared_bytes& body, const outbox_position& posi
 bool precedes_marks(errc code) {
   return code == errc::permission_denied || code == errc::unsupported_protocol || code == errc::unsupported_version ||
          code == errc::untrusted;
+}
+
+bool is_any_answer(const envelope& e) {
+  return is_answer_kind(e) || is_stored_answer(e);
 }
 
 answer unconfirmed(const std::string& why) {
@@ -74,9 +77,13 @@ expected<unit> turn_outbox::load() {
 }
 
 turn_outbox::charge turn_outbox::take_room(const post& p, const identity& payer, bool may_use_reserve) {
-  const auto size = 1024 + p.message.body.size(); // a small message costs as much as its bookkeeping
-  if (outbox_shares_.take(p.message.destination, size)) return {&outbox_shares_, p.message.destination, size};
-  if (may_use_reserve && reserve_.take(payer, size)) return {&reserve_, payer, size};
+  const auto size = unsent_overhead_bytes + p.message.body.size();
+  const bool is_answer = is_any_answer(p.message);
+  const auto [user, is_established] =
+      is_answer ? account_of_(p.message.destination) : account{p.message.destination, true};
+  if (outbox_shares_.take(user, size, is_established)) return {&outbox_shares_, user, size};
+  const auto& in_reserve = is_answer ? user : payer;
+  if (may_use_reserve && reserve_.take(in_reserve, size, is_established)) return {&reserve_, in_reserve, size};
   return {};
 }
 
@@ -87,10 +94,12 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
     if (!room.to) break;
     taken.push_back(room);
   }
+  const bool fits = taken.size() == messages.size();
+  const auto holder = fits ? identity{} : outbox_shares_.largest_user();
   for (const auto& room : taken) room.to->give_back(room.user, room.size);
-  if (taken.size() == messages.size()) return ok();
+  if (fits) return ok();
   return error{errc::table_full, "too many reliable messages wait for " +
-                                     to_short_string(messages[taken.size()]->message.destination) +
+                                     to_short_string(holder ? holder : messages[taken.size()]->message.destination) +
                                      "; try again when it is back"};
 }
 
@@ -98,7 +107,7 @@ void turn_outbox::insert(post message, const identity& payer) {
   const auto number = message.message.id;
   auto& l = lanes_[message.message.destination];
   ++l.size;
-  const bool is_numbered = !is_answer_kind(message.message) && !is_stored_answer(message.message);
+  const bool is_numbered = !is_any_answer(message.message);
   if (is_numbered) l.calls.insert(number);
   const auto paid = take_room(message, payer, true);
   unsent_.emplace(number, unsent{std::move(message), paid, is_numbered});
@@ -250,7 +259,9 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
     if (outcome.fault && found->second.may_be_handled && precedes_marks(outcome.fault->code))
       outcome.fault = fault_of({errc::in_doubt, "it may have been handled before its repetition was refused with " +
                                                     to_string(error{outcome.fault->code, outcome.fault->detail})});
-    end(number, std::move(outcome), failure == errc::none || failure == errc::replayed, out);
+    // A stranger could refuse each answer that it has asked for, and so fill the disk with given-up messages.
+    const bool is_unwanted = failure != errc::none && is_stored_answer(e) && !account_of_(destination).established;
+    end(number, std::move(outcome), failure == errc::none || failure == errc::replayed || is_unwanted, out);
   } else {
     found->second.may_be_handled |= failure == errc::in_doubt;
     if (!l.retry_ms) l.pause_ms = std::clamp(2 * l.pause_ms, outbox_retry_min_ms, outbox_retry_max_ms);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
+#include "hanse/protocols/wire/capacity.hpp"
 
 #include <variant>
 
@@ -10,10 +11,8 @@ namespace hanse {
 inline constexpr std::size_t store_key_size_max = 1024;              ///< bytes of a key, or of the name of a timer
 inline constexpr std::size_t store_value_size_max = 1024 * 1024;     ///< bytes of an encoded value
 inline constexpr std::uint32_t turn_tries_max = 5;                   ///< then a message is set aside
-inline constexpr std::size_t unsent_bytes_max = 128 * 1024 * 1024;   ///< per engine; one destination gets at most half
 inline constexpr time_ms outbox_patience_ms = 7 * 24 * 3'600'000ULL; ///< then a message is given up
 inline constexpr time_ms durable_memory_ms = 2 * outbox_patience_ms; ///< a receiver remembers a durable sender so long
-inline constexpr std::size_t durable_senders_max = 65'536;           ///< whose marks one engine keeps
 inline constexpr std::size_t queued_event_bytes_max = 64 << 20;      ///< per engine; each event counts 1 KiB more
 inline constexpr std::size_t set_aside_slots = 64;                   ///< per engine; a new message replaces the oldest
 

@@ -34,6 +34,15 @@ std::uint64_t from_sortable(std::string_view text) {
   return number;
 }
 
+expected<std::uint64_t> only_number_in(byte_view row) {
+  std::uint64_t number = 0;
+  if (row.empty()) return number;
+  msgpack_reader in{row};
+  read_array(in, number);
+  HANSE_CHECK(in.finish());
+  return number;
+}
+
 bytes encode(const engine_header& header) {
   return encode_array(engine_header_version, header.used_bytes, header.last_number, header.set_aside);
 }

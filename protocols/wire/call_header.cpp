@@ -173,6 +173,15 @@ call_parts split_call(byte_view body) {
   return {rest.first(size), rest.subspan(size)};
 }
 
+expected<internal::checked_call> internal::read_call(byte_view body) {
+  const auto [encoded, arguments] = split_call(body);
+  if (encoded.empty()) return checked_call{{}, arguments};
+  HANSE_TRY(auto header, decode_call_header(encoded));
+  if (header.kind == call_kind::call && !split_call(arguments).header.empty())
+    return error{errc::bad_value, "a call has at most one header"};
+  return checked_call{std::move(header), arguments, true};
+}
+
 bool has_call_header(const envelope& e, std::size_t count) {
   bool found = false;
   for_each_in_burst(e, count, [&found](message_id, byte_view body) { found |= !split_call(body).header.empty(); });
@@ -199,12 +208,12 @@ bool ttl_is_deadline(const envelope& request) {
 }
 
 expected<unit> remove_call_header(envelope& e) {
-  const auto parts = split_call(e.body.view());
-  if (parts.header.empty()) return ok();
-  HANSE_TRY(const auto h, decode_call_header(parts.header));
+  HANSE_TRY(const auto call, internal::read_call(e.body.view()));
+  if (!call.has_header) return ok();
+  const auto& h = call.header;
   if (h.kind != call_kind::call || h.target || h.types || h.transfer)
     return error{errc::unsupported_version, "only a C++ engine on a node of Hanse 0.3 or later takes this message"};
-  e.body = e.body.slice(parts.arguments);
+  e.body = e.body.slice(call.arguments);
   return ok();
 }
 

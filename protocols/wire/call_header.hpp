@@ -96,6 +96,25 @@ struct call_parts {
 /// Splits a body. No msgpack value begins like a header, so a body of plain arguments is returned whole.
 call_parts split_call(byte_view body);
 
+namespace internal {
+/// A body whose header was read. Its arguments have no further header.
+struct checked_call {
+  call_header header; ///< the default one if the body has none
+  byte_view arguments;
+  bool has_header = false;
+};
+
+/// Errors: those of decode_call_header, and `bad_value` if a call has a second header.
+expected<checked_call> read_call(byte_view body);
+
+/// Whether the message answers the question of a durable object (protocols/turn/internal/stored_answers.hpp). Such a
+/// message reaches no handler, so the gate lets it pass.
+inline bool is_stored_answer(const envelope& message, const call_header& header) {
+  return header.kind == call_kind::answer && message.kind == message_kind::tell &&
+         message.protocol.name == actors_protocol().name;
+}
+} // namespace internal
+
 /// Whether the message has a header, or one of the `count` messages of a burst (burst.hpp).
 bool has_call_header(const envelope& e, std::size_t count = 1);
 
@@ -105,8 +124,8 @@ bool has_lineage(const envelope& e, std::size_t count = 1);
 /// Whether the caller of this request waits no longer than its ttl. Only a typed handle may wait longer.
 bool ttl_is_deadline(const envelope& request);
 
-/// Removes the header of a message, if it has one. Error: `unsupported_version` if the message means nothing without
-/// its header.
+/// Removes the header of a message, if it has one. Errors: `unsupported_version` if the message means nothing without
+/// its header, and those of `read_call`.
 expected<unit> remove_call_header(envelope& e);
 
 /// Whether a typed handle has sent this message or burst for a handler.

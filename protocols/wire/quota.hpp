@@ -16,8 +16,17 @@ struct account {
   bool established = false; ///< known to the operator or by a common domain: it may use the reserve
 };
 
-/// Divides a total among its users. Nobody may hold more than is still free: a single user gets at most half, two get a
-/// third each, and there is always something left for a newcomer. A quarter is reserved for established users.
+namespace internal {
+/// Whether a user that has `held` of what is `used` may take `amount` more. Nobody may hold more than is still free: a
+/// single user gets at most half, two get a third each, and there is always something left for a newcomer. A quarter is
+/// reserved for established users.
+inline bool fits_share(std::size_t room, std::size_t used, std::size_t held, std::size_t amount, bool established) {
+  if (!established) room -= room / 4;
+  return used <= room && amount <= room - used && held <= room - used - amount;
+}
+} // namespace internal
+
+/// Divides a total among its users, by the rule of `fits_share`.
 template <class User = identity>
 class quota {
 public:
@@ -26,17 +35,22 @@ public:
 
   /// Whether `take` would succeed.
   bool has_room(const User& who, std::size_t amount = 1, bool established = true) const {
-    const auto room = established || who == User{} ? room_ : room_ - room_ / 4;
-    if (used_ > room || amount > room - used_) return false;
-    return who == User{} || held(who) + amount <= std::min(each_, room - used_);
+    if (who == User{}) return internal::fits_share(room_, used_, 0, amount, true);
+    const auto own = held(who);
+    return internal::fits_share(room_, used_, own, amount, established) && own + amount <= each_;
   }
 
   /// Charges `amount` to `who`. Returns false, and charges nothing, if that exceeds its share.
   bool take(const User& who, std::size_t amount = 1, bool established = true) {
     if (!has_room(who, amount, established)) return false;
+    restore(who, amount);
+    return true;
+  }
+
+  /// Charges what was stored in an earlier life, even beyond the share.
+  void restore(const User& who, std::size_t amount = 1) {
     used_ += amount;
     held_[who] += amount;
-    return true;
   }
 
   /// Precondition: `who` holds at least `amount`.
@@ -55,6 +69,12 @@ public:
   std::size_t held(const User& who) const {
     const auto i = held_.find(who);
     return i == held_.end() ? 0 : i->second;
+  }
+
+  /// Returns the user that holds the most, or none. It takes linear time.
+  User largest_user() const {
+    const auto most = std::ranges::max_element(held_, {}, [](const auto& user) { return user.second; });
+    return most == held_.end() ? User{} : most->first;
   }
 
 private:

@@ -10,6 +10,19 @@ hanse_compile_quickly(outsiders)
 add_test(NAME sim_outsiders COMMAND outsiders 50 1)
 add_test(NAME sim_outsiders_harmless COMMAND outsiders --harmless 8 1)
 set_tests_properties(sim_outsiders sim_outsiders_harmless PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+
+add_executable(shares shares.cpp)
+target_include_directories(shares PRIVATE ${PROJECT_SOURCE_DIR}/test)
+target_link_libraries(shares PRIVATE hanse::test hanse_build_options)
+hanse_compile_quickly(shares)
+add_test(NAME sim_shares COMMAND shares 30 1)
+set_tests_properties(sim_shares PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+
+# With real processes, python3-msgpack and python3-cryptography; skipped elsewhere.
+add_test(NAME cluster_outsiders COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+  ../../outsiders/programs_test.py)
+set_tests_properties(cluster_outsiders PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
+
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_outsiders_new_seeds COMMAND outsiders ${new_seeds} ${HANSE_FIRST_SEED})

@@ -58,6 +58,7 @@ verdict judge(const plan& p) {
     same("the same addresses are dialled", &record::dials);
   }
   none("closed engines refuse the outsider", with.served);
+  none("closed engines store nothing for the outsider", with.traces);
   none("the outsider sees no secret", differences(with.view, "with one: ", other.view, "with another: "));
   auto endless = with.endless;
   if (with.late_steps > 2 * without.late_steps + 200) // timers repeat answers to the outsider until these expire
@@ -70,10 +71,10 @@ std::vector<std::string> missing_evidence(const std::map<std::string, std::uint6
   std::vector<std::string> needed{"the outsider gets an answer", "a closed handler runs for an honest caller",
                                   "an honest subscriber gets an event", "reliable calls cross a restart"};
   if (!is_harmless) {
-    needed.insert(needed.end(),
-                  {"the outsider gets an error", "the outsider gets a reference", "the outsider publishes",
-                   "the outsider hears of an engine's end", "the outsider starts a chain of replies",
-                   "a command of the client succeeds", "the operator spawns an engine"});
+    needed.insert(needed.end(), {"the outsider gets an error", "the outsider gets a reference",
+                                 "the outsider publishes", "the outsider hears of an engine's end",
+                                 "the outsider starts a chain of replies", "a command of the client succeeds",
+                                 "the operator spawns an engine", "a closed engine stores a row"});
     for (const std::string handler : handler_names)
       needed.push_back("the open handler " + handler + " runs for the outsider");
   }

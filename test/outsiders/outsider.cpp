@@ -179,6 +179,14 @@ private:
     return std::move(piece).take();
   }
 
+  /// Repeats the first part of a body, or puts another header before it.
+  void splice(bytes& body) {
+    say("spliced");
+    auto front = one_in(2) ? encode(call_header{}) : body;
+    front.resize(front.size() - split_call(front).arguments.size());
+    body.insert(body.begin(), front.begin(), front.end());
+  }
+
   // --- actions ---
 
   void send(post p) { compat::anon_send(t_.w["outsider"].core()->router, std::vector<post>{std::move(p)}); }
@@ -225,6 +233,7 @@ private:
       body = any_header(kind, to.ref, types);
     }
     append(body, payload_for(kind, types));
+    if (one_in(12)) splice(body);
     m.body = shared_bytes{std::move(body)};
     send(std::move(p));
   }

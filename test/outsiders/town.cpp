@@ -1,5 +1,7 @@
 #include "outsiders/town.hpp"
 
+#include <hanse/actors/turns/internal/engine_rows.hpp>
+#include <hanse/lab/world/disk.hpp>
 #include <hanse/protocols/topics/named_topic.hpp>
 
 #include <unistd.h>
@@ -273,6 +275,22 @@ void town::act(std::size_t first, std::size_t end, bool with_work) {
   }
 }
 
+/// An engine's position in a topic names all publishers, so it is no trace.
+void town::look_at_disks() {
+  for (const auto& e : p.engines) {
+    if (!e.is_durable || !p.is_closed(e)) continue;
+    for (const auto& [key, value] : w.disk_of(e.node).tables[std::string{internal::state_table}]) {
+      const auto row = std::string{as_text(key)}.append(as_text(value));
+      const auto kind = row.at(identity::size_bytes);
+      if (row.find(as_text(id(e.name).wire())) != 0 || kind == static_cast<char>(internal::row_kind::cursor)) continue;
+      ++seen.evidence["a closed engine stores a row"];
+      for (const auto* name : {"own", "node outsider"})
+        if (row.find(as_text(id(name).wire())) != row.npos)
+          seen.traces.insert(e.name + " has a row of the kind " + kind);
+    }
+  }
+}
+
 record town::run() {
   for (const std::string node : {"host", "friend", "outsider"}) {
     names[id("node " + node)] = node;
@@ -323,6 +341,7 @@ record town::run() {
   act(80, action_count, false);
   await_calls();
   look_around(*this);
+  look_at_disks();
 
   w.crash("outsider");
   pass(aftermath_ms);

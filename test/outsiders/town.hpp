@@ -19,6 +19,7 @@ struct record {
   lines dials;                      ///< by honest nodes, of addresses that no node has
   lines view;                       ///< all that the outsider's node has received and lists
   lines served;                     ///< closed engines that have answered the outsider with success
+  lines traces;                     ///< rows that closed engines have stored for the outsider
   lines endless;                    ///< work that the run had to stop, or that went on long after the outsider had left
   std::uint64_t late_steps = 0;     ///< messages that actors handled at that time
   std::vector<std::string> actions; ///< of the outsider, in words
@@ -68,6 +69,7 @@ private:
   void await_calls();
   void restart_host();
   void act(std::size_t first, std::size_t end, bool with_work);
+  void look_at_disks();
   void pass(hanse::time_ms duration);
 
   hanse::seeded_random random_; ///< of the honest work

@@ -38,9 +38,8 @@ bool may_pass_on(errc code) {
 
 /// Whether the answer is an error of the handler that did not fit a fault.
 bool is_failure_reply(const answer& a) {
-  const auto encoded = split_call(a.body.view()).header;
-  const auto header = encoded.empty() ? call_header{} : decode_call_header(encoded);
-  return header && header->kind == call_kind::failure;
+  const auto call = internal::read_call(a.body.view());
+  return call && call->header.kind == call_kind::failure;
 }
 
 /// A one-way message that went as a request learns only whether its handler has failed.

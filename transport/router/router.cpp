@@ -38,7 +38,7 @@ std::vector<record> adopt_copy(const std::vector<record>& clock, time_us now) {
 }
 
 router::router(const key_pair& key, directory_options options, pool_config pool, random_source& random,
-               router_observer& observer, time_us now)
+               router_observer& observer, time_us now, const internal::capacity& limits)
     : random_(random), scope_{key.identity(), observer, now}, key_(key), topic_policy_(options.policies.topic),
       directory_(scope_, std::move(options)), services_(directory_), groups_(scope_, directory_, requests_),
       pool_(std::move(pool), random), lookup_(std::make_unique<internal::identity_lookup>(directory_, random)),
@@ -47,7 +47,8 @@ router::router(const key_pair& key, directory_options options, pool_config pool,
                         .ack_every = stream_window_max / 2, // an ack that only says "held" costs a signature
                         .is_durable = [this](const identity& engine) { return is_durable(engine); },
                         .path_to = [this](const identity& destination) { return path_to(destination); }}),
-      started_ms_(now / 1000) {
+      idempotent_(limits), started_ms_(now / 1000) {
+  limits.assert_relations();
   scope_.lookup = lookup_.get();
 }
 

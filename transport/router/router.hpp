@@ -77,7 +77,7 @@ class router {
 public:
   /// `random` and `observer` must outlive the router.
   router(const key_pair& key, directory_options options, pool_config pool, random_source& random,
-         router_observer& observer, time_us now);
+         router_observer& observer, time_us now, const internal::capacity& limits = {});
   ~router();
   router(const router&) = delete;
   router& operator=(const router&) = delete;

@@ -7,15 +7,11 @@ internal::gate router::gate_of(const engine_entry& engine) const {
   return {scope_.self, engine.access, engine.supervisors, engine.is_durable};
 }
 
-/// Refuses what an engine's rules forbid, before the node stores anything for it. A header that cannot be read counts
-/// as none, because the receiver refuses it anyway.
+/// Refuses what an engine's rules forbid, before the node stores anything for it.
 internal::verdict router::ask_gate(const engine_entry& engine, const inbound& in) const {
   if (!engine.access) return {};
   const auto& m = in.message;
-  const auto [encoded, arguments] = split_call(m.body.view());
-  const auto header = encoded.empty() ? call_header{} : decode_call_header(encoded);
-  auto v = internal::visit_of(header ? *header : call_header{}, {m.source, in.peer});
-  v.arguments = arguments;
+  auto v = internal::visit_of(m, in.peer);
   v.are_domains_loading = are_domains_loading_;
   v.is_awaited = v.what == internal::purpose::send_piece && m.protocol.name == actors_protocol().name &&
                  (requests_.awaits(engine.id, m.source) || requests_.awaits(engine.id, in.peer));

@@ -63,6 +63,7 @@ bool router::receive_burst(inbound& in) {
   }
   if (!engine->reads_call_headers && has_call_header(m, in.count)) return false;
   if (!replay_.accept_burst(m.source, m.destination, m.id, in.count, m.expires_ms(), now)) return false;
+  if (engine->is_durable) in.sender_node = directory_.account_of(in.peer);
   if (const auto room = charge({engine->id}, in); !room)
     for (const auto& one : singles_of(std::move(in))) reject(one, room.error());
   else
@@ -153,9 +154,9 @@ bool router::remove_header(inbound& in) {
 
 /// Returns the place of a reliable message in the outbox of its durable sender. Other messages have the number 0.
 static outbox_position position_of(const inbound& in) {
-  const auto encoded = split_call(in.message.body.view()).header;
-  const auto header = in.delivery && !encoded.empty() ? decode_call_header(encoded) : call_header{};
-  return header ? header->position : outbox_position{};
+  if (!in.delivery) return {};
+  const auto call = internal::read_call(in.message.body.view());
+  return call ? call->header.position : outbox_position{};
 }
 
 void router::to_engine(inbound&& in) {
@@ -181,18 +182,13 @@ void router::to_engine(inbound&& in) {
   if (const auto room = is_for_actors ? charge_actors_message(target, in) : charge({target}, in); !room)
     return refuse_it(room.error(), room.code());
   const bool keeps_header = engine->reads_call_headers || (engine->is_in_program && is_window_barrier(m));
-  const auto position = engine->is_in_program && !engine->is_durable ? position_of(in) : outbox_position{};
+  if (engine->is_in_program && !engine->is_durable) in.position = position_of(in);
   if (!keeps_header && !remove_header(in)) return;
-  if (!keeps_header && position.number != 0) { // the program's gateway recognises repetitions by it
-    auto body = encode(call_header{.position = position});
-    append(body, m.body.view());
-    in.message.body = shared_bytes{std::move(body)};
-  }
   const bool has_ended = engine->is_durable && engine->protocols.empty() && !engine->engine; // its marks still count
   if (!has_ended && (!keeps_header || !is_for_actors))
     if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
       return refuse_it(spoken.error(), spoken.code());
-  if (engine->is_durable && in.delivery) {
+  if (engine->is_durable) {
     const auto host = directory_.host_of(m.source);
     in.sender_node = directory_.account_of(host ? host : m.source);
   }
@@ -208,7 +204,7 @@ void router::to_engine(inbound&& in) {
 /// Repetitions get the same answer.
 void router::to_engine_once(inbound in) {
   const auto& m = in.message;
-  auto known = idempotent_.take(m, scope_.now());
+  auto known = idempotent_.take(m, scope_.now(), directory_.account_of(in.peer));
   if (known && known->is_first) {
     std::vector<record> change;
     change.push_back(std::move(*known->change));

@@ -106,15 +106,6 @@ private:
     std::optional<identity> charged = {}; ///< the node whose share it takes
   };
 
-  /// Removes the header that the router has left on the message of a durable sender, and returns what it says.
-  static outbox_position take_position(envelope& m) {
-    const auto [encoded, arguments] = split_call(m.body.view());
-    if (encoded.empty()) return {};
-    const auto header = decode_call_header(encoded);
-    m.body = shared_bytes{to_bytes(arguments)};
-    return header ? header->position : outbox_position{};
-  }
-
   void add_call(inbound in) {
     auto& m = in.message;
     if (m.protocol.name == actors_protocol().name) { // a barrier: all before it is on its way to the program
@@ -122,7 +113,7 @@ private:
       if (in.delivery) handled_.push_back({*in.delivery, errc::none});
       return;
     }
-    if (const auto result = numbers_.screen(in, take_position(m))) return handled_.push_back({*in.delivery, *result});
+    if (const auto result = numbers_.screen(in, in.position)) return handled_.push_back({*in.delivery, *result});
     const auto now = core_.services->now_ms();
     json call{{"from", to_string(m.source)}, {"protocol", to_string(m.protocol)}};
     add_deadline(call, in, *core_.services);

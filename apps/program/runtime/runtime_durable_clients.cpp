@@ -120,10 +120,6 @@ private:
         engine_->abort(readable.error(), false);
         continue;
       }
-      if (const auto admitted = check_kept_call(message_); !admitted) {
-        engine_->abort(admitted.error(), false);
-        continue;
-      }
       if (const auto admitted = check_event(m); !admitted) {
         host_.services().counters.drop(admitted.code());
         host_.services().log(log_level::warning, "event_refused",
@@ -147,17 +143,6 @@ private:
     if (!line) return engine_->abort(line.error(), false);
     turn_ = turn::message;
     program_.progress({{"turn", *std::move(line)}});
-  }
-
-  /// The router has judged a postponed call when it arrived, but the rules may have changed since.
-  expected<unit> check_kept_call(const inbound& in) const {
-    if (!access_ || !in.was_kept || in.message.destination != id_) return ok();
-    const auto [encoded, arguments] = split_call(in.message.body.view());
-    HANSE_TRY(const auto header, encoded.empty() ? call_header{} : decode_call_header(encoded));
-    auto v = internal::visit_of(header, {in.message.source, in.peer});
-    v.arguments = arguments;
-    const auto decided = internal::gate{host_.id(), access_}.decide(v);
-    return decided ? ok() : expected<unit>{decided.why};
   }
 
   /// Treats an event like a call of its publisher, if the subscription asks for that.

@@ -3,6 +3,7 @@
 
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/protocols/wire/quota.hpp"
 
 namespace hanse::internal {
 
@@ -14,8 +15,9 @@ public:
     shared_bytes body = {};
   };
 
-  engine_state(turn_rows& rows, engine_header& header, std::uint64_t quota_bytes)
-      : rows_(rows), header_(header), quota_bytes_(quota_bytes) {}
+  /// `host` is the engine's node.
+  engine_state(turn_rows& rows, engine_header& header, std::uint64_t quota_bytes, const identity& host)
+      : rows_(rows), header_(header), quota_bytes_(quota_bytes), host_(host) {}
 
   /// Returns no bytes if there is no such value.
   expected<bytes> get(std::string_view key);
@@ -50,6 +52,13 @@ public:
   expected<unit> check_quota(const std::string& what) const;
   void set_quota(std::uint64_t bytes) noexcept { quota_bytes_ = bytes; }
 
+  /// Other nodes share the part of the quota that the engine's own data leaves free, for the messages that it keeps
+  /// for them. Errors: `table_full`, those of the disk.
+  expected<unit> check_share(const account& from, std::size_t size) const;
+
+  /// Adds to the bytes that a node holds, or subtracts from them. Errors: those of the disk.
+  expected<unit> change_share(const identity& node, std::int64_t growth);
+
   /// Adds a row to the next commit, even beyond the quota. An open turn that is undone does not take it back.
   void add_between_turns(const std::string& row, bytes value);
 
@@ -64,11 +73,13 @@ public:
 private:
   expected<unit> replace_timer(std::string_view name, bytes value);
   expected<unit> check_growth(std::string_view what, std::int64_t growth) const;
+  expected<std::uint64_t> held_by(const identity& node) const; ///< none: by all nodes
   error beyond_quota(const std::string& what) const;
 
   turn_rows& rows_;
   engine_header& header_;
   std::uint64_t quota_bytes_;
+  const identity host_;
   std::int64_t added_bytes_ = 0;                  ///< by the open turn
   std::pair<std::string, std::size_t> last_read_; ///< saves `put` a second read of the size that it replaces
 };

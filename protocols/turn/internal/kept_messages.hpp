@@ -13,8 +13,9 @@ struct kept_message {
   inbound in;
 };
 
-/// Stores a message in the open turn, even beyond the quota.
-void keep_message(engine_state& state, const std::string& prefix, std::uint64_t number, const inbound& in);
+/// Stores a message in the open turn, even beyond the quota, and charges its node. A message that was stored before
+/// needs no room in the node's share. Errors: `table_full`, those of the disk.
+expected<unit> keep_message(engine_state& state, const std::string& prefix, std::uint64_t number, const inbound& in);
 
 /// Returns the first message with this prefix whose number is above `after`. Errors: those of the disk.
 expected<std::optional<kept_message>> next_kept_message(const turn_rows& rows, const std::string& prefix,

@@ -18,7 +18,7 @@ namespace hanse::internal {
 /// Not thread-safe.
 class sender_marks {
 public:
-  explicit sender_marks(turn_rows& rows) : rows_(rows) {}
+  sender_marks(turn_rows& rows, std::size_t senders_max) : rows_(rows), mark_shares_(senders_max) {}
 
   expected<unit> load();
 
@@ -31,6 +31,9 @@ public:
   /// Marks a message as handled, with the result for its sender.
   void advance(const inbound& in, const outbox_position& position, errc result, time_ms now);
 
+  /// Returns the node of a sender that has a mark or was screened last. Otherwise, returns none.
+  account node_of(const identity& sender) const;
+
   /// Writes the marks that have changed to `rows.next`, and erases those whose messages cannot come again.
   void write(time_ms now);
 
@@ -38,8 +41,9 @@ private:
   struct sender_mark {
     stream_record stream;
     std::uint64_t number = 0;
-    identity node;           ///< whose share it uses
-    bool is_charged = false; ///< false if a stored mark exceeded that share
+    identity node;               ///< whose share it uses
+    bool is_charged = false;     ///< false if a stored mark exceeded that share
+    bool is_established = false; ///< the node was at the last message; this is not stored
   };
 
   bool make_room(const account& node, time_ms now);
@@ -48,7 +52,8 @@ private:
   turn_rows& rows_;
   std::map<identity, sender_mark> marks_;
   std::set<identity> changed_;
-  quota<> mark_shares_{durable_senders_max};
+  quota<> mark_shares_;
+  std::pair<identity, account> screened_; ///< the last sender with its node, whose mark may not exist yet
   time_ms sweep_ms_ = 0, make_room_ms_ = 0;
 };
 

@@ -28,7 +28,7 @@ post as_stored_answer(const post& reply, const question_id& question);
 
 bool is_stored_answer(const envelope& message);
 
-/// Errors: those of decode_call_header and decode_question_outcome.
+/// Errors: those of read_call and decode_question_outcome.
 expected<std::pair<question_id, question_outcome>> read_stored_answer(const envelope& message);
 
 } // namespace hanse::internal

@@ -13,6 +13,7 @@
 #pragma once
 
 #include "hanse/crypto/random.hpp"
+#include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/idempotency_table.hpp"
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/commit_queue.hpp"
@@ -30,6 +31,7 @@ struct turn_config {
   std::uint64_t quota_bytes = 0;
   receiver outcomes = {}; ///< the `reply_to` of stored messages; the caller passes what it gets to `settle`
   fault_body exception = {errc::engine_error, {}, 0, {}}; ///< how an exception of any other engine reaches its caller
+  capacity limits = {};
 };
 
 /// Not thread-safe.
@@ -57,6 +59,7 @@ public:
   // --- inputs and outputs ---
 
   void set_time(time_us now) noexcept { now_us_ = now; }
+  void set_domains_loading(bool are_loading) noexcept { are_domains_loading_ = are_loading; }
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
   void after_queued(turn_action action);
@@ -156,6 +159,7 @@ private:
   void do_chores();
   void reopen_keys();
 
+  bool lacks_members() const;
   bool is_cleared(turn_input& input);
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
@@ -163,9 +167,11 @@ private:
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input input);
   bool open_with(turn_input input);
+  bool is_still_admitted();
   bool is_first_with_its_key();
   expected<unit> check_room();
   identity payer() const;
+  account account_of_asker(const identity& asker) const;
   expected<unit> finish_handling();
   void end_turn();
   void end_request(open_turn& ended, bool is_kept, const identity& payer);
@@ -173,6 +179,7 @@ private:
   void fail(turn_input input, const error& why, bool may_retry);
   void postpone(const turn_input& timer);
   void set_aside(turn_input input, const error& why);
+  void end_without_handler(const error& why);
   void keep_input(const error& why);
   void answer_turn(post p);
 
@@ -197,19 +204,24 @@ private:
   time_us now_us_;
   turn_rows rows_;
   engine_header header_;
-  engine_state state_{rows_, header_, config_.quota_bytes};
+  engine_state state_{rows_, header_, config_.quota_bytes, config_.node};
   turn_inputs inputs_{rows_, now()};
-  turn_outbox outbox_{rows_, header_, now()};
+  turn_outbox outbox_{rows_, header_, now(), config_.limits,
+                      [this](const identity& asker) { return account_of_asker(asker); }};
   turn_timers timers_{state_, inputs_, now_us_};
-  turn_objects objects_{rows_, header_, state_, timers_, now_us_, [this](post p) { send(std::move(p)); }};
+  turn_objects objects_{
+      rows_, header_, state_, timers_, now_us_, config_.limits.postponed, [this](post p) { send(std::move(p)); }};
   waiting_callers callers_{rows_};
-  sender_marks marks_{rows_};
-  idempotency_table keys_;
+  sender_marks marks_{rows_, config_.limits.durable_senders};
+  idempotency_table keys_{config_.limits};
   commit_queue commits_;
   turn_ready ready_;
   std::deque<std::pair<std::uint64_t, turn_action>> followers_; ///< of the inputs that have arrived before the number
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;
+
+  gate gate_;
+  bool are_domains_loading_ = false;
 
   life life_ = life::open;
   error failure_;

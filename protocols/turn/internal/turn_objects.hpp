@@ -14,8 +14,9 @@ class turn_objects {
 public:
   /// `send` takes what the turn sends.
   turn_objects(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, const time_us& now,
-               std::function<void(post)> send)
-      : rows_(rows), header_(header), state_(state), timers_(timers), now_us_(now), send_(std::move(send)) {}
+               std::size_t postponed_limit, std::function<void(post)> send)
+      : rows_(rows), header_(header), state_(state), timers_(timers), now_us_(now), postponed_max_(postponed_limit),
+        send_(std::move(send)) {}
 
   // --- for handlers ---
 
@@ -32,7 +33,7 @@ public:
   expected<unit> ask(conversation_plan plan);
   expected<std::uint64_t> promise(); ///< returns a number for `answer`, which is 0 if no caller waits
 
-  /// Keeps the turn's message until the object's state changes. Errors: as above, and `rate_limited`.
+  /// Keeps the turn's message until the object's state changes. Errors: as above, `rate_limited`, `table_full`.
   expected<unit> postpone();
 
   /// `close` erases the object with its timers and conversations, and breaks its promises.
@@ -56,7 +57,7 @@ public:
   expected<unit> finish_turn();
   void end_turn() { turn_ = {}; }
 
-  bool has_turn() const noexcept { return turn_.object || turn_.is_own; } ///< the open turn is that of an object
+  bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
   bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed; }
 
   conversations& waits() noexcept { return waits_; }
@@ -82,7 +83,7 @@ private:
     std::optional<open_object> object = {};
     std::optional<kept_message> retried = {}; ///< the postponed message that this turn tries again
     std::string retried_key = {};
-    bool is_own = false, is_promised = false, is_postponed = false;
+    bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false;
   };
 
   expected<open_object> load(std::string_view key) const;
@@ -102,6 +103,7 @@ private:
   engine_state& state_;
   turn_timers& timers_;
   const time_us& now_us_;
+  const std::size_t postponed_max_;
   const std::function<void(post)> send_;
   conversations waits_{rows_, state_, timers_};
   object_turn turn_;

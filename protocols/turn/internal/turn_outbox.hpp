@@ -7,6 +7,9 @@
 //
 // Each destination has a lane with a window of its own. After a failure the window is one message, so a dead receiver
 // takes up next to nothing of what the router has for all.
+//
+// The engine chooses where its calls go, so a call takes the share of its destination. An answer takes the share of
+// the asker's node, because a node can ask in the names of any number of engines.
 #pragma once
 
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
@@ -20,10 +23,6 @@ namespace hanse::internal {
 inline constexpr time_ms outbox_retry_min_ms = 50, outbox_retry_max_ms = 5000; ///< the pause doubles with each failure
 inline constexpr time_ms outbox_grace_ms = 600'000;         ///< after a start, overdue messages are tried for so long
 inline constexpr std::size_t outbox_position_size_max = 32; ///< bytes that numbering adds to a body
-
-/// Room beyond unsent_bytes_max for the turns of messages that other durable engines keep until they are handled. Such
-/// a turn makes room at its sender, so two full outboxes drain each other. One sender gets at most half.
-inline constexpr std::size_t outbox_reserve_bytes = 64 * 1024 * 1024;
 
 bool is_answer_kind(const envelope& e);
 
@@ -46,9 +45,14 @@ struct outbox_effects {
 /// Not thread-safe.
 class turn_outbox {
 public:
+  /// Returns the party that is charged for the answers to an asker.
+  using asker_lookup = std::function<account(const identity& asker)>;
+
   /// It writes to `rows.next`.
-  turn_outbox(turn_rows& rows, engine_header& header, time_ms started_ms)
-      : rows_(rows), header_(header), started_ms_(started_ms) {}
+  turn_outbox(turn_rows& rows, engine_header& header, time_ms started_ms, const capacity& limits,
+              asker_lookup account_of)
+      : rows_(rows), header_(header), started_ms_(started_ms), account_of_(std::move(account_of)),
+        outbox_shares_(limits.unsent_bytes), reserve_(limits.unsent_reserve_bytes) {}
 
   /// Loads what is stored. It is due at once.
   expected<unit> load();
@@ -125,11 +129,12 @@ private:
   turn_rows& rows_;
   engine_header& header_;
   const time_ms started_ms_;
+  const asker_lookup account_of_;
   std::map<std::uint64_t, unsent> unsent_;
   std::map<identity, lane> lanes_;
   std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
-  quota<> outbox_shares_{unsent_bytes_max}, reserve_{outbox_reserve_bytes};
+  quota<> outbox_shares_, reserve_;
 };
 
 } // namespace hanse::internal

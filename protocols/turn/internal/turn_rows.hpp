@@ -19,6 +19,7 @@ enum class row_kind : char {
   due = 'd',          ///< time, name of a timer: the timers in the order in which they fire
   generation = 'e',   ///< which copy of the engine this is
   tries = 'f',        ///< a message, timer or event -> how often its turn began without a commit
+  share = 'g',        ///< node, or nothing for all nodes -> the bytes of their kept messages
   idempotency = 'i',  ///< a record of idempotency_table
   object = 'j',       ///< see object_rows.hpp
   child = 'k',        ///< a durable engine that a turn has spawned -> child_row
@@ -44,6 +45,9 @@ inline std::string row_key(row_kind kind, std::string_view rest = {}) {
 /// Eight bytes that sort like the number.
 std::string sortable(std::uint64_t number);
 std::uint64_t from_sortable(std::string_view text);
+
+/// Reads a row that is [number]. A missing row counts as 0. Errors: those of msgpack_reader.
+expected<std::uint64_t> only_number_in(byte_view row);
 
 struct engine_header {
   std::uint64_t used_bytes = 0;
