@@ -2,7 +2,7 @@
 # A rolling upgrade: three nodes of the previous release become nodes of this one, one after the other, while they call
 # each other, publish and store. Nothing may get lost. Usage: upgrade.sh HANSE PREVIOUS_HANSE; skipped without the latter.
 if [ ! -x "${2:-}" ]; then
-  echo "skipped: no program of the previous release; test/released/build_release.sh 0.4 builds it"
+  echo "skipped: no program of the previous release; test/released/build_release.sh 0.5 builds it"
   exit 77
 fi
 today=$1 previous=$2

@@ -1,6 +1,6 @@
 # What released versions stored and offered still works. README.md says how these tests get the releases.
 set(data ${CMAKE_CURRENT_BINARY_DIR}/data)
-set(releases 0.1 0.2 0.3 0.4)
+set(releases 0.1 0.2 0.3 0.4 0.5)
 foreach(version IN LISTS releases)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS data-${version}.tar.gz)
   file(ARCHIVE_EXTRACT INPUT ${CMAKE_CURRENT_SOURCE_DIR}/data-${version}.tar.gz DESTINATION ${data}/${version})

@@ -3,9 +3,12 @@
 #include <hanse/actors/plugin.hpp>
 #include <hanse/hanse.hpp>
 
-// From 0.4 on there is a second type. A plug-in of its own would compile the same headers again.
+// Later releases have more types. Plug-ins of their own would compile the same headers again.
 #if __has_include(<hanse/actors/signed.hpp>)
 #include "notary.hpp"
+#endif
+#if __has_include(<hanse/actors/objects.hpp>)
+#include "desk.hpp"
 #endif
 
 CAF_BEGIN_TYPE_ID_BLOCK(diary_types, caf::first_custom_type_id + 3100)
@@ -76,6 +79,9 @@ private:
 static hanse::expected<hanse::unit> add_types(hanse::engine_registry& registry) {
 #if __has_include(<hanse/actors/signed.hpp>)
   if (auto added = registry.add<diaries::notary_actor, diaries::notary>("notary"); !added) return added;
+#endif
+#if __has_include(<hanse/actors/objects.hpp>)
+  if (auto added = registry.add<diaries::desk_actor, diaries::desk>("desk"); !added) return added;
 #endif
   return registry.add<diaries::diary_actor, diaries::diary>("diary");
 }

@@ -66,6 +66,17 @@ if [ -f friend.engine ]; then
   durable_engines_go_on
 fi
 
+# Objects have their states and their conversations. The timer fires, and the postponed messages come in their order.
+ask_desk() { on b send desk --protocol desk/1.0 --body "$1" --reliable --expect-reply; }
+objects_go_on() {
+  same 'key|number|handler|timeout_at_ms' waiting.json on b --json engine waiting desk
+  until_says '"first;ring;"' ask_desk '["get", "bottom"]'
+  ask_desk '["open", "bottom"]' >/dev/null
+  until_says '"heard heard first;ring;letter;parcel;"' ask_desk '["get", "top"]'
+  says '"first;ring;letter;parcel;"' ask_desk '["get", "bottom"]'
+}
+[ ! -f desk.identity ] || objects_go_on
+
 # The formats of pictures, and the keys of answers, that 0.1 had.
 says 'digraph lace' on a domain graph lab --format dot
 on a domain graph lab --out lab.html
@@ -167,6 +178,7 @@ if [ -d backup ]; then
   meets b a
   agrees b
   [ "$version" = 0.2 ] || durable_engines_go_on
+  [ ! -f desk.identity ] || objects_go_on
   if [ -f notary.identity ]; then
     meets d b
     signed_values_hold

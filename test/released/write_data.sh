@@ -137,6 +137,19 @@ if at_least "$version" 0.4; then
   until_says flowers on b engine failed suitor
   on b --json engine failed suitor >given_up.json
 
+  # Objects with states, a timer, a promise, two waiting conversations, and postponed messages of both nodes.
+  if at_least "$version" 0.5; then
+    spawn b desk --type desk --callers '{"members_of": "lab"}' >desk.identity
+    tell_desk() { on "$1" send "$(cat desk.identity)" --protocol desk/1.0 --body "$2" --reliable; } # tell_desk NODE BODY
+    tell_desk b '["put", "bottom", "first"]'
+    tell_desk b '["close", "bottom"]'
+    until_says desk on a engines
+    tell_desk a '["put", "bottom", "letter"]'
+    tell_desk b '["forward", "top", "parcel"]'
+    until_says 2 eval 'on b --json engine object desk bottom | grep -c \"sender\"'
+    on b --json engine waiting desk >waiting.json
+  fi
+
   # Generations: a copy at a has taken over from the one at b, which is stale. So is the file that both began with.
   spawn b traveller --type diary
   on b send traveller --protocol diary/1.0 --body '["packed"]' --reliable --expect-reply
