@@ -30,12 +30,22 @@ public:
         sender = table_->sender_of(std::nullopt, {e.publisher, {}}, table_->services().self, nullptr);
       compat::deliver(subscriber_, sender, caf::make_message_id(), std::move(call->content), host);
     }
+    if (what->mid.is_request()) answer_after_subscriber(std::move(what), host);
     return true;
   }
 
   void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
 
 private:
+  /// The events of an archive come as requests, and the subscription goes on only with the answer.
+  void answer_after_subscriber(caf::mailbox_element_ptr what, compat::host_type* host) {
+    auto done = [request = std::make_shared<caf::mailbox_element_ptr>(std::move(what)),
+                 self = caf::strong_actor_ptr{ctrl()}](bool) {
+      compat::respond(std::move(*request), self, {}, nullptr);
+    };
+    internal::after_mailbox(subscriber_, std::move(done), host);
+  }
+
   expected<internal::decoded_call> decode(const topic_delivery& e) const {
     if (!rules_) return internal::decode_call(handlers_, e.body.view());
     const auto core = core_.lock();

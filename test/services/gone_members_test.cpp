@@ -109,6 +109,23 @@ TEST_CASE("a subscriber asks the living for the history first") {
   CHECK(c.w.run_until([&] { return !c.late.empty(); }, 500));
 }
 
+TEST_CASE("a subscriber gets new events after those of an archive") {
+  club c{{"keeper"}};
+  REQUIRE(c.news_at("keeper").keep());
+  c.w.run_for(5000);
+  REQUIRE(c.news_at("keeper").publish(first::job{"old"}));
+  c.w.run_for(15 * minute_ms);
+  c.w.crash("keeper");
+  c.w.restart("keeper");
+  c.w.run_for(5000);
+  REQUIRE(c.news_at("owner").subscribe(c.reader(c.late), {.history = 10}));
+  c.w.run_for(10'000);
+  REQUIRE(c.late == journal{"old"});
+  REQUIRE(c.news_at("keeper").publish(first::job{"new"}));
+  c.w.run_for(5000);
+  CHECK(c.late == journal{"old", "new"});
+}
+
 TEST_CASE("replicas go to members that are there and have room") {
   club c{{"d1", "d2", "d3", "good"}};
   c.enter("full", {.blocks = {.quota_bytes = 0}});
