@@ -380,6 +380,10 @@ expected<bool> turn_machine::consume_source(turn_input& input) {
     HANSE_TRY(const auto stored, rows_.get(input.skipped));
     if (stored.empty()) return false;
     HANSE_TRY(auto kept, read_kept_message(rows_, input.skipped, stored));
+    if (is_object_message(kept.in.message) && objects_.check_alive(kept.in.message.body.view()).code() == errc::stale) {
+      HANSE_CHECK(erase_kept_message(state_, kept));
+      return false;
+    }
     input.in = std::move(kept.in);
   }
   if (input.timer.empty()) return true;
@@ -610,7 +614,12 @@ expected<unit> turn_machine::check_room() {
     doubt.message.destination = input->in.message.source;
     stored.push_back(&doubt);
   }
-  return outbox_.check_room(stored, payer());
+  auto room = outbox_.check_room(stored, payer());
+  if (room || !turn_->input || !turn_->input->in.was_kept) return room;
+  // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
+  std::erase_if(stored, [&](const post* p) { return p != &doubt && !answers_request(*p, turn_->input->in.message); });
+  turn_->is_asker_full = !outbox_.check_room(stored, payer());
+  return room;
 }
 
 void turn_machine::end_turn() {
@@ -690,7 +699,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
   }
   if (!undone.input)
     failures_ += restarts ? 1 : 0;
-  else if (undone.lacks_room && !undone.input->timer.empty())
+  else if (undone.lacks_room && !undone.is_asker_full && !undone.input->timer.empty())
     postpone(*undone.input);
   else
     fail(*std::move(undone.input), why, may_retry);
@@ -914,14 +923,23 @@ expected<turn_machine::stored_given_up> turn_machine::read_given_up(std::uint64_
   return kept;
 }
 
+expected<unit> turn_machine::check_repeatable(const stored_given_up& kept) const {
+  return kept.is_for_object() ? objects_.check_alive(kept.message.message.body.view()) : ok();
+}
+
 expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_again) {
   HANSE_CHECK(check_turn());
   HANSE_TRY(auto kept, read_given_up(number));
-  if (sends_again && kept.is_for_object()) {
-    HANSE_CHECK(objects_.repeat(kept.message.message.body.view()));
-  } else if (sends_again && kept.node) { // it comes like a skipped one, so that it stays that of its sender
-    HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_),
-                             {.message = kept.message.message, .peer = kept.node}));
+  if (sends_again) HANSE_CHECK(check_repeatable(kept));
+  return take_given_up(std::move(kept), sends_again);
+}
+
+/// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
+expected<unit> turn_machine::take_given_up(stored_given_up kept, bool sends_again) {
+  if (sends_again && (kept.is_for_object() || kept.node)) {
+    inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
+    if (kept.is_for_object()) in.message.id = 0;
+    HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), header_.next_number(now_us_), in));
     inputs_.note_skipped(0);
   } else if (sends_again) {
     send(std::move(kept.message));
@@ -933,12 +951,12 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
 expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, bool sends_again) {
   if (life_ != life::open) return error{errc::cancelled, "the engine has stopped"};
   HANSE_TRY(auto kept, read_given_up(number));
-  if (sends_again && kept.is_for_object()) {
-    HANSE_TRY(const auto message, decode_object_message(kept.message.message.body.view()));
-    HANSE_CHECK(objects_.check_alive(message));
-  }
+  if (sends_again) HANSE_CHECK(check_repeatable(kept));
   if (sends_again && (kept.is_for_object() || kept.node))
-    return run_between_turns([number](turn_machine& m) { return m.take_given_up(number, true); });
+    return run_between_turns([number](turn_machine& m) -> expected<unit> {
+      HANSE_TRY(auto stored, m.read_given_up(number));
+      return m.take_given_up(std::move(stored), true);
+    });
   if (sends_again) {
     HANSE_CHECK(prepare(kept.message));
     HANSE_CHECK(outbox_.check_room({&kept.message}, {}));

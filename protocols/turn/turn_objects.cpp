@@ -172,7 +172,6 @@ expected<unit> turn_objects::ask(conversation_plan plan) {
 expected<std::optional<inbound>> turn_objects::fire(const object_timer_name& timer, byte_view body,
                                                     const inbound& own) {
   if (timer.part == object_part::retry) return next_postponed(timer.key, body);
-  turn_.is_own = true;
   auto in = own;
   in.message.protocol = object_protocol();
   in.message.body = shared_bytes::copy_of(body);
@@ -183,17 +182,11 @@ expected<std::optional<inbound>> turn_objects::fire(const object_timer_name& tim
   return std::optional{std::move(in)};
 }
 
-expected<unit> turn_objects::check_alive(const object_message& message) const {
+expected<unit> turn_objects::check_alive(byte_view wire) const {
+  HANSE_TRY(const auto message, decode_object_message(wire));
   HANSE_TRY(const auto object, load(message.key));
   if (object.head.born == message.born) return ok();
   return error{errc::stale, "the object \"" + message.key + "\" has ended since; drop the message"};
-}
-
-expected<unit> turn_objects::repeat(byte_view wire) {
-  HANSE_TRY(const auto message, decode_object_message(wire));
-  HANSE_CHECK(check_alive(message));
-  const auto name = '\0' + sortable(header_.next_number(now_us_)); // unlike any name of a user
-  return timers_.set(object_timer(message.key, object_part::timer, name), 0, wire);
 }
 
 // --- promises ---
@@ -279,8 +272,7 @@ expected<std::optional<inbound>> turn_objects::next_postponed(std::string_view k
   turn_.retried_key = key;
   HANSE_CHECK(retry_postponed(key, turn_.retried->number));
   const auto& in = turn_.retried->in;
-  turn_.is_own = is_object_message(in.message);
-  if (!turn_.is_own) return std::optional{in};
+  if (!is_object_message(in.message)) return std::optional{in};
   HANSE_TRY(const auto message, decode_object_message(in.message.body.view()));
   HANSE_TRY(const auto object, load(key));
   HANSE_TRY(const auto timer_row, row_of_postponed_timer(*turn_.retried));

@@ -341,6 +341,47 @@ TEST_CASE("one node can fill only half of the places for an object's postponed m
   CHECK(read_object(t.w["a"], id_of(t.w, "a"), "k")->postponed.size() == postponed_max / 2 + 1);
 }
 
+TEST_CASE("a key that is too long is refused, and does not restart the engine") {
+  talkers t;
+  CHECK(mentions(t.say("a", "+x", std::string(object_key_size_max + 1, 'k')), "too_long"));
+  CHECK(t.say("a", "+x") == "x");
+  CHECK(t.a.starts == 1);
+}
+
+TEST_CASE("a member's postponed message is judged again in its turn, which waits while the node loads its domains") {
+  for (const bool is_expelled : {false, true}) {
+    talkers t;
+    t.w.start("member");
+    habits of_c;
+    of_c.on_word = [&t](talk_object& o, const std::string& word) {
+      if (word == "open soon") o.set_timer("t", 10s, ring_atom_v, "open");
+      t.act(o, word);
+    };
+    const engine_options rules{.key = t.w.key("engine c"),
+                               .callers = caller_set::members_of(t.w.key("domain lab").identity())};
+    node_options options;
+    options.on_start = [&](node& n) {
+      REQUIRE(n.spawn_engine<talker_actor, talker>(rules, &of_c));
+      t.w.run_for(500); // a process takes time to start
+      return ok();
+    };
+    t.w.start("c", {}, options);
+    const auto lab = t.w.domain("lab", {"c", "client", "member"});
+    t.w.work_for("member");
+    const auto handle = t.w["member"].remote<talker_actor>(id_of(t.w, "c"), {.reliable = true});
+    t.w.call<std::string>(handle, run_atom_v, std::string{"k"}, std::string{"when open 1"});
+    t.w.run_for(2000);
+    if (is_expelled) REQUIRE(t.w.member("c").domains->expel(lab, t.w["member"].id()));
+    t.say("c", "open soon");
+    REQUIRE(read_object(t.w["c"], id_of(t.w, "c"), "k")->postponed.size() == 1);
+    t.w.crash("c");
+    t.w.run_for(15'000);
+    t.w.restart("c");
+    CHECK(t.say("c", "") == (is_expelled ? "open" : "open1"));
+    CHECK(read_object(t.w["c"], id_of(t.w, "c"), "k")->postponed.empty());
+  }
+}
+
 TEST_CASE("a timer that is postponed can still be cancelled") {
   for (const std::string word : {"cancel", "+ "}) {
     talkers t;
@@ -441,6 +482,25 @@ TEST_CASE("a continuation whose handler is gone or fails is given up, and can be
     t.w.run_for(1000);
     CHECK(t.say("a", "") == (is_gone ? "<released>" : "next"));
   }
+}
+
+TEST_CASE("a continuation whose outcomes fill several rows can be sent again") {
+  talkers t;
+  t.say("b", "+" + std::string(400'000, 'x'));
+  t.more = [&](talk_object& o, const std::string&) {
+    o.all(t.ask(o, "b", ""), t.ask(o, "b", ""), t.ask(o, "b", "")).then(heard_atom_v);
+  };
+  t.a.continuation_throws = true;
+  t.say("a", "ask three");
+  t.w.run_for(30'000);
+  const auto kept = given_up_messages(t.w["a"], id_of(t.w, "a"));
+  REQUIRE(kept->size() == 1);
+  t.a.continuation_throws = false;
+  REQUIRE(send_again(t.w["a"], id_of(t.w, "a"), kept->front().number));
+  t.w.run_for(1000);
+  const auto again = given_up_messages(t.w["a"], id_of(t.w, "a")); // it has run, and put all outcomes into its state
+  REQUIRE(again->size() == 1);
+  CHECK(mentions(again->front().why.detail, "the state of the object"));
 }
 
 TEST_CASE("a continuation that does not exist fails the turn that names it") {

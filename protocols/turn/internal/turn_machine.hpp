@@ -138,6 +138,7 @@ private:
     bool is_start = false;              ///< it constructs the engine
     bool has_new_key = false;           ///< its request is the first with its idempotency key
     bool lacks_room = false;            ///< in the outbox
+    bool is_asker_full = false;         ///< the answer to its stored request alone has no room
     bool is_skipped = false;
   };
 
@@ -191,6 +192,8 @@ private:
   void end_question(ended_message ended);
   void keep_given_up(envelope message, fault_body why, const identity& node = {});
   expected<stored_given_up> read_given_up(std::uint64_t number) const;
+  expected<unit> check_repeatable(const stored_given_up& kept) const;
+  expected<unit> take_given_up(stored_given_up kept, bool sends_again);
   void forget(const post& p);
   void discard(std::vector<turn_effect> outputs);
   post refusal_for(const envelope& request, const error& why) const;

@@ -47,7 +47,10 @@ public:
   // --- for the turn_machine ---
 
   /// The message of the open turn. It must stay until `end_turn`.
-  void begin_turn(const inbound* message) noexcept { turn_.message = message; }
+  void begin_turn(const inbound* message) noexcept {
+    turn_.message = message;
+    turn_.is_own = is_object_message(message->message);
+  }
 
   /// Returns the message for which a timer of an object stands, if there still is one. `own` is any message of the
   /// engine to itself.
@@ -66,10 +69,7 @@ public:
   expected<unit> erase(std::string_view key);
 
   /// Errors: `stale` if the object of a given-up message has ended.
-  expected<unit> check_alive(const object_message& message) const;
-
-  /// Lets an object get a given-up message again. Errors: as `check_alive`.
-  expected<unit> repeat(byte_view message);
+  expected<unit> check_alive(byte_view message) const;
 
 private:
   struct open_object {
