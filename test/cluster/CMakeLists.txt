@@ -49,7 +49,7 @@ set_tests_properties(cluster_engine_commands PROPERTIES LABELS cluster TIMEOUT 1
 # With a program of the previous release, which test/released/build_release.sh builds; skipped without.
 set(HANSE_PREVIOUS_PROGRAM "" CACHE FILEPATH "The program hanse of the previous release, for the test of a rolling upgrade")
 if(NOT HANSE_PREVIOUS_PROGRAM)
-  set(HANSE_PREVIOUS_PROGRAM ${PROJECT_SOURCE_DIR}/.deps/hanse-0.4/hanse)
+  set(HANSE_PREVIOUS_PROGRAM ${PROJECT_SOURCE_DIR}/.deps/hanse-0.5/hanse)
 endif()
 add_test(NAME cluster_upgrade
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade.sh $<TARGET_FILE:hanse_program> ${HANSE_PREVIOUS_PROGRAM})
@@ -74,7 +74,7 @@ set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 
 
 # With python3. Each says what else it needs, and is skipped without that.
 find_program(HANSE_PYTHON3 python3)
-foreach(name agents experiments figures histories large_domains names_as_text nat networks private_domains programs readers recipes slurm)
+foreach(name agents experiments figures histories large_domains names_as_text nat networks private_domains processors programs readers recipes slurm)
   set(more)
   if(name STREQUAL networks)
     set(more $<TARGET_FILE:other_clock>)

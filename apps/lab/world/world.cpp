@@ -218,6 +218,7 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
   environment.machine = draw_machine(random_for(seed_, "machine of " + name));
+  if (costs_) environment.machine.steps_lone_messages = false; // computing delays only the next step of an actor
   environment.run_actors = [this, number = h.life](const auto& done) {
     // A planned action that calls the node gets a worker, because no fault can end while it waits.
     const auto workers = depth_ > 0 ? std::exchange(workers_, 0) : workers_;
