@@ -10,6 +10,7 @@
 #include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/lab/world/disk.hpp>
 #include <hanse/lab/world/world.hpp>
+#include <hanse/protocols/routing/idempotency_table.hpp>
 
 #include <iostream>
 
@@ -23,8 +24,9 @@ CAF_END_TYPE_ID_BLOCK(share_types)
 namespace shares {
 using text = std::string;
 using kiosk_actor = caf::typed_actor<caf::result<text>(report_atom, text, text)>;
-using vault_actor = kiosk_actor::extend<caf::result<void>(lock_atom, text, text), caf::result<void>(unlock_atom, text, text),
-                                        caf::result<void>(enter_atom, text, text)>;
+using vault_actor =
+    kiosk_actor::extend<caf::result<void>(lock_atom, text, text), caf::result<void>(unlock_atom, text, text),
+                        caf::result<void>(enter_atom, text, text)>;
 } // namespace shares
 
 HANSE_PROTOCOL(shares::kiosk_actor, "vault/1.0")
@@ -118,7 +120,7 @@ private:
 
   void start_nodes() {
     const bool is_member = one_in(random_, 3);
-    for (std::size_t i = is_member ? 1 : between(1, 4); i > 0; --i) flooders_.push_back("flooder " + std::to_string(i));
+    for (std::size_t i = is_member ? 1 : between(1, 4); i > 0; --i) flooders_.push_back("flooder-" + std::to_string(i));
     auto tuning = std::make_shared<node_tuning>();
     tuning->environment.capacity = {.idempotency_keys = between(16, 32),
                                     .idempotency_keys_per_caller = between(2, 4),
@@ -194,7 +196,8 @@ private:
       const auto fault = is_ready(outcome) ? outcome.get().fault : std::nullopt;
       if (!fault) continue;
       const auto said = to_string(error{fault->code, fault->detail});
-      const auto limit = std::ranges::find_if(limits_by_error, [&](auto l) { return said.find(l.second) != said.npos; });
+      const auto limit =
+          std::ranges::find_if(limits_by_error, [&](auto l) { return said.find(l.second) != said.npos; });
       if (limit != limits_by_error.end()) reached_.insert(limit->first);
     }
   }
