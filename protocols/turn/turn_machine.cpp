@@ -655,14 +655,15 @@ void turn_machine::end_turn() {
   if (life_ != life::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
 }
 
-/// Makes sure that the request of a turn gets an answer, whatever happens after the turn.
+/// Makes sure that the request of a turn gets an answer, whatever happens after the turn. A fault without a body is
+/// no answer, but says that the engine is working.
 void turn_machine::end_request(open_turn& ended, bool is_kept, const identity& payer) {
   const auto& in = ended.input->in;
   const auto question =
       ended.input->position.number != 0 || ended.input->in.was_kept ? arrived_question_of(in.message) : question_id{};
   bool is_answered = false;
   for (auto& output : ended.outputs)
-    if (auto* p = std::get_if<post>(&output); p && (p->reliable || question) && answers_request(*p, in.message)) {
+    if (auto* p = std::get_if<post>(&output); p && answers_request(*p, in.message) && !p->message.body.empty()) {
       is_answered = true;
       if (question) *p = as_stored_answer(*p, question);
     }

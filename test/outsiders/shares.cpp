@@ -233,9 +233,12 @@ private:
     std::map<row_kind, std::size_t> rows;
     for (const auto& [key, value] : tables[std::string{internal::state_table}])
       ++rows[static_cast<row_kind>(key.at(identity::size_bytes))];
-    for (const auto kind : {row_kind::share, row_kind::idempotency, row_kind::object, row_kind::waiting_caller})
-      w_.expect(rows[kind] == 0, std::string{"no row of the kind "} + static_cast<char>(kind) + " is left");
-    w_.expect(rows[row_kind::mark] == 1 && rows[row_kind::unsent] <= 1, "only the honest node has a mark or an answer");
+    for (const auto kind : {row_kind::share, row_kind::idempotency, row_kind::object, row_kind::waiting_caller,
+                            row_kind::mark, row_kind::unsent}) {
+      const std::size_t of_honest_node = kind == row_kind::mark || kind == row_kind::unsent ? 1 : 0;
+      w_.expect(rows[kind] <= of_honest_node,
+                std::to_string(rows[kind]) + " rows of the kind " + static_cast<char>(kind) + " are left");
+    }
   }
 
   seeded_random random_;

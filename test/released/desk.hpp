@@ -55,7 +55,8 @@ public:
         },
         [self = self_](object& o, caf::forward_atom, const std::string& text) {
           o->caller = o.answer_later<std::string>();
-          if (o.key() == "top") return o.ask<desk_actor>(self, caf::forward_atom_v, "middle", text).then(caf::ok_atom_v);
+          if (o.key() == "top")
+            return o.ask<desk_actor>(self, caf::forward_atom_v, "middle", text).then(caf::ok_atom_v);
           o.ask<desk_actor>(self, caf::put_atom_v, "bottom", text).then(caf::ok_atom_v);
         },
         [](object& o, caf::ok_atom, const hanse::expected<std::string>& papers) {
