@@ -7,6 +7,7 @@ import dataclasses
 import enum
 import functools
 import inspect
+import re
 import sys
 import types
 import typing
@@ -30,8 +31,10 @@ _COLLECTIONS: dict[Any, type] = {
     list: list, abc.MutableSequence: list, set: set, abc.MutableSet: set, frozenset: frozenset, abc.Set: frozenset,
     abc.Sequence: kinds.EitherSequence, abc.Collection: kinds.EitherSequence, abc.Iterable: kinds.EitherSequence,
     abc.Reversible: kinds.EitherSequence}
-_MAPS = (dict, abc.Mapping, abc.MutableMapping, collections.OrderedDict, collections.defaultdict, collections.Counter)
-_QUALIFIERS: tuple[Any, ...] = (typing.Annotated, typing.Final, typing.Required, typing.NotRequired)
+_MAPS = (dict, abc.Mapping, abc.MutableMapping)
+_QUALIFIERS = ("Annotated", "Final", "ReadOnly", "Required", "NotRequired")  # of typing or typing_extensions
+_REQUIREMENT = re.compile(r"(?:[\w.]+\[)*?(?:\w+\.)*(Not)?Required\[")
+_COUNT = Kind("any", (int, float))
 
 
 @overload
@@ -90,7 +93,7 @@ class Signature:
         signature = inspect.signature(method, **_SIGNATURE_OPTIONS)
         parameters = signature.parameters.values()
         positional = [p for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)][has_caller:]
-        self.arguments = [scope.kind_of_text(p.annotation) for p in positional]
+        self.arguments = [_with_default(scope.kind_of_text(p.annotation), p.default) for p in positional]
         self.defaults = sum(p.default is not p.empty for p in positional)
         self.rest = next((scope.kind_of_text(p.annotation) for p in parameters if p.kind is p.VAR_POSITIONAL), None)
         self.result = scope.kind_of_text(signature.return_annotation)
@@ -103,6 +106,12 @@ class Signature:
         return self.arguments[position] if position < len(self.arguments) else self.rest or ANY
 
 
+def _with_default(kind: Kind, default: Any) -> Kind:
+    """A default of None admits None, as in `name: str = None`."""
+    admits_none = kind is ANY or isinstance(kind, kinds.OneOf) and kind.admits_none
+    return kind if default is not None or admits_none or isinstance(kind, ObjectKey) else kinds.OneOf([kind, kinds.NOTHING])
+
+
 class _Scope:
     """What the names and the type variables in an annotation stand for."""
 
@@ -113,21 +122,32 @@ class _Scope:
 
     def kind_of_text(self, annotation: Any) -> Kind:
         """Like `kind_of`, for an annotation that may be text. What exists only for type checkers counts as `Any`."""
+        return self.kind_of(self._evaluated(annotation))
+
+    def requirement(self, annotation: Any) -> bool | None:
+        """Returns True for `Required[…]`, False for `NotRequired[…]`, and otherwise None. A `TypedDict` overlooks both in text."""
+        declared = self._evaluated(annotation)
+        while (qualifier := _qualifier_of(declared)) and typing.get_args(declared):
+            if qualifier.endswith("Required"):
+                return qualifier == "Required"
+            declared = typing.get_args(declared)[0]
+        written = _REQUIREMENT.match(getattr(annotation, "__forward_arg__", ""))  # with names that only type checkers know
+        return not written[1] if written else None
+
+    def _evaluated(self, annotation: Any) -> Any:
         holder = types.SimpleNamespace(__annotations__={"type": annotation})
         if isinstance(annotation, str):  # as for a class, whose fields may be Final
             holder.__annotations__["type"] = _forward(annotation)
         unknown: dict[str, Any] = {}
         while True:
             try:
-                declared = typing.get_type_hints(holder, self._names, unknown)["type"]
-                break
+                return typing.get_type_hints(holder, self._names, unknown, include_extras=True)["type"]
             except NameError as e:
                 if not e.name or e.name in unknown:
-                    return ANY
+                    return Any
                 unknown[e.name] = Any
             except (AttributeError, SyntaxError, TypeError):
-                return ANY
-        return self.kind_of(declared)
+                return Any
 
     def kind_of(self, declared: Any) -> Kind:
         origin: Any = typing.get_origin(declared) or declared
@@ -144,12 +164,14 @@ class _Scope:
         if isinstance(origin, (str, typing.ForwardRef)):  # an alias that contains itself
             text = str(getattr(origin, "__forward_arg__", origin))
             return self._aliases.setdefault(text, kinds.Alias(text, lambda: self.kind_of_text(text)))
-        if origin in _QUALIFIERS:
+        if _qualifier_of(declared):
             return self.kind_of(inner[0]) if inner else ANY
         if hasattr(origin, "__supertype__"):  # NewType
             return self.kind_of(origin.__supertype__)
         if origin is typing.Literal:
-            return kinds.Choice("literal", inner, lambda value: value)
+            return kinds.Choice("literal", inner, functools.partial(_no_literal, inner))
+        if origin is tuple and any(getattr(item, "__unpacked__", typing.get_origin(item) is typing.Unpack) for item in inner):
+            return kinds.Items(tuple, ANY)
         if origin is tuple and declared not in (tuple, typing.Tuple) and inner[1:] != (...,):
             return kinds.FixedTuple(list(map(self.kind_of, inner)))
         given = tuple(map(self.kind_of, inner))
@@ -160,7 +182,7 @@ class _Scope:
         if getattr(origin, "_stands_for_key", False):
             return ObjectKey(first, inner[0] if inner else Any)
         if origin is tuple or origin in _COLLECTIONS:
-            return kinds.Items(_COLLECTIONS.get(origin, tuple), first)
+            return kinds.Items(_COLLECTIONS.get(origin, tuple), first, origin)
         if origin in _MAPS:
             return kinds.Map(first, second)
         if type(origin).__name__ == "TypeAliasType":  # the statement `type`
@@ -181,6 +203,16 @@ class _Scope:
         return found
 
 
+def _qualifier_of(declared: Any) -> str | None:
+    origin = typing.get_origin(declared) or declared
+    name = getattr(origin, "__name__", None)
+    return name if name in _QUALIFIERS and origin.__module__ in ("typing", "typing_extensions") else None
+
+
+def _no_literal(choices: tuple[Any, ...], value: Any) -> Any:
+    raise ValueError(f"expected one of {', '.join(map(repr, choices))}, found {value!r:.100}")
+
+
 def _forward(text: str) -> Any:
     try:
         return typing.ForwardRef(text, is_class=True)
@@ -199,9 +231,31 @@ def _kind_of_class(made: Any, given: tuple[Kind, ...]) -> Kind:
         defaults = {name: name in getattr(made, "_field_defaults") for name in getattr(made, "_fields")}
         return kinds.NamedTuple(made, lambda: _fields_of(made, _scopes_of(made, given), defaults))
     if issubclass(made, dict) and hasattr(made, "__optional_keys__"):
-        defaults = {name: name in getattr(made, "__optional_keys__") for name in _annotations_of(made)}
-        return kinds.TypedDict(made, lambda: _fields_of(made, _scopes_of(made, given), defaults))
-    return ANY
+        return kinds.TypedDict(made, lambda: _keys_of(made, _scopes_of(made, given)))
+    if plain := _plain_kind_of(made, given):
+        return kinds.Remade(made, plain, functools.partial(made, None) if made is collections.defaultdict else None)
+    try:
+        isinstance(None, made)
+    except TypeError:  # `Any`, or a protocol that only a type checker can test
+        return ANY
+    return ANY if made in (object, inspect.Parameter.empty) else kinds.Instance(made)
+
+
+def _plain_kind_of(made: type, given: tuple[Kind, ...]) -> Kind | None:
+    """Returns the type as which the instances of a class travel, if they do."""
+    first, second, *_ = *given, ANY, ANY
+    if made in (bytearray, memoryview):
+        return kinds.SINGLE_VALUES[bytes]
+    if made is collections.deque:
+        return kinds.Items(list, first)
+    if made.__module__ in ("builtins", "collections") and issubclass(made, abc.Mapping):
+        return kinds.Map(first, _COUNT if made is collections.Counter else second)
+    if inspect.isabstract(made) or not issubclass(made, (int, float, str, bytes, bytearray, list, tuple, abc.Mapping, collections.deque)):
+        return None
+    scope = _scopes_of(made, given)[made]
+    bases = map(scope.kind_of, vars(made).get("__orig_bases__", made.__bases__))
+    base = next((kind for kind in bases if kind is not ANY and not isinstance(kind, kinds.Instance)), None)
+    return base.plain if isinstance(base, kinds.Remade) else base
 
 
 def _member(made: type[enum.Enum], value: Any) -> Any:
@@ -209,7 +263,7 @@ def _member(made: type[enum.Enum], value: Any) -> Any:
     try:
         return made(value)
     except ValueError:
-        if issubclass(made, (int, str)):
+        if type(value) in (int, str) and issubclass(made, type(value)):
             return value  # it is equal to the member of a newer sender
         raise
 
@@ -259,5 +313,17 @@ def _fields_of(made: type, scopes: dict[type, _Scope], defaults: dict[str, bool]
     """Reads each annotation in the scope of the class that has it. `defaults` says for each field whether it has a default."""
     found = {name: (scopes[base], annotation) for base in reversed(made.__mro__) if base in scopes
              for name, annotation in _annotations_of(base).items()}
-    return {name: Field(found[name][0].kind_of_text(found[name][1]) if name in found else ANY, has_default)
-            for name, has_default in defaults.items()}
+    values = getattr(made, "_field_defaults", None) or {name: f.default for name, f in getattr(made, "__dataclass_fields__", {}).items()}
+    return {name: Field(_with_default(found[name][0].kind_of_text(found[name][1]), values.get(name, ...)) if name in found else ANY,
+                        has_default) for name, has_default in defaults.items()}
+
+
+def _keys_of(made: type, scopes: dict[type, _Scope]) -> dict[str, Field]:
+    """A `TypedDict` has copies of the annotations of its bases, and `scopes` begins with these."""
+    keys = {}
+    for name, annotation in _annotations_of(made).items():
+        scope = next(scope for base, scope in scopes.items() if _annotations_of(base).get(name) == annotation)
+        is_required = scope.requirement(annotation)
+        keys[name] = Field(scope.kind_of_text(annotation),
+                           name in getattr(made, "__optional_keys__") if is_required is None else not is_required)
+    return keys

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import enum
 import functools
@@ -12,7 +13,7 @@ from typing import Any
 from .errors import Error
 from .signed import Signed
 from .structs import Shape, Struct
-from .values import Identity, check_hashes, dict_of, pack_results
+from .values import Identity, check_hashes, dict_of, identity_bytes, identity_if_possible, pack_results
 
 # What one conversion has found out about unions and values. Without it, nested unions would take exponential time.
 Memo = dict[tuple[str, int, int], Any]
@@ -29,7 +30,7 @@ class Fit(enum.IntEnum):
 
 
 class Kind:
-    """A type that converts nothing, such as `Any` or `int`. Its values arrive as instances of `arrives_as`."""
+    """A type that converts nothing, such as `Any` or `int`. It takes the instances of `arrives_as`, and refuses other values."""
 
     is_bare = True  # it takes values as they arrive, so it gives way to the other members of a union
     has_fields = False
@@ -43,7 +44,10 @@ class Kind:
 
     def read(self, value: Any, memo: Memo) -> Any:
         """Returns the value as this type. Raises ValueError or TypeError if it cannot be one."""
-        return value
+        return value if isinstance(value, self._arrives_as) else self._refuse(value, memo)
+
+    def _refuse(self, value: Any, memo: Memo) -> Any:
+        raise TypeError(f"expected {self.name}, found {'None' if value is None else type(value).__name__}")
 
     def shape(self, around: tuple[type, ...]) -> Shape:
         """Returns the type as a description has it. `around` has the classes that contain it."""
@@ -54,20 +58,41 @@ ANY = Kind()
 NOTHING = Kind("nothing", type(None))
 
 
+class Instance(Kind):
+    """A class that is none of the others. A message holds no instance of it, unless it is abstract, as `Hashable` is."""
+
+    def __init__(self, made: type):
+        super().__init__("any", made)
+        self._class = made
+
+    def read(self, value: Any, memo: Memo) -> Any:
+        if not isinstance(value, self._class):
+            raise TypeError(f"expected {self._class.__name__}, found {type(value).__name__}; declare a type that a message can hold")
+        return value
+
+
 class Text(Kind):
     def read(self, value: Any, memo: Memo) -> Any:
         if isinstance(value, Identity):
             return str(value)
-        return "0x" + value.hex() if isinstance(value, bytes) else value
+        return "0x" + value.hex() if isinstance(value, bytes) else super().read(value, memo)
+
+
+class IdentityText(Kind):
+    def read(self, value: Any, memo: Memo) -> Any:
+        if isinstance(value, str):
+            try:
+                return Identity(identity_bytes(value))
+            except Error as e:
+                raise ValueError(e.detail) from None
+        return super().read(identity_if_possible(value), memo)
 
 
 class Bytes(Kind):
     def read(self, value: Any, memo: Memo) -> Any:
         if isinstance(value, str):
             return bytes.fromhex(value.removeprefix("0x"))
-        if not isinstance(value, bytes):
-            raise TypeError(f"expected bytes, found {type(value).__name__}")
-        return bytes(value)
+        return bytes(value) if isinstance(value, bytes) else self._refuse(value, memo)
 
 
 class SignedBytes(Bytes):
@@ -75,6 +100,32 @@ class SignedBytes(Bytes):
 
     def read(self, value: Any, memo: Memo) -> Any:
         return Signed(super().read(value, memo))
+
+
+class Remade(Kind):
+    """A class that travels as the type `plain`, as a `Counter` does as a dict. `make` makes an instance of such a value."""
+
+    def __init__(self, made: type, plain: Kind, make: Callable[[Any], Any] | None = None):
+        super().__init__(plain.name)
+        self.plain = plain
+        self.is_bare = plain.is_bare
+        self._class = made
+        self._make = make or made
+
+    def fit(self, value: Any, memo: Memo) -> Fit:
+        return Fit.EXACTLY if isinstance(value, self._class) else self.plain.fit(value, memo)
+
+    def read(self, value: Any, memo: Memo) -> Any:
+        if isinstance(value, self._class):
+            return value
+        plain = self.plain.read(value, memo)
+        made = self._make(plain)
+        if self._class.__module__ not in ("builtins", "collections") and _spelling(made) != _spelling(plain) and made != plain:
+            raise ValueError(f"the constructor of {self._class.__name__} changes the value; declare its base class")
+        return made
+
+    def shape(self, around: tuple[type, ...]) -> Shape:
+        return self.plain.shape(around)
 
 
 class Choice(Kind):
@@ -112,8 +163,8 @@ def _spelling(value: Any) -> bytes | int:
 
 SINGLE_VALUES: dict[Any, Kind] = {
     None: NOTHING, type(None): NOTHING, bool: Kind("bool", bool), int: Kind("int64", int), float: Kind("double", (float, int)),
-    str: Text("text", str), bytes: Bytes("bytes", bytes), bytearray: Kind("bytes", bytes),
-    Identity: Kind("identity", Identity), Signed: SignedBytes("bytes", bytes)}
+    str: Text("text", str), bytes: Bytes("bytes", bytes),
+    Identity: IdentityText("identity", Identity), Signed: SignedBytes("bytes", bytes)}
 
 
 class EitherSequence(list[Any]):
@@ -130,22 +181,27 @@ class EitherSequence(list[Any]):
 
 
 class Items(Kind):
-    """Any number of items of one type. `make` is the class of the collection."""
+    """Any number of items of one type. `make` is the class of the collection. If `declared` is abstract, as `Iterable` is,
+    a text or a dict may be an instance, too."""
 
-    def __init__(self, make: type, item: Kind):
-        super().__init__("list")
+    def __init__(self, make: type, item: Kind, declared: type | None = None):
+        super().__init__("list", declared or make)
         self.make = make
         self._item = item
         self.is_bare = make is list and item is ANY
 
     def fit(self, value: Any, memo: Memo) -> Fit:
         if not isinstance(value, (list, tuple)):
-            return Fit.NOT
+            is_instance = isinstance(value, Iterable) and isinstance(value, self._arrives_as)
+            return min(Fit.LOOSELY, _worst(self._item.fit(item, memo) for item in value)) if is_instance else Fit.NOT
         best = Fit.LOOSELY if self.make in (set, frozenset) else Fit.EXACTLY  # Python sends no sets
         return min(best, _worst(self._item.fit(item, memo) for item in value))
 
     def read(self, value: Any, memo: Memo) -> Any:
-        if not isinstance(value, (list, tuple)) or self.is_bare:
+        if not isinstance(value, (list, tuple)):
+            is_taken = self.fit(value, memo) and all(self._item.read(item, memo) is item for item in value)
+            return value if is_taken else self._refuse(value, memo)
+        if self.is_bare and isinstance(value, list):
             return value
         is_key = isinstance(value, tuple) and self.make is EitherSequence
         items = [self._item.read(item, memo) for item in value]
@@ -172,8 +228,10 @@ class FixedTuple(Kind):
 
     def read(self, value: Any, memo: Memo) -> Any:
         if not isinstance(value, (list, tuple)):
-            return value
-        return (*[kind.read(item, memo) for kind, item in zip(self.items, value)], *value[len(self.items):])
+            return self._refuse(value, memo)
+        if len(value) != len(self.items):
+            raise ValueError(f"expected a tuple of {len(self.items)} items, found {len(value)}")
+        return tuple([kind.read(item, memo) for kind, item in zip(self.items, value)])
 
     def shape(self, around: tuple[type, ...]) -> Shape:
         return {"tuple": [kind.shape(around) for kind in self.items]}
@@ -299,7 +357,10 @@ class Dataclass(Record):
         for position, (name, field) in enumerate(kind.fields.items()):
             if name in given:
                 is_of_cpp = isinstance(value, list) and isinstance(field.kind, OneOf)
-                fields[name] = _read_variant(field.kind, given[name], memo) if is_of_cpp else field.kind.read(given[name], memo)
+                try:
+                    fields[name] = _read_variant(field.kind, given[name], memo) if is_of_cpp else field.kind.read(given[name], memo)
+                except (TypeError, ValueError) as e:
+                    raise _in_field(kind, name, e) from None
             elif not field.has_default and isinstance(value, list) and position < len(value) and value[position] is None:
                 raise ValueError(f"{self.name}.{name} is absent; give it the fallback of C++ as its default, or admit None")
         later = {f.name: fields.pop(f.name) for f in dataclasses.fields(kind._class) if not f.init and f.name in fields}
@@ -324,7 +385,7 @@ class NamedTuple(Record):
 
     def read(self, value: Any, memo: Memo) -> Any:
         if not isinstance(value, (list, tuple)):
-            return value
+            return self._refuse(value, memo)
         given = dict(zip(self.fields, value))
         return self._class(**{name: self.fields[name].kind.read(item, memo) for name, item in given.items()
                               if item is not None or not isinstance(value, Struct) or self.fields[name].kind.fit(None, memo)})
@@ -340,10 +401,28 @@ class TypedDict(Record):
         return fit
 
     def read(self, value: Any, memo: Memo) -> Any:
-        if not isinstance(value, dict):
-            return value
-        return dict_of([(name, self.fields[name].kind.read(item, memo) if name in self.fields else item)
-                        for name, item in value.items()])
+        pairs = _pairs_of(value)
+        if pairs is None:
+            return self._refuse(value, memo)
+        given = dict_of(pairs)
+        for name, field in self.fields.items():
+            if name in given:
+                try:
+                    given[name] = field.kind.read(given[name], memo)
+                except (TypeError, ValueError) as e:
+                    raise _in_field(self, name, e) from None
+            elif not field.has_default:
+                raise ValueError(f"{self.name} lacks the key {name!r}")
+        return given
+
+
+def _in_field(record: Record, name: str, why: Exception) -> Exception:
+    """Returns the error with the name of the innermost field. An `Error` keeps its code."""
+    return why if isinstance(why, (Error, _InField)) else _InField(f"{record.name}.{name}: {why}")
+
+
+class _InField(ValueError):
+    pass
 
 
 class OneOf(Kind):
@@ -367,8 +446,14 @@ class OneOf(Kind):
             return None
         key = "read", id(self), id(value)
         if key not in memo:
-            memo[key] = self._read(value, memo), value  # the value stays alive, so that no other one gets its id
-        return memo[key][0]
+            try:
+                memo[key] = self._read(value, memo), None, value  # the value stays alive, so that no other one gets its id
+            except (TypeError, ValueError) as e:
+                memo[key] = None, e, value
+        result, failure, _ = memo[key]
+        if failure is not None:
+            raise failure
+        return result
 
     def shape(self, around: tuple[type, ...]) -> Shape:
         if len(self.members) == 1:
@@ -388,7 +473,7 @@ class OneOf(Kind):
 
     def _is_wrapped(self, value: Any) -> bool:
         """Whether C++ may have put the value into a list, as it does with an optional or a variant that is no field."""
-        return isinstance(value, list) and len(value) == 1
+        return isinstance(value, list) and len(value) == 1 and (self.admits_none or len(self.members) > 1 and _is_variant(value[0]))
 
     def _read(self, value: Any, memo: Memo) -> Any:
         if len(self.members) == 1 and not self._is_wrapped(value):
@@ -397,22 +482,41 @@ class OneOf(Kind):
         if not fitting:
             if self._is_wrapped(value) and (self.fit(value[0], memo) or len(self.members) > 1 and _is_variant(value[0])):
                 return _read_variant(self, value[0], memo)
-            if len(self.members) == 1:
-                return self.members[0].read(value, memo)
-            if any(member.has_fields for member in self.members):
-                raise TypeError(f"expected {self.name}, found a {type(value).__name__} that is none of them")
-            return value
+            return self._read_misfit(value, memo)
+        plain = {type(member) for member in fitting}
+        fitting = [member for member in fitting if not (isinstance(member, Remade) and type(member.plain) in plain)] or fitting
         makes = {getattr(member, "make", None) for member in fitting}
         if len(makes) > 1 and makes <= {list, tuple, EitherSequence} and isinstance(value, list):
             results = [EitherSequence(member.read(value, memo)) for member in fitting]
+        elif all(member.is_bare for member in fitting):
+            results = [member.read(value, memo) for member in fitting]
+            return next((result for result in results if type(result) is type(value)), results[0])
         else:
-            if all(member.is_bare for member in fitting) and not isinstance(value, list):
-                return value
-            fitting = [member for member in fitting if not member.is_bare] or fitting
+            fitting = [member for member in fitting if not member.is_bare]
             results = [member.read(value, memo) for member in fitting]
         if any(result is not results[0] and (type(result), result) != (type(results[0]), results[0]) for result in results):
             raise _ambiguity(fitting)
         return results[0]
+
+    def _read_misfit(self, value: Any, memo: Memo) -> Any:
+        """Reads a value that fits no member as it is. One member may still convert it, as `bytes` does with "0x01"."""
+        if len(self.members) == 1:
+            try:
+                return self.members[0].read(value, memo)
+            except (TypeError, ValueError):
+                with contextlib.suppress(TypeError, ValueError):
+                    return self.members[0].read(value[0], memo)
+                raise
+        results = {}
+        for member in self.members:
+            with contextlib.suppress(TypeError, ValueError):
+                if not member.has_fields:  # a class whose fields have defaults would take any dict
+                    results[member] = member.read(value, memo)
+        if len(results) > 1:
+            raise _ambiguity(list(results))
+        if not results:
+            raise TypeError(f"expected {self.name}, found a {type(value).__name__} that is none of them")
+        return results.popitem()[1]
 
 
 def _ambiguity(kinds: Sequence[Kind]) -> ValueError:

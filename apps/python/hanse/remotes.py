@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from .connection import Line, Link
+from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, BadValue, Error
 from .structs import Interface
 from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
@@ -29,7 +29,7 @@ ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
-DESCRIPTION_WAIT_SECONDS = 5.0  # after that, a result arrives without the names of its fields
+MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
 DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
 
 # Only C++ engines accept this protocol, so the question never runs a program's `__call__`.
@@ -98,6 +98,9 @@ class Remote:
         results = unpack(bytes.fromhex(answer["msgpack"]))
         if not route.engine and any(isinstance(result, list) for result in results):
             interface = await caller._routes.interface_of(route, answer.get("from"), timeout)
+            if not interface:
+                raise Error("in_doubt" if self._reliable else "timed_out", "the call was handled, but the engine has not described "
+                            f"the fields of its results within {timeout:g} s; give it a longer timeout")
             results = interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
 
@@ -133,20 +136,27 @@ class Routes:
         self._link = link
         self._named = named
         self._searches: weakref.WeakKeyDictionary[Remote, _Search] = weakref.WeakKeyDictionary()
-        self._interfaces: dict[tuple[str, str], asyncio.Task[Interface]] = {}
+        self._interfaces: dict[tuple[str, str], asyncio.Task[Interface | None]] = {}
 
-    async def interface_of(self, route: _Route, member: str | None, timeout: float) -> Interface:
-        """Returns the handlers of a C++ engine, or none if the engine does not describe them in time. `member` is the node
-        that has answered for a domain."""
-        key = member or route.identity, route.protocol
-        if key not in self._interfaces:
-            self._interfaces[key] = self._link.loop.create_task(self._describe(route, member))
-        asking = self._interfaces[key]
-        if not asking.done():
-            await asyncio.wait([asking], timeout=min(timeout, DESCRIPTION_WAIT_SECONDS))
-        return asking.result() if asking.done() and not asking.cancelled() else Interface([])
+    async def interface_of(self, route: _Route, member: str | None, timeout: float) -> Interface | None:
+        """Returns the handlers of a C++ engine, or None if the engine runs but does not describe them in time. Other engines,
+        and those that have ended, have no handlers. `member` is the node that has answered for a domain."""
+        key, deadline = (member or route.identity, route.protocol), self._link.loop.time() + timeout
+        while (left := deadline - self._link.loop.time()) > 0:
+            if key not in self._interfaces:
+                self._interfaces[key] = self._link.loop.create_task(self._describe(route, member))
+            asking = self._interfaces[key]
+            if not asking.done():
+                await asyncio.wait([asking], timeout=left)
+            if asking.done() and not asking.cancelled() and (interface := asking.result()):
+                return interface
+            await asyncio.sleep(RETRY_SECONDS if asking.done() else 0)
+        listed = await self._link.list_all("engines", "engines")
+        runs = any(key[0] in (e["identity"], e["node"]) and e["protocols"] and e.get("present", True) for e in listed)
+        return None if runs else Interface([])
 
-    async def _describe(self, route: _Route, member: str | None) -> Interface:
+    async def _describe(self, route: _Route, member: str | None) -> Interface | None:
+        """Returns None if it is worth asking again."""
         keep_seconds = DESCRIPTION_KEEP_SECONDS
         try:
             for engine in await self._engines_at(member, route.protocol) if member else [route.identity]:
@@ -154,8 +164,10 @@ class Routes:
                     [text] = unpack(bytes.fromhex((await route.session.call({**_QUESTION, "to": engine}))["msgpack"]))
                     return Interface(json.loads(text)["handlers"])
                 except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
-                    if isinstance(e, Error) and e.code in (*MAY_BE_GONE, "link_closed", "queue_full"):
+                    if isinstance(e, Error) and e.code in (*MAY_BE_GONE, *MAY_BE_BUSY, "link_closed"):
                         keep_seconds = 0
+                        if e.code in MAY_BE_BUSY:
+                            return None
         except Error:
             keep_seconds = 0
         finally:

@@ -59,12 +59,12 @@ class Identity(bytes):
         return hash(self._text)
 
 
-def _identity_if_possible(value: Any) -> Any:
+def identity_if_possible(value: Any) -> Any:
     return Identity(value) if type(value) is bytes and len(value) == 33 and value[0] in _IDENTITY_PREFIXES else value
 
 
 def _by_identity(method: Callable[..., Any]) -> Any:
-    return lambda self, key, *rest: method(self, _identity_if_possible(key), *rest)
+    return lambda self, key, *rest: method(self, identity_if_possible(key), *rest)
 
 
 class _IdentityDict(dict[Any, Any]):
@@ -79,7 +79,7 @@ class _IdentityDict(dict[Any, Any]):
     setdefault = _by_identity(dict.setdefault)
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, dict) and dict(self) == {_identity_if_possible(k): v for k, v in other.items()}
+        return isinstance(other, dict) and dict(self) == {identity_if_possible(k): v for k, v in other.items()}
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -164,7 +164,9 @@ def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
         parts.append(packer.pack(value.tobytes()))
     elif isinstance(value, enum.Enum):
         _write(value.value, packer, parts, depth)
-    elif not isinstance(value, (list, tuple, Mapping)):
+    elif isinstance(value, collections.deque) and value.maxlen is not None:
+        raise BadValue("bad_value", "a deque would arrive without its maxlen; send a list, or a deque without that limit")
+    elif not isinstance(value, (list, tuple, Mapping, collections.deque)):
         _write(_fields_of(value), packer, parts, depth)
     elif depth > DEPTH_MAX:
         raise BadValue("too_deep", f"a body has at most {DEPTH_MAX} levels of lists and dicts")
@@ -259,5 +261,5 @@ def _with_identities(value: Any) -> Any:
     if isinstance(value, list):
         return [_with_identities(item) for item in value]
     if isinstance(value, dict):
-        return dict_of([(_identity_if_possible(key), _with_identities(item)) for key, item in value.items()])
-    return _identity_if_possible(value)
+        return dict_of([(identity_if_possible(key), _with_identities(item)) for key, item in value.items()])
+    return identity_if_possible(value)

@@ -3,16 +3,18 @@ Usage: run.sh HANSE declared_test.py MIRROR_PLUGIN. HANSE_SEED repeats a run."""
 
 import collections
 import dataclasses
+import decimal
 import enum
 import json
 import os
 import random
 import sys
+import types
 import typing
 import unittest
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Annotated, Generic, Literal, NamedTuple, NewType, NotRequired, Optional, TypedDict, TypeVar
+from typing import Annotated, Generic, Literal, NamedTuple, NewType, NotRequired, Optional, Required, TypedDict, TypeVar
 
 import hanse
 from hanse.values import pack_results, unpack
@@ -39,9 +41,25 @@ class Right(enum.Flag):
     READ, WRITE = 1, 2
 
 
+class Name(str):
+    pass
+
+
 @dataclass(frozen=True)
 class Seat:
     name: str
+
+
+class Seats(list[Seat]):
+    pass
+
+
+class Box(TypedDict, Generic[T]):
+    item: T
+
+
+class SeatBox(Box[Seat]):
+    number: int
 
 
 @dataclass
@@ -109,7 +127,31 @@ class Types(random.Random):
         return self.choice([self.key(), self.key(), self.choice([
             Declared(float, self.real), Declared(bool, lambda: self.random() < 0.5), Declared(Seat, lambda: Seat(self.text())),
             Declared(Literal["b", 7, Word.NO], lambda: self.choice(["b", 7, Word.NO])),
+            Declared(Name, lambda: Name(self.text())), Declared(Seats, lambda: Seats(self.some(lambda: Seat("a")))),
+            Declared(bytearray, lambda: bytearray(b"a")), Declared(SeatBox, lambda: {"item": Seat("a"), "number": 1}),
             Declared(SeatPage, lambda: SeatPage(Seat("a"), [Page(Seat("b"))], self.whole()))])])
+
+    def written(self, annotation):
+        """Returns the annotation, or a text for it, as in a module with `from __future__ import annotations`."""
+        if self.random() < 0.5:
+            return annotation
+        name = f"Type{len(globals())}"
+        if typing.get_origin(annotation) in (Required, NotRequired):
+            [globals()[name]] = typing.get_args(annotation)
+            return f"{typing.get_origin(annotation).__name__}[{name}]"
+        globals()[name] = annotation
+        return name
+
+    def spoilt(self, value):
+        """Returns a value of a message with one part changed."""
+        if isinstance(value, (list, dict)) and value and self.random() < 0.7:
+            place, copy = self.choice(list(value) if isinstance(value, dict) else range(len(value))), value.copy()
+            copy[place] = self.spoilt(value[place])
+            if self.random() < 0.2:
+                del copy[place]
+            return copy
+        longer = value + [7] if isinstance(value, list) else {**value, 7: 7} if isinstance(value, dict) else [value]
+        return self.choice([None, True, 5, 2.5, "a", b"a", [], {}, {"u": 5}, [value], longer])
 
     def any(self, depth=3):
         if depth == 0 or self.random() < 0.15:
@@ -120,7 +162,15 @@ class Types(random.Random):
         record = dataclasses.make_dataclass("Record", [(first, a.type), (second, b.type)], kw_only=self.random() < 0.3)
         base = dataclasses.make_dataclass("Base", [(first, a.type)])
         child = dataclasses.make_dataclass("Child", [("extra", b.type)], bases=(base,))
+        table = self.choice([collections.OrderedDict, collections.defaultdict, collections.ChainMap])
+        make_table = (lambda items: table(None, items)) if table is collections.defaultdict else table
         made = self.choice([
+            Declared(collections.deque[a.type], lambda: collections.deque(self.some(a.value))),
+            Declared(collections.Counter[key.type], lambda: collections.Counter(self.some(key.value))),
+            Declared(table[key.type, a.type], lambda: make_table({key.value(): a.value()})),
+            Declared(typing.Union[a.type, hanse.Failure], a.value),
+            Declared(TypedDict("Part", {first: self.written(Required[a.type]), second: b.type}, total=False),
+                     lambda: {first: a.value(), **self.choice([{}, {second: b.value()}])}),
             Declared(list[a.type], lambda: self.some(a.value)),
             Declared(tuple[a.type, ...], lambda: tuple(self.some(a.value))),
             Declared(tuple[a.type, b.type], lambda: (a.value(), b.value())),
@@ -132,7 +182,7 @@ class Types(random.Random):
             Declared(NewType("New", a.type), a.value),
             Declared(Page[a.type], lambda: Page(a.value(), self.some(lambda: Page(a.value())))),
             Declared(pair, lambda: pair(a.value(), b.value())),
-            Declared(TypedDict("Entry", {first: a.type, second: NotRequired[b.type]}),
+            Declared(TypedDict("Entry", {first: self.written(a.type), second: self.written(NotRequired[b.type])}),
                      lambda: {first: a.value(), **self.choice([{}, {second: b.value()}])}),
             Declared(record, lambda: record(**{first: a.value(), second: b.value()})),
             Declared(base, lambda: self.choice([base(a.value()), child(a.value(), b.value())]))])
@@ -165,15 +215,77 @@ def classes_in(value):
     """Returns the classes that `==` overlooks: those of enums, named tuples and numbers."""
     if dataclasses.is_dataclass(value):
         return [classes_in(getattr(value, f.name)) for f in dataclasses.fields(value)]
-    if isinstance(value, dict):
+    if isinstance(value, Mapping):
         return {key: (classes_in(key), classes_in(item)) for key, item in value.items()}
-    if isinstance(value, (list, tuple)):
+    if isinstance(value, (list, tuple, collections.deque)):
         return [getattr(value, "_fields", None), *map(classes_in, value)]
     return bytes if isinstance(value, bytes) else type(value)
 
 
+def is_of(value, declared, parameter=None):
+    """Whether a type checker would take the value for this type. `parameter` is what T stands for."""
+    origin, inner = typing.get_origin(declared) or declared, typing.get_args(declared)
+    if origin is T:
+        return is_of(value, parameter)
+    if origin in (Annotated, Required, NotRequired) or isinstance(origin, NewType):
+        return is_of(value, inner[0] if inner else origin.__supertype__, parameter)
+    if origin in (typing.Union, types.UnionType):
+        return any(is_of(value, member) for member in inner)
+    if origin is Literal:
+        return any(value == choice and type(value) is type(choice) for choice in inner)
+    if origin in (Level, Word):  # they are open to the members of a newer sender
+        return isinstance(value, int if origin is Level else str)
+    if not isinstance(value, dict if typing.is_typeddict(origin) else (int, float) if origin is float else origin):
+        return False
+    if typing.is_typeddict(origin) or dataclasses.is_dataclass(origin) or hasattr(origin, "_fields"):
+        parameter = Seat if origin in (SeatPage, SeatBox) else inner[0] if inner and inner[0] is not T else parameter
+        fields = value if isinstance(value, dict) else value._asdict() if isinstance(value, tuple) else vars(value)
+        return all(is_of(fields[name], hint, parameter) if name in fields else
+                   typing.get_origin(hint) is NotRequired or not origin.__total__ and typing.get_origin(hint) is not Required
+                   for name, hint in typing.get_type_hints(origin, globals(), {}, include_extras=True).items())
+    if isinstance(value, Mapping):
+        return all(is_of(key, inner[0]) and is_of(item, inner[1] if inner[1:] else float) for key, item in value.items())
+    if origin is tuple and inner[-1] is not ...:
+        return len(value) == len(inner) and all(map(is_of, value, inner))
+    return not inner and origin is not Seats or all(is_of(item, inner[0] if inner else Seat, parameter) for item in value)
+
+
+def on_the_wire(value):
+    return unpack(pack_results([value]))[0]
+
+
 def sent_as(declared, value):
-    return hanse.convert(unpack(pack_results([value]))[0], declared)
+    return hanse.convert(on_the_wire(value), declared)
+
+
+class Generated(unittest.TestCase):
+    def test_a_right_value_arrives_with_its_type(self):
+        draw = Types(SEED)
+        for declared in (draw.any(draw.randrange(4)) for _ in range(400)):
+            sent = declared.value()
+            with self.subTest(declared=declared.type, sent=sent):
+                try:
+                    got = sent_as(declared.type, sent)
+                except hanse.Error as e:
+                    self.assertTrue(declared.may_be_refused and "could be" in e.detail, e)
+                    continue
+                self.assertTrue(is_of(got, declared.type), got)
+                self.assertEqual(on_the_wire(got), on_the_wire(sent))
+
+    def test_a_wrong_value_becomes_one_of_the_type_or_is_refused(self):
+        draw, refused = Types(SEED), 0
+        for declared in (draw.any(draw.randrange(4)) for _ in range(400)):
+            for sent in (draw.spoilt(on_the_wire(declared.value())) for _ in range(5)):
+                with self.subTest(declared=declared.type, sent=sent):
+                    try:
+                        got = hanse.convert(sent, declared.type)
+                    except hanse.Error as e:
+                        refused += e.code == "schema_mismatch"
+                        continue
+                    self.assertTrue(is_of(got, declared.type), got)
+                    if isinstance(sent, list) and not is_of(None, declared.type):  # C++ puts only an optional into a list
+                        self.assertNotIsInstance(got, (int, float, str, bytes))
+        self.assertGreater(refused, 1000)
 
 
 class Conversions(unittest.TestCase):
@@ -223,7 +335,8 @@ class Conversions(unittest.TestCase):
             counts: "collections.Counter[Level]"
             next: "typing.Self | None" = None
 
-        self.assert_arrives(Outer, Outer(Outer.Inner(b"a"), [Seat("a"), [[Seat("b")]]], {Level.LOW: 1}, Outer(Outer.Inner(b""), [], {})))
+        self.assert_arrives(Outer, Outer(Outer.Inner(b"a"), [Seat("a"), [[Seat("b")]]], collections.Counter([Level.LOW]),
+                                         Outer(Outer.Inner(b""), [], collections.Counter())))
 
     @unittest.skipIf(sys.version_info < (3, 12), "it needs Python 3.12")
     def test_the_statement_type_and_type_parameters(self):
@@ -238,7 +351,26 @@ class Conversions(unittest.TestCase):
         self.assertEqual(sent_as(Sum | Product, value), value)
 
     def test_none_from_python_is_no_fallback(self):
-        self.assertEqual(sent_as(Job, Job("a", priority=None)).priority, None)
+        self.assertRaisesRegex(hanse.Error, "Job.priority: expected int64, found None", sent_as, Job, Job("a", priority=None))
+
+    def test_a_default_of_none_admits_none(self):
+        note = dataclasses.make_dataclass("Note", [("text", str, None)])
+        self.assert_arrives(note, note())
+
+    def test_a_class_that_no_message_can_hold_refuses_every_value(self):
+        self.assertRaisesRegex(hanse.Error, "Decimal", sent_as, decimal.Decimal, "1.5")
+        for declared in (object, typing.Hashable, typing.SupportsInt, typing.Any, decimal.Decimal | int):
+            self.assert_arrives(declared, 7)
+
+    def test_a_union_converts_as_its_members_do(self):
+        who = hanse.Identity(b"\1" * 33)
+        for declared, sent, got in [(str | int, who, str(who)), (bytes | int, "0x01", b"\1"), (hanse.Identity | int, str(who), who),
+                                    (bytes | bytearray, b"a", b"a"), (list[int] | collections.deque[int], [1], [1]),
+                                    (str | None, [who], str(who)), (Sequence[str] | int, "ab", "ab")]:
+            self.assertEqual(repr(sent_as(declared, sent)), repr(got))
+
+    def test_a_deque_that_would_lose_its_limit_is_refused(self):
+        self.assertRaisesRegex(hanse.Error, "maxlen", on_the_wire, collections.deque(maxlen=3))
 
     def test_a_field_that_cpp_has_left_out_takes_its_default_or_is_refused(self):
         self.assertEqual(hanse.convert(["a", None, None, None, None], Job), Job("a"))
@@ -301,6 +433,9 @@ class Calls(NodeTest):
     def assert_same(self, got, sent, declared):
         self.assertEqual((got, classes_in(got)), (sent, classes_in(sent)), declared)
 
+    def assert_alike(self, got, sent, declared):
+        self.assertTrue(got == sent or "deque" in repr(sent) and on_the_wire(got) == on_the_wire(sent), (got, sent, declared))
+
     async def test_generated_values_arrive_equal_at_python_or_are_refused(self):
         generated = [self.types.any() for _ in range(200)]
         taker, seen = engine_that_takes([declared.type for declared in generated])
@@ -315,7 +450,7 @@ class Calls(NodeTest):
                     refused += 1
                     continue
                 # Members of a union may give equal values of other classes, as list[int] and list[Level] do.
-                check = self.assertEqual if declared.may_be_refused else self.assert_same
+                check = self.assert_alike if declared.may_be_refused else self.assert_same
                 check(seen.pop(), sent, declared.type)
                 check(hanse.convert(back, declared.type), sent, declared.type)
         self.assertLess(refused, 30)

@@ -195,6 +195,21 @@ class ValuesSurvive(NodeTest):
             got = await there.remote(receiver, "mirror/1.0", timeout=60).reflect(self.values.sample())
             self.assertEqual(got.words, got[6])
 
+    async def test_a_struct_has_its_names_or_the_call_fails_while_the_engine_is_too_busy_to_describe_it(self):
+        call, refusals = hanse.session.Session.call, 3
+
+        async def call_busy_engine(session, request):
+            nonlocal refusals
+            if request["protocol"] == "hanse.actors/1.0" and (refusals := refusals - 1) >= 0:
+                raise hanse.Error("queue_full")
+            return await call(session, request)
+
+        self.enterContext(unittest.mock.patch.object(hanse.session.Session, "call", call_busy_engine))
+        self.assertIsInstance(await self.cpp.reflect(self.values.sample()), hanse.Struct)
+        refusals = math.inf
+        hasty = (await self.connect()).remote("cpp", timeout=0.5, reliable=True)
+        self.assertEqual((await self.error_of(hasty.reflect(self.values.sample()))).code, "in_doubt")
+
     async def test_asking_for_names_runs_no_handler_of_a_program(self):
         self.assertEqual(await self.python.reflect([1]), [1])
         self.assertEqual(self.mirror.seen, [1])
