@@ -54,10 +54,10 @@ def convert(value: Any, declared: Any) -> Any:
         raise Mismatch("schema_mismatch", str(e)) from None
 
 
-def read_as(kind: Kind, value: Any) -> Any:
+def read_as(kind: Kind, value: Any, memo: kinds.Memo | None = None) -> Any:
     """Raises ValueError or TypeError if the value does not fit."""
     try:
-        return kind.read(value, {})
+        return kind.read(value, {} if memo is None else memo)
     except RecursionError:
         raise ValueError("the value has more levels than Python's stack has room for; raise the limit with "
                          "sys.setrecursionlimit()") from None
@@ -276,8 +276,8 @@ def _dataclass(made: Any, find_scopes: Callable[[], dict[type, _Scope]]) -> kind
     def subclass(child: type) -> kinds.Dataclass:
         return _dataclass(child, lambda: _scopes_of(child, ()) | find_scopes())
 
-    return kinds.Dataclass(made, lambda: _fields_of(made, find_scopes(), defaults),
-                           lambda: list(map(subclass, _subclasses_of(made).values())))
+    kind = kinds.UpgradingDataclass if hasattr(made, "upgrade_stored") else kinds.Dataclass
+    return kind(made, lambda: _fields_of(made, find_scopes(), defaults), lambda: list(map(subclass, _subclasses_of(made).values())))
 
 
 def _subclasses_of(made: type) -> dict[tuple[str, str], type]:

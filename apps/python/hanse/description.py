@@ -8,13 +8,16 @@ from typing import Any
 
 from . import kinds
 from .connection import Line
-from .declared import Signature
+from .declared import ObjectKey, Signature
 
 
-def describe(handlers: Mapping[str, Signature], continuations: Mapping[str, Signature]) -> str:
-    """Returns the answer to the question "?"."""
-    lists = {"handlers": handlers, **({"continuations": continuations} if continuations else {})}
-    return json.dumps({key: [_describe(name, signature) for name, signature in methods.items()] for key, methods in lists.items()})
+def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signature]) -> str:
+    """Returns the answer to the question "?". `of_objects` has the methods that declare an object, if an operator asks."""
+    continuations = [_describe(name, signature) for name, signature in of_objects.items() if name.startswith("_")]
+    states = [{"name": name, "type": key.state.shape(())} for name, signature in of_objects.items()
+              if isinstance(key := signature.arguments[0], ObjectKey)]
+    return json.dumps({"handlers": [_describe(name, signature) for name, signature in handlers.items()],
+                       **({"continuations": continuations} if continuations else {}), **({"states": states} if states else {})})
 
 
 def _describe(name: str, signature: Signature) -> Line:

@@ -61,10 +61,10 @@ class Handlers:
         if message.get("protocol", "").partition("/")[0] != DESCRIPTION_PROTOCOL.partition("/")[0]:
             return self.run(message)
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
-                        self.continuations() if message.get("by_operator") else {})
+                        self.of_objects() if message.get("by_operator") else {})
 
-    def continuations(self) -> dict[str, Signature]:
-        """Returns the methods that only the timers and conversations of objects reach."""
+    def of_objects(self) -> dict[str, Signature]:
+        """Returns the methods that declare an object, with those that only its timers and conversations reach."""
         return {}
 
     def check_rules(self, rules: Line) -> None:

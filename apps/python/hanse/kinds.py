@@ -18,6 +18,14 @@ from .values import Identity, check_hashes, dict_of, identity_bytes, identity_if
 # What one conversion has found out about unions and values. Without it, nested unions would take exponential time.
 Memo = dict[tuple[str, int, int], Any]
 
+
+class StateMemo(Memo):
+    """The memo for the stored state of an object. A message may have fields that its type lacks, but a state would lose them."""
+
+    def __init__(self, may_upgrade: bool):
+        self.may_upgrade = may_upgrade
+
+
 _CPP_TYPE = re.compile(r"\w+::.*|u?int\d+_t|bool|float|l?double")
 
 
@@ -34,6 +42,7 @@ class Kind:
 
     is_bare = True  # it takes values as they arrive, so it gives way to the other members of a union
     has_fields = False
+    can_upgrade = False  # it has a function for the stored values of its earlier versions
 
     def __init__(self, name: str = "any", arrives_as: type | tuple[type, ...] = object):
         self.name = name
@@ -47,6 +56,9 @@ class Kind:
         return value if isinstance(value, self._arrives_as) else self._refuse(value, memo)
 
     def _refuse(self, value: Any, memo: Memo) -> Any:
+        """Python lets a handler leave None or any number in a state, and that must not lock its object."""
+        if isinstance(memo, StateMemo) and (value is None or isinstance(value, (int, float)) and self._arrives_as in (int, bool)):
+            return value
         raise TypeError(f"expected {self.name}, found {'None' if value is None else type(value).__name__}")
 
     def shape(self, around: tuple[type, ...]) -> Shape:
@@ -294,7 +306,7 @@ class Record(Kind):
         """These are found at the first value, so that a class may refer to itself and to classes that are defined later."""
         return self._find_fields()
 
-    def shape(self, around: tuple[type, ...]) -> Shape:
+    def shape(self, around: tuple[type, ...]) -> dict[str, Any]:
         if around.count(self._class) > bool(getattr(self._class, "__parameters__", ())):  # Page[Page[int]] has an end
             return {"struct": self.name}
         fields: list[dict[str, Any]] = []
@@ -314,6 +326,14 @@ class Record(Kind):
             return dict(value)
         return {name: item for name, item in given.items()
                 if item is not None or name not in self.fields or self.fields[name].kind.fit(None, memo)}
+
+    def _check_loss(self, value: Any, given: dict[str, Any], memo: Memo) -> None:
+        if not isinstance(memo, StateMemo):
+            return
+        if lost := [str(name) for name in given if name not in self.fields]:
+            raise ValueError(f"{self.name} lacks the stored field {', '.join(lost)}")
+        if len(value) > len(self.fields):
+            raise ValueError(f"{self.name} has {len(self.fields)} fields, but {len(value)} are stored")
 
     def _is_in_pairs(self, value: list[Any]) -> bool:
         """Whether it is a list of the names and values of fields, which is how the shell and scenarios send an object."""
@@ -353,6 +373,7 @@ class Dataclass(Record):
         if len(kinds) > 1:
             raise _ambiguity(kinds)
         [kind] = kinds
+        kind._check_loss(value, given, memo)
         fields = {}
         for position, (name, field) in enumerate(kind.fields.items()):
             if name in given:
@@ -376,7 +397,27 @@ class Dataclass(Record):
         return [kind for kind in self._find_subclasses() if kind.fields.keys() == value.keys()] or [self]
 
 
+class UpgradingDataclass(Dataclass):
+    """A dataclass whose `upgrade_stored` gets each stored value that the class cannot read whole."""
+
+    can_upgrade = True
+
+    def read(self, value: Any, memo: Memo) -> Any:
+        try:
+            return super().read(value, memo)
+        except (TypeError, ValueError):
+            if not isinstance(memo, StateMemo) or not memo.may_upgrade:
+                raise
+        return super().read(getattr(self._class, "upgrade_stored")(value), memo)
+
+    def shape(self, around: tuple[type, ...]) -> dict[str, Any]:
+        return super().shape(around) | {"upgrades": True}
+
+
 class NamedTuple(Record):
+    def shape(self, around: tuple[type, ...]) -> dict[str, Any]:
+        return super().shape(around) | {"by_position": True}
+
     def fit(self, value: Any, memo: Memo) -> Fit:
         if not isinstance(value, (list, tuple)):
             return Fit.NOT
@@ -387,6 +428,7 @@ class NamedTuple(Record):
         if not isinstance(value, (list, tuple)):
             return self._refuse(value, memo)
         given = dict(zip(self.fields, value))
+        self._check_loss(value, given, memo)
         return self._class(**{name: self.fields[name].kind.read(item, memo) for name, item in given.items()
                               if item is not None or not isinstance(value, Struct) or self.fields[name].kind.fit(None, memo)})
 
@@ -510,9 +552,9 @@ class OneOf(Kind):
         results = {}
         for member in self.members:
             with contextlib.suppress(TypeError, ValueError):
-                if not member.has_fields:  # a class whose fields have defaults would take any dict
+                if not member.has_fields or member.can_upgrade and isinstance(memo, StateMemo):  # defaults would fit any dict
                     results[member] = member.read(value, memo)
-        if len(results) > 1:
+        if len({id(result) for result in results.values()}) > 1:
             raise _ambiguity(list(results))
         if not results:
             raise TypeError(f"expected {self.name}, found a {type(value).__name__} that is none of them")

@@ -13,6 +13,7 @@ from .connection import Line
 from .declared import ObjectKey, Signature, read_as
 from .errors import BadType, BadValue, Error
 from .handlers import Handlers, methods_of, why_of
+from .states import StoredState
 from .turns import Turn, milliseconds, text_of
 from .values import Identity, identity_bytes, pack, pack_results, unpack
 
@@ -171,8 +172,8 @@ class ObjectHandlers(Handlers):
         own = [name for name, (method, _) in self._of_objects.items() if inspect.iscoroutinefunction(method)]
         return super().that_await() + own
 
-    def continuations(self) -> dict[str, Signature]:
-        return {name: signature for name, (_, signature) in self._of_objects.items() if name.startswith("_")}
+    def of_objects(self) -> dict[str, Signature]:
+        return {name: signature for name, (_, signature) in self._of_objects.items()}
 
     def name_of(self, handler: Callable[..., Any], values: int) -> str:
         """Returns the name under which a timer or a conversation stores a method that gets so many values."""
@@ -219,18 +220,14 @@ class ObjectHandlers(Handlers):
         found = turn.ask({"do": "open_object", "key": key})
         if not found:  # the message waits behind postponed ones
             return None
-        stored = bytes.fromhex(found[0]["msgpack"])
-        try:
-            o = Object(key, read_as(declared.state, unpack(stored)) if stored else declared.make(), self)
-        except (TypeError, ValueError) as e:
-            raise BadValue("schema_mismatch", f'the stored state of the object "{key}" does not fit its type: {e}') from None
-        before = stored or pack_results([o.state])[1:]
+        state = StoredState(key, declared, bytes.fromhex(found[0]["msgpack"]))
+        o = Object(key, state.value, self)
         try:
             result = handle(o)
         finally:
             o._turn = None
-        after = before if o._is_done else pack_results([o.state])[1:]
-        turn.add({"do": "close_object", "done": o._is_done, **({} if after == before else {"msgpack": after.hex()})})
+        change = None if o._is_done else state.change_to(o.state)
+        turn.add({"do": "close_object", "done": o._is_done, **({"msgpack": change.hex()} if change else {})})
         return result
 
 

@@ -1,0 +1,42 @@
+"""The state of a durable object during one turn. It is read without a loss, and stored only if the handler changes it."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any
+
+from .declared import ObjectKey, read_as
+from .errors import BadValue, Error
+from .kinds import StateMemo
+from .values import pack_results, unpack
+
+
+class StoredState:
+    """`stored` has the bytes of the state, or none for a new object. Raises "schema_mismatch" if the type cannot read them whole."""
+
+    def __init__(self, key: str, declared: ObjectKey, stored: bytes):
+        self._key, self._kind = key, declared.state
+        try:
+            self.value = read_as(self._kind, unpack(stored), StateMemo(may_upgrade=True)) if stored else declared.make()
+        except (TypeError, ValueError) as e:
+            raise BadValue("schema_mismatch", f'the stored state of the object "{key}" does not fit its type: {e}; go back to the '
+                                              "earlier type, or give the dataclass a method upgrade_stored") from None
+        self._unchanged = stored
+        with contextlib.suppress(Error):  # the handler may still replace or erase a value that cannot be stored
+            self._unchanged = _bytes_of(self.value)  # unlike `stored`, these have the defaults of new fields
+
+    def change_to(self, value: Any) -> bytes | None:
+        """Returns the bytes to store, or None if nothing has changed. Refuses a value that the next turn could not read."""
+        packed = _bytes_of(value)
+        if packed == self._unchanged:
+            return None
+        try:
+            read_as(self._kind, unpack(packed), StateMemo(may_upgrade=False))
+        except (Error, TypeError, ValueError) as e:
+            raise BadValue("schema_mismatch", f'the handler has left the object "{self._key}" in a state that does not fit its '
+                                              f"type: {e}; change the value or the annotation") from None
+        return packed
+
+
+def _bytes_of(value: Any) -> bytes:
+    return pack_results([value])[1:]  # without the list around it

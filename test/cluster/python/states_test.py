@@ -1,0 +1,162 @@
+"""Reading the state of an object never writes, and never loses a part. Usage: run.sh HANSE states_test.py. HANSE_SEED repeats a run."""
+
+import asyncio
+import collections
+import dataclasses
+import json
+import logging
+import os
+import random
+import subprocess
+import unittest
+from typing import NamedTuple
+
+import hanse
+from kit import NodeTest
+
+SEED = int(os.environ.get("HANSE_SEED") or random.getrandbits(32))
+logging.getLogger("hanse").setLevel(logging.CRITICAL)
+
+
+# [upgrade]
+@dataclasses.dataclass
+class Account:
+    cents: int = 0
+
+    @staticmethod
+    def upgrade_stored(stored: dict[str, int]) -> "Account":
+        return Account(cents=100 * stored["euros"])
+# [upgrade]
+
+
+def record(**fields):
+    """Returns a dataclass with a field of each type, whose default is an empty value."""
+    defaults = [(name, kind, dataclasses.field(default_factory=kind)) for name, kind in fields.items()]
+    return dataclasses.make_dataclass("Record", defaults)
+
+
+def keeper(state):
+    class Keeper:
+        def __init__(self, context):
+            pass
+
+        def put(self, caller, o: hanse.Object[state], value) -> None:
+            o.state = value
+
+        def get(self, caller, o: hanse.Object[state]):
+            return (o.state,)
+
+    return Keeper
+
+
+class Versions(random.Random):
+    """Generates the forms of states, and their next versions. A form is `int`, `str`, a list of one form, or a dict of forms."""
+
+    def form(self, depth=2):
+        if depth == 0 or self.random() < 0.2:
+            return self.choice([int, str])
+        return [self.form(depth - 1)] if self.random() < 0.3 else {name: self.form(depth - 1) for name in self.sample("abcd", 2)}
+
+    def changed(self, form):
+        if isinstance(form, list) and self.random() < 0.8:
+            return [self.changed(form[0])]
+        if not isinstance(form, dict):
+            return self.choice([int, str])
+        name = self.choice(list(form))
+        rest = {other: inner for other, inner in form.items() if other != name}
+        return self.choice([rest, {**rest, "renamed": form[name]}, {**form, "added": int}, {"added": str, **form},
+                            {**form, name: self.changed(form[name])}, {**form, name: self.changed(form[name])}, int])
+
+    def value(self, form):
+        if isinstance(form, dict):
+            return {name: self.value(inner) for name, inner in form.items()}
+        return [self.value(form[0])] if isinstance(form, list) else form(self.randrange(1, 100))
+
+
+def type_of(form):
+    if isinstance(form, dict):
+        return record(**{name: type_of(inner) for name, inner in form.items()})
+    return list[type_of(form[0])] if isinstance(form, list) else form
+
+
+def holds(newer, older):
+    """Whether one form has a place for each part of another."""
+    if isinstance(newer, dict) and isinstance(older, dict):
+        return all(name in newer and holds(newer[name], inner) for name, inner in older.items())
+    return holds(newer[0], older[0]) if isinstance(newer, list) and isinstance(older, list) else newer == older
+
+
+class States(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.node = await self.start()
+
+    async def version(self, state):
+        return self.node.remote(await self.node.durable_engine("keeper/1.0", name="keeper")(keeper(state)), timeout=60)
+
+    async def release(self):
+        (self.folder / "released.json").write_text(await self.shell("--json", "engine", "describe", "keeper"))
+
+    async def fits(self):
+        command = self.command("--json", "engine", "fits", self.folder / "released.json", "keeper")
+        return json.loads((await asyncio.to_thread(subprocess.run, command, capture_output=True)).stdout)["fits"]
+
+    async def test_a_new_version_reads_a_state_whole_or_refuses_it_and_the_shell_says_which(self):
+        draw = Versions(SEED)
+        for key in map(str, range(25)):
+            older = draw.form()
+            newer, value = draw.changed(older), draw.value(older)
+            with self.subTest(older=older, newer=newer):
+                await (await self.version(type_of(older))).put(key, value)
+                await self.release()
+                engine = await self.version(type_of(newer))
+                self.assertEqual(await self.fits(), holds(newer, older))
+                if holds(newer, older):
+                    await engine.get(key)
+                else:
+                    self.assertEqual((await self.error_of(engine.get(key))).code, "schema_mismatch")
+                self.assertEqual(await (await self.version(type_of(older))).get(key), value)
+
+    async def test_a_type_upgrades_a_state_which_is_stored_with_the_first_change(self):
+        older = record(main=record(euros=int), others=list)
+        for key, newer in enumerate((Account, Account | str)):
+            newer = dataclasses.make_dataclass("Record", [("main", newer, None), ("others", list, None)])
+            await (await self.version(older)).put(str(key), {"main": {"euros": 7}, "others": []})
+            self.assertEqual((await (await self.version(newer)).get(str(key)))["main"], {"cents": 700})
+            self.assertEqual((await (await self.version(older)).get(str(key)))["main"], {"euros": 7})
+        await (await self.version(record(euros=int))).put("k", {"euros": 7})
+        await self.release()
+        engine = await self.version(Account)
+        self.assertTrue(await self.fits())
+        await engine.put("k", Account(701))
+        self.assertIn("lacks the stored field cents", (await self.error_of((await self.version(record(euros=int))).get("k"))).detail)
+
+    async def test_a_tuple_keeps_the_places_of_its_fields(self):
+        class Older(NamedTuple):
+            x: int = 0
+            y: int = 0
+
+        class Swapped(NamedTuple):
+            y: int = 0
+            x: int = 0
+
+        await (await self.version(Older)).put("k", [1, 2])
+        await self.release()
+        await self.version(Swapped)
+        self.assertFalse(await self.fits())
+        shorter = await self.version(collections.namedtuple("Shorter", ["x"], defaults=[0]))
+        self.assertIn("2 are stored", (await self.error_of(shorter.get("k"))).detail)
+
+    async def test_a_handler_cannot_store_what_the_next_one_could_not_read(self):
+        engine = await self.version(record(sum=int))
+        for value in ({"sum": 2.5}, {"sum": None}, {"sum": 7}):
+            await engine.put("k", value)
+            self.assertEqual(await engine.get("k"), value)
+        for value in ({"sum": "seven"}, {"total": 8}):
+            self.assertIn("has left the object", (await self.error_of(engine.put("k", value))).detail)
+        self.assertEqual(await engine.get("k"), {"sum": 7})
+
+
+if __name__ == "__main__":
+    print("seed", SEED, flush=True)
+    unittest.main(verbosity=2)
