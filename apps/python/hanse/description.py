@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from . import kinds
-from .connection import Line
 from .declared import ObjectKey, Signature
+from .structs import Described
 
 
 def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signature]) -> str:
@@ -20,11 +20,11 @@ def describe(handlers: Mapping[str, Signature], of_objects: Mapping[str, Signatu
                        **({"continuations": continuations} if continuations else {}), **({"states": states} if states else {})})
 
 
-def _describe(name: str, signature: Signature) -> Line:
+def _describe(name: str, signature: Signature) -> Described:
     arguments: list[Any] = [] if name == "__call__" else [{"atom": name}]
     arguments += [kind.shape(()) for kind in signature.arguments]
     results = [kind.shape(()) for kind in _results_of(signature.result)]
-    described: Line = {"name": name, "key": name, "arguments": arguments, "results": results}
+    described: Described = {"name": name, "key": name, "arguments": arguments, "results": results}
     texts = [_text_of(shape) + "?" * (position >= len(arguments) - signature.defaults) for position, shape in enumerate(arguments)]
     if signature.defaults:
         described["defaults"] = signature.defaults

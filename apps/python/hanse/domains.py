@@ -5,22 +5,19 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import AsyncGenerator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from . import content
 from .connection import RETRY_SECONDS, Line
 from .errors import BadType, Error
 from .streams import Stream
-from .topics import WAIT_MS, Topic
-
-if TYPE_CHECKING:
-    from .node import Node
+from .topics import WAIT_MS, MemberNode, Topic
 
 
 class Domain:
     """A domain that the node is in. `Node.create_domain`, `Node.join` and `Node.domain` return it."""
 
-    def __init__(self, node: Node, status: Line):
+    def __init__(self, node: MemberNode, status: Line):
         self._node = node
         self.identity: str = status["domain"]
         self.name: str = status["name"]

@@ -8,7 +8,7 @@ import queue
 import random
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from . import deadlines
 from .connection import Line, Link, error_in
@@ -17,13 +17,11 @@ from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
 from .handlers import failure_watchers, log, log_failure, pack_answer, why_of
 from .objects import ObjectHandlers
+from .remotes import Receiver, Remote
 from .session import Session
+from .topics import Topic
 from .turns import Turn, milliseconds, text_of
 from .values import Identity, pack, pack_results, unpack
-
-if TYPE_CHECKING:
-    from .remotes import Receiver, Remote
-    from .topics import Topic
 
 VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
 

@@ -7,19 +7,16 @@ import contextvars
 import inspect
 import secrets
 from collections.abc import Awaitable, Generator, Sequence
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 from . import deadlines
 from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, Error
 from .event_fields import texts_of
 from .handlers import Handlers, log, log_failure, pack_answer, why_of
-from .remotes import Remote, Routes
+from .remotes import Receiver, Remote, Routes
 from .session import Session
 from .values import DESCRIPTION_PROTOCOL
-
-if TYPE_CHECKING:
-    from .remotes import Receiver
 
 CLOSE_SECONDS = 5.0  # how long to wait for the node to end an engine
 PROTOCOLS_MAX = 63  # in an advert, beside the one that marks a durable engine

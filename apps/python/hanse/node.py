@@ -8,7 +8,7 @@ import math
 import os
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from . import content as transfers
 from .connection import RETRY_SECONDS, Line, Link
@@ -16,13 +16,10 @@ from .domains import Domain
 from .durable import Context, DurableEngine
 from .engines import Engine
 from .errors import BadType, Error
-from .remotes import ADVERT_SECONDS, EVENT_PROTOCOL, Remote, is_identity
+from .remotes import ADVERT_SECONDS, EVENT_PROTOCOL, Receiver, Remote, is_identity
+from .signed import Key
 from .streams import Stream
 from .topics import Event, Subscription
-
-if TYPE_CHECKING:
-    from .remotes import Receiver
-    from .signed import Key
 
 
 def connect(socket: str | os.PathLike[str] | None = None, *, reconnect: float = 30.0) -> Node:

@@ -8,21 +8,14 @@ import dataclasses
 import functools
 import json
 import weakref
-from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any, TypeAlias
+from collections.abc import Callable, Coroutine, Generator, Mapping
+from typing import Any, Protocol, TypeAlias
 
 from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, BadValue, Error
+from .session import Session
 from .structs import Interface
 from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
-
-if TYPE_CHECKING:
-    from .domains import Domain
-    from .engines import Engine
-    from .session import Session
-
-    # A type checker takes a class that `Node.engine` has decorated for that class, although it is an `Engine` then.
-    Receiver: TypeAlias = str | Identity | Engine | Domain | type[Any]
 
 EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one for large events
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
@@ -36,10 +29,36 @@ DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because
 _QUESTION = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?").hex()}
 
 
+class Addressed(Protocol):
+    """What calls can go to, such as an `Engine` or a `Domain`."""
+
+    @property
+    def identity(self) -> str: ...
+
+
+class OwnEngine(Addressed, Protocol):
+    """What calls need of an `Engine` of this program, as their caller or their receiver."""
+
+    name: str
+    protocols: tuple[str, ...]
+    _link: Link
+    _routes: Routes
+    _failure: Error | None
+    _is_stopped: bool
+
+    def __await__(self) -> Generator[Any, None, object]: ...
+
+    async def _connected(self) -> Session: ...
+
+
+# A type checker takes a class that `Node.engine` has decorated for that class, although it is an `Engine` then.
+Receiver: TypeAlias = str | Identity | Addressed | type[Any]
+
+
 class Remote:
     """An engine to call. `await remote.add(3)` calls its handler `add`, `await remote("text")` the one without a name."""
 
-    def __init__(self, caller: Callable[[], Engine], engine: Receiver, protocol: str, timeout: float, reliable: bool):
+    def __init__(self, caller: Callable[[], OwnEngine], engine: Receiver, protocol: str, timeout: float, reliable: bool):
         if isinstance(engine, type) and not hasattr(engine, "protocols") and not hasattr(engine, "identity"):
             raise TypeError(f"{engine.__name__} is a class; a handle needs the identity, name or address of an engine that runs")
         self._caller = caller
@@ -112,7 +131,7 @@ class _Route:
     session: Session  # a node that restarts may forget the way to the engine
     identity: str
     protocol: str
-    engine: Engine | None = None  # if it is one of this program
+    engine: OwnEngine | None = None  # if it is one of this program
     is_doubtful: bool = False
 
     @property
@@ -132,7 +151,7 @@ class _Search:
 class Routes:
     """Finds the engines that one engine calls."""
 
-    def __init__(self, link: Link, named: dict[str, Engine]):
+    def __init__(self, link: Link, named: Mapping[str, OwnEngine]):
         self._link = link
         self._named = named
         self._searches: weakref.WeakKeyDictionary[Remote, _Search] = weakref.WeakKeyDictionary()
@@ -185,7 +204,7 @@ class Routes:
                 return found
             await asyncio.sleep(0.05)
 
-    async def to(self, remote: Remote, caller: Engine) -> _Route:
+    async def to(self, remote: Remote, caller: OwnEngine) -> _Route:
         """Waits for the caller's node if it is away, and finds the engine."""
         self._link.check_loop()
         search = self._searches.get(remote) or self._searches.setdefault(remote, _Search())
@@ -218,13 +237,13 @@ class Routes:
         found = await self._listed(wanted, protocol, before.identity if before else "")
         return _Route(session, found["identity"], protocol or found["protocols"][0])
 
-    def _own(self, wanted: str | Engine) -> Engine | None:
+    def _own(self, wanted: str | OwnEngine) -> OwnEngine | None:
         """Returns the engine of this program that `wanted` stands for. It may have replaced `wanted`, and still be starting."""
         if isinstance(wanted, str):
             return self._running(wanted)
         return self._running(wanted.name) or wanted if wanted._is_stopped and wanted._link is self._link else wanted
 
-    def _running(self, name: str) -> Engine | None:
+    def _running(self, name: str) -> OwnEngine | None:
         latest = self._named.get(name)
         return latest if latest and latest._link is self._link and latest.protocols and not latest._failure else None
 

@@ -6,9 +6,8 @@ import copy
 from collections.abc import Sequence
 from typing import Any
 
-from .connection import Line
-
-Shape = str | Line  # a type, as an engine describes it
+Described = dict[str, Any]  # a handler, a field or a type with parts
+Shape = str | Described  # a type, as an engine describes it
 
 
 class Struct(list[Any]):
@@ -56,9 +55,9 @@ class Struct(list[Any]):
 class Interface:
     """The handlers of an engine."""
 
-    def __init__(self, handlers: list[Line]):
+    def __init__(self, handlers: list[Described]):
         self._handlers = handlers
-        self._structs: dict[str, list[Line]] = {}  # a struct that contains itself is described only once
+        self._structs: dict[str, list[Described]] = {}  # a struct that contains itself is described only once
         self._collect(handlers)
 
     def name_fields(self, results: list[Any], arguments: Sequence[Any], handler: str | None) -> list[Any]:

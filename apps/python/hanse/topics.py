@@ -6,15 +6,12 @@ import asyncio
 import collections
 import time
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from .connection import RETRY_SECONDS, Connection, Line, Link, result_of
 from .errors import Error
 from .streams import Stream
 from .values import unpack
-
-if TYPE_CHECKING:
-    from .node import Node
 
 WAIT_MS = 2000  # for events in one request; a node that stops waits for its requests
 JOIN_SECONDS = 20.0  # how long a new subscription waits for the topic's other nodes
@@ -132,10 +129,19 @@ class Events(Stream[Event]):
         return self
 
 
+class MemberNode(Protocol):
+    """What topics and domains need of their `Node`."""
+
+    @property
+    def _link(self) -> Link: ...
+
+    async def publish(self, topic: str, *values: Any, handler: str | None = None) -> None: ...
+
+
 class Topic:
     """A topic of a domain. `Domain.topic` returns it."""
 
-    def __init__(self, node: Node, identity: str, name: str):
+    def __init__(self, node: MemberNode, identity: str, name: str):
         self._node = node
         self.identity = identity
         self.name = name
