@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .errors import BadType, BadValue, Error, NoNode, NoSocket, WrongLoop
+from .inlet import Inlet
 from .values import utf8
 
 Line = dict[str, Any]
@@ -66,7 +67,7 @@ class Connection:
         self._channels: dict[int, Channel] = {}
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
-        self._loop.add_reader(self._socket, self._read)
+        self.inlet = Inlet(self._socket, self._read)
         _connections.add(self)
 
     def open(self, request: Line, progress: Callable[[Line], None] = lambda _: None, file: int | None = None) -> Channel:
@@ -104,8 +105,8 @@ class Connection:
             return
         self.failure = why
         self._drop_output()
+        self.inlet.close()
         if not self._loop.is_closed():
-            self._loop.remove_reader(self._socket)
             self._loop.remove_writer(self._socket)
             for channel in self._channels.values():
                 channel.ended.set_result(why)
@@ -149,12 +150,9 @@ class Connection:
         self._output.clear()
 
     def _read(self) -> None:
-        try:
-            data = self._socket.recv(1 << 16)
-        except BlockingIOError:
+        data = None if self.failure else self.inlet.take()  # in a forked child, the inlet's lock may be held for ever
+        if data is None:
             return
-        except OSError:
-            data = b""
         if not data:
             self.close(Error("link_closed", "the node has closed the connection"))
             return

@@ -6,6 +6,7 @@ import asyncio
 import contextvars
 import inspect
 import secrets
+import time
 from collections.abc import Awaitable, Generator, Sequence
 from typing import Any, NoReturn
 
@@ -16,6 +17,7 @@ from .event_fields import texts_of
 from .handlers import Handlers, log, log_failure, pack_answer, why_of
 from .remotes import Receiver, Remote, Routes
 from .session import Session
+from .tasks import HandlerTasks
 from .values import DESCRIPTION_PROTOCOL
 
 CLOSE_SECONDS = 5.0  # how long to wait for the node to end an engine
@@ -34,7 +36,6 @@ class Engine:
         if not options.get("durable"):  # its handlers exist only in its first turn
             self._handlers.check_rules(self._rules)
         self._is_durable = bool(options.get("durable"))
-        self._running: set[asyncio.Task[None]] = set()
         self._session: Session | None = None
         self._announcement: Line = {}
         self._settled = asyncio.Event()  # set unless the engine is connecting
@@ -44,6 +45,7 @@ class Engine:
         self._routes = Routes(link, named)
         self.name = name
         self.protocols = tuple(protocols)
+        self._tasks = HandlerTasks(link.loop, self._label)
         earlier = named.get(name)
         if earlier and earlier._link is link:
             earlier._stop()
@@ -148,6 +150,8 @@ class Engine:
         deadline = self._link.loop.time() + (CLOSE_SECONDS if is_successor and not self._announcement else self._link.patience)
         while True:
             session = self._session = Session(await self._link.connection(), request, self._called)
+            if self.protocols:
+                session.connection.inlet.guard()
             either: list[asyncio.Future[Any]] = [session.announced, session.channel.ended]
             await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
             if session.announced.done():
@@ -185,10 +189,9 @@ class Engine:
         self._settled.set()
         if self._session:
             self._session.close()
-        others = {self._hosting, *self._running} - {asyncio.current_task(self._link.loop)}
-        self._running.clear()  # a handler that stops its own engine runs to its end
-        for task in others:
-            task.cancel()
+        if self._hosting is not asyncio.current_task(self._link.loop):
+            self._hosting.cancel()
+        self._tasks.cancel()
 
     async def _close(self) -> None:
         self._end()
@@ -200,23 +203,24 @@ class Engine:
 
     def _handle(self, session: Session, call: Line) -> None:
         deadlines.enter(call)
+        began = time.monotonic()
         try:
             if session.announced.done():
                 self._take_rules(session.announced.result())
             result = self._handlers.answer(call, self._rules)
         except (Exception, asyncio.CancelledError) as e:
             result = e
-        if not inspect.isawaitable(result):
+        if inspect.isawaitable(result):
+            self._tasks.add(call, result, lambda handler: _answer_later(session, call, handler, self._label))
+        else:
             _answer(session, call, result, self._label)
-            return
-        task = self._link.loop.create_task(_answer_later(session, call, result, self._label))
-        self._running.add(task)  # the event loop keeps no reference
-        task.add_done_callback(self._running.discard)
+        session.flush_if_slow(began)
 
 
 async def _answer_later(session: Session, call: Line, result: Awaitable[Any], engine: str) -> None:
     try:
         _answer(session, call, await result, engine)
+        session.flush_if_slow()
     except Exception as e:
         _answer(session, call, e, engine)
     except asyncio.CancelledError as e:

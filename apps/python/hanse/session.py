@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import math
+import time
 from collections.abc import Callable
 
 from .connection import Channel, Connection, Line, encode, error_in
@@ -11,6 +13,7 @@ from .errors import Error
 
 CALLS_MAX = 4096  # the node refuses more calls at once; others wait here
 LINE_BYTES = 1 << 20  # longer lines are split
+LINE_SECONDS = 0.002  # how long answers wait for further handlers; with less, fast handlers need more lines
 
 
 class Session:
@@ -21,6 +24,7 @@ class Session:
         self._called = called
         self._output: dict[str, list[bytes]] = {"events": [], "answers": [], "calls": []}
         self._output_bytes = 0
+        self._output_since = 0.0
         self._calls: dict[int, asyncio.Future[Line | Error]] = {}
         self._ids = itertools.count(1)
         self._room = asyncio.Semaphore(CALLS_MAX)
@@ -65,6 +69,7 @@ class Session:
         text = encode(item)
         if self._output_bytes == 0:
             self._loop.call_soon(self.flush)
+            self._output_since = time.monotonic()
         elif self._output_bytes + len(text) > LINE_BYTES:
             self.flush()
         self._output[kind].append(text)
@@ -76,6 +81,12 @@ class Session:
             self.flush()
             self._is_closed = True
             self.connection.cancel(self.channel)
+
+    def flush_if_slow(self, began: float = math.inf) -> None:
+        """Sends the line now if it, or the handler that `began` then, has taken long. Otherwise, answers would grow late while the
+        event loop runs the other handlers of its turn."""
+        if time.monotonic() - min(began, self._output_since) > LINE_SECONDS:
+            self.flush()
 
     def flush(self) -> None:
         if self._output_bytes == 0 or self._is_closed:

@@ -2,13 +2,16 @@
 
 import asyncio
 import itertools
+import json
 import math
 import os
 import signal
+import socket
 import subprocess
 import threading
 import time
 import unittest
+import unittest.mock
 
 import hanse
 from kit import NodeTest, wait_for
@@ -74,6 +77,65 @@ class Overload(NodeTest):
         await first
         await node.remote(engine, timeout=60).work(3)
         self.assertEqual(slow.handled, [1, 3])
+
+    def send_together(self, receiver, calls):
+        """Sends calls in one line, so that they reach their engine together. Returns the connection."""
+        connected = self.enterContext(socket.socket(socket.AF_UNIX))
+        connected.settimeout(60)
+        connected.connect(str(self.folder / "a/data/client.sock"))
+        lines = self.enterContext(connected.makefile("rwb"))
+        for line in {"command": "host_engine"}, {"calls": [{"to": receiver.identity, "protocol": receiver.protocols[0], **c} for c in calls]}:
+            lines.write(json.dumps(line).encode() + b"\n")
+            lines.flush()
+            if "command" in line:
+                lines.readline()
+        return lines
+
+    async def test_a_program_reads_from_its_node_while_a_handler_blocks(self):
+        node = await self.start()
+        inlet, kept = (await node._link.connection()).inlet, []
+
+        class Mill:
+            def grind(self, caller):
+                deadline = time.monotonic() + 9  # the node waits for 10 s
+                while inlet._kept_bytes < 1_000_000 and time.monotonic() < deadline:
+                    time.sleep(0.02)
+                kept.append(inlet._kept_bytes >= 1_000_000)
+
+            def note(self, caller, number, text):
+                kept.append(number)
+
+        self.send_together(await node.engine("mill/1.0")(Mill),
+                            [{"id": 1, "body": ["grind"]}, *({"id": 2 + n, "body": ["note", n, "x" * 30_000]} for n in range(30))])
+        await wait_for(lambda: len(kept) == 31)
+        self.assertEqual(kept, [True, *range(30)])
+
+    async def test_the_answer_of_a_slow_handler_leaves_before_the_next_handler_runs(self):
+        answers = []
+
+        class Worker:
+            def work(self, caller):
+                time.sleep(0.01)
+
+            def look(self, caller):
+                answers.extend(json.loads(lines.readline())["answers"])
+
+        engine = await (await self.start()).engine("worker/1.0")(Worker)
+        lines = self.send_together(engine, [{"id": 1, "body": ["work"]}, {"id": 2, "body": ["look"]}])
+        await wait_for(lambda: answers)
+        self.assertEqual(answers, [{"id": 1, "body": []}])
+
+    async def test_one_way_messages_wait_for_a_task_and_are_lost_if_too_many_wait(self):
+        self.enterContext(unittest.mock.patch.multiple(hanse.tasks, ONE_WAY_TASKS_MAX=3, WAITING_BYTES_MAX=5 * hanse.tasks.WAITING_BYTES_EACH))
+        held = Held()
+        engine = await (await self.start()).engine("held/1.0")(held)
+        with self.assertLogs("hanse") as logged:
+            self.send_together(engine, [{"body": ["work"]}] * 10 + [{"id": 1, "body": ["work"]}])
+            await wait_for(lambda: held.handled >= 4 and logged.output)
+            self.assertEqual(held.handled, 3 + 1)
+            held.go_on.set()
+            await wait_for(lambda: held.handled == 3 + 1 + 5)
+        self.assertIn("has lost 2 one-way messages", logged.output[-1])
 
     async def test_the_doctor_names_an_engine_that_is_behind(self):
         node, held = await self.start(), Held()

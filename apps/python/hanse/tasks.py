@@ -1,0 +1,88 @@
+"""The tasks in which the `async` handlers of one engine run."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import contextvars
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, NamedTuple
+
+from .connection import Line
+from .handlers import log
+
+ONE_WAY_TASKS_MAX = 4096  # as many as the node allows for the requests of one node
+WAITING_BYTES_MAX = 64 << 20  # of the one-way messages that wait for a task; further ones are lost
+WAITING_BYTES_EACH = 1024  # what such a message costs beside its body
+
+
+class _Waiting(NamedTuple):
+    handler: Coroutine[Any, Any, Any]  # it has not begun
+    finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]]
+    context: contextvars.Context
+    size: int
+
+
+class HandlerTasks:
+    """The node limits the messages that need an answer. Others wait here for a task, in their order."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, engine: str):
+        self._loop = loop
+        self._engine = engine
+        self._running: set[asyncio.Task[None]] = set()  # the event loop keeps no reference
+        self._one_way_tasks = 0
+        self._waiting: collections.deque[_Waiting] = collections.deque()
+        self._waiting_bytes = 0
+        self._lost = 0
+
+    def add(self, call: Line, handler: Awaitable[Any], finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]]) -> None:
+        """Runs `finish(handler)` in a task, in the current context."""
+        if "id" in call or not isinstance(handler, Coroutine):  # a future does not wait to be started
+            self._start(finish(handler))
+        elif self._waiting_bytes < WAITING_BYTES_MAX:
+            self._waiting.append(_Waiting(handler, finish, contextvars.copy_context(), WAITING_BYTES_EACH + len(call["msgpack"]) // 2))
+            self._waiting_bytes += self._waiting[-1].size
+            self._start_waiting()
+        else:
+            handler.close()
+            if not self._lost:
+                log.warning("the engine %s is behind, and loses one-way messages; send them reliably, or as requests", self._engine)
+            self._lost += 1
+
+    def cancel(self) -> None:
+        """Ends all handlers but the one that calls this."""
+        self._lost += len(self._waiting)
+        while self._waiting:
+            self._take_waiting().handler.close()
+        self._report_lost()
+        others = self._running - {asyncio.current_task(self._loop)}
+        self._running.clear()
+        for task in others:
+            task.cancel()
+
+    def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        task = self._loop.create_task(work)
+        self._running.add(task)
+        task.add_done_callback(self._running.discard)
+        return task
+
+    def _start_waiting(self) -> None:
+        while self._waiting and self._one_way_tasks < ONE_WAY_TASKS_MAX:
+            first = self._take_waiting()
+            self._one_way_tasks += 1
+            first.context.run(self._start, first.finish(first.handler)).add_done_callback(self._end_one_way)
+        if not self._waiting:
+            self._report_lost()
+
+    def _take_waiting(self) -> _Waiting:
+        self._waiting_bytes -= self._waiting[0].size
+        return self._waiting.popleft()
+
+    def _end_one_way(self, _: object) -> None:
+        self._one_way_tasks -= 1
+        self._start_waiting()
+
+    def _report_lost(self) -> None:
+        if self._lost:
+            log.warning("the engine %s has lost %d one-way messages", self._engine, self._lost)
+            self._lost = 0
