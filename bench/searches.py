@@ -1,5 +1,6 @@
 """What the benchmarks of `hanse sim search` share: building plug-ins, and timing a search."""
 
+import contextlib
 import json
 import math
 import os
@@ -7,6 +8,7 @@ import resource
 import signal
 import subprocess
 import tempfile
+import threading
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -46,6 +48,14 @@ def processor_seconds_of(pid: int) -> float:
     return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
 
 
+def interrupt_when_spent(process: subprocess.Popen[str], processor_seconds_max: float, has_ended: threading.Event) -> None:
+    with contextlib.suppress(OSError):  # it has just ended
+        while not has_ended.wait(1):
+            if processor_seconds_of(process.pid) >= processor_seconds_max:
+                process.send_signal(signal.SIGINT)
+                return
+
+
 def search_until_failure(hanse: Path, scenario: Path, variables: list[str], options: list[str],
                          environment: dict[str, str] | None = None, processor_seconds_max: float = math.inf) -> Result:
     """Runs a search, and stops it when it begins to shrink a failure, or has used up its processor time.
@@ -56,12 +66,13 @@ def search_until_failure(hanse: Path, scenario: Path, variables: list[str], opti
     with tempfile.TemporaryDirectory() as work, subprocess.Popen(
             [str(hanse), "--json", "sim", "search", str(scenario), *settings, *options],
             cwd=work, env=os.environ | (environment or {}), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
-        said = ""
+        said, has_ended = "", threading.Event()
+        threading.Thread(target=interrupt_when_spent, args=(process, processor_seconds_max, has_ended), daemon=True).start()
         for line in process.stdout or []:
             said += line
-            is_spent = " seeds in " in line and processor_seconds_of(process.pid) >= processor_seconds_max
-            if is_spent or " fails. Leaving out" in line:  # a run that only seems to hang has no verdict yet
+            if " fails. Leaving out" in line:  # a run that only seems to hang has no verdict yet
                 process.send_signal(signal.SIGINT)
+        has_ended.set()
     start = ("\n" + said).find("\n{")
     summary = json.loads(said[start:]) if start >= 0 else {}
     if "seeds" not in summary:

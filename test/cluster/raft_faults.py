@@ -42,7 +42,7 @@ class Raft(Case):
         scenario["steps"].insert(0, {"do": "add"})
         Path("s.json").write_text(json.dumps(scenario))
         said = self.call(HANSE, "--json", "sim", "search", "s.json", "--set", f"plugin={PLUGIN}", *options, status=status)
-        return json.loads(said[said.index("{"):])  # after lines of progress
+        return json.loads(said[said.index("{"):])  # after the line that announces the shrinking
 
     def test_a_search_chooses_faults_and_finds_nothing_in_the_correct_raft(self):
         summary = self.search(None, "--seeds", "6", status=0)

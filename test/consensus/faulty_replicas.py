@@ -91,7 +91,7 @@ class FaultyReplicas(Case):
     def search(self, scenario, *options, status):
         Path("s.json").write_text(json.dumps(scenario))
         said = self.call(HANSE, "--json", "sim", "search", "s.json", *options, status=status)
-        return json.loads(said[said.index("{"):])  # after lines of progress
+        return json.loads(said[said.index("{"):])  # after the line that announces the shrinking
 
     def test_a_misdeed_that_meets_no_message_with_a_round_is_no_mistake(self):
         omit = {"at_ms": 700, "do": "faulty", "node": "replica1", "way": "omit", "until_ms": 701, "round": "round", "rounds": [9, 9]}

@@ -10,5 +10,7 @@ if(HANSE_PYTHON3)
                                          $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
   add_test(NAME sim_verdicts COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/verdicts.py
                                      $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
-  set_tests_properties(sim_planted_bugs sim_verdicts PROPERTIES LABELS sim TIMEOUT 600)
+  add_test(NAME sim_endings COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/endings.py $<TARGET_FILE:hanse_program>)
+  set_tests_properties(sim_planted_bugs sim_verdicts sim_endings PROPERTIES LABELS sim TIMEOUT 600)
+  set_tests_properties(sim_endings PROPERTIES SKIP_RETURN_CODE 77)
 endif()

@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <random>
 #include <thread>
+#include <unistd.h>
 #include <utility>
 
 namespace dictator {
@@ -51,6 +52,8 @@ private:
     if (has_restarted_ && has_bug("random")) d.value = std::to_string(std::random_device{}());
     if (has_restarted_ && has_bug("exits")) std::_Exit(3);
     if (has_bug("exits_with_0")) std::exit(0);
+    if (has_bug("ends_with_0")) ::_exit(0);
+    if (has_bug("ends_with_256")) std::_Exit(256);
     if (has_restarted_ && has_bug("hangs")) std::this_thread::sleep_for(std::chrono::hours{1});
     if (has_restarted_ && has_bug("is_slow") && !std::exchange(has_dozed, true))
       std::this_thread::sleep_for(std::chrono::seconds{5});

@@ -28,7 +28,7 @@ class Search(Case):
         Path("s.json").write_text(json.dumps(document))
         said = self.call(HANSE, "--json", "sim", "search", "s.json", "--set", f"plugin={PLUGIN}", "--set", f"bug={bug}",
                          *options, status=status)
-        return json.loads(said[said.index("{"):])  # after lines of progress
+        return json.loads(said[said.index("{"):])  # after the line that announces the shrinking
 
     def test_a_value_that_is_stored_late_shrinks_to_a_few_faults_and_calls(self):
         failure = self.search(scenario("chain"), "value_is_stored_late", status=1)["failure"]

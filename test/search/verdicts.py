@@ -44,7 +44,7 @@ class Searching(Case):
     def failure_of(self, scenario, *options):
         Path("s.json").write_text(json.dumps(scenario))
         said = self.call(HANSE, "--json", "sim", "search", "s.json", "--seeds", "60", *options, status=1)
-        return json.loads(said[said.index("{"):])["failure"]  # after lines of progress
+        return json.loads(said[said.index("{"):])["failure"]  # after the line that announces the shrinking
 
 
 class Attacks(Searching):
@@ -205,7 +205,7 @@ class Liveness(Searching):
 class Evidence(Searching):
     def test_a_check_that_cannot_fail_is_no_evidence(self):
         said = self.search(replicas({**AGREEMENT, "same": ["round"]}), "--seeds", "2", status=1)
-        self.assertRegex(said, r'(?s)in 2 runs, check_events of "decided" cannot fail.*FAILED: no run has checked anything')
+        self.assertRegex(said, r'(?s)in 2 runs, check_events of "decided" cannot fail.*INCONCLUSIVE: no run has checked anything')
 
     def test_a_contradiction_after_its_check_is_noted(self):
         lie = {"do": "set", "node": "r1", "to": "r3", "where": {"height": 3}, "field": "value", "value": "w"}
@@ -291,30 +291,32 @@ class Evidence(Searching):
                                              faults=[{"do": "loss", "permille": 0}]))
 
     def test_an_engine_that_exits_with_0_is_no_pass(self):
-        Path("s.json").write_text(json.dumps(replicas(AGREEMENT, bug="exits_with_0")))
-        self.assertIn("an engine has ended the process", self.call(HANSE, "sim", "run", "s.json", status=1))
+        for bug in "exits_with_0", "ends_with_0", "ends_with_256":
+            failure = self.failure_of(replicas(AGREEMENT, bug=bug))
+            for command in ("run", failure["file"]), ("compare", "s.json"):
+                self.assertIn("an engine has ended the process", self.call(HANSE, "sim", *command, status=1))
 
     def test_a_misspelt_position_fails_a_run_and_a_search(self):
         lie = {"do": "faulty", "node": "r1", "way": "change", "at_ms": 0, "until_ms": 1000}
         for attack in ({**lie, "where": {"heigth": 1}}, {"do": "drop", "where": {"heigth": 1}}):
             scenario = replicas(AGREEMENT, schedule=[attack])
             self.refused("this attack has hit no message", scenario)
-            self.assertIn("FAILED: no seed has reached a message for the attack", self.search(scenario, "--listed-faults", "--seeds", "2", status=1))
+            self.assertIn("INCONCLUSIVE: no seed has reached a message for the attack", self.search(scenario, "--listed-faults", "--seeds", "2", status=1))
         self.assertIn("a message for the attack", self.search(scenario, "--seeds", "8", status=1))
         self.assertIn("hit no message", self.run_scenario("sim", replicas(AGREEMENT, schedule=[{**lie, "handler": "degree"}]))["notes"][0])
 
     def test_a_search_without_a_check_fails(self):
-        self.assertIn("FAILED: no run has checked anything", self.search(replicas(), "--seeds", "2", status=1))
+        self.assertIn("INCONCLUSIVE: no run has checked anything", self.search(replicas(), "--seeds", "2", status=1))
 
     def test_a_rule_that_names_no_message_is_no_pass(self):
         for rule, name in (({**LIAR, "handler": "degree"}, 'handler "degree"'), ({"do": "loss", "permille": 9, "protocol": "tyrant/1.0"}, 'protocol "tyrant"')):
-            self.assertIn(f"FAILED: no seed has reached a message with the {name}", self.search(replicas(AGREEMENT, faults=[rule]), "--seeds", "1", status=1))
+            self.assertIn(f"INCONCLUSIVE: no seed has reached a message with the {name}", self.search(replicas(AGREEMENT, faults=[rule]), "--seeds", "1", status=1))
             self.assertEqual(self.run_scenario("sim", replicas(AGREEMENT, faults=[rule]))["notes"], ["faults[0] has hit no message"])
 
     def test_a_fault_of_a_misspelt_engine_or_handler_is_noted_and_not_counted(self):
         report = self.run_scenario("sim", replicas(AGREEMENT, faults=[{"do": "stuck", "engine": "b", "at_ms": [100]}]))
         self.assertEqual((report["faults"]["stuck"], report["notes"]), (0, ["faults[0] has hit no engine"]))
-        self.assertIn('FAILED: no seed has reached an engine "b"',
+        self.assertIn('INCONCLUSIVE: no seed has reached an engine "b"',
                       self.search(replicas(AGREEMENT, faults=[{"do": "stuck", "engine": "b", "at_ms": [100]}]), "--seeds", "2", status=1))
         loss = {"do": "loss", "node": "any", "to": "r2", "permille": 1000, "at_ms": 0, "until_ms": 900, "handler": "degree"}
         self.assertIn("Note: this action has hit nothing", self.run_scenario("sim", replicas(AGREEMENT, schedule=[loss]))["said"])

@@ -4,6 +4,7 @@
 
 #include "hanse/common/json/object_reader.hpp"
 #include "hanse/lab/plan/plan.hpp"
+#include "hanse/lab/record/verdict.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -35,7 +36,7 @@ struct step_outcome {
 
 struct node_config;
 struct step_work;
-using step_result = expected<step_outcome>;
+using step_result = judged<step_outcome>;
 using step_action = std::function<step_result(step_work&)>;
 
 struct scenario_step {
@@ -47,6 +48,7 @@ struct scenario_step {
   std::vector<scenario_step> steps = {}; ///< of `background` and `parallel`
   bool repeat = false;                   ///< of `background`: repeats its steps until joined
   std::vector<std::string> names = {}; ///< of `join`: background steps, or empty for all; of `check_python`: its judge
+  std::string path = {};               ///< in the file, such as "steps[2]"
 };
 
 /// Returns whether a step is of this kind, also inside a group.

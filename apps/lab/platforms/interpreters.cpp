@@ -37,11 +37,25 @@ expected<std::pair<unique_fd, unique_fd>> connected_sockets() {
   return std::pair{unique_fd{ends[0]}, unique_fd{ends[1]}};
 }
 
+/// Returns the folder with the package that was installed with this program, in a prefix or in a wheel. It is empty if
+/// there is none. apps/python/hanse/program.py goes the opposite way.
+std::string own_package_folder() {
+  std::error_code is_missing;
+  const auto above = std::filesystem::read_symlink("/proc/self/exe", is_missing).parent_path().parent_path();
+  for (const auto& folder : {above / "lib/python3/dist-packages", above.parent_path()})
+    if (std::filesystem::exists(folder / "hanse/sim/interpreter.py", is_missing)) return folder.string();
+  return {};
+}
+
 command_words interpreter_command(const command_words& interpreter, std::uint64_t hash_seed,
                                   const command_words& what) {
   command_words words{"env", "PYTHONHASHSEED=" + std::to_string(1 + hash_seed % python_hash_seeds)};
   words.insert(words.end(), interpreter.begin(), interpreter.end());
-  words.insert(words.end(), {"-P", "-c", "import hanse.sim.interpreter as i; i.serve()"});
+  // The folder comes last in the path, so that it hides no package of the user's environment.
+  words.insert(words.end(), {"-P", "-c",
+                             "import sys; sys.path += filter(None, [sys.argv.pop(1)]); "
+                             "import hanse.sim.interpreter as i; i.serve()",
+                             own_package_folder()});
   words.insert(words.end(), what.begin(), what.end());
   return words;
 }

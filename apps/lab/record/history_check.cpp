@@ -37,12 +37,12 @@ sim::call_history comparable_calls(sim::call_history history) {
   return history;
 }
 
-error inconclusive(const std::string& why) {
-  return {errc::not_found, "inconclusive: " + why + ", so there is nothing to check"};
+check_verdict inconclusive(const std::string& why) {
+  return no_evidence(why + ", so there is nothing to check");
 }
 
 /// Refuses a linearizable history with writes, unless one of them has succeeded and some answer could have shown that.
-expected<unit> check_evidence(const sim::call_history& history, const sim::object_model& model) {
+judged<unit> check_evidence(const sim::call_history& history, const sim::object_model& model) {
   bool has_tried = false, has_written = false, has_looked = false;
   for (const auto& call : history) {
     has_tried = has_tried || call.operation != "read";
@@ -92,11 +92,14 @@ expected<sim::recorded_call> call_of_line(const nlohmann::json& line) {
   return call;
 }
 
-std::string call_in_words(const sim::recorded_call& call) {
+std::string call_in_words(const sim::recorded_call& call, call_times times) {
+  const auto time = [&](std::int64_t at) {
+    return times == call_times::of_run ? decimal_text(static_cast<double>(at) / 1000, 3) + " ms" : std::to_string(at);
+  };
   auto text = call.client + ": " + call.operation;
   for (const auto& argument : call.arguments) text += ' ' + argument;
-  return text + " returned " + call.result + " (sent at " + std::to_string(call.sent_us) + ", answered at " +
-         std::to_string(call.answered_us) + ")";
+  return text + " returned " + call.result + " (sent at " + time(call.sent_us) + ", answered at " +
+         time(call.answered_us) + ")";
 }
 
 std::size_t count_calls(const sim::call_history& history, sim::call_outcome outcome) {
@@ -119,22 +122,25 @@ std::optional<sim::object_model> history_check::chosen_model() const {
   return sim::counter_model(value.get<std::int64_t>());
 }
 
-expected<unit> history_check::prepare(sim::call_history& history) const {
+judged<unit> history_check::prepare(sim::call_history& history) const {
   if (count_calls(history, sim::call_outcome::ok) == 0)
     return inconclusive("none of its " + std::to_string(history.size()) + " calls was answered");
   for (auto& call : history)
     if (const auto name = renamed.find(call.operation); name != renamed.end()) call.operation = name->second;
-  return jepsen.empty() ? ok() : replace_file(jepsen, sim::write_jepsen(history, keys()));
+  const auto written = jepsen.empty() ? ok() : replace_file(jepsen, sim::write_jepsen(history, keys()));
+  if (!written) return could_not_run(written.error());
+  return ok();
 }
 
-expected<sim::linearizability_report> history_check::judge(const sim::call_history& recorded,
-                                                           const std::function<bool()>& is_cancelled) const {
+judged<sim::linearizability_report> history_check::judge(const sim::call_history& recorded,
+                                                         const std::function<bool()>& is_cancelled) const {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{seconds};
   const auto stop = [&] { return std::chrono::steady_clock::now() >= deadline || (is_cancelled && is_cancelled()); };
   const auto history = comparable_calls(recorded);
   const auto object = *chosen_model();
-  HANSE_TRY(const auto report, sim::check_linearizable(history, object, {.stop = stop}));
-  if (report.verdict == sim::linearizable::yes) HANSE_CHECK(check_evidence(history, object));
+  const auto report = sim::check_linearizable(history, object, {.stop = stop});
+  if (!report) return could_not_run(report.error());
+  if (report->verdict == sim::linearizable::yes) HANSE_CHECK(check_evidence(history, object));
   return report;
 }
 
@@ -147,10 +153,10 @@ sim::call_history history_check::contradiction(const sim::call_history& history,
   return calls;
 }
 
-std::string contradiction_in_words(const sim::call_history& calls) {
+std::string contradiction_in_words(const sim::call_history& calls, call_times times) {
   if (calls.size() < 2) return {};
   std::string text = "These answers contradict each other:\n";
-  for (const auto& call : calls) text += "  " + printable(call_in_words(call), 200) + '\n';
+  for (const auto& call : calls) text += "  " + printable(call_in_words(call, times), 200) + '\n';
   return text;
 }
 

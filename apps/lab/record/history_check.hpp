@@ -3,6 +3,7 @@
 
 #include "hanse/lab/checks/jepsen.hpp"
 #include "hanse/lab/checks/linearizability.hpp"
+#include "hanse/lab/record/verdict.hpp"
 
 #include <map>
 #include <nlohmann/json_fwd.hpp>
@@ -13,8 +14,11 @@ namespace hanse::app {
 /// line says that it failed. Error: `bad_value`.
 expected<sim::recorded_call> call_of_line(const nlohmann::json& line);
 
+/// The times of a file have any unit, and are shown as they are. Those of a run are shown in ms, like all its others.
+enum class call_times : std::uint8_t { of_file, of_run };
+
 /// Returns "node2: read "k" returned 1 (sent at 2000, answered at 2400)".
-std::string call_in_words(const sim::recorded_call& call);
+std::string call_in_words(const sim::recorded_call& call, call_times times = call_times::of_file);
 
 /// Returns "4 calls (3 answered, 0 failed, 1 of unknown outcome)".
 std::string outcomes_in_words(const sim::call_history& history);
@@ -39,13 +43,13 @@ struct history_check {
   /// Returns nothing if `initial` does not fit the model.
   std::optional<sim::object_model> chosen_model() const;
 
-  /// Renames the operations and writes the file `jepsen`. Errors: `not_found` if no call was answered, `io_error`.
-  expected<unit> prepare(sim::call_history& history) const;
+  /// Renames the operations and writes the file `jepsen`. A history without an answer is no evidence.
+  judged<unit> prepare(sim::call_history& history) const;
 
   /// Searches until the time is up or `is_cancelled` returns true. Precondition: `chosen_model` returns a model.
-  /// Errors: `not_found` if the history is inconclusive; those of check_linearizable.
-  expected<sim::linearizability_report> judge(const sim::call_history& recorded,
-                                              const std::function<bool()>& is_cancelled = {}) const;
+  /// It cannot run if the model does not know a call.
+  judged<sim::linearizability_report> judge(const sim::call_history& recorded,
+                                            const std::function<bool()>& is_cancelled = {}) const;
 
   /// Returns the few calls that contradict each other, after `judge` has named `culprit`. Returns only that call if it
   /// is wrong by itself, or if there are too many.
@@ -53,6 +57,6 @@ struct history_check {
 };
 
 /// Returns a line for each call of a contradiction. Returns nothing for a single call.
-std::string contradiction_in_words(const sim::call_history& calls);
+std::string contradiction_in_words(const sim::call_history& calls, call_times times = call_times::of_file);
 
 } // namespace hanse::app

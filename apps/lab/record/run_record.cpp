@@ -3,6 +3,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <sstream>
 
@@ -24,6 +25,33 @@ nlohmann::json record_of(const run_history& history, const sim::scenario& s, con
                                 {"from_us", f.from_us},
                                 {"to_us", f.to_us ? json(*f.to_us) : json{}}});
   return record;
+}
+
+sim::action on_clock_of_run(sim::action a, std::int64_t work_began_us) {
+  const auto began_ms = static_cast<time_ms>(work_began_us / 1000);
+  a.at += began_ms;
+  if (sim::form_of(a.what).y == "until_ms") a.y += began_ms;
+  return a;
+}
+
+std::vector<std::string> actions_in_words(std::vector<sim::action> schedule, const sim::scenario& s,
+                                          const run_history& history) {
+  for (auto& a : schedule) a = on_clock_of_run(std::move(a), history.work_began_us.value_or(0));
+  // A crash or a disk error may wait for a commit. Each one in the record belongs to the last action before it.
+  std::set<const sim::action*> placed;
+  for (const auto& fault : history.faults) {
+    const auto at = static_cast<time_ms>(fault.from_us / 1000);
+    const auto cause = std::ranges::find_if(schedule.rbegin(), schedule.rend(), [&](const sim::action& a) {
+      return a.at <= at && sim::form_of(a.what).y == "down_ms" && to_string(a.what) == fault.kind &&
+             sim::node_name(s, a.a) == fault.place;
+    });
+    if (cause != schedule.rend() && placed.insert(&*cause).second) cause->at = at;
+  }
+  std::ranges::stable_sort(schedule, {}, &sim::action::at);
+  std::vector<std::string> lines;
+  lines.reserve(schedule.size());
+  for (const auto& a : schedule) lines.push_back(sim::describe(a, s));
+  return lines;
 }
 
 std::string problem_in_lines(std::string_view problem, std::size_t width) {

@@ -25,7 +25,7 @@ json json_of_step(const step_record& r) {
             {"elapsed_us", r.elapsed_us}};
   if (r.line > 0) step["line"] = r.line;
   if (!r.outcome.detail.empty()) step["detail"] = r.outcome.detail;
-  if (!r.problem.empty()) step["problem"] = r.problem;
+  if (!r.problem.empty()) step.update({{"problem", r.problem}, {"verdict", verdict_form_of(r.why.kind).name}});
   if (!r.outcome.figures.is_null()) step["figures"] = r.outcome.figures;
   return step;
 }
@@ -114,7 +114,8 @@ void print_without_steps(std::ostream& out, const run_report& report) {
   if (report.interrupted) out << "interrupted\n";
   print_settled(out, r);
   for (const auto& step : report.steps)
-    if (!step.problem.empty()) out << "FAILED: " << printable(step.problem, 400) << '\n';
+    if (!step.problem.empty())
+      out << verdict_form_of(step.why.kind).word << ": " << printable(step.problem, 400) << '\n';
   print_evidence(out, report);
   print_counters(out, r);
 }
@@ -129,11 +130,31 @@ void print_simulation(std::ostream& out, const run_report& report) {
 
 } // namespace
 
+check_verdict verdict_of(const run_report& report) {
+  if (report.ok) return check_verdict{{}, verdict_kind::passed};
+  if (report.interrupted) return check_verdict{{errc::cancelled, "it was interrupted"}, verdict_kind::interrupted};
+  std::optional<check_verdict> gravest;
+  if (!report.problem.empty()) gravest.emplace(error{errc::bad_value, report.problem}, report.problem_kind, "the run");
+  for (const auto& step : report.steps) {
+    if (step.status != step_record::state::failed || (gravest && step.why.kind < gravest->kind)) continue;
+    gravest = step.why;
+    gravest->detail = step.name + ": " + step.problem;
+    if (gravest->place.empty()) gravest->place = step.name + ": " + std::string{to_string(step.why.code)};
+  }
+  auto found = gravest.value_or(check_verdict{});
+  if (report.simulated && report.simulated->violation)
+    return failed_at(std::string{to_string(report.simulated->violation->what)}, std::move(found));
+  return found;
+}
+
 json to_json(const run_report& report) {
+  const auto found = verdict_of(report);
   json document{{"scenario", report.scenario},
                 {"ok", report.ok},
                 {"interrupted", report.interrupted},
-                {"inconclusive", report.inconclusive},
+                {"inconclusive", found.kind == verdict_kind::no_evidence},
+                {"verdict", verdict_form_of(found.kind).name},
+                {"reason", found.detail},
                 {"kept", report.kept},
                 {"seed", report.seed},
                 {"seconds", report.seconds},
@@ -172,11 +193,7 @@ void print_summary(std::ostream& out, const run_report& report) {
   out << printable(report.scenario) << ": " << (all ? "all " : "") << done
       << (all ? "" : " of " + std::to_string(report.steps.size())) << " steps done in "
       << duration_text(report.elapsed_us)
-      << (report.ok             ? ""
-          : report.interrupted  ? "; INTERRUPTED"
-          : report.inconclusive ? "; INCONCLUSIVE"
-                                : "; FAILED")
-      << '\n';
+      << (report.ok ? "" : std::string{"; "} + verdict_form_of(verdict_of(report).kind).word) << '\n';
   print_evidence(out, report);
   if (!report.network.note.empty()) out << "Network: " << report.network.note << '\n';
   if (report.kept) print_kept(out, report);

@@ -36,11 +36,11 @@ sim::counts faults_that_happened(const sim::scenario& s, const run_report& repor
   return faults;
 }
 
-/// A group of steps, and the `join` that waits for it, fail with the error of a check in that group.
-bool is_inconclusive(const step_record& r) {
-  return r.status == step_record::state::failed &&
-         (r.kind.starts_with("check_") ? r.code == errc::not_found || r.code == errc::timed_out
-                                       : lacks_evidence({r.code, r.problem}));
+/// Says that a run whose steps have passed is no evidence.
+void doubt_run(const std::string& why, run_report& report) {
+  report.ok = false;
+  report.problem = no_evidence(why).detail;
+  report.problem_kind = verdict_kind::no_evidence;
 }
 
 /// Makes a run inconclusive that has passed although its misdeeds had no round to aim at. Other faults may have kept
@@ -48,10 +48,9 @@ bool is_inconclusive(const step_record& r) {
 void doubt_missing_rounds(const sim::counts& round_fields, run_report& report) {
   for (const auto& [field, was_seen] : round_fields) {
     if (!report.ok || was_seen > 0) continue;
-    report.ok = false;
-    report.inconclusive = true;
-    report.problem = "inconclusive: no message of an engine had a number in a field \"" + field +
-                     "\"; \"round\" needs the field's name, as the picture of --trace shows it";
+    doubt_run("no message of an engine had a number in a field \"" + field +
+                  "\"; \"round\" needs the field's name, as the picture of --trace shows it",
+              report);
   }
 }
 
@@ -71,10 +70,8 @@ void doubt_idle_attacks(const scenario_file& plan, const sim::counts& hits, run_
       report.notes.push_back(text);
       continue;
     }
-    report.ok = false;
-    report.inconclusive = true;
-    report.problem = "inconclusive: " + text +
-                     "; compare its times, handler and fields with earlier attacks, and with the picture of --trace";
+    doubt_run(text + "; compare its times, handler and fields with earlier attacks, and with the picture of --trace",
+              report);
   }
 }
 
@@ -118,16 +115,12 @@ void note_missing_links(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back(R"(no step links the nodes; begin with {"do": "add"})");
 }
 
-/// If a check of progress has failed, notes the possible causes outside of the engines.
-void note_obstacles(const scenario_file& plan, const std::vector<step_record>& steps, run_report& report) {
+/// If a check of progress has failed, notes a possible cause outside of the engines.
+void note_obstacles(const std::vector<step_record>& steps, run_report& report) {
   const auto failed = std::ranges::find_if(steps, [](const step_record& r) {
-    return r.code == errc::bad_value && (r.kind == "check_progress" || r.kind == "check_followed");
+    return r.why == errc::bad_value && (r.kind == "check_progress" || r.kind == "check_followed");
   });
   if (failed == steps.end()) return;
-  for (const auto& node : plan.nodes)
-    if (node.config.value("engines", nlohmann::json::array()).empty() &&
-        failed->problem.find(' ' + node.name + " did not report") != std::string::npos)
-      report.notes.push_back(node.name + R"( starts without engines; the key "nodes" can leave it out of the check)");
   if (!report.simulated || report.simulated->held_messages == 0) return;
   report.notes.push_back(
       std::to_string(report.simulated->held_messages) +
@@ -142,7 +135,7 @@ void find_early_checks(const std::vector<scenario_step>& steps, step_work& work,
   for (const auto& step : steps) {
     find_early_checks(step.steps, work, names);
     if (step.kind != "check_events" && step.kind != "check_logs" && step.kind != "check_followed") continue;
-    if (const auto again = step.run(work); !again && again.code() == errc::bad_value) names.insert(step.name);
+    if (const auto again = step.run(work); again.kind() == verdict_kind::failed) names.insert(step.name);
   }
 }
 
@@ -174,6 +167,7 @@ void judge_processes(cluster& nodes, const stop_event& abort, run_report& report
   if (const auto held = heard ? verdict_of(heard->judge) : heard.error(); !held && std::exchange(report.ok, false))
     report.problem =
         (heard ? "an invariant does not hold: " : "the invariants cannot be checked: ") + held.error().detail;
+  if (!heard) report.problem_kind = verdict_kind::could_not_run;
   if (!heard) return;
   for (const auto& [kind, count] : heard->hits) nodes.journal.count_hits(kind, count);
   doubt_missing_rounds(heard->round_fields, report);
@@ -257,7 +251,6 @@ void cluster_run::conclude(run_report& report) {
     if (r.status == step_record::state::waiting || r.status == step_record::state::running)
       r.status = step_record::state::skipped;
     if (r.status != step_record::state::failed) continue;
-    report.inconclusive = is_inconclusive(r);
     for (const auto& node : r.involved)
       report.logs.push_back({node, cluster_.directory() / node / "node.log", cluster_.log_tail(node, log_lines)});
   }
@@ -277,7 +270,7 @@ void cluster_run::conclude(run_report& report) {
   report.faults = faults_that_happened(plan_.scenario, report);
   if (!report.simulated) assume_hit_aims(plan_, report);
   note_missing_links(plan_, report);
-  note_obstacles(plan_, records_, report);
+  note_obstacles(records_, report);
   note_idle_rules(plan_, report);
   note_idle_actions(plan_, report);
   for (const auto& text : report.history.unjudged) report.notes.push_back(printable(text));
@@ -324,7 +317,9 @@ void cluster_run::finish(step_record& record, const step_result& outcome, const 
   } else {
     record.status = step_record::state::failed;
     record.problem = to_string(outcome.error());
-    record.code = outcome.code();
+    record.why = outcome.error();
+    if (const auto* simulation = cluster_.simulation(); simulation && simulation->engine_verdict())
+      record.why = *simulation->engine_verdict(); // it is the cause, whichever step has noticed it
     cluster_.journal.add(trace_moment{cluster_.journal.now_us(), "violation", "", record.name + ": " + record.problem});
   }
   shown_.step_ended(record);
@@ -339,7 +334,7 @@ expected<unit> cluster_run::run_steps() {
     if (!doubt && !kind.starts_with("check_") && kind != "join" && kind != "wait") break;
     HANSE_CHECK(check_backgrounds());
     const auto done = run_step(plan_.steps[i], records_[i + 1]);
-    if (!done && !is_inconclusive(records_[i + 1])) return done;
+    if (!done && records_[i + 1].why.kind != verdict_kind::no_evidence) return done;
     if (!done) doubt = done;
   }
   HANSE_CHECK(doubt);
@@ -434,7 +429,7 @@ step_result cluster_run::work(background& b) {
   return outcome ? step_result{all} : outcome;
 }
 
-expected<unit> cluster_run::join_one(background& b, step_scope& scope) {
+judged<unit> cluster_run::join_one(background& b, step_scope& scope) {
   if (b.joined) return ok();
   b.join_wanted = true;
   while (!b.worker->has_ended()) {
@@ -449,12 +444,16 @@ expected<unit> cluster_run::join_one(background& b, step_scope& scope) {
 
 step_result cluster_run::join(const std::vector<std::string>& names, step_scope& scope) {
   step_outcome joined{0, ""};
+  judged<unit> doubt = ok(); // it must not hide the failure of a later step
   for (auto& b : backgrounds_) {
     if (b.joined || (!names.empty() && std::find(names.begin(), names.end(), b.step->name) == names.end())) continue;
-    HANSE_CHECK(join_one(b, scope));
+    const auto ended = join_one(b, scope);
+    if (ended.kind() > verdict_kind::no_evidence) return ended.error();
+    if (!ended) doubt = ended;
     ++joined.count;
     joined.detail += (joined.detail.empty() ? "" : ", ") + b.step->name;
   }
+  HANSE_CHECK(doubt);
   return joined;
 }
 
@@ -462,7 +461,7 @@ expected<unit> cluster_run::check_backgrounds() {
   for (auto& b : backgrounds_) {
     if (b.joined || !b.worker->has_ended() || b.outcome) continue;
     step_scope scope{deadline_, abort_};
-    return join_one(b, scope);
+    HANSE_CHECK(join_one(b, scope));
   }
   return ok();
 }

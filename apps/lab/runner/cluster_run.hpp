@@ -19,10 +19,10 @@ struct run_report {
   std::string scenario;
   bool ok = false;
   bool interrupted = false;
-  bool inconclusive = false; ///< it is not ok, because a check had no evidence either way
-  bool is_plain = false;     ///< as in scenario_file
-  bool kept = false;         ///< the nodes keep running
-  std::string problem;       ///< a problem that no step caused
+  bool is_plain = false; ///< as in scenario_file
+  bool kept = false;     ///< the nodes keep running
+  std::string problem;   ///< a problem that no step caused
+  verdict_kind problem_kind = verdict_kind::failed;
   std::uint64_t elapsed_us = 0;
   std::filesystem::path directory;
   network_summary network;
@@ -41,6 +41,9 @@ struct run_report {
   double seconds = 0;                       ///< of real time
 };
 
+/// Returns the gravest verdict of a run and its steps, and the last of equal ones. Its `detail` is the whole text.
+check_verdict verdict_of(const run_report& report);
+
 /// Returns a note for a verdict. Precondition: a turn was undone.
 std::string undone_turns_in_words(const sim::counts& by_reason);
 
@@ -54,8 +57,8 @@ nlohmann::json to_json(const run_report& report);
 void print_summary(std::ostream& out, const run_report& report);
 
 /// Returns JUnit XML for test servers. The scenario is a suite, each step a case. `now_ms` is the end of the run. A
-/// failed step is a `failure` with the end of its nodes' logs, a step that was not reached is `skipped`, and a problem
-/// that no step caused is an `error`.
+/// failed step is a `failure` with the end of its nodes' logs, and a step that was not reached is `skipped`. Any other
+/// verdict, and a problem that no step caused, is an `error`.
 std::string to_junit(const run_report& report, std::uint64_t now_ms);
 
 /// One run. `abort` ends it early, after Ctrl-C or a failure.
@@ -77,7 +80,7 @@ private:
   void start_background(const scenario_step& step, step_record& record);
   step_result work(background& b);
   step_result join(const std::vector<std::string>& names, step_scope& scope);
-  expected<unit> join_one(background& b, step_scope& scope);
+  judged<unit> join_one(background& b, step_scope& scope);
   expected<unit> check_backgrounds();
   void finish(step_record& record, const step_result& outcome, const step_scope& scope);
   std::uint64_t since_start() const;

@@ -25,12 +25,13 @@ void write_case(std::ostream& out, const run_report& report, const step_record& 
   out << "    <testcase" << attribute("name", r.name) << attribute("classname", report.scenario)
       << attribute("time", seconds(r.status == state::skipped ? 0 : r.elapsed_us)) << '>';
   if (r.status == state::failed) {
-    out << "\n      <failure" << attribute("message", r.problem) << attribute("type", r.kind) << '>'
+    const auto* element = verdict_form_of(r.why.kind).junit;
+    out << "\n      <" << element << attribute("message", r.problem) << attribute("type", r.kind) << '>'
         << markup_text(r.problem) << '\n';
     for (const auto& log : report.logs)
       if (std::ranges::find(r.involved, log.node) != r.involved.end())
         out << "\nThe end of " << markup_text(log.file.string()) << ":\n" << markup_text(log.text) << '\n';
-    out << "</failure>\n    ";
+    out << "</" << element << ">\n    ";
   } else if (r.status != state::done) {
     out << "<skipped" << (r.outcome.detail.empty() ? "" : attribute("message", r.outcome.detail)) << "/>";
   } else if (!r.outcome.detail.empty()) {
@@ -46,12 +47,14 @@ std::string to_junit(const run_report& report, std::uint64_t now_ms) {
     return std::ranges::count_if(report.steps, [&](const auto& r) { return r.status == s; });
   };
   const auto problem = !report.problem.empty() ? report.problem : report.interrupted ? "it was interrupted" : "";
-  const auto failures = count(state::failed);
+  const auto failures = std::ranges::count_if(
+      report.steps, [](const auto& r) { return r.status == state::failed && r.why.kind == verdict_kind::failed; });
+  const auto errors = count(state::failed) - failures + (problem.empty() ? 0 : 1);
   const auto totals = attribute("tests", std::to_string(report.steps.size() + (problem.empty() ? 0 : 1))) +
-                      attribute("failures", std::to_string(failures)) +
-                      attribute("errors", problem.empty() ? "0" : "1");
-  const auto skipped = attribute(
-      "skipped", std::to_string(report.steps.size() - static_cast<std::size_t>(failures + count(state::done))));
+                      attribute("failures", std::to_string(failures)) + attribute("errors", std::to_string(errors));
+  const auto skipped =
+      attribute("skipped", std::to_string(report.steps.size() -
+                                          static_cast<std::size_t>(count(state::failed) + count(state::done))));
   const auto time = attribute("time", seconds(report.elapsed_us));
   std::ostringstream out;
   out << "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites" << totals << time << ">\n  <testsuite"

@@ -32,7 +32,9 @@ void timeline::step_ended(const step_record& r) {
   running_.clear();
   auto failed = r.status == step_record::state::failed;
   auto skipped = r.status == step_record::state::skipped;
-  auto word = failed ? paint(red, "FAILED") : skipped ? paint(red, "skip  ") : paint(green, "ok    ");
+  auto word = failed    ? paint(red, verdict_form_of(r.why.kind).word)
+              : skipped ? paint(red, "skip  ")
+                        : paint(green, "ok    ");
   auto line = paint(dim, elapsed()) + "  " + word + "  " + padded(printable(r.name), 44) + "  " +
               padded(duration_text(r.elapsed_us), 9) + "  ";
   print(line + problem_in_lines(failed ? r.problem : r.outcome.detail, 400));

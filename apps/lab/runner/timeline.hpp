@@ -18,7 +18,7 @@ struct step_record {
   std::uint64_t started_us = 0; ///< since the run began
   std::uint64_t elapsed_us = 0;
   std::string problem = {};
-  errc code = errc::none;                 ///< of the problem
+  check_verdict why = {};                 ///< of the problem
   std::vector<std::string> involved = {}; ///< nodes
 };
 

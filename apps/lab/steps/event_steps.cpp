@@ -95,19 +95,34 @@ std::int64_t mark_reports(const sim::contradicting_report& found, const std::vec
   return last_us;
 }
 
-error nothing_to_check(const std::string& name, step_work& w) {
+check_verdict nothing_to_check(const std::string& name, step_work& w) {
   auto& journal = w.nodes.journal;
-  return {errc::not_found, "inconclusive: there is nothing to check: " +
-                               (journal.last_reporter(name) ? "only faulty nodes reported \"" + name + '"'
-                                                            : journal.missing_text(name))};
+  return no_evidence("there is nothing to check: " + (journal.last_reporter(name)
+                                                          ? "only faulty nodes reported \"" + name + '"'
+                                                          : journal.missing_text(name)));
+}
+
+/// A check that ends before the time that it gives the engines cannot blame them.
+check_verdict ended_early(const error& why) {
+  return no_evidence(why.detail, why.code);
+}
+
+/// Notes which of these nodes a check should not have waited for.
+void note_nodes_without_engines(const std::vector<std::string>& awaited, step_work& w) {
+  for (const auto& node : w.nodes.plan().nodes)
+    if (node.config.value("engines", nlohmann::json::array()).empty() && std::ranges::count(awaited, node.name) > 0)
+      w.nodes.journal.note_unjudged(node.name +
+                                    R"( starts without engines; the key "nodes" can leave it out of the check)");
 }
 
 /// Returns the reports of an event, unless `check` finds a contradiction among them.
-expected<std::vector<sim::engine_report>> agreeing_reports(const std::string& name, const report_check& check,
-                                                           step_work& w) {
+judged<std::vector<sim::engine_report>> agreeing_reports(const std::string& name, const report_check& check,
+                                                         step_work& w) {
   auto reports = correct_reports(name, w);
   if (reports.empty()) return nothing_to_check(name, w);
-  HANSE_TRY(const auto found, check(reports));
+  const auto checked = check(reports);
+  if (!checked) return could_not_run(checked.error());
+  const auto& found = *checked;
   if (!found) return reports;
   const auto text = printable(found->text, contradiction_size_max);
   const auto last_us = mark_reports(*found, reports, w);
@@ -169,7 +184,7 @@ step_action check_logs(step_reader& r) {
 }
 
 /// Waits until the schedule and all faults have ended. Returns when the last fault did.
-expected<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
+judged<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
   const auto& journal = w.nodes.journal;
   while (true) {
     const auto left = schedule_lasts - milliseconds{(journal.now_us() - journal.work_began_us()) / 1000};
@@ -177,9 +192,10 @@ expected<std::int64_t> await_calm(milliseconds schedule_lasts, step_work& w) {
     if (left.count() <= 0 && !journal.is_in_schedule && calm_us) return *calm_us;
     const auto waited = wait_for(std::max(left, milliseconds{100}), w);
     if (!waited && waited.code() == errc::timed_out && left.count() <= 0)
-      return error{errc::timed_out, "a fault has not ended; heal each partition, and start each node that a step has "
-                                    R"(killed, or give that step "stays": true)"};
-    HANSE_CHECK(waited);
+      return ended_early({errc::timed_out,
+                          "a fault has not ended; heal each partition, and start each node that a step has "
+                          R"(killed, or give that step "stays": true)"});
+    if (!waited) return ended_early(waited.error());
   }
 }
 
@@ -206,10 +222,10 @@ bool stays_down(const std::string& node, step_work& w) {
                              [&](const fault_span& f) { return f.stays && !f.to_us && f.place == node; });
 }
 
-/// Returns `nodes` without the nodes that are faulty or stay down. Fails if no node is left.
-expected<std::vector<std::string>> survivors_of(std::vector<std::string> nodes, step_work& w) {
+/// Returns `nodes` without the nodes that are faulty or stay down.
+judged<std::vector<std::string>> survivors_of(std::vector<std::string> nodes, step_work& w) {
   std::erase_if(nodes, [&](const std::string& node) { return is_faulty(node, w) || stays_down(node, w); });
-  if (nodes.empty()) return error{errc::not_found, "inconclusive: all of these nodes are faulty or stay down"};
+  if (nodes.empty()) return no_evidence("all of these nodes are faulty or stay down");
   return nodes;
 }
 
@@ -231,11 +247,13 @@ calm_verdict await_progress(const std::string& name, const std::vector<std::stri
                                    " after the last fault"};
     }
     if (is_over) break;
-    if (const auto paused = w.scope.pause(); !paused) return paused.error();
+    if (const auto paused = w.scope.pause(); !paused) return ended_early(paused.error());
   }
   if (is_disturbed(calm_us, limit_us, w)) return std::nullopt;
-  const auto text = joined(std::vector<std::string>{silent.begin(), silent.end()}) + " did not report \"" + name +
-                    "\" within " + std::to_string(within.count()) + " ms after the last fault";
+  const std::vector<std::string> late{silent.begin(), silent.end()};
+  note_nodes_without_engines(late, w);
+  const auto text = joined(late) + " did not report \"" + name + "\" within " + std::to_string(within.count()) +
+                    " ms after the last fault";
   w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
   return error{errc::bad_value, text};
 }
@@ -247,15 +265,14 @@ milliseconds allow_for_faults(step_reader& r, milliseconds within) {
 }
 
 /// Returns the reports of `name` that have to be followed. Without `despite_crashes`, a crash excuses its node.
-expected<std::vector<sim::engine_report>> causes_of(const std::string& name, bool despite_crashes, step_work& w) {
+judged<std::vector<sim::engine_report>> causes_of(const std::string& name, bool despite_crashes, step_work& w) {
   auto causes = correct_reports(name, w);
   if (causes.empty()) return nothing_to_check(name, w);
   const auto ends = ends_of_lives(w);
   const auto excused = std::erase_if(causes, [&](const sim::engine_report& cause) {
     return !despite_crashes && std::cmp_less(cause.life, std::ranges::count(ends, cause.node, &fault_span::place));
   });
-  if (causes.empty())
-    return error{errc::not_found, "inconclusive: each node that reported \"" + name + "\" has crashed since"};
+  if (causes.empty()) return no_evidence("each node that reported \"" + name + "\" has crashed since");
   if (excused > 0)
     w.nodes.journal.note_unjudged("check_followed has not judged reports of \"" + name +
                                   R"(" whose node has crashed since; "despite_crashes" includes them)");
@@ -279,7 +296,7 @@ calm_verdict await_followers(std::vector<sim::engine_report> causes, const std::
     const auto now_ms = static_cast<time_ms>(w.nodes.journal.now_us() / 1000);
     const auto effects = correct_reports(then, w);
     const auto found = sim::find_unfollowed(causes, effects, rule);
-    if (!found) return found.error();
+    if (!found) return could_not_run(found.error());
     if (!*found)
       return step_outcome{causes.size(),
                           std::to_string(causes.size()) + " reports of " + name + " were followed by " + then};
@@ -287,7 +304,7 @@ calm_verdict await_followers(std::vector<sim::engine_report> causes, const std::
     const auto deadline_ms = rule.deadline_of(cause);
     const auto deadline_us = static_cast<std::int64_t>(1000 * deadline_ms);
     if (now_ms <= deadline_ms) {
-      if (const auto waited = wait_for(milliseconds{100}, w); !waited) return waited.error();
+      if (const auto waited = wait_for(milliseconds{100}, w); !waited) return ended_early(waited.error());
     } else if (is_disturbed(calm_us, deadline_us, w)) {
       return std::nullopt;
     } else if (may_have_lost_follower(cause, effects, rule, w)) {
@@ -297,12 +314,13 @@ calm_verdict await_followers(std::vector<sim::engine_report> causes, const std::
     } else {
       const auto text = printable((*found)->text, contradiction_size_max) + ' ' + then + " within " +
                         std::to_string(rule.within_ms) + " ms after that and the last fault";
+      if (rule.at == sim::follow_rule::place::each) note_nodes_without_engines(rule.nodes, w);
       mark_reports(**found, causes, w);
       w.nodes.journal.add(trace_moment{deadline_us, "violation", "", text});
       return error{errc::bad_value, text};
     }
   }
-  return error{errc::not_found, "inconclusive: a crash right after a commit may have lost each \"" + then + '"'};
+  return no_evidence("a crash right after a commit may have lost each \"" + then + '"');
 }
 
 step_action check_followed(step_reader& r) {
@@ -333,15 +351,12 @@ step_action check_followed(step_reader& r) {
       auto causes = causes_of(name, despite_crashes, w);
       if (!causes) return causes.error();
       if (rule.at == place::same) std::erase_if(*causes, [&](const auto& cause) { return stays_down(cause.node, w); });
-      if (causes->empty())
-        return error{errc::not_found, "inconclusive: each node that reported \"" + name + "\" stays down"};
+      if (causes->empty()) return no_evidence("each node that reported \"" + name + "\" stays down");
       const auto follows_itself = [&](const auto& cause) {
         return name == then && rule.nodes == std::vector{cause.node};
       };
       if (std::ranges::all_of(*causes, follows_itself))
-        return error{errc::not_found,
-                     "inconclusive: each report would follow itself, because only its own node has to report \"" +
-                         then + '"'};
+        return no_evidence("each report would follow itself, because only its own node has to report \"" + then + '"');
       return await_followers(*std::move(causes), then, rule, calm_us, w);
     });
   };

@@ -12,12 +12,12 @@ using nlohmann::json;
 
 namespace {
 
-expected<std::string> judge_order(const history_check& check, const sim::call_history& history, step_work& w) {
+judged<std::string> judge_order(const history_check& check, const sim::call_history& history, step_work& w) {
   HANSE_TRY(const auto report, check.judge(history, [&] { return w.scope.abort.is_set(); }));
   if (w.scope.abort.is_set()) return errc::cancelled;
   if (report.verdict == sim::linearizable::no) {
     const auto& culprit = history[report.culprit];
-    const auto text = "not linearizable: no order explains the call by " + call_in_words(culprit);
+    const auto text = "not linearizable: no order explains the call by " + call_in_words(culprit, call_times::of_run);
     if (auto& journal = w.nodes.journal; journal.is_traced) {
       const auto calls = check.contradiction(history, report.culprit);
       for (const auto& call : calls) {
@@ -29,38 +29,40 @@ expected<std::string> judge_order(const history_check& check, const sim::call_hi
                                .what = "violation",
                                .node = "",
                                .text = text,
-                               .explanation = contradiction_in_words(calls)});
+                               .explanation = contradiction_in_words(calls, call_times::of_run)});
     }
     return error{errc::bad_value, text};
   }
   if (report.verdict == sim::linearizable::unknown)
-    return error{errc::timed_out, "inconclusive: it is unknown whether " + outcomes_in_words(history) +
-                                      " are linearizable; raise \"timeout_s\", use more keys, or name the errors that "
-                                      "have \"no_effect\""};
+    return no_evidence("it is unknown whether " + outcomes_in_words(history) +
+                           " are linearizable; raise \"timeout_s\", use more keys, or name the errors that "
+                           "have \"no_effect\"",
+                       errc::timed_out);
   return std::string{"linearizable"};
 }
 
-expected<std::string> judge_echoes(const sim::call_history& history) {
+judged<std::string> judge_echoes(const sim::call_history& history) {
   for (const auto& call : history)
     if (call.outcome == sim::call_outcome::ok &&
         (call.arguments.size() != 1 || comparable(call.arguments[0]) != comparable(call.result)))
-      return error{errc::bad_value, "this is no echo: " + call_in_words(call)};
+      return error{errc::bad_value, "this is no echo: " + call_in_words(call, call_times::of_run)};
   return std::string{"all echoed"};
 }
 
 /// Waits until each of `engines` has every value whose broadcast was answered. None may have a value that no call sent.
-expected<std::string> judge_broadcasts(const sim::call_history& history, const std::vector<endpoint>& engines,
-                                       const std::string& protocol, step_work& w) {
+judged<std::string> judge_broadcasts(const sim::call_history& history, const std::vector<endpoint>& engines,
+                                     const std::string& protocol, step_work& w) {
   std::set<std::string> sent, answered;
   for (const auto& call : history) {
     if (call.operation != "broadcast" || call.arguments.size() != 1) continue;
     if (call.outcome != sim::call_outcome::failed) sent.insert(comparable(call.arguments[0]));
     if (call.outcome == sim::call_outcome::ok) answered.insert(comparable(call.arguments[0]));
   }
-  if (answered.empty())
-    return error{errc::not_found, "inconclusive: no broadcast was answered, so there is nothing to check"};
+  if (answered.empty()) return no_evidence("no broadcast was answered, so there is nothing to check");
   for (const auto& place : engines) {
-    HANSE_TRY(const auto engine, w.nodes.choose(place, w.scope));
+    const auto chosen = w.nodes.choose(place, w.scope);
+    if (!chosen) return no_evidence(chosen.error().detail, chosen.code());
+    const auto& engine = *chosen;
     HANSE_TRY(const auto identity, w.nodes.identity_of(engine, w.scope));
     std::string lack;
     const auto complete = wait_until(w, [&]() -> expected<std::string> {
@@ -76,7 +78,8 @@ expected<std::string> judge_broadcasts(const sim::call_history& history, const s
       lack = engine.text() + " lacks " + std::to_string(missing.size()) + " values, such as " + *missing.begin();
       return lack;
     });
-    if (!complete && complete.code() == errc::timed_out && !lack.empty()) return error{errc::bad_value, lack};
+    if (!complete && complete.code() == errc::timed_out && !lack.empty())
+      return failed_at("a lost value", {errc::bad_value, lack});
     HANSE_CHECK(complete);
   }
   return std::to_string(engines.size()) + " engines have all " + std::to_string(answered.size()) + " values";
@@ -146,8 +149,8 @@ step_action check_progress(step_reader& r) {
                                  " after the last fault"};
     const auto period = std::to_string(within_ms) + " ms after the last fault" +
                         (ignores_some ? "; calls from or to faulty nodes do not count" : "");
-    if (!calls_went_on) return error{errc::not_found, "inconclusive: the calls did not go on for " + period};
-    if (!was_due) return error{errc::not_found, "inconclusive: no call was due within " + period};
+    if (!calls_went_on) return no_evidence("the calls did not go on for " + period);
+    if (!was_due) return no_evidence("no call was due within " + period);
     const auto text = "no call was answered within " + period;
     w.nodes.journal.add(trace_moment{limit_us, "violation", "", text});
     return error{errc::bad_value, text};

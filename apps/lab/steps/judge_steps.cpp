@@ -48,21 +48,23 @@ step_action check_python(step_reader& r) {
     seen.faults = journal.faults();
     seen.call_lines = journal.call_lines();
     const auto record = record_of(seen, plan.scenario, plan.actions, plan.seed.value_or(1));
-    HANSE_TRY(const auto named, w.nodes.fill_text(judge, w.scope));
-    HANSE_TRY(const auto verdict, ask_python_judge(named, record, w.scope.abort));
+    const auto named = w.nodes.fill_text(judge, w.scope);
+    const auto answer = named ? ask_python_judge(*named, record, w.scope.abort) : named.error();
+    if (!answer) return could_not_run(answer.error());
+    const auto& verdict = *answer;
+    if (verdict.contains("could_not_run")) return could_not_run({errc::bad_config, verdict.value("could_not_run", "")});
+    if (verdict.contains("skipped")) return no_evidence(verdict.value("skipped", ""));
     if (verdict.contains("failed")) {
       const auto text = verdict.value("failed", ""), traceback = verdict.value("traceback", "");
       const auto at_us = mark_judged(verdict, seen, journal).value_or(journal.now_us());
       journal.add(
           trace_moment{.at_us = at_us, .what = "violation", .node = "", .text = text, .explanation = traceback});
-      // Another code keeps the search from shrinking a failed assertion into a mistake of the judge.
-      return error{verdict.value("is_assertion", false) ? errc::bad_value : errc::internal,
-                   traceback.empty() ? text : text + '\n' + traceback};
+      const auto code = verdict.value("is_assertion", false) ? errc::bad_value : errc::internal;
+      return failed_at(verdict.value("place", ""), {code, traceback.empty() ? text : text + '\n' + traceback});
     }
     const auto checked = verdict.at("checked").get<std::uint64_t>();
     if (checked == 0)
-      return error{errc::not_found,
-                   "inconclusive: the judge has read no event and no answered call; " + verdict.value("available", "")};
+      return no_evidence("the judge has read no event and no answered call; " + verdict.value("available", ""));
     for (const auto& name : verdict.value("missed", std::vector<std::string>{}))
       journal.note_unjudged("the judge has found no " + name + "; is that the right name?");
     return step_outcome{checked, std::to_string(checked) + " events and answers pass"};

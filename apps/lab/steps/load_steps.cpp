@@ -246,11 +246,11 @@ void note_tolerated(const load_plan& plan, const load_tally& t, run_journal& jou
 step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
   const auto answered = t.latencies_us.size(), made = answered + t.failed, all = plan.calls() * plan.from.size();
   if (t.failed > plan.failed_max)
-    return error{errc::bad_value,
-                 std::to_string(t.failed) + " of " + std::to_string(made) + " calls failed; " + t.problem};
+    return failed_at("failed_max", {errc::bad_value, std::to_string(t.failed) + " of " + std::to_string(made) +
+                                                         " calls failed; " + t.problem});
   if (t.wrong > plan.wrong_max.value_or(t.wrong))
-    return error{errc::bad_value,
-                 std::to_string(t.wrong) + " of " + std::to_string(made) + " answers were wrong; " + t.problem};
+    return failed_at("wrong_max", {errc::bad_value, std::to_string(t.wrong) + " of " + std::to_string(made) +
+                                                        " answers were wrong; " + t.problem});
   if (made < all && all - answered > plan.failed_max)
     return error{errc::timed_out, std::to_string(made) + " of " + std::to_string(all) +
                                       R"( calls made; raise "timeout_s", or lower "call_timeout_ms")"};
@@ -269,7 +269,7 @@ step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
     figures[name] = us;
     text += ", " + std::string{name, std::strlen(name) - 3} + " " + duration_text(us);
     if (const auto limit = plan.at_most.find(name); limit != plan.at_most.end() && us > limit->second)
-      return error{errc::bad_value, text + "; expected at most " + duration_text(limit->second)};
+      return failed_at(name, {errc::bad_value, text + "; expected at most " + duration_text(limit->second)});
   }
   if (plan.retries > 0) text += "; " + std::to_string(t.repeated) + " were repeated";
   if (t.failed > 0) text += "; " + std::to_string(t.failed) + " failed: " + t.problem;

@@ -194,6 +194,7 @@ private:
   scenario_step read(json step) {
     object_reader in{in_.problems(), step, "workload"};
     auto result = read_step(in, names_);
+    result.path.clear(); // it is not in the file
     in.finish();
     return result;
   }

@@ -265,13 +265,12 @@ step_result perform_all(const playlist& list, step_work& w) {
   return step_outcome{list.actions.size(), ""};
 }
 
-/// Fails if a rule of faults waits for an event that no engine has reported.
-expected<unit> check_followed_events(const sim::scenario& s, step_work& w) {
-  for (std::size_t i = 0; i < s.faults.size(); ++i)
-    for (const auto& name : {s.faults[i].on, sim::event_faults{s, s.faults[i], 0}.last_event()})
+/// A run is no evidence if a rule of faults waits for an event that no engine has reported.
+judged<unit> check_followed_events(const sim::scenario& s, step_work& w) {
+  for (const auto& rule : s.faults)
+    for (const auto& name : {rule.on, sim::event_faults{s, rule, 0}.last_event()})
       if (!name.empty() && !w.nodes.journal.last_reporter(name))
-        return error{errc::not_found, "faults[" + std::to_string(i) +
-                                          "]: this fault can never happen: " + w.nodes.journal.missing_text(name)};
+        return no_evidence("a fault has waited for an event, but " + w.nodes.journal.missing_text(name));
   return ok();
 }
 

@@ -44,12 +44,14 @@ step_action parallel(step_reader& r) {
     std::vector<step_result> outcomes(steps.size(), errc::internal);
     run_tasks(steps.size(), [&](std::size_t i) { outcomes[i] = perform(steps[i], w); });
     step_outcome all{0, "", !steps.empty()};
-    const auto has_failed = [](const step_result& one) { return !one && !lacks_evidence(one.error()); };
-    const bool has_failure = std::ranges::any_of(outcomes, has_failed); // a doubt must not hide it
+    const auto gravest = std::ranges::max_element(outcomes, {}, &step_result::kind);
+    if (gravest != outcomes.end() && !*gravest) {
+      auto why = gravest->error();
+      why.detail = steps[static_cast<std::size_t>(gravest - outcomes.begin())].name + ": " + why.detail;
+      return why;
+    }
     for (std::size_t i = 0; i < outcomes.size(); ++i) {
       const auto& one = outcomes[i];
-      if (has_failure && !has_failed(one)) continue;
-      if (!one) return error{one.code(), steps[i].name + ": " + one.error().detail};
       all.count += one->count;
       all.skipped = all.skipped && one->skipped;
       if (!one->figures.is_null()) all.figures[steps[i].name] = one->figures;
@@ -100,18 +102,17 @@ const step_kinds& all_step_kinds() {
   return kinds;
 }
 
-bool lacks_evidence(const error& problem) {
-  return (problem.code == errc::not_found || problem.code == errc::timed_out) &&
-         problem.detail.find("inconclusive: ") != std::string::npos;
-}
-
 step_result perform(const scenario_step& step, step_work& work) {
   auto outcome = without_exceptions([&] { return step.run(work); });
   const auto kind = all_step_kinds().find(step.kind); // the steps that follow from rules count for themselves
   if (outcome && kind != all_step_kinds().end() && kind->second.checks)
     work.nodes.journal.count_checked(kind->second.checks, outcome->count);
   if (step.line != 0) work.nodes.journal.step_ends(step.kind, step.name);
-  return outcome;
+  if (outcome) return outcome;
+  auto why = outcome.error();
+  why.place = (step.path.empty() ? step.name : step.path) + ": " +
+              (why.place.empty() ? std::string{to_string(why.code)} : why.place);
+  return why;
 }
 
 scenario_step read_step(object_reader& in, scenario_names& names) {
@@ -120,6 +121,7 @@ scenario_step read_step(object_reader& in, scenario_names& names) {
   for (const auto& [kind, read] : all_step_kinds()) known.push_back(kind);
   step.kind = in.required_choice("do", known);
   step.line = in.problems().document().line_of(in.path());
+  step.path = in.path();
   step.name = in.text("name", step.kind);
   step.timeout = milliseconds{1000 * in.number("timeout_s", 1, 86'400, 30 * patience_for(names.nodes.size()))};
   if (const auto* kind = in.find("do"); kind && *kind == step.kind) {

@@ -13,11 +13,8 @@ struct step_work {
 };
 
 /// Performs a step that has a `run`, and counts what it checked. Throws nothing. If a node's answer has an unexpected
-/// form, the step fails.
+/// form, the step fails. The place of a failure begins with the step.
 step_result perform(const scenario_step& step, step_work& work);
-
-/// Returns whether an error is that of a check which had no evidence either way.
-bool lacks_evidence(const error& problem);
 
 /// The names that steps may use, to check them while they are read.
 struct scenario_names {

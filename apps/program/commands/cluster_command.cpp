@@ -93,6 +93,14 @@ expected<fs::path> make_run_directory(bool is_short_lived) {
   return fs::path{text};
 }
 
+void exit_by(command_context& c, verdict_kind kind) {
+  c.exit_code = std::max(c.exit_code, verdict_form_of(kind).exit_code);
+}
+
+bool shows_progress() {
+  return ::isatty(STDERR_FILENO) == 1;
+}
+
 expected<scenario_variables> variables_of(const cluster_arguments& o) {
   scenario_variables variables;
   if (!o.file.empty()) variables["file"] = fs::absolute(o.file).string();
@@ -160,7 +168,7 @@ std::optional<run_report> run_cluster(command_context& c, const cluster_argument
   auto report = run_nodes(c, o, plan, runner, interrupts.abort);
   if (!report) return report;
   c.print(to_json(*report), [&] { print_summary(c.out, *report); });
-  if (!report->ok) c.exit_code = exit_failed;
+  exit_by(c, verdict_of(*report).kind);
   write_reports(c, o, *report);
   return report;
 }

@@ -17,6 +17,12 @@ struct cluster_arguments {
   bool quiet = false; ///< prints no line for each step
 };
 
+/// Gives the command the exit code of a verdict, unless it has failed already.
+void exit_by(command_context& c, verdict_kind kind);
+
+/// Returns whether a long command says how far it is. It does so on standard error, if that is a terminal.
+bool shows_progress();
+
 /// Returns the variables of `--set` and `--file`. Error: `bad_value`.
 expected<scenario_variables> variables_of(const cluster_arguments& a);
 

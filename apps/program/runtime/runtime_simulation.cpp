@@ -12,6 +12,7 @@
 #include "hanse/lab/platforms/simulated_nodes.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/lab/record/body_in_words.hpp"
+#include "hanse/lab/record/run_record.hpp"
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/stand_in_signatures.hpp"
 #include "hanse/lab/workload/internal/simulated_run.hpp"
@@ -149,8 +150,10 @@ public:
 
   expected<unit> check_alive(milliseconds, step_scope&) override {
     if (!has_told_verdict_) HANSE_CHECK(verdict());
-    return programs_work_;
+    return programs_work();
   }
+
+  const std::optional<check_verdict>& engine_verdict() const override { return engine_verdict_; }
 
   control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
                      step_scope&) override {
@@ -242,7 +245,7 @@ public:
     wait([this] { return have_switched(); });
     if (scope.abort.is_set()) return errc::cancelled;
     HANSE_CHECK(verdict());
-    HANSE_CHECK(programs_work_);
+    HANSE_CHECK(programs_work());
     return is_in_time ? restarted_ : errc::timed_out;
   }
 
@@ -307,6 +310,11 @@ private:
     return verdict_of(run_.state().judge);
   }
 
+  expected<unit> programs_work() const {
+    if (engine_verdict_) return *engine_verdict_;
+    return ok();
+  }
+
   bool is_twin(const std::string& name) { return world_.faulty().is_twin(name); }
   bool is_judged(const std::string& name) { return !run_.is_dismissed() && !is_twin(name); }
   bool have_switched() const { return std::ranges::all_of(switches_, &task::has_ended); }
@@ -365,10 +373,11 @@ private:
   }
 
   /// Fails the run, unless an engine has done so before. The lines after the first explain the problem.
-  void fail_for_engine(const std::string& problem) {
-    if (!programs_work_) return;
-    programs_work_ = error{errc::engine_down, problem};
+  void fail_for_engine(const check_verdict& why) {
+    if (engine_verdict_) return;
+    engine_verdict_ = why;
     if (!journal_) return;
+    const auto& problem = why.detail;
     const auto end = std::min(problem.find('\n'), problem.size());
     journal_->add(trace_moment{.at_us = journal_->now_us(),
                                .what = "violation",
@@ -384,16 +393,18 @@ private:
     const auto& reason = fields[1].second;
     ++undone_turns_[reason];
     if (plan_.undone_turns == undone_turn_rule::fail && is_exception(reason))
-      fail_for_engine("a turn of " + node + '/' + fields[0].second + " was undone: " + reason +
-                      R"(; if that is intended, write "undone_turns": "expected")");
+      fail_for_engine(
+          failed_at("a turn of " + fields[0].second,
+                    {errc::engine_down, "a turn of " + node + '/' + fields[0].second + " was undone: " + reason +
+                                            R"(; if that is intended, write "undone_turns": "expected")"}));
   }
 
   program_place place_of_programs(const std::string& name, const host& h) {
     const auto reads_fields = [](const sim::action& a) {
       return intercepts(a.what) || a.what == sim::action_kind::adversary;
     };
-    const auto on_failure = [this, index = h.index](const std::string& problem) {
-      if (!driver_.has_failed_disk(index)) fail_for_engine(problem); // otherwise, its node has stopped the engine
+    const auto on_failure = [this, index = h.index](const check_verdict& why) {
+      if (!driver_.has_failed_disk(index)) fail_for_engine(why); // otherwise, its node has stopped the engine
     };
     return {.world = world_,
             .backend = *h.backend,
@@ -411,9 +422,9 @@ private:
   expected<unit> await_programs(const std::string& name, const step_scope& scope) {
     const auto& programs = hosts_.at(name).programs;
     const auto late = [&] { return std::ranges::find(programs, false, &simulated_program::is_ready); };
-    wait([&] { return !programs_work_ || scope.abort.is_set() || late() == programs.end(); },
+    wait([&] { return engine_verdict_ || scope.abort.is_set() || late() == programs.end(); },
          std::min(scope.deadline, now() + plan_.ready_timeout));
-    HANSE_CHECK(programs_work_);
+    HANSE_CHECK(programs_work());
     if (late() == programs.end()) return ok();
     if (scope.abort.is_set()) return errc::cancelled;
     const auto& engine = late()->engine;
@@ -465,7 +476,7 @@ private:
     std::string detail;
     if (hits_engines(a.what)) name += "-" + names_[a.a];
     if (intercepts(a.what) || a.what == sim::action_kind::adversary || hits_engines(a.what)) {
-      const auto line = describe(a, plan_.scenario);
+      const auto line = describe(on_clock_of_run(a, journal_->work_began_us()), plan_.scenario);
       detail = line.substr(line.find(' ', line.find(' ') + 1) + 1);
     } else if (a.what == block || a.what == clog) {
       detail = paths_in_words(paths_of(fault, names_));
@@ -538,7 +549,7 @@ private:
   std::set<std::string> shaped_, slowed_; ///< the nodes whose links or disks a step has changed
   run_journal* journal_ = nullptr;
   expected<unit> restarted_ = ok();                       ///< the first error of a start after a fault
-  expected<unit> programs_work_ = ok();                   ///< the first failure of a program, or of a turn
+  std::optional<check_verdict> engine_verdict_;           ///< the first failure of a program, or of a turn
   sim::counts undone_turns_;                              ///< by reason
   const stop_event* abort_ = nullptr;                     ///< of the run
   std::optional<sim::real_value_signatures> real_values_; ///< because programs verify them

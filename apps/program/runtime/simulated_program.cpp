@@ -27,8 +27,13 @@ simulated_program::simulated_program(program_place place, const program_launch& 
     : engine(launch.engine), place_(std::move(place)) {
   steps_.emplace([this, launch] {
     const auto ran = run(launch);
-    if (!ran && ran.error() != errc::cancelled)
-      place_.on_failure("the program of " + place_.node + '/' + engine + ' ' + ran.error().detail);
+    if (!ran && ran.code() != errc::cancelled) {
+      auto why = ran.error();
+      why.code = errc::engine_down;
+      why.detail = "the program of " + place_.node + '/' + engine + ' ' + why.detail;
+      why.place = "the program of " + engine + ": " + why.place;
+      place_.on_failure(why);
+    }
     for (auto& [id, c] : channels_) {
       c.input.clear();
       c.cancelled = {errc::link_closed, "the program has ended"};
@@ -46,10 +51,10 @@ simulated_program::~simulated_program() {
   (void)lines_->read_line(std::chrono::steady_clock::now() + std::chrono::seconds{10});
 }
 
-expected<unit> simulated_program::run(const program_launch& launch) {
+judged<unit> simulated_program::run(const program_launch& launch) {
   auto& world = place_.world;
   const auto command = python_command_of(launch.command);
-  if (!command) return error{errc::bad_config, "is no Python program"};
+  if (!command) return could_not_run({errc::bad_config, "is no Python program"});
   HANSE_TRY(auto socket, fork_python_program(*command, place_.hash_seed));
   socket_ = socket.get();
   lines_.emplace(std::move(socket), step_line_max, place_.abort);
@@ -72,16 +77,17 @@ expected<unit> simulated_program::run(const program_launch& launch) {
     time_.wait([&] { return is_killed_ || (world.has_power(place_.node) && !world.is_paused(place_.node)); });
     if (is_killed_) return ok();
     const auto wake = step();
-    if (!wake && wake.error() == errc::link_closed)
-      return error{errc::engine_down,
-                   has_begun_ ? "has died" : "does not start; " + python_needs_package(command->interpreter.front())};
+    if (wake.code() == errc::link_closed && has_begun_) return failed_at("its death", {errc::engine_down, "has died"});
+    if (wake.code() == errc::link_closed)
+      return could_not_run(
+          {errc::engine_down, "does not start; " + python_needs_package(command->interpreter.front())});
     if (!wake) return wake.error();
     time_.wait([this] { return is_killed_ || !output_.empty(); }, *wake);
   }
 }
 
 /// Lets the program run until it waits, and returns when its next timer is due.
-expected<steady_time> simulated_program::step() try {
+judged<steady_time> simulated_program::step() try {
   const auto input = std::exchange(output_, {}) + "0 " + std::to_string(place_.world.now_ms()) + ' ' +
                      std::to_string(place_.wall_ms());
   (void)lines_->write_line(input, steady_time::max()); // a program that has ended may have said why
@@ -99,7 +105,9 @@ expected<steady_time> simulated_program::step() try {
     } else if (const auto wake = parsed->find("wake_ms"); wake != parsed->end()) {
       return wake->is_null() ? steady_time::max() : steady_time{milliseconds{wake->get<std::int64_t>()}};
     } else if (parsed->contains("failed")) {
-      return error{errc::engine_down, parsed->value("failed", "")};
+      auto why = failed_at(parsed->value("place", ""), {errc::engine_down, parsed->value("failed", "")});
+      why.has_hung = parsed->value("has_hung", false);
+      return why;
     } else {
       learn_names(*parsed);
     }

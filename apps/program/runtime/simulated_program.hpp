@@ -5,6 +5,7 @@
 
 #include "hanse/common/control/line_channel.hpp"
 #include "hanse/lab/platforms/platform.hpp"
+#include "hanse/lab/record/verdict.hpp"
 
 #include <deque>
 
@@ -27,7 +28,7 @@ struct program_place {
   bool needs_field_names = false;      ///< because faults of this run aim at fields
   picture_recorder* picture = nullptr; ///< null unless the run is drawn
   const stop_event* abort = nullptr;
-  std::function<void(const std::string& problem)> on_failure;
+  std::function<void(const check_verdict&)> on_failure;
 };
 
 /// Needs a `virtual_time`.
@@ -52,8 +53,8 @@ private:
   };
   using channel_id = std::pair<std::uint64_t, std::uint64_t>; ///< the connection, and the number in it
 
-  expected<unit> run(const program_launch& launch);
-  expected<steady_time> step();
+  judged<unit> run(const program_launch& launch);
+  judged<steady_time> step();
   void take(std::uint64_t connection, nlohmann::json line, std::string_view text);
   void answer(const channel_id& id, channel& c, const std::string& request, bool hosts_the_engine);
   void learn_names(const nlohmann::json& names);

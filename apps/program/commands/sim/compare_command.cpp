@@ -5,6 +5,7 @@
 #include "hanse/common/json/json_field.hpp"
 #include "hanse/lab/figures/comparison.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
+#include "hanse/program/commands/sim/exit_guard.hpp"
 
 #include <CLI/CLI.hpp>
 #include <sstream>
@@ -227,6 +228,7 @@ void compare_variants(command_context& c, compare_arguments a) {
   const auto record = record_of(a, *variants);
   comparison all{a.scenario, field(record, "runner") + "; Hanse " HANSE_VERSION, a.interval_ms};
   for (const auto& v : *variants) all.variants.push_back({v.name});
+  const exit_guard guard;
   interrupt_watch interrupts;
   for (auto seed = a.from_seed; seed - a.from_seed < a.seeds; ++seed) // so a slow minute hits all variants alike
     for (std::size_t i = 0; i < variants->size(); ++i) {
@@ -236,7 +238,7 @@ void compare_variants(command_context& c, compare_arguments a) {
       if (!run) return;
       if (interrupts.abort.is_set()) return c.fail("finish the comparison", {errc::cancelled, "it was interrupted"});
       if (!run->problem.empty()) c.exit_code = exit_failed;
-      if (!run->problem.empty() || !plan->is_plain)
+      if (!run->problem.empty() || (!plan->is_plain && shows_progress()))
         c.err << all.variants[i].name << ", seed " << seed << ": "
               << (run->problem.empty() ? "ok" : printable(run->problem)) << '\n'
               << std::flush;

@@ -52,7 +52,7 @@ private:
     return {best_.document, {best_.attempt.seed, {std::move(changed), best_.attempt.faults.event_rules}}, {}};
   }
 
-  /// Runs candidates side by side, and takes the first that fails in the same way. Skips a candidate that has more
+  /// Runs candidates side by side, and takes the first that fails in the same place. Skips a candidate that has more
   /// inconclusive checks, because its file would not pass once the bug is mended.
   std::optional<std::size_t> take_first_failing(std::vector<failing_run> candidates) {
     std::size_t started = 0, taken = 0;

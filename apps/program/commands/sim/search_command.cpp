@@ -38,7 +38,7 @@ bool is_counted(const sim::counts::value_type& kind) {
 
 /// Returns the first difference between a failing run and its repetition, or null if there is none.
 json difference_between(const trial& first, const trial& again) {
-  const auto ending = [](const trial& t) { return t.kind.empty() ? "the run passes" : t.problem; };
+  const auto ending = [](const trial& t) { return t.kind == verdict_kind::passed ? "the run passes" : t.problem; };
   const auto sides = [](const std::string& one, const std::string& other) -> json {
     const auto common = static_cast<std::size_t>(std::ranges::mismatch(one, other).in1 - one.begin());
     const auto from = common < difference_size_max ? 0 : common - difference_size_max / 2;
@@ -69,8 +69,7 @@ public:
       want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
       if (names_messages(a) && !plan_.attacks_may_miss) idle_attacks_.insert(describe(a, plan_.scenario));
     }
-    if (!a_.listed_faults && !run_without_faults()) return;
-    find_failure();
+    if (a_.listed_faults || run_without_faults()) find_failure();
     if (c_.exit_code != exit_failed) report();
   }
 
@@ -162,7 +161,7 @@ private:
   }
 
   void show_progress() {
-    if (steady_now() < shown_ + search_progress_every) return;
+    if (steady_now() < shown_ + search_progress_every || !shows_progress()) return;
     shown_ = steady_now();
     if (failure_)
       c_.err << "Actions in the failing run: " << failure_->attempt.faults.schedule.size() << '\n' << std::flush;
@@ -171,19 +170,25 @@ private:
              << std::flush;
   }
 
-  /// Learns which events the engines report, and how long the steps take. Returns false after it has reported an error.
+  /// Returns whether a run says anything about the engines. If it does not, the search ends.
+  bool has_run(const trial& t) {
+    if (t.is_broken) c_.exit_code = exit_failed;
+    if (t.kind == verdict_kind::could_not_run) obstacle_ = t.problem;
+    return !t.is_broken && obstacle_.empty();
+  }
+
+  /// Learns which events the engines report, and how long the steps take. Returns whether the search can go on.
   bool run_without_faults() {
     auto calm = document_;
     if (calm.erase("faults") + calm.erase("schedule") > 0) calm["schedule"] = json::array(); // which links the nodes
     auto t = runs_.run_one(calm);
-    if (!t || t->is_broken) c_.exit_code = exit_failed;
-    if (!t || t->is_broken) return false;
-    if (t->is_inconclusive) {
+    if (!t || !has_run(*t)) return false;
+    if (t->kind == verdict_kind::no_evidence) {
       c_.fail("search for faults", {errc::bad_config, "the scenario checks nothing without any: " + t->problem +
                                                           "; let a step wait or call before the check"});
       return false;
     }
-    fails_without_faults_ = !t->kind.empty();
+    fails_without_faults_ = t->has_failed();
     if (fails_without_faults_) failure_ = {calm, {plan_.seed.value_or(1)}, *t};
     events_ = t->events;
     handlers_ = t->handlers;
@@ -229,12 +234,12 @@ private:
     runs_.run(next, [&](trial t) {
       take(std::move(under_way_.front()), std::move(t));
       under_way_.pop_front();
-      return !failure_ && early_check_.empty() && c_.exit_code != exit_failed;
+      return !failure_ && early_check_.empty() && obstacle_.empty() && c_.exit_code != exit_failed;
     });
   }
 
   void take(sim::attempt attempt, trial t) {
-    if (t.is_broken) return void(c_.exit_code = exit_failed);
+    if (!has_run(t)) return;
     if (++runs_done_ == 1 && !explorer_ && !t.has_hung && !is_generous_) runs_.expect_time(seconds());
     note_messages(t);
     for (const auto& [reason, n] : t.undone_turns)
@@ -250,11 +255,11 @@ private:
     for (const auto& [name, n] : t.handlers) handlers_[name] += n;
     for (const auto& [name, n] : t.round_fields) round_fields_[name] += n;
     const bool has_faults = std::ranges::any_of(t.faults, is_counted);
-    has_judged_faults_ |= has_faults && !t.is_inconclusive;
-    if (t.is_inconclusive) {
+    has_judged_faults_ |= has_faults && t.kind != verdict_kind::no_evidence;
+    if (t.kind == verdict_kind::no_evidence) {
       ++inconclusive_;
       inconclusive_example_ = "run " + std::to_string(runs_done_) + ": " + t.problem;
-    } else if (!t.kind.empty()) {
+    } else if (t.has_failed()) {
       failure_ = {document_, std::move(attempt), std::move(t)};
       return;
     }
@@ -300,8 +305,33 @@ private:
     return notes;
   }
 
+  /// Returns the verdict of a search that has ended before its last run.
+  std::optional<check_verdict> early_verdict() const {
+    const auto ended = [](verdict_kind kind, std::string why) {
+      return check_verdict{{errc::none, std::move(why)}, kind};
+    };
+    if (failure_)
+      return ended(verdict_kind::failed,
+                   "seed " + std::to_string(failure_->attempt.seed) + ": " + failure_->outcome.problem);
+    if (!early_check_.empty()) return ended(verdict_kind::failed, "in the last run, " + early_check_);
+    if (!obstacle_.empty()) return ended(verdict_kind::could_not_run, obstacle_);
+    if (interrupts_.abort.is_set()) return ended(verdict_kind::interrupted, "the search has not made all of its runs");
+    return std::nullopt;
+  }
+
+  /// Returns the verdict of a search that has made all its runs.
+  check_verdict final_verdict(bool lacks_evidence, const std::vector<std::string>& never) const {
+    std::string why;
+    if (lacks_evidence)
+      why = std::ranges::any_of(checked_, is_counted) ? "no run has checked anything under faults"
+                                                      : "no run has checked anything; add steps that check";
+    if (!never.empty()) why = "no seed has reached " + joined(never) + (why.empty() ? "" : ", and " + why);
+    return check_verdict{{errc::none, why}, why.empty() ? verdict_kind::passed : verdict_kind::no_evidence};
+  }
+
   void report() {
-    const bool has_ended_early = failure_ || !early_check_.empty();
+    const auto early = early_verdict();
+    const bool has_ended_early = early.has_value();
     const auto never = has_ended_early ? std::vector<std::string>{} : never_reached();
     std::vector<std::string> idle_handlers;
     for (const auto& [name, users] : handlers_)
@@ -309,8 +339,11 @@ private:
     const bool has_checked = std::ranges::any_of(checked_, is_counted);
     const bool lacks_evidence =
         !has_ended_early && (!has_checked || inconclusive_ == runs_done_ || (inconclusive_ > 0 && !has_judged_faults_));
-    const auto notes = failure_ ? failure_->outcome.notes : doubts();
+    const auto found = early.value_or(final_verdict(lacks_evidence, never));
+    const auto notes = failure_ ? failure_->outcome.notes : runs_done_ > 0 ? doubts() : plan_.notes;
     json summary{{"scenario", plan_.scenario.name},
+                 {"verdict", verdict_form_of(found.kind).name},
+                 {"reason", found.detail},
                  {"from_seed", a_.from_seed},
                  {"seeds", runs_done_},
                  {"inconclusive", inconclusive_},
@@ -327,10 +360,13 @@ private:
     if (inconclusive_ > 0) summary["inconclusive_example"] = inconclusive_example_;
     if (failure_) summary["failure"] = write_failure();
     if (!early_check_.empty()) summary["early_check"] = early_check_;
-    if (has_ended_early || lacks_evidence || !never.empty()) c_.exit_code = exit_failed;
+    exit_by(c_, found.kind);
     c_.print(summary, [&] {
       c_.out << printable(plan_.scenario.name) << ": " << runs_done_ << " seeds in " << static_cast<int>(found_after_)
-             << " s, " << (has_ended_early ? "then a failure" : "no failure");
+             << " s, "
+             << (!has_ended_early                     ? "no failure"
+                 : found.kind == verdict_kind::failed ? "then a failure"
+                                                      : "then it stopped");
       if (inconclusive_ > 0)
         c_.out << "; in " << inconclusive_ << ", the faults left nothing to check, as in "
                << printable(inconclusive_example_);
@@ -341,11 +377,8 @@ private:
       if (!plan_.nodes.empty() && faults_["duplicate"] + faults_["replay"] > 0)
         c_.out << "Note: no engine sees a duplicate or a replay, because its node drops them.\n";
       for (const auto& note : notes) c_.out << "Note: " << note << '\n';
-      if (lacks_evidence)
-        c_.out << "FAILED: no run has checked anything" << (has_checked ? " under faults" : "; add steps that check")
-               << '\n';
-      if (!never.empty()) c_.out << "FAILED: no seed has reached " << printable(joined(never)) << '\n';
-      if (!early_check_.empty()) c_.out << "FAILED: in the last run, " << printable(early_check_) << '\n';
+      if (found.kind != verdict_kind::passed)
+        c_.out << verdict_form_of(found.kind).word << ": " << problem_in_lines(found.detail) << '\n';
       if (failure_) print_failure(summary["failure"]);
     });
   }
@@ -362,8 +395,9 @@ private:
                  {"has_hung", outcome.has_hung},
                  {"schedule", document.value("schedule", json::array())}};
     if (!difference_.is_null()) written["difference"] = difference_;
-    written["actions"] = json::array();
-    for (const auto& a : attempt.faults.schedule) written["actions"].push_back(sim::describe(a, plan_.scenario));
+    // A run that has died has left no record, so the times of its actions are those of the file.
+    written["actions"] =
+        outcome.has_died ? actions_in_words(attempt.faults.schedule, plan_.scenario, {}) : outcome.actions;
     if (const auto done = replace_file(stem + ".json", to_line(document, 1) + '\n'); !done) {
       c_.fail("write the failing scenario", done.error());
       return written;
@@ -379,12 +413,12 @@ private:
   }
 
   void print_failure(const json& written) const {
-    const auto& [schedule, rules] = failure_->attempt.faults;
-    c_.out << "FAILED: seed " << failure_->attempt.seed << ": " << problem_in_lines(failure_->outcome.problem)
-           << (schedule.empty() ? "\nIt needs no planned fault" : "\nIt needs these actions, with their times in ms")
+    const auto& rules = failure_->attempt.faults.event_rules;
+    const auto schedule = written.at("actions").get<std::vector<std::string>>();
+    c_.out << (schedule.empty() ? "It needs no planned fault" : "It needs these actions, with their times in ms")
+           << (!schedule.empty() && failure_->outcome.has_died ? " since the faults began" : "")
            << (rules.empty() ? "" : ", and faults that follow events") << (schedule.empty() ? ".\n" : ":\n");
-    for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i)
-      c_.out << "  " << sim::describe(schedule[i], plan_.scenario) << '\n';
+    for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i) c_.out << "  " << schedule[i] << '\n';
     if (schedule.size() > faults_shown_max) c_.out << "  … and " << schedule.size() - faults_shown_max << " more\n";
     if (written.contains("difference"))
       c_.out
@@ -395,8 +429,6 @@ private:
     if (written.contains("picture")) c_.out << "See it:    " << shell_word(written.value("picture", "")) << '\n';
     if (written.contains("file") && !written.contains("picture"))
       c_.out << "There is no picture, because the run that draws it has not come to its end.\n";
-    if (failure_->outcome.problem.ends_with("exited with status 0"))
-      c_.out << "If the engine calls _exit, the repetition also ends with status 0, and without a verdict.\n";
     if (written.contains("file"))
       c_.out << "Repeat it: hanse sim run " << shell_word(written.value("file", "")) << '\n';
   }
@@ -421,6 +453,7 @@ private:
   std::string inconclusive_example_;
   std::set<std::string> calm_early_checks_; ///< the scenario breaks the rules of these steps on purpose
   std::string early_check_;                 ///< in words: another step whose rule was broken after it had passed
+  std::string obstacle_;                    ///< in words: why a check could not run
   std::optional<failing_run> failure_;
   bool fails_without_faults_ = false;
   bool is_generous_ = false;       ///< a run has been so slow that it seemed to hang
@@ -465,7 +498,8 @@ void add_search_command(CLI::App& sim, command_context& context) {
   s->add_option("--failures", a->failures, "An existing directory for sim-failure-SEED.json and .html")
       ->check(CLI::ExistingDirectory)
       ->capture_default_str();
-  s->footer("Exit status 1 if a run fails, or if none checked anything.\n\nExample:\n  hanse sim search raft.json");
+  s->footer("Exit status 1 if a run fails, if none checked anything, if a check cannot run, and after "
+            "Ctrl-C.\n\nExample:\n  hanse sim search raft.json");
   s->callback([&context, a] { search_scenario(context, *a); });
 }
 

@@ -7,14 +7,12 @@
 #include "hanse/lab/record/run_record.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/check_command.hpp"
+#include "hanse/program/commands/sim/exit_guard.hpp"
 #include "hanse/program/commands/sim/failing_run.hpp"
 #include "hanse/program/commands/sim/measure_command.hpp"
 
 #include <CLI/CLI.hpp>
-#include <cstdlib>
 #include <fstream>
-
-#include <unistd.h>
 
 namespace hanse::app {
 namespace {
@@ -27,13 +25,13 @@ constexpr auto progress_every = std::chrono::seconds{10};
 constexpr std::size_t shown_actions_max = 40; ///< actions that are printed; the file has all of them
 
 /// Prints the seed, the step, the invariant, what happened, and the shortest schedule.
-void print_failure(std::ostream& out, const scenario_file& file, const sim::violation& v, std::size_t runs) {
-  const auto& schedule = *file.schedule;
+void print_failure(std::ostream& out, const scenario_file& file, const run_report& report, std::size_t runs) {
+  const auto& v = *report.simulated->violation;
+  const auto schedule = actions_in_words(*file.schedule, file.scenario, report.history);
   out << "FAILED: seed " << *file.seed << ", step " << v.step << ", at " << v.at_ms << " ms: " << sim::to_string(v.what)
       << "\n  " << printable(v.text) << "\n";
   out << "The shortest schedule found in " << runs << " runs has " << schedule.size() << " actions:\n";
-  for (std::size_t i = 0; i < schedule.size() && i < shown_actions_max; ++i)
-    out << "  " << sim::describe(schedule[i], file.scenario) << "\n";
+  for (std::size_t i = 0; i < schedule.size() && i < shown_actions_max; ++i) out << "  " << schedule[i] << "\n";
   if (schedule.size() > shown_actions_max) out << "  … and " << schedule.size() - shown_actions_max << " more\n";
 }
 
@@ -54,15 +52,15 @@ double seconds_since(clock::time_point start) {
 }
 
 /// Returns the result of a run that prints nothing and leaves no files.
-std::optional<sim::run_result> simulate_quietly(command_context& c, const scenario_file& file) {
+std::optional<run_report> simulate_quietly(command_context& c, const scenario_file& file) {
   cluster_arguments quietly;
   quietly.quiet = true;
   stop_event abort;
-  const auto report = run_nodes(c, quietly, file, scenario_runner::simulator, abort);
+  auto report = run_nodes(c, quietly, file, scenario_runner::simulator, abort);
   if (!report) return std::nullopt;
   std::error_code ignored; // it is a temporary directory
   fs::remove_all(report->directory, ignored);
-  return report->simulated;
+  return report;
 }
 
 /// Shrinks a run in which an invariant does not hold, writes it to a file and prints it. `file` is read from
@@ -80,7 +78,7 @@ void report_failure(command_context& c, const cluster_arguments& a, const nlohma
   const auto whole = [&] { return with_attempt(failure.document, file.scenario, failure.attempt); };
   trial_runs runs{c, a, 0, abort, [] {}};
   failure.outcome = runs.run_one(whole()).value_or(trial{});
-  const auto taken = failure.outcome.kind.empty() ? 0 : shrink(failure, file.scenario, runs);
+  const auto taken = failure.outcome.has_failed() ? shrink(failure, file.scenario, runs) : 0;
 
   const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
   std::error_code ignored; // writing the file says more
@@ -88,7 +86,7 @@ void report_failure(command_context& c, const cluster_arguments& a, const nlohma
   const auto written = replace_file(path, to_line(whole(), 1) + "\n");
   const auto small = runs.parse(whole());
   const auto result = small ? simulate_quietly(c, *small) : std::nullopt;
-  if (result && result->violation) print_failure(c.err, *small, *result->violation, 1 + taken);
+  if (result && result->simulated->violation) print_failure(c.err, *small, *result, 1 + taken);
   if (!written) return c.fail("write the failing schedule", written.error());
   c.err << "Replay it: hanse sim run " << shell_word(path.string()) << " --trace trace.txt\n";
 }
@@ -118,29 +116,6 @@ expected<nlohmann::json> document_of(const cluster_arguments& a, const scenario_
   return document;
 }
 
-/// Engines run in this process. While this object lives, an engine's `exit(0)` does not look like a pass.
-class exit_guard {
-public:
-  exit_guard() {
-    guarded_process = ::getpid();
-    (void)std::atexit(fail_if_guarded);
-    (void)std::at_quick_exit(fail_if_guarded);
-  }
-  ~exit_guard() { guarded_process = 0; }
-  exit_guard(const exit_guard&) = delete;
-  exit_guard& operator=(const exit_guard&) = delete;
-
-private:
-  static void fail_if_guarded() {
-    if (guarded_process != ::getpid()) return;
-    (void)std::fflush(stdout);
-    (void)std::fputs("FAILED: an engine has ended the process; let it quit or throw instead\n", stderr);
-    std::_Exit(exit_failed);
-  }
-
-  static inline pid_t guarded_process = 0;
-};
-
 void run_command(command_context& c, run_arguments a) {
   const exit_guard guard;
   auto file = read_scenario(c, a, scenario_runner::simulator);
@@ -149,6 +124,8 @@ void run_command(command_context& c, run_arguments a) {
   a.keeps_log = !a.trace.empty() && !a.trace.ends_with(".html");
   const auto report = run_cluster(c, a, *file, scenario_runner::simulator);
   if (!report) return;
+  const auto kind = verdict_of(*report).kind;
+  const bool is_worth_seeing = kind == verdict_kind::failed || kind == verdict_kind::no_evidence;
   if (a.keeps_log)
     write_trace(c, a.trace, report->history.log, file->scenario);
   else if (!a.trace.empty())
@@ -162,7 +139,7 @@ void run_command(command_context& c, run_arguments a) {
     auto document = document_of(a, *file);
     if (!document) return c.fail("read the scenario", document.error());
     report_failure(c, a, *document, *file, to_string(violation->what), a.failures, interrupt_watch{}.abort);
-  } else if (!a.trace.ends_with(".html") && !report->ok && !report->interrupted && !c.json) {
+  } else if (!a.trace.ends_with(".html") && is_worth_seeing && !c.json) {
     c.out << "To see what led to it, repeat the command with --trace trace.html\n";
   }
 }
@@ -185,8 +162,9 @@ expected<scenario_file> soak_scenario(std::uint64_t seed) {
 
 nlohmann::json soak_run(command_context& c, std::uint64_t seed) {
   const auto file = soak_scenario(seed);
-  const auto r = file ? simulate_quietly(c, *file) : std::nullopt;
-  if (!r) return nullptr;
+  const auto report = file ? simulate_quietly(c, *file) : std::nullopt;
+  if (!report) return nullptr;
+  const auto& r = report->simulated;
   const auto broken = r->violation ? to_string(r->violation->what) : "";
   return {{"broken", broken}, {"steps", r->steps}, {"virtual_ms", r->virtual_ms}};
 }
@@ -203,7 +181,7 @@ void soak_command(command_context& c, const soak_arguments& a) {
   std::uint64_t seed = first, runs = 0, steps = 0, virtual_ms = 0;
   std::vector<std::uint64_t> failed;
   forked_runs workers{a.jobs, abort, [&] {
-                        if (clock::now() < next) return;
+                        if (clock::now() < next || !shows_progress()) return;
                         next = clock::now() + progress_every;
                         c.err << runs << " seeds in " << static_cast<int>(seconds_since(start)) << " s, the last one "
                               << seed - 1 << "; " << failed.size() << " failed\n"
@@ -229,7 +207,11 @@ void soak_command(command_context& c, const soak_arguments& a) {
     return true;
   });
   if (!done) return c.fail("start a run", done.error());
-  const nlohmann::json summary{{"from_seed", first},
+  const auto kind = !failed.empty()  ? verdict_kind::failed
+                    : abort.is_set() ? verdict_kind::interrupted
+                                     : verdict_kind::passed;
+  const nlohmann::json summary{{"verdict", verdict_form_of(kind).name},
+                               {"from_seed", first},
                                {"runs", runs},
                                {"events", steps},
                                {"virtual_ms", virtual_ms},
@@ -237,11 +219,11 @@ void soak_command(command_context& c, const soak_arguments& a) {
                                {"interrupted", abort.is_set()},
                                {"seconds", seconds_since(start)}};
   c.print(summary, [&] {
-    c.out << runs << " seeds from " << first << " on, " << steps << " events, " << virtual_ms / 1000
-          << " s simulated: " << (failed.empty() ? "every invariant held" : std::to_string(failed.size()) + " failed")
-          << "\n";
+    c.out << runs << " seeds from " << first << " on, " << steps << " events, " << virtual_ms / 1000 << " s simulated: "
+          << (kind == verdict_kind::passed ? "every invariant held" : std::to_string(failed.size()) + " failed")
+          << (abort.is_set() ? std::string{"; "} + verdict_form_of(verdict_kind::interrupted).word : "") << "\n";
   });
-  if (!failed.empty()) c.exit_code = exit_failed;
+  exit_by(c, kind);
 }
 
 } // namespace
@@ -276,7 +258,7 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   s->add_option("--jobs", soak->jobs, "How many runs at once; by default one for each processor")
       ->check(CLI::Range(1, 1024));
   s->add_option("--failures", soak->failures, "Directory for sim-failure-SEED.json")->capture_default_str();
-  s->footer("Ctrl-C ends it early. Exit status 1 if any seed failed.\n\nExample:\n  hanse sim soak --seeds 1000");
+  s->footer("Exit status 1 if any seed failed, or after Ctrl-C.\n\nExample:\n  hanse sim soak --seeds 1000");
   s->callback([&context, soak] { soak_command(context, *soak); });
 
   add_search_command(*sim, context);

@@ -1,6 +1,7 @@
 #include "hanse/program/commands/sim/trial_runs.hpp"
 
 #include "hanse/lab/platforms/agent_files.hpp"
+#include "hanse/lab/record/run_record.hpp"
 
 #include <algorithm>
 
@@ -19,7 +20,7 @@ void from_json(const nlohmann::json& in, landmark& l) {
 
 namespace hanse::app {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, problem, is_inconclusive, is_broken, faults, checked, events, handlers,
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(trial, kind, place, problem, actions, is_broken, faults, checked, events, handlers,
                                    round_fields, work_ms, event_faults, landmarks, has_hung, undone_turns,
                                    message_names, usual_handlers, has_engine_messages, adversary_deeds, restated, story,
                                    idle_attacks, hit_aims, unjudged, early_checks, notes, failed_steps)
@@ -103,35 +104,25 @@ trial trial_of(const run_report& report, const scenario_file& plan) {
   if (report.simulated) t.adversary_deeds = report.simulated->adversary_deeds;
   if (report.simulated) t.restated = report.simulated->restated;
   t.notes = report.notes;
-  t.kind = t.problem = report.problem;
-  t.is_inconclusive = report.inconclusive;
+  if (plan.schedule) t.actions = actions_in_words(*plan.schedule, plan.scenario, report.history);
   t.failed_steps =
       static_cast<std::size_t>(std::ranges::count(report.steps, step_record::state::failed, &step_record::status));
-  const auto step =
-      std::ranges::find(report.steps.rbegin(), report.steps.rend(), step_record::state::failed, &step_record::status);
-  if (step == report.steps.rend()) return t; // the last one, because earlier ones may be checks without evidence
-  t.kind = step->name + ' ' + std::to_string(step->line) + ' ' + std::string{to_string(step->code)};
-  if (report.simulated && report.simulated->violation) t.kind = to_string(report.simulated->violation->what);
-  t.problem = step->name + ": " + step->problem;
-  t.has_hung = t.problem.find("HANSE_STEP_SECONDS sets this limit") != std::string::npos;
-  const auto is_own_doubt = [&](const step_record& r) { // a `join` of the file repeats the error of such a step
-    return r.line == 0 && r.code == errc::not_found && r.problem == step->problem;
-  };
-  if (std::ranges::none_of(report.steps, is_own_doubt)) return t;
-  t.is_inconclusive = true;
-  // The search has its own rules that follow events, so the number of a rule says nothing to the user.
-  if (const auto why = t.problem.find("no engine has reported"); why != std::string::npos)
-    t.problem = "a fault of the file or of the search waited for an event, but " + t.problem.substr(why);
+  const auto found = verdict_of(report);
+  t.kind = found.kind;
+  t.place = found.place;
+  t.problem = found.detail;
+  t.has_hung = found.has_hung;
   return t;
 }
 
 trial trial_of(const forked_runs::result& ended) {
   if (ended) return ended->get<trial>();
   trial t;
-  t.kind = t.problem = ended.error().detail;
+  t.kind = verdict_kind::failed;
+  t.place = t.problem = ended.error().detail;
   t.has_died = true;
   t.has_hung = ended.code() == errc::timed_out;
-  if (t.has_hung) t.kind = "hang"; // its text has the time, which shrinking lowers
+  if (t.has_hung) t.place = "hang"; // its text has the time, which shrinking lowers
   return t;
 }
 
@@ -202,8 +193,7 @@ trial trial_runs::simulate(const nlohmann::json& document) {
     c_.fail("read the scenario", plan.error());
   } else if (stop_event abort; const auto ran = run_nodes(c_, a_, *plan, scenario_runner::simulator, abort)) {
     t = trial_of(*ran, *plan);
-    if (stories == story_choice::all || (stories == story_choice::failing && !t.kind.empty() && !t.is_inconclusive))
-      t.story = story_of(*ran);
+    if (stories == story_choice::all || (stories == story_choice::failing && t.has_failed())) t.story = story_of(*ran);
     if (!picture_.empty()) t.is_broken = !write_picture(c_, picture_, *plan, *ran);
   }
   c_.out.flush();

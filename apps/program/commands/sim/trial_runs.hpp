@@ -9,17 +9,17 @@ namespace hanse::app {
 
 /// How one run has ended.
 struct trial {
-  std::string kind;             ///< of the failure, without what differs between runs; empty if there is none
-  std::string problem;          ///< in words
-  bool is_inconclusive = false; ///< the faults have left nothing to check
-  bool is_broken = false;       ///< it could not begin, and has printed why
-  bool has_died = false;        ///< its process has crashed or was killed, so nothing else is known
-  bool has_hung = false;        ///< an engine has not returned
+  verdict_kind kind = verdict_kind::passed;
+  std::string place;      ///< see check_verdict
+  std::string problem;    ///< in words
+  bool is_broken = false; ///< it could not begin, and has printed why
+  bool has_died = false;  ///< its process has crashed or was killed, so nothing else is known
+  bool has_hung = false;  ///< an engine has not returned
   sim::counts faults, checked, events, handlers, round_fields, undone_turns;
   std::set<std::string> message_names;                    ///< the handlers and the protocols of its messages
   std::set<std::string> idle_attacks, hit_aims, unjudged; ///< see run_report and run_history
   std::set<std::string> early_checks;                     ///< see run_report
-  std::vector<std::string> notes;                         ///< only after a failure
+  std::vector<std::string> notes, actions;                ///< only after a failure; see actions_in_words
   std::vector<std::string> usual_handlers;                ///< see sim::briefing
   bool has_engine_messages = false;
   std::size_t failed_steps = 0;          ///< all but the last are checks without evidence
@@ -29,7 +29,8 @@ struct trial {
   std::vector<sim::action> adversary_deeds, restated; ///< only after a failure; see sim::run_result
   std::vector<std::string> story;                     ///< all that has happened, if `trial_runs::stories` asks for it
 
-  bool fails_like(const trial& other) const { return kind == other.kind && !is_inconclusive; }
+  bool has_failed() const { return kind == verdict_kind::failed; }
+  bool fails_like(const trial& other) const { return has_failed() && other.has_failed() && place == other.place; }
 };
 
 class trial_runs {

@@ -49,6 +49,8 @@ def run(scenario: Scenario, *, seed: int | None = None, judge: Judge | None = No
     __tracebackhide__ = True  # for pytest
     with _Command(scenario, judge, set) as command:
         done = command.run(seed)
+        if check:
+            command.check_judged(done.report)
         if out is not None or done.problem and check:
             done.picture = _folder(out) / f"sim-run-{done.seed}.html"
             done.picture.write_text(done._page, encoding="utf-8")
@@ -69,6 +71,7 @@ def search(scenario: Scenario, *, judge: Judge | None = None, seeds: int | None 
     options = [f"{name}={value}" for name, value in limits.items() if value is not None] + ["--listed-faults"] * listed_faults
     with _Command(scenario, judge, set) as command:
         summary = command.perform("search", *options)
+        command.check_judged(summary)
         found = summary.get("failure", {})
         for key in {"file", "picture"} & found.keys():
             out = _folder(out)
@@ -141,6 +144,7 @@ class _Command:
         self._scenario = scenario
         self._variables = dict(variables or {})
         self.raised: BaseException | None = None  # by the last judge
+        self._skip: BaseException | None = None  # of any judge
         judges.forget_files()
 
     def __enter__(self) -> _Command:
@@ -167,12 +171,21 @@ class _Command:
             done.problem = "\n".join(problems) or report.get("problem") or report.get("violation", {}).get("text", "it has failed")
         return done
 
+    def check_judged(self, result: Record) -> None:
+        """Raises `Error` if a check could not run, and the skip of a judge if no evidence is left. Neither is a `Failure`."""
+        if result["verdict"] == "could_not_run":
+            raise Error("bad_config", result["reason"]) from self.raised
+        if result["verdict"] == "no_evidence" and self._skip:
+            raise self._skip
+
     def perform(self, what: str, *options: str) -> Record:
         """Returns what the command prints. Raises `Error` if it refuses the scenario."""
         words = [find_program(), "--json", "sim", what, f"--failures={self._folder}", *options, "--", self._file()]
         with tempfile.TemporaryFile() as printed, tempfile.TemporaryFile() as errors:
             for connection in _requests_of(words, printed.fileno(), errors.fileno()):
                 self.raised = judges.answer(connection, self._judges)
+                if judges.is_skip(self.raised):
+                    self._skip = self.raised
             printed.seek(0)
             errors.seek(0)
             output, complaints = (file.read().decode(errors="replace") for file in (printed, errors))
@@ -180,7 +193,7 @@ class _Command:
             with contextlib.suppress(ValueError):
                 if "interrupted" in (document := json.JSONDecoder().raw_decode(output, start.start())[0]):
                     return Record(document)
-        raise Error("bad_config", complaints.strip() or output.strip() or "the simulator has died")
+        raise self._skip or Error("bad_config", complaints.strip() or output.strip() or "the simulator has died")
 
     def _file(self) -> str:
         given = self._scenario

@@ -17,7 +17,7 @@ from typing import Any
 
 from ..errors import BadType, Error
 from .records import Record, Run
-from .tracebacks import describe_exception, is_installed
+from .tracebacks import describe_exception, is_installed, place_of
 
 Judge = Callable[[Run], object]
 
@@ -90,14 +90,19 @@ def _judge(record: dict[str, Any], given: Mapping[str, Judge]) -> tuple[dict[str
     run, name, hook = Run(record), record["judge"], sys.breakpointhook
     if not record["may_stop"]:
         sys.breakpointhook = lambda *_, **__: None
+    judge = None
     try:
-        _check_result((given.get(name) or load(name))(run))
+        _check_result((judge := given.get(name) or load(name))(run))
     except KeyboardInterrupt:
         raise
     except BaseException as failure:  # pytest.fail raises no Exception
         text, trace = describe_exception(failure)
+        if is_skip(failure):
+            return {"skipped": f"the judge has skipped the run: {text}"}, failure
+        if judge is None or isinstance(failure, ImportError):
+            return {"could_not_run": f"cannot import the judge {name}: {text}\n{trace}"}, failure
         held = _records_in_hand(failure)
-        return {"failed": f"{name.rpartition(':')[2]}: {text}", "traceback": trace,
+        return {"failed": f"{name.rpartition(':')[2]}: {text}", "traceback": trace, "place": place_of(failure),
                 "is_assertion": isinstance(failure, AssertionError) or not isinstance(failure, Exception),
                 "events": [i for i, event in enumerate(run._events) if id(event) in held],
                 "calls": [i for i, call in enumerate(run._calls) if id(call) in held]}, failure
@@ -107,6 +112,11 @@ def _judge(record: dict[str, Any], given: Mapping[str, Judge]) -> tuple[dict[str
     answers = sorted({call["operation"] for call in run._calls if call["outcome"] == "ok"})
     available = f"the run has the events [{', '.join(events)}] and answers to [{', '.join(answers)}]"
     return {"checked": len(run._read), "available": available, "missed": sorted(run._missed)}, None
+
+
+def is_skip(failure: BaseException | None) -> bool:
+    """Whether pytest or unittest would skip a test that raises this."""
+    return any(kind.__name__ in ("Skipped", "SkipTest") for kind in type(failure).__mro__)
 
 
 def _check_result(result: object) -> None:

@@ -59,11 +59,11 @@ class Simulator:
     def tell(self, **news: Any) -> None:
         self.write(0, json.dumps(news).encode() + b"\n")
 
-    def fail(self, text: str, trace: str = "") -> NoReturn:
+    def fail(self, text: str, trace: str = "", *, place: str = "", has_hung: bool = False) -> NoReturn:
         """Fails the run, and ends the program. No `except` can hide that."""
         print(trace or text, file=sys.stderr, flush=True)
         if self._socket:
-            self.tell(failed=f"{text}\n{trace}".strip())
+            self.tell(failed=f"{text}\n{trace}".strip(), place=place, has_hung=has_hung)
             self._flush()
         os._exit(1)
 

@@ -26,7 +26,7 @@ from ..handlers import failure_watchers
 from . import field_names, seeded
 from .event_loop import VirtualLoop, watch_tasks
 from .lockstep import NodeSocket, Queue, simulator
-from .tracebacks import describe, describe_exception, is_installed
+from .tracebacks import describe, describe_exception, is_installed, place_of
 
 STEP_SECONDS = 20.0  # of real time without waiting; from 60 on, a search ends the run first, without a traceback
 
@@ -104,7 +104,7 @@ class Program:
 
 def _fail_with(failure: BaseException) -> NoReturn:
     text, trace = describe_exception(failure)
-    simulator.fail(f"has raised {text}", trace)
+    simulator.fail(f"has raised {text}", trace, place=place_of(failure))
 
 
 def _replace_waiting() -> None:
@@ -171,7 +171,7 @@ def _watch_steps() -> None:
             stacks = map(traceback.extract_stack, sys._current_frames().values())
             busy = max(stacks, key=lambda stack: (stack[-1].name != "wait", not is_installed(stack[-1].filename)))
             simulator.fail(*describe(f"has not waited for {seconds:g} s, and virtual time passes only while it waits; "
-                                     "HANSE_STEP_SECONDS sets this limit", busy))
+                                     "HANSE_STEP_SECONDS sets this limit", busy), place="a hang", has_hung=True)
         seen = simulator.steps
 
     signal.signal(signal.SIGALRM, look)

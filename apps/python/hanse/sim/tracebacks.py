@@ -36,5 +36,13 @@ def describe_exception(failure: BaseException) -> tuple[str, str]:
     return describe(f"{type(failure).__name__}: {text}", frames)
 
 
+def place_of(failure: BaseException) -> str:
+    """Returns a text that is equal for exceptions of one type that have come the same way through the user's code."""
+    frames = traceback.extract_tb(failure.__traceback__)
+    own = [frame for frame in frames if not is_installed(frame.filename)] or frames
+    lines = dict.fromkeys(f"{frame.filename}:{frame.lineno}" for frame in own)  # the depth of a recursion does not count
+    return _as_utf8(" ".join([type(failure).__name__, *lines]))
+
+
 def _as_utf8(text: str) -> str:
     return text.encode(errors="backslashreplace").decode()

@@ -1,0 +1,183 @@
+#!/usr/bin/env python3
+"""Each way in which a run or a search can end has its own verdict, and all outputs agree on it.
+
+Usage: endings.py HANSE"""
+import importlib.util
+import json
+import os
+import pty
+import shutil
+import signal
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+from xml.etree import ElementTree
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
+from scenario_kit import ECHO, HANSE, ROOT, Case, main, skip
+
+if not importlib.util.find_spec("msgpack"):
+    skip("msgpack is not installed")
+sys.path.insert(0, str(ROOT / "apps/python"))
+os.environ["HANSE_PROGRAM"] = HANSE
+import hanse
+
+CALL = {"do": "call", "from": "c", "to": "c/e", "protocol": "echo/1.0", "body": ["a"]}
+TWO_CRASHES = [{"do": "crash", "from": "s", "at_ms": [300, 1000], "length_ms": 100}]
+JUDGES = """
+import pathlib, unittest
+def passes(run): assert run.calls()
+def reads_nothing(run): pass
+def skips(run): raise unittest.SkipTest("not today")
+def lacks_a_module(run): import no_such_module
+def fails(run): assert not run.calls()
+def signs(run): assert run.calls(); pathlib.Path("judged").touch()
+def demand(holds, text): assert holds, text
+def grave(run): demand(run.calls() and len(run.faults()) < 2, "grave")
+def slight(run): demand(run.calls() and len(run.faults()) < 1, "slight")
+def both(run):
+    grave(run)
+    slight(run)
+"""
+COUNTS_STARTS = """
+import asyncio, os, pathlib, hanse
+file = pathlib.Path(os.environ["HANSE_NODE_DIRECTORY"], "starts")
+with file.open("a") as marks: marks.write(".")
+class Starts:
+    def look(self, caller):
+        assert len(file.read_text()) < 3, "grave"
+        assert len(file.read_text()) < 2, "slight"
+async def main():
+    async with hanse.connect() as node: await (await node.engine("starts/1.0", name="starts")(Starts)).serve()
+asyncio.run(main())
+"""
+
+
+def judge(name):
+    return {"do": "check_python", "judge": name if ":" in name else f"judges.py:{name}"}
+
+
+def scenario(*steps, **more):
+    return {"nodes": [{"name": "c", "engines": ECHO}, {"name": "s"}], "steps": [CALL, *steps], **more}
+
+
+def after_crashes(*steps, **more):
+    return scenario(*steps, **{"faults": TWO_CRASHES, "duration_ms": 1500, "crash_within_ms": 0, "steps_begin": "after_faults", **more})
+
+
+class Endings(Case):
+    def setUp(self):
+        super().setUp()
+        self.env.update(PYTHONPATH=str(ROOT / "apps/python"), PYTHONDONTWRITEBYTECODE="1",
+                        PATH=f"{Path(sys.executable).parent}:{self.env['PATH']}")
+        Path("judges.py").write_text(JUDGES)
+        Path("broken.py").write_text("def judge(run) pass")
+
+    def search(self, given, *options, status=1):
+        Path("s.json").write_text(json.dumps(given))
+        said = self.call(HANSE, "--json", "sim", "search", "s.json", "--seeds", "1", *options, status=status)
+        return json.loads(said[said.index("{"):])
+
+    def test_a_run_and_a_search_have_the_verdict_of_their_check(self):
+        history = {"do": "check_history", "protocol": "echo/1.0", "model": "register"}
+        for check, verdict, word in ((judge("passes"), "passed", "all 3 steps"), (judge("reads_nothing"), "no_evidence", "; INCONCLUSIVE"),
+                                     (judge("skips"), "no_evidence", "; INCONCLUSIVE"), (judge("fails"), "failed", "; FAILED"),
+                                     *((check, "could_not_run", "; COULD NOT RUN") for check in (
+                                         judge("lacks_a_module"), judge("misspelt"), judge("broken.py:judge"), judge("absent.py:judge"), history))):
+            with self.subTest(check):
+                status = int(verdict != "passed")
+                report = self.run_scenario("sim", scenario(check), status=status)
+                self.assertEqual(report["verdict"], verdict)
+                self.assertIn(word, report["said"])
+                summary = self.search(scenario(check), "--listed-faults", status=status)
+                self.assertEqual((summary["verdict"], "failure" in summary), (verdict, verdict == "failed"))
+
+    def test_a_search_ends_at_its_first_run_if_the_judge_cannot_be_imported(self):
+        summary = self.search(scenario(judge("broken.py:judge")))
+        self.assertEqual((summary["verdict"], summary["seeds"], list(Path().glob("sim-failure-*"))), ("could_not_run", 0, []))
+        self.assertIn("SyntaxError", summary["reason"])
+
+    def test_the_gravest_verdict_of_a_group_counts_whatever_its_order(self):
+        for names, verdict in (("skips", "misspelt"), "could_not_run"), (("skips", "fails"), "failed"):
+            for first, second in names, names[::-1]:
+                beside = [{"do": "background", "name": name, "steps": [judge(name)]} for name in (first, second)]
+                for steps in [{"do": "parallel", "steps": [judge(first), judge(second)]}], beside:
+                    self.assertEqual(self.run_scenario("sim", scenario(*steps), status=1)["verdict"], verdict, steps)
+
+    def test_junit_has_a_failure_only_for_a_bug(self):
+        for name, element in ("fails", "failure"), ("skips", "error"), ("misspelt", "error"):
+            self.run_scenario("cluster", {**scenario(judge(name)), "nodes": scenario()["nodes"][:1]}, "--junit", "junit.xml", status=1)
+            suite = ElementTree.parse("junit.xml").find("testsuite")
+            self.assertEqual([case.get("name") for case in suite if case.find(element) is not None], ["check_python"])
+            self.assertEqual((suite.get(f"{element}s"), int(suite.get("errors")) + int(suite.get("failures"))), ("1", 1))
+
+    def test_python_raises_no_failure_for_a_judge_that_skips_or_cannot_be_imported(self):
+        for name, raised in ("skips", unittest.SkipTest), ("misspelt", hanse.Error):
+            given = scenario(judge(name))
+            self.assertRaises(raised, hanse.sim.run, given)
+            for listed_faults in False, True:
+                self.assertRaises(raised, hanse.sim.search, given, seeds=1, listed_faults=listed_faults)
+
+    def test_the_failure_of_an_engine_is_not_hidden_by_a_check_without_evidence(self):
+        Path("e.py").write_text(COUNTS_STARTS.replace("async def main():", "async def main():\n    asyncio.get_running_loop().call_later(1, int, '')"))
+        nodes = [{"name": "s", "engines": [{"name": "starts", "command": ["python3", "e.py"]}]}]
+        steps = [{"do": "background", "name": "b", "steps": [{"do": "wait", "duration_ms": 2000}, judge("skips")]}, {"do": "join"}]
+        self.assertEqual(self.run_scenario("sim", {"nodes": nodes, "steps": steps}, status=1)["verdict"], "failed")
+
+    def test_shrinking_keeps_the_assertion_and_the_step_that_have_failed(self):
+        for checks in [judge("both")], [judge("grave"), judge("slight")], [{"do": "parallel", "steps": [judge("grave"), judge("slight")]}]:
+            failure = self.search(after_crashes(*checks), "--listed-faults")["failure"]
+            self.assertIn("AssertionError: grave", failure["problem"])
+            self.assertEqual(len(failure["schedule"]), 2)
+
+    def test_shrinking_keeps_the_exception_of_an_engine(self):
+        Path("e.py").write_text(COUNTS_STARTS)
+        nodes = [{"name": "s", "engines": [{"name": "starts", "command": ["python3", "e.py"]}]}]
+        look = {"do": "call", "from": "s", "to": "s/starts", "protocol": "starts/1.0", "body": ["look"]}
+        self.assertIn("AssertionError: grave", self.search({**after_crashes(), "nodes": nodes, "steps": [look]}, "--listed-faults")["failure"]["problem"])
+
+    def test_the_actions_of_a_failure_have_the_times_of_its_record(self):
+        for more in {}, {"crash_within_ms": 200}:
+            failure = self.search(after_crashes(judge("grave"), **more), "--listed-faults")["failure"]
+            self.call(HANSE, "sim", "run", failure["file"], "--record", "record.json", status=1)
+            faults = json.loads(Path("record.json").read_text())["faults"]
+            self.assertEqual([line.partition(",")[0] for line in failure["actions"]], [f"{f['from_us'] // 1000} crash s" for f in faults])
+
+    def test_an_interrupted_search_does_not_pass(self):
+        Path("s.json").write_text(json.dumps(scenario(judge("signs"))))
+        for options in [], ["--listed-faults"]:
+            Path("judged").unlink(missing_ok=True)
+            search = self.start(HANSE, "sim", "search", "s.json", "--seeds", "1000000", "--jobs", "1", *options, stdout=subprocess.PIPE)
+            self.until(Path("judged").exists)
+            search.send_signal(signal.SIGINT)
+            said = search.communicate()[0]
+            self.assertEqual((search.returncode, "no failure" in said, "INTERRUPTED" in said), (1, False, True), said)
+
+    def test_only_a_terminal_gets_lines_of_progress(self):
+        """The search at the terminal starts later, so the other one has run for longer when the first line comes."""
+        Path("s.json").write_text(json.dumps(scenario(judge("signs"))))
+        Path("idle.json").write_text(json.dumps(scenario()))
+        options = "--seeds", "1000000", "--jobs", "1"
+        piped = self.start(HANSE, "sim", "search", "s.json", *options, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        self.until(Path("judged").exists)
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        shown = self.start(HANSE, "sim", "search", "idle.json", *options, stdout=subprocess.DEVNULL, stderr=terminal)
+        with open(screen) as lines:
+            self.assertRegex(lines.readline(), r"^\d+ seeds in \d+ s")
+            for search in shown, piped:
+                search.send_signal(signal.SIGINT)
+            shown.wait()
+        self.assertEqual(piped.communicate()[1], "")
+
+    def test_an_installed_program_finds_its_own_package(self):
+        del self.env["PYTHONPATH"]
+        Path("s.json").write_text(json.dumps(scenario(judge("passes"))))
+        for package, folder in ("prefix/lib/python3/dist-packages/hanse", "prefix/bin"), ("wheel/hanse", "wheel/hanse/bin"):
+            shutil.copytree(ROOT / "apps/python/hanse", package)
+            Path(folder).mkdir()
+            self.assertIn("judged 1", self.call(shutil.copy(HANSE, folder), "sim", "run", "s.json"))
+
+
+main()
