@@ -65,7 +65,8 @@ private:
 };
 
 /// The first argument of an object's handlers. It is valid until the handler returns. The `State` of a new object is
-/// default-constructed. It needs an `inspect`, and is stored when a handler has changed it.
+/// default-constructed. It needs an `inspect`, and is stored when a handler has changed it. A stored state that it
+/// cannot read whole is refused, unless it has a function `static State upgrade_stored(Earlier)` whose type can.
 template <class State>
 class object {
 public:

@@ -61,6 +61,17 @@ Result as_caf_result(expected<T> value) {
     return Result{*std::move(value)};
 }
 
+/// Reads a state as its earlier type, and converts it.
+template <class State, class Earlier>
+object_turn::state_reader upgrading_reader(State& value, State (*upgrade)(Earlier)) {
+  return [&value, upgrade](caf::deserializer& f, std::size_t&) {
+    std::decay_t<Earlier> earlier{};
+    if (!f.apply(earlier)) return false;
+    value = upgrade(std::move(earlier));
+    return true;
+  };
+}
+
 /// An ordinary handler, which takes these types.
 template <class... Parameters>
 struct handler_form {
@@ -130,7 +141,10 @@ private:
   static void run(object_turn& turn, const Body& body) {
     State value{};
     const auto write = [&value] { return encode_body(value); };
-    if (!turn.open([&value](caf::deserializer& f, std::size_t&) { return f.apply(value); }, write)) return;
+    const auto read = [&value](caf::deserializer& f, std::size_t&) { return f.apply(value); };
+    object_turn::state_reader upgrade;
+    if constexpr (requires { State::upgrade_stored; }) upgrade = upgrading_reader(value, State::upgrade_stored);
+    if (!turn.open(read, write, upgrade)) return;
     object<State> o{turn, value};
     body(o);
     turn.close(write);

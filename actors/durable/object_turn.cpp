@@ -1,4 +1,5 @@
 // See object_turn.hpp, and `conversation` in ../objects.hpp.
+#include "hanse/actors/engine/internal/body_loader.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/objects.hpp"
@@ -171,7 +172,7 @@ void stored_promise::fail_in_caf(const caf::error& why) {
 object_turn::object_turn(std::string key, std::optional<caf::type_id_list> results)
     : key_(std::move(key)), results_(results) {}
 
-bool object_turn::open(const state_reader& read, const state_writer& write) {
+bool object_turn::open(const state_reader& read, const state_writer& write, const state_reader& upgrade) {
   std::optional<bytes> stored;
   use_objects([&](turn_objects& objects, turn_machine&) -> expected<unit> {
     HANSE_TRY(stored, objects.open(key_));
@@ -181,12 +182,15 @@ bool object_turn::open(const state_reader& read, const state_writer& write) {
     keep_message();
     return false;
   }
-  state_before_ = stored->empty() ? encoded_state(key_, write()) : *stored;
-  if (stored->empty()) return true;
-  stored->insert(stored->begin(), std::byte{0x91});
-  if (const auto done = read_body(*stored, 1, read); !done)
-    throw store_error{{errc::schema_mismatch, "the stored state of the object \"" + key_ +
-                                                  "\" does not fit its type: " + to_string(done.error())}};
+  if (!stored->empty()) {
+    stored->insert(stored->begin(), std::byte{0x91});
+    const auto done = read_without_loss(*stored, read);
+    if (!done && !(upgrade && read_without_loss(*stored, upgrade)))
+      throw store_error{{errc::schema_mismatch, "the stored state of the object \"" + key_ +
+                                                    "\" does not fit its type: " + to_string(done.error()) +
+                                                    "; go back to the earlier type, or let upgrade_stored take it"}};
+  }
+  state_before_ = encoded_state(key_, write()); // another version of the type may have stored other bytes
   return true;
 }
 

@@ -87,8 +87,9 @@ public:
   /// `results`: what the caller expects, if the message has one.
   object_turn(std::string key, std::optional<caf::type_id_list> results);
 
-  /// Returns false if the handler must not run, because its message waits behind postponed ones.
-  bool open(const state_reader& read, const state_writer& write);
+  /// Returns false if the handler must not run, because its message waits behind postponed ones. `upgrade` gets a
+  /// stored state that `read` cannot read whole.
+  bool open(const state_reader& read, const state_writer& write, const state_reader& upgrade = {});
   void close(const state_writer& write);
 
   const std::string& key() const noexcept { return key_; }

@@ -55,8 +55,9 @@ public:
   body_loader(const body_loader&) = delete;
   body_loader& operator=(const body_loader&) = delete;
 
-  bool as_oldest = false; ///< see load_message
-  bool is_exact = true;   ///< see body_fit
+  bool as_oldest = false;    ///< see load_message
+  bool is_exact = true;      ///< see body_fit
+  bool refuses_loss = false; ///< see read_without_loss
 
   msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
 
@@ -117,7 +118,11 @@ public:
     if ((ended.named && !ended.has_fields) || (ended.fields != 0 && (is_atom || ended.is_wrapper)))
       return refuse(errc::schema_mismatch);
     if (ended.fields != 0) is_exact = false; // a later version of the type has added these fields
-    for (auto left = ended.fields; left > 0 && in().good(); --left) (void)in().raw();
+    for (auto left = ended.fields; left > 0 && in().good(); --left) {
+      if (in().nil()) continue; // it equals its fallback
+      if (refuses_loss) return refuse({errc::schema_mismatch, "the value has more fields than its type"});
+      (void)in().raw();
+    }
     const bool is_handle = ended.type == caf::type_id_v<caf::strong_actor_ptr>;
     objects_.pop_back();
     return is_handle ? end_detour() : in().good();
@@ -212,7 +217,8 @@ public:
     if (std::isfinite(wide) && std::abs(wide) > std::numeric_limits<float>::max())
       return refuse({errc::bad_value, "the number is too large for a float"});
     x = static_cast<float>(wide);
-    return true;
+    return !refuses_loss || std::isnan(wide) || static_cast<double>(x) == wide ||
+           refuse({errc::bad_value, "a float cannot hold this number exactly"});
   }
   bool value(double& x) override {
     const auto next = in().peek();
@@ -443,6 +449,14 @@ bool internal::read_handle(caf::deserializer& f, caf::strong_actor_ptr& x, const
 expected<unit> internal::read_body(byte_view body, std::size_t arguments,
                                    const std::function<bool(caf::deserializer&, std::size_t& read)>& read, bool) {
   body_loader f{body, arguments};
+  std::size_t done = 0;
+  return read_arguments(f, done, read);
+}
+
+expected<unit> internal::read_without_loss(byte_view body,
+                                           const std::function<bool(caf::deserializer&, std::size_t&)>& read) {
+  body_loader f{body, 1};
+  f.refuses_loss = true;
   std::size_t done = 0;
   return read_arguments(f, done, read);
 }

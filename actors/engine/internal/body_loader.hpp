@@ -14,4 +14,7 @@ struct body_fit {
 /// Like decode_message. `as_oldest`: skips optional fields, as the earliest version of the types may do.
 expected<caf::message> load_message(caf::type_id_list types, byte_view body, body_fit& fit, bool as_oldest = false);
 
+/// Like read_body with one argument, but refuses a value of which its type would drop a part.
+expected<unit> read_without_loss(byte_view body, const std::function<bool(caf::deserializer&, std::size_t&)>& read);
+
 } // namespace hanse::internal

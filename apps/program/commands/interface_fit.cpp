@@ -61,6 +61,7 @@ public:
     if (std::exchange(has_grown_, false) && is->minor <= was->minor)
       add(text, "has new handlers or fields; raise its minor version");
     continuations(text, older.value("continuations", json::array()), newer.value("continuations", json::array()));
+    states(text, older.value("states", json::array()), newer.value("states", json::array()));
   }
 
   void add(const std::string& place, const std::string& what) { misfits.push_back(place + ": " + what); }
@@ -86,6 +87,22 @@ private:
     has_grown_ = false;
   }
 
+  /// Each handler of an object must read whole what its earlier version has stored.
+  void states(const std::string& protocol, const json& older, const json& newer) {
+    is_stored_ = true;
+    for (const auto& state : older)
+      if (const auto* same = item_with(newer, "name", state.at("name")))
+        type(protocol + " handler \"" + state.at("name").get<std::string>() + "\", stored state", state.at("type"),
+             same->at("type"));
+    is_stored_ = has_grown_ = false;
+  }
+
+  /// Whether `newer` reads each stored value of `older`, although it may be of another kind.
+  static bool takes_stored(const json& older, const json& newer) {
+    if (newer == "any" || newer.contains("upgrades") || (older == "int64" && newer == "double")) return true;
+    return newer.contains("variant") && std::count(newer.at("variant").begin(), newer.at("variant").end(), older) != 0;
+  }
+
   void list(const std::string& place, const json& older, const json& newer) {
     if (older.size() != newer.size())
       return add(place + 's', "there were " + std::to_string(older.size()) + ", now " + std::to_string(newer.size()));
@@ -93,6 +110,7 @@ private:
   }
 
   void type(const std::string& place, const json& older, const json& newer) {
+    if (is_stored_ && takes_stored(older, newer)) return;
     const auto kind = kind_of_type(older), next = kind_of_type(newer);
     if (kind != next && is_wider_number(kind, next))
       has_grown_ = true;
@@ -128,6 +146,9 @@ private:
     if (!older.contains("fields") || !newer.contains("fields"))
       return add(place, "contains itself in only one version");
     const auto &before = older.at("fields"), &after = newer.at("fields");
+    if (is_stored_ && !older.contains("by_position") && newer.contains("by_position"))
+      return add(place, "was stored by the names of its fields, and is now a tuple");
+    if (is_stored_ && !older.contains("by_position")) return fields_by_name(place, before, after);
     for (std::size_t i = 0; i < before.size(); ++i) {
       const auto& was = before.at(i);
       const auto field = place + '.' + was.at("name").get<std::string>();
@@ -147,7 +168,21 @@ private:
     }
   }
 
+  void fields_by_name(const std::string& place, const json& before, const json& after) {
+    for (const auto& was : before) {
+      const auto field = place + '.' + was.at("name").get<std::string>();
+      if (const auto* is = item_with(after, "name", was.at("name")))
+        type(field, was.at("type"), is->at("type"));
+      else
+        add(field, "is gone, so its objects would be refused; keep the field, or add upgrade_stored");
+    }
+    for (const auto& is : after)
+      if (!is.contains("optional") && !item_with(before, "name", is.at("name")))
+        add(place + '.' + is.at("name").get<std::string>(), "is new, so it needs a default");
+  }
+
   bool has_grown_ = false;
+  bool is_stored_ = false; ///< the types are those of objects' states
 };
 
 } // namespace

@@ -139,6 +139,11 @@ class Remade(Kind):
     def shape(self, around: tuple[type, ...]) -> Shape:
         return self.plain.shape(around)
 
+    def beside(self, members: Iterable[Kind]) -> Kind:
+        """Returns what reads a value for this member of a union. It gives way to its plain class, as in `list[int] | deque[int]`."""
+        plain = type(self.plain), getattr(self.plain, "make", None)
+        return self.plain if any((type(member), getattr(member, "make", None)) == plain for member in members) else self
+
 
 class Choice(Kind):
     """An enum or a `Literal`. A value that is none of `choices` is left to `otherwise`."""
@@ -196,7 +201,7 @@ class Items(Kind):
     """Any number of items of one type. `make` is the class of the collection. If `declared` is abstract, as `Iterable` is,
     a text or a dict may be an instance, too."""
 
-    def __init__(self, make: type, item: Kind, declared: type | None = None):
+    def __init__(self, make: type, item: Kind, declared: Any = None):
         super().__init__("list", declared or make)
         self.make = make
         self._item = item
@@ -525,8 +530,7 @@ class OneOf(Kind):
             if self._is_wrapped(value) and (self.fit(value[0], memo) or len(self.members) > 1 and _is_variant(value[0])):
                 return _read_variant(self, value[0], memo)
             return self._read_misfit(value, memo)
-        plain = {type(member) for member in fitting}
-        fitting = [member for member in fitting if not (isinstance(member, Remade) and type(member.plain) in plain)] or fitting
+        fitting = [member.beside(fitting) if isinstance(member, Remade) else member for member in fitting]
         makes = {getattr(member, "make", None) for member in fitting}
         if len(makes) > 1 and makes <= {list, tuple, EitherSequence} and isinstance(value, list):
             results = [EitherSequence(member.read(value, memo)) for member in fitting]

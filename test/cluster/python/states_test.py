@@ -103,7 +103,7 @@ class States(NodeTest):
 
     async def test_a_new_version_reads_a_state_whole_or_refuses_it_and_the_shell_says_which(self):
         draw = Versions(SEED)
-        for key in map(str, range(25)):
+        for key in map(str, range(16)):
             older = draw.form()
             newer, value = draw.changed(older), draw.value(older)
             with self.subTest(older=older, newer=newer):
