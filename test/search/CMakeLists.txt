@@ -10,7 +10,8 @@ if(HANSE_PYTHON3)
                                          $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
   add_test(NAME sim_verdicts COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/verdicts.py
                                      $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
-  add_test(NAME sim_endings COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/endings.py $<TARGET_FILE:hanse_program>)
-  set_tests_properties(sim_planted_bugs sim_verdicts sim_endings PROPERTIES LABELS sim TIMEOUT 600)
-  set_tests_properties(sim_endings PROPERTIES SKIP_RETURN_CODE 77)
+  set_tests_properties(sim_planted_bugs sim_verdicts PROPERTIES LABELS sim TIMEOUT 600)
 endif()
+add_test(NAME sim_endings COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../search/endings.py
+                                  $<TARGET_FILE:hanse_program>)
+set_tests_properties(sim_endings PROPERTIES LABELS sim TIMEOUT 400 SKIP_RETURN_CODE 77)

@@ -1,8 +1,6 @@
-#!/usr/bin/env python3
 """Each way in which a run or a search can end has its own verdict, and all outputs agree on it.
 
-Usage: endings.py HANSE"""
-import importlib.util
+Usage: test/cluster/python/run.sh HANSE ../../search/endings.py HANSE"""
 import json
 import os
 import pty
@@ -14,14 +12,10 @@ import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
-from scenario_kit import ECHO, HANSE, ROOT, Case, main, skip
-
-if not importlib.util.find_spec("msgpack"):
-    skip("msgpack is not installed")
-sys.path.insert(0, str(ROOT / "apps/python"))
-os.environ["HANSE_PROGRAM"] = HANSE
 import hanse
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster"))
+from scenario_kit import ECHO, HANSE, ROOT, Case, main
 
 CALL = {"do": "call", "from": "c", "to": "c/e", "protocol": "echo/1.0", "body": ["a"]}
 TWO_CRASHES = [{"do": "crash", "from": "s", "at_ms": [300, 1000], "length_ms": 100}]
@@ -45,6 +39,8 @@ import asyncio, os, pathlib, hanse
 file = pathlib.Path(os.environ["HANSE_NODE_DIRECTORY"], "starts")
 with file.open("a") as marks: marks.write(".")
 class Starts:
+    def broadcast(self, caller, value): pass
+    async def read(self, caller): await asyncio.sleep(3600)
     def look(self, caller):
         assert len(file.read_text()) < 3, "grave"
         assert len(file.read_text()) < 2, "slight"
@@ -52,6 +48,15 @@ async def main():
     async with hanse.connect() as node: await (await node.engine("starts/1.0", name="starts")(Starts)).serve()
 asyncio.run(main())
 """
+
+
+def with_program(*steps, program=COUNTS_STARTS):
+    Path("e.py").write_text(program)
+    return {"nodes": [{"name": "s", "engines": [{"name": "starts", "command": ["python3", "e.py"]}]}], "steps": list(steps)}
+
+
+def ask(*body):
+    return {"do": "call", "from": "s", "to": "s/starts", "protocol": "starts/1.0", "body": body}
 
 
 def judge(name):
@@ -69,8 +74,7 @@ def after_crashes(*steps, **more):
 class Endings(Case):
     def setUp(self):
         super().setUp()
-        self.env.update(PYTHONPATH=str(ROOT / "apps/python"), PYTHONDONTWRITEBYTECODE="1",
-                        PATH=f"{Path(sys.executable).parent}:{self.env['PATH']}")
+        self.env["PATH"] = f"{Path(sys.executable).parent}:{self.env['PATH']}"
         Path("judges.py").write_text(JUDGES)
         Path("broken.py").write_text("def judge(run) pass")
 
@@ -120,10 +124,15 @@ class Endings(Case):
                 self.assertRaises(raised, hanse.sim.search, given, seeds=1, listed_faults=listed_faults)
 
     def test_the_failure_of_an_engine_is_not_hidden_by_a_check_without_evidence(self):
-        Path("e.py").write_text(COUNTS_STARTS.replace("async def main():", "async def main():\n    asyncio.get_running_loop().call_later(1, int, '')"))
-        nodes = [{"name": "s", "engines": [{"name": "starts", "command": ["python3", "e.py"]}]}]
-        steps = [{"do": "background", "name": "b", "steps": [{"do": "wait", "duration_ms": 2000}, judge("skips")]}, {"do": "join"}]
-        self.assertEqual(self.run_scenario("sim", {"nodes": nodes, "steps": steps}, status=1)["verdict"], "failed")
+        program = COUNTS_STARTS.replace("async def main():", "async def main():\n    asyncio.get_running_loop().call_later(1, int, '')")
+        steps = {"do": "background", "name": "b", "steps": [{"do": "wait", "duration_ms": 2000}, judge("skips")]}, {"do": "join"}
+        self.assertEqual(self.run_scenario("sim", with_program(*steps, program=program), status=1)["verdict"], "failed")
+
+    def test_a_replica_that_never_answers_fails_its_check(self):
+        check = {"do": "check_history", "protocol": "starts/1.0", "model": "broadcast", "at": ["s/starts"], "timeout_s": 1}
+        report = self.run_scenario("sim", with_program(ask("broadcast", 1), check), status=1)
+        self.assertEqual(report["verdict"], "failed")
+        self.assertIn("s/starts does not answer", report["reason"])
 
     def test_shrinking_keeps_the_assertion_and_the_step_that_have_failed(self):
         for checks in [judge("both")], [judge("grave"), judge("slight")], [{"do": "parallel", "steps": [judge("grave"), judge("slight")]}]:
@@ -132,10 +141,8 @@ class Endings(Case):
             self.assertEqual(len(failure["schedule"]), 2)
 
     def test_shrinking_keeps_the_exception_of_an_engine(self):
-        Path("e.py").write_text(COUNTS_STARTS)
-        nodes = [{"name": "s", "engines": [{"name": "starts", "command": ["python3", "e.py"]}]}]
-        look = {"do": "call", "from": "s", "to": "s/starts", "protocol": "starts/1.0", "body": ["look"]}
-        self.assertIn("AssertionError: grave", self.search({**after_crashes(), "nodes": nodes, "steps": [look]}, "--listed-faults")["failure"]["problem"])
+        failure = self.search(after_crashes() | with_program(ask("look")), "--listed-faults")["failure"]
+        self.assertIn("AssertionError: grave", failure["problem"])
 
     def test_the_actions_of_a_failure_have_the_times_of_its_record(self):
         for more in {}, {"crash_within_ms": 200}:
@@ -155,7 +162,7 @@ class Endings(Case):
             self.assertEqual((search.returncode, "no failure" in said, "INTERRUPTED" in said), (1, False, True), said)
 
     def test_only_a_terminal_gets_lines_of_progress(self):
-        """The search at the terminal starts later, so the other one has run for longer when the first line comes."""
+        # The search at the terminal starts later, so the other one has run for longer when the first line comes.
         Path("s.json").write_text(json.dumps(scenario(judge("signs"))))
         Path("idle.json").write_text(json.dumps(scenario()))
         options = "--seeds", "1000000", "--jobs", "1"

@@ -305,6 +305,11 @@ class Evidence(Searching):
         self.assertIn("a message for the attack", self.search(scenario, "--seeds", "8", status=1))
         self.assertIn("hit no message", self.run_scenario("sim", replicas(AGREEMENT, schedule=[{**lie, "handler": "degree"}]))["notes"][0])
 
+    def test_a_misspelt_field_is_no_bug_of_the_engines(self):
+        for check in {**AGREEMENT, "same": ["walue"]}, {**FOLLOWED, "same": ["heigth"]}:
+            self.assertRegex(self.search(replicas(check), status=1), "COULD NOT RUN: .* has no field")
+        self.assertEqual(list(Path().glob("sim-failure-*")), [])
+
     def test_a_search_without_a_check_fails(self):
         self.assertIn("INCONCLUSIVE: no run has checked anything", self.search(replicas(), "--seeds", "2", status=1))
 
