@@ -53,6 +53,13 @@ class FileFailed(Error, OSError):
     """A file of the program cannot be read or written."""
 
 
+def leaves_of(failure: BaseException) -> list[BaseException]:
+    """Returns the exceptions in a group, such as that of an `asyncio.TaskGroup`, or the exception itself."""
+    return [leaf for part in failure.exceptions for leaf in leaves_of(part)] if isinstance(failure, BaseExceptionGroup) else [failure]
+
+
 def is_answer(failure: BaseException) -> bool:
     """Returns whether a handler's exception is meant for the caller, and shows no mistake of the program."""
+    if isinstance(failure, BaseExceptionGroup):
+        return all(map(is_answer, failure.exceptions))
     return isinstance(failure, Mismatch) or isinstance(failure, Error) and not isinstance(failure, (BadType, BadValue))

@@ -12,7 +12,7 @@ from . import deadlines
 from .connection import Line
 from .declared import Signature
 from .description import describe
-from .errors import BadValue, Error, is_answer
+from .errors import BadValue, Error, is_answer, leaves_of
 from .values import DESCRIPTION_PROTOCOL, pack_results, unpack
 
 log = logging.getLogger("hanse")
@@ -116,7 +116,9 @@ def log_failure(failure: BaseException, engine: str, message: Line, is_awaited: 
 
 
 def why_of(failure: BaseException) -> Line:
-    """Returns the error that the caller gets."""
+    """Returns the error that the caller gets. Of a group of answers, that is the first, as with `asyncio.gather`."""
+    if is_answer(failure):
+        failure = leaves_of(failure)[0]
     why = failure if isinstance(failure, Error) else Error("engine_error", f"{type(failure).__name__}: {failure}")
     return {"code": _short(why.code), "detail": _short(why.detail)}
 

@@ -258,7 +258,8 @@ class Programs(Test):
                            "spin": "has not waited for 0.5 s", "raise": "has raised AssertionError: as planned",
                            "task": "has raised AssertionError: as planned", "kept": "has raised AssertionError: as planned",
                            "direct": "has raised AssertionError: as planned", "second": "has raised AssertionError: as planned",
-                           "gathered": "has raised ZeroDivisionError"}.items():
+                           "grouped": "has raised AssertionError: as planned", "factory": "has raised AssertionError: as planned",
+                           "clock": "sets a clock", "gathered": "has raised ZeroDivisionError"}.items():
             with self.subTest(what), unittest.mock.patch.dict(os.environ, HANSE_STEP_SECONDS="0.5" if what == "spin" else "20"):
                 problem = sim.run(scenario(call("do", what, timeout_s=5)), check=False).problem
                 self.assertIn(f"the program of a/plain {said}", problem)
@@ -267,6 +268,9 @@ class Programs(Test):
 
     def test_the_exception_of_a_task_may_be_taken_a_little_later(self):
         self.assertEqual(sim.run(scenario(call("do", "taken", timeout_s=5))).calls()[0].outcome, "ok")
+
+    def test_the_error_of_a_task_group_is_an_answer(self):
+        sim.run(scenario(call("pay_twice", "queue_full", expect_error="queue_full"), call("process")))
 
     def test_an_installed_module_is_imported_by_each_program(self):
         installed = pathlib.Path(sysconfig.get_path("purelib", "posix_user", {"userbase": str(self.folder)}))
@@ -321,6 +325,26 @@ class Programs(Test):
         runs = [sim.run(EXAMPLES / "raft.json", seed=3, set={"program": EXAMPLES / "raft.py", "rate": 1}) for _ in range(2)]
         self.assertEqual(*((run.report.trace_hash, run.events(), run.calls(), run._repr_html_()) for run in runs))
         self.assertGreater(len(runs[0].events("applied")), 30)
+
+
+class Idioms(Test):
+    @staticmethod
+    def calling(handler):
+        engine = {"name": "idioms", "command": ["python3", str(HERE / "idioms.py")]}
+        return {"nodes": [{"name": "a", "engines": [engine]}], "steps": [call(handler, to="a/idioms", timeout_s=60)]}
+
+    def test_they_give_the_same_results_as_in_plain_python(self):
+        plain = json.loads(self.shell(sys.executable, HERE / "idioms.py", "--plain"))
+        self.assertEqual(json.loads(sim.run(self.calling("results")).calls()[0].result), plain)
+
+    def test_only_the_seed_decides_the_order_of_sets(self):
+        def orders(seed, *options):
+            self.shell(PROGRAM, "sim", "run", self.file_with(self.calling("orders")), f"--seed={seed}", "--record=record.json", *options)
+            return sim.Run(json.loads((self.folder / "record.json").read_bytes())).calls()[0].result
+        first, other = orders(1), orders(2)
+        os.environ.update({f"UNRELATED_{number}": "x" * 9 * number for number in range(40)})
+        self.assertEqual(orders(1, "--trace=picture.html"), first)
+        self.assertEqual([kind for kind in first if first[kind] == other[kind]], ["with None"])
 
 
 class Judges(Test):
@@ -398,6 +422,51 @@ class Judges(Test):
         for judge in functools.wraps(has_added_once)(lambda run: not run.calls()), self.has_no_calls:
             with self.assertRaisesRegex(sim.Failure, r"Repeat it: hanse.sim.run\("):
                 sim.search(self.CALCULATOR, judge=judge, seeds=1, out=self.folder)
+
+    def test_a_seed_does_not_discard_the_schedule(self):
+        crash = {"do": "crash", "node": "a", "at_ms": 100, "down_ms": 10}
+        file = self.folder / self.file_with({**self.CALCULATOR, "seed": 5, "duration_ms": 500, "schedule": [crash]})
+        for seed in 5, 6:
+            run = sim.run(file, seed=seed)
+            self.assertEqual((run.seed, [fault.kind for fault in run.faults()]), (seed, ["crash"]))
+
+    def test_different_failures_keep_their_files(self):
+        def files_after(number):
+            given = {**self.CALCULATOR, "steps": [call("add", 1, number, to="a/calculator")]}
+            with self.assertRaises(sim.Failure):
+                sim.search(given, judge=has_added_once, seeds=1, out=self.folder / "out")
+            with self.assertRaises(sim.Failure):
+                sim.run(given, judge=has_added_once, out=self.folder / "out")
+            return {file.name: file.read_bytes() for file in (self.folder / "out").iterdir()}
+        first, second = files_after(1), files_after(2)
+        self.assertEqual((len(first), len(second)), (3, 6))
+        self.assertTrue(first.items() < second.items())
+        self.assertTrue(files_after(1) == second)
+
+    def test_a_judge_in_a_package_is_repeated(self):
+        (self.folder / "project.py").write_text("WRONG = 1")
+        for package, marks in ("test.inner", ["test", "test/inner"]), ("unmarked", []):
+            folder = self.folder / package.replace(".", "/")
+            folder.mkdir(parents=True)
+            for marked in marks:
+                (self.folder / marked / "__init__.py").touch()
+            (folder / "helpers.py").write_text("from project import WRONG\nresults = lambda run: [c.result for c in run.calls()]")
+            (folder / "judges.py").write_text(f"from .helpers import WRONG\nfrom {package}.helpers import results\n"
+                                              "def judge(run):\n    assert WRONG not in results(run), 'as planned'")
+            search = f"import hanse, {package}.judges as j; hanse.sim.search({self.CALCULATOR}, judge=j.judge, seeds=1)"
+            [hint] = re.findall("Repeat it: (.*)", self.shell(sys.executable, "-c", search, status=1))
+            self.assertIn("AssertionError: as planned", self.shell("sh", "-c", hint, status=1))
+
+    def test_no_judge_passes_because_python_has_dropped_its_assert(self):
+        (self.folder / "judges.py").write_text("def is_two(call):\n    assert call.result == 2\n"
+                                               "def asserts(run):\n    is_two(run.calls()[0])\n"
+                                               "def returns(run):\n    return run.calls()[0].result == 1\n")
+        os.environ["PYTHONOPTIMIZE"] = "1"
+        file = self.file_with({**self.CALCULATOR, "steps": [*self.CALCULATOR["steps"], {"do": "check_python", "judge": "judges.py:asserts"}]})
+        self.assertIn("AssertionError", self.shell(PROGRAM, "sim", "run", file, status=1))
+        run = f"import hanse, judges; hanse.sim.run({self.CALCULATOR}, judge=judges.%s)"
+        self.assertIn("has dropped any `assert` of is_two", self.shell(sys.executable, "-c", run % "asserts", status=1))
+        self.shell(sys.executable, "-c", run % "returns")
 
     def has_no_calls(self, run):
         return not run.calls()

@@ -77,6 +77,11 @@ class Plain:
             raise hanse.Error(how, "declined")
         await asyncio.sleep(100)
 
+    async def pay_twice(self, caller, how):
+        async with asyncio.TaskGroup() as group:
+            for _ in range(2):
+                group.create_task(self.pay(caller, how))
+
     async def await_cancelled(self, caller):
         timer = asyncio.create_task(asyncio.sleep(9))
         timer.cancel()
@@ -139,8 +144,10 @@ class Plain:
                 case "process":
                     subprocess.run(["true"], check=False)
                 case "spin":
-                    while time.time():
+                    while True:
                         pass
+                case "clock":
+                    time.clock_settime(time.CLOCK_MONOTONIC, 0)  # no system would allow it
                 case "die":
                     os._exit(1)
                 case "stop":
@@ -168,6 +175,13 @@ class Plain:
             with contextlib.suppress(ZeroDivisionError):
                 await asyncio.gather(self.do(caller, "divide"), self.do(caller, "raise"))
             await asyncio.sleep(0.01)
+        if what == "grouped":
+            async with asyncio.TaskGroup() as group:
+                group.create_task(self.pay(caller, "expired"))
+                group.create_task(self.do(caller, "raise"))
+        if what == "factory":
+            asyncio.get_running_loop().set_task_factory(lambda loop, work, **options: asyncio.tasks.Task(work, loop=loop, **options))
+            await self.do(caller, "kept")
         if what == "taken":
             self.kept = asyncio.create_task(self.do(caller, "divide"))
             await asyncio.sleep(0.5)

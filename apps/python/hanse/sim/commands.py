@@ -22,6 +22,7 @@ from ..errors import BadType, Error
 from ..process import _bytes_of, _read_config, _text_of
 from ..program import find_program
 from . import judges
+from .dropped_assertions import refusing_dropped_assertions
 from .judges import Judge
 from .records import Record, Run
 
@@ -52,8 +53,7 @@ def run(scenario: Scenario, *, seed: int | None = None, judge: Judge | None = No
         if check:
             command.check_judged(done.report)
         if out is not None or done.problem and check:
-            done.picture = _folder(out) / f"sim-run-{done.seed}.html"
-            done.picture.write_text(done._page, encoding="utf-8")
+            [done.picture] = _keep([command.picture], f"sim-run-{done.seed}", out)
     if done.problem and check:
         faults = [f"{f.at_ms:g} {f.kind} {f.detail or f.place}" for f in done.faults()]
         raise Failure(_failure_text(done.seed, done.problem, faults, done.report.get("notes", []), done.picture), done) from command.raised
@@ -73,9 +73,8 @@ def search(scenario: Scenario, *, judge: Judge | None = None, seeds: int | None 
         summary = command.perform("search", *options)
         command.check_judged(summary)
         found = summary.get("failure", {})
-        for key in {"file", "picture"} & found.keys():
-            out = _folder(out)
-            found[key] = str(shutil.copy(_path_of(found[key]), out))
+        if written := {key: _path_of(found[key]) for key in ("file", "picture") if key in found}:
+            found.update(zip(written, map(str, _keep(list(written.values()), written["file"].stem, out))))
     if summary["interrupted"]:
         raise KeyboardInterrupt
     if not found:
@@ -119,10 +118,26 @@ def _failure_text(seed: int, problem: str, faults: list[str], notes: list[str], 
     return "\n".join(lines + [f"See it:    {picture}"] * (picture is not None))
 
 
-def _folder(out: Folder) -> Path:
+def _keep(files: list[Path], stem: str, out: Folder) -> list[Path]:
+    """Copies files that belong together into `out` or a temporary folder, and returns the copies. Their name gets a number if
+    other files have it, such as those of another test."""
     folder = Path(tempfile.mkdtemp(prefix="hanse-sim-") if out is None else out).absolute()
     folder.mkdir(parents=True, exist_ok=True)
-    return folder
+    name, number = stem, 1
+    while not all(_create(folder / (name + file.suffix), file.read_bytes()) for file in files):
+        number += 1
+        name = f"{stem}-{number}"
+    return [folder / (name + file.suffix) for file in files]
+
+
+def _create(file: Path, content: bytes) -> bool:
+    """Returns false if the file exists with another content."""
+    try:
+        with file.open("xb") as created:
+            created.write(content)
+    except FileExistsError:
+        return file.is_file() and file.read_bytes() == content
+    return True
 
 
 def _path_of(text: str) -> Path:
@@ -142,6 +157,7 @@ class _Command:
         judges.check_not_loading()
         self._judges = {judges.name_of(judge): judge} if judge is not None else {}
         self._scenario = scenario
+        self._name = Path(scenario).name if isinstance(scenario, (str, os.PathLike)) else "scenario.json"
         self._variables = dict(variables or {})
         self.raised: BaseException | None = None  # by the last judge
         self._skip: BaseException | None = None  # of any judge
@@ -149,21 +165,26 @@ class _Command:
 
     def __enter__(self) -> _Command:
         self._folder = Path(tempfile.mkdtemp(prefix="hanse-sim-"))
+        self.picture = self._folder / "picture.html"  # of `run`
         return self
 
     def __exit__(self, *_: object) -> None:
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def run(self, seed: int | None) -> Run:
-        record, picture, logs = (self._folder / name for name in ("record", "picture.html", "logs"))
-        report = self.perform("run", f"--record={record}", f"--trace={picture}", f"--logs={logs}",
-                              *([] if seed is None else [f"--seed={seed}"]))
+        record, logs = self._folder / "record", self._folder / "logs"
+        options = [f"--record={record}", f"--trace={self.picture}", f"--logs={logs}"]
+        if seed is not None and "schedule" in (document := self._document()):  # `--seed` would discard the schedule
+            self._scenario = document | {"seed": seed}
+        elif seed is not None:
+            options.append(f"--seed={seed}")
+        report = self.perform("run", *options)
         if report["directory"]:
             shutil.rmtree(_path_of(report["directory"]), ignore_errors=True)  # a failure leaves it
         if report["interrupted"]:
             raise KeyboardInterrupt
         done = Run(json.loads(record.read_bytes()))
-        done.report, done._page = report, picture.read_text(encoding="utf-8")
+        done.report, done._page = report, self.picture.read_text(encoding="utf-8")
         done.logs = {log.stem: log.read_text(encoding="utf-8", errors="replace") for log in sorted(logs.glob("*.log"))}
         if not report["ok"]:
             steps = report["steps"] if isinstance(report["steps"], list) else []
@@ -183,7 +204,8 @@ class _Command:
         words = [find_program(), "--json", "sim", what, f"--failures={self._folder}", *options, "--", self._file()]
         with tempfile.TemporaryFile() as printed, tempfile.TemporaryFile() as errors:
             for connection in _requests_of(words, printed.fileno(), errors.fileno()):
-                self.raised = judges.answer(connection, self._judges)
+                with refusing_dropped_assertions():
+                    self.raised = judges.answer(connection, self._judges)
                 if judges.is_skip(self.raised):
                     self._skip = self.raised
             printed.seek(0)
@@ -195,17 +217,18 @@ class _Command:
                     return Record(document)
         raise self._skip or Error("bad_config", complaints.strip() or output.strip() or "the simulator has died")
 
+    def _document(self) -> dict[str, Any]:
+        if isinstance(self._scenario, Mapping):
+            return dict(self._scenario)
+        try:
+            return _read_config(Path(self._scenario))
+        except (OSError, TypeError, ValueError) as e:
+            raise Error("bad_config", f"cannot read the scenario {self._scenario}: {e}") from None
+
     def _file(self) -> str:
-        given = self._scenario
-        if isinstance(given, Mapping):
-            document, name = dict(given), "scenario.json"
-        elif not self._judges and not self._variables:
-            return os.fspath(given)
-        else:
-            try:
-                document, name = _read_config(Path(given)), Path(given).name
-            except (OSError, TypeError, ValueError) as e:
-                raise Error("bad_config", f"cannot read the scenario {given}: {e}") from None
+        if not isinstance(self._scenario, Mapping) and not self._judges and not self._variables:
+            return os.fspath(self._scenario)
+        document = self._document()
         if self._variables:
             if unknown := self._variables.keys() - document.get("set", {}).keys():
                 raise Error("bad_config", f"the scenario has no variable {min(unknown)!r} in \"set\"")
@@ -214,7 +237,7 @@ class _Command:
             step = {"do": "check_python", "judge": judge.replace("${", "${$}{")}
             if step not in document.get("steps", ()):  # the file of a failure has it
                 document["steps"] = [*document.get("steps", ()), {"do": "join"}, step]
-        file = self._folder / "given" / name
+        file = self._folder / "given" / self._name
         file.parent.mkdir(exist_ok=True)
         try:
             file.write_bytes(_bytes_of(_json_of(document)))

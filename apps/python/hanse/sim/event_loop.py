@@ -6,96 +6,41 @@ import asyncio
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from ..errors import Error
-from .lockstep import NodeSocket, simulator
-from .seeded import seeded_hash
-
-UNTAKEN_SECONDS_MAX = 1.0
-
-
-class _Task(asyncio.Task[Any]):
-    __hash__ = seeded_hash  # asyncio keeps tasks and futures in sets
-    waiters = 0  # such as `gather` or `wait`, which may take the exception much later
-
-    def __init__(self, coroutine: Any, **options: Any):
-        super().__init__(coroutine, **options)
-        _watch(self)
-
-    def add_done_callback(self, callback: Callable[[Any], object], /, **options: Any) -> None:
-        self.waiters += 1
-        super().add_done_callback(callback, **options)
-
-    def remove_done_callback(self, callback: Callable[[Any], object], /) -> int:
-        self.waiters -= 1  # `wait` has returned, so it is the program's turn to take the exception
-        if self.done():
-            _watch(self)
-        return super().remove_done_callback(callback)
-
-
-class _Future(asyncio.Future[Any]):
-    __hash__ = seeded_hash
-
-
-def _watch(future: asyncio.Future[Any]) -> None:
-    """Reports an exception that nobody takes. asyncio does so only when the future is freed, which a kept task never is."""
-
-    def look(_: object) -> None:
-        failure = getattr(future, "_exception")
-        if getattr(future, "_log_traceback") and (isinstance(failure, AssertionError) or getattr(future, "waiters", 0) <= 0):
-            VirtualLoop.on_lost_exception(failure)
-
-    def look_later(_: object) -> None:
-        failure = getattr(future, "_exception")
-        if getattr(future, "_log_traceback") and not isinstance(failure, (TimeoutError, Error)):
-            future.get_loop().call_later(0 if isinstance(failure, AssertionError) else UNTAKEN_SECONDS_MAX, look, None)
-
-    asyncio.Future.add_done_callback(future, look_later)
-
-
-def watch_tasks() -> None:
-    """Extends the watch to `asyncio.Task(…)` and to `gather`, which drops the exceptions that come after the first."""
-    gather = asyncio.gather
-
-    def watched_gather(*work: Any, return_exceptions: bool = False) -> asyncio.Future[Any]:
-        outer = gather(*work, return_exceptions=return_exceptions)
-
-        def look(child: asyncio.Future[Any]) -> None:
-            failure = getattr(child, "_exception")
-            if isinstance(failure, AssertionError) and outer.done() and failure is not getattr(outer, "_exception"):
-                VirtualLoop.on_lost_exception(failure)
-
-        for child in () if return_exceptions else getattr(outer, "_children", ()):
-            child.add_done_callback(look)
-        _watch(outer)
-        return outer
-
-    setattr(asyncio, "gather", watched_gather)
-    setattr(asyncio, "Task", _Task)
+from .lockstep import MARGIN_NS, NodeSocket, simulator
+from .lost_exceptions import LostExceptions
 
 
 class VirtualLoop(asyncio.BaseEventLoop):
     """It is its own selector."""
 
-    on_lost_exception: Callable[[BaseException], None]  # of a task or callback whose result no code has looked at
     _ready: Any
+    _scheduled: list[asyncio.TimerHandle]
 
     def __init__(self) -> None:
         super().__init__()
         self._selector = self
-        self._clock_resolution = 1e-6
+        self._clock_resolution = -MARGIN_NS / 2e9  # a timer fires only when the clocks are clearly past it
         self._readers: dict[NodeSocket, Callable[[], None]] = {}
-        self.set_task_factory(lambda loop, coroutine, **options: _Task(coroutine, loop=loop, **options))
+        self._lost_exceptions = LostExceptions()
 
     def time(self) -> float:
-        return simulator.now_ms / 1000
-
-    def create_future(self) -> asyncio.Future[Any]:
-        return _Future(loop=self)
+        return simulator.read_clock() / 1_000_000_000
 
     def select(self, timeout: float | None) -> list[Callable[[], None]]:
-        if timeout != 0:
-            simulator.wait(self._has_work, simulator.after(timeout))
+        if timeout is None:
+            simulator.wait(self._has_work)
+        elif timeout > 0:
+            simulator.sleep(timeout, self._has_work)
+        elif simulator.is_polling:
+            simulator.wait(lambda: True)  # the threads of durable engines get their turns
+        elif self._scheduled and self._scheduled[0].when() <= self.time():
+            simulator.sleep(0)
+        self._lost_exceptions.before_round(self._ready)
         return [read for connection, read in self._readers.items() if connection.unread]
+
+    def _run_once(self) -> None:
+        getattr(super(), "_run_once")()
+        self._lost_exceptions.after_round()
 
     def _has_work(self) -> bool:
         return bool(self._ready) or any(connection.unread for connection in self._readers)
@@ -129,7 +74,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         if isinstance(context.get("exception"), BaseException):
-            VirtualLoop.on_lost_exception(context["exception"])
+            LostExceptions.report(context["exception"])
         super().default_exception_handler(context)
 
     def _refuse_file(self, *_: object, **__: object) -> NoReturn:

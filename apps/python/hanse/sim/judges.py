@@ -39,17 +39,35 @@ def name_of(judge: Judge) -> str:
 
 @functools.cache
 def _module_in(file: str) -> Any:
-    spec = importlib.util.spec_from_file_location(f"hanse_judges_{Path(file).stem}", file)
+    """Imports the file under a name of its own, because the caller may have imported an earlier version."""
+    root, package = _package_of(Path(file))
+    spec = importlib.util.spec_from_file_location(".".join([*package, f"hanse_judges_{Path(file).stem}"]), file)
     if not spec or not spec.loader:
         raise Error("not_found", f"{file} is no Python file")
     module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-    sys.path.append(os.path.dirname(file))
+    is_in_package = Path(file).with_name("__init__.py").is_file()
+    if is_in_package and str(root) not in sys.path:
+        sys.path.insert(0, str(root))  # first, because Python has a package `test` of its own
+    sys.path += [folder for folder in (os.path.dirname(file), os.getcwd()) if folder not in sys.path]
     _loading.append(file)
     try:
+        if is_in_package and package:
+            importlib.import_module(".".join(package))
         spec.loader.exec_module(module)
     finally:
         _loading.pop()
     return module
+
+
+def _package_of(file: Path) -> tuple[Path, tuple[str, ...]]:
+    """Returns the folder in which the file's package lies, and the parts of the package's name. Without `__init__.py`, that
+    name begins at the current directory."""
+    root = file.parent
+    while root.name.isidentifier() and (root / "__init__.py").is_file():
+        root = root.parent
+    if root == file.parent and file.is_relative_to(Path.cwd()):
+        root = Path.cwd()
+    return root, file.parent.relative_to(root).parts
 
 
 def check_not_loading() -> None:

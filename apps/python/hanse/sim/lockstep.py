@@ -19,6 +19,16 @@ from .tracebacks import describe
 
 Condition = Callable[[], object]
 
+MARGIN_NS = 1000  # that each sleep adds; it exceeds the precision of `time.time()`
+AHEAD_NS_MAX = 100_000  # the sum of these margins at which a sleep takes one more millisecond of the simulator
+FREE_READS = 10_000  # of the clock without waiting; with fewer, a long handler would take virtual time
+POLL_NS = 5000  # that each further reading takes; with less, a program that polls needs more real time
+
+
+def _millisecond_of(time_ns: int) -> int:
+    """Returns the first millisecond of the simulator in which a program may see this time."""
+    return -((AHEAD_NS_MAX - time_ns) // 1_000_000)
+
 
 class _Turns:
     """Lets a thread run only while the main thread waits for it."""
@@ -41,6 +51,8 @@ class Simulator:
         self.is_waiting = False  # for the simulator
         self.inputs: dict[int, bytearray] = {}  # what the node has written to each connection
         self._socket: socket.socket | None = None
+        self._now_ns = 0  # what the program sees; a little ahead of `now_ms` after a sleep
+        self._reads = 0  # of the clock since the program has waited
         self._output: list[bytes] = []
         self._threads: dict[threading.Thread, _Turns] = {}
 
@@ -71,9 +83,27 @@ class Simulator:
         """Fails the run because the caller would break the lock-step."""
         self.fail(*describe(f"{what}, which the simulator cannot follow; {advice}", traceback.extract_stack()))
 
-    def after(self, seconds: float | None) -> float:
-        """Returns the first millisecond at which so much time has passed."""
-        return math.inf if seconds is None or seconds == math.inf else self.now_ms + math.ceil(seconds * 1000 - 1e-4)
+    @property
+    def is_polling(self) -> bool:
+        return self._reads > FREE_READS
+
+    def read_clock(self) -> int:
+        """Returns nanoseconds. No two readings are equal, so timers of the same length fire in the order in which they were set.
+        Time passes for a program that polls the clock. No other thread runs meanwhile, because the caller may hold a lock."""
+        self._reads += 1
+        self._now_ns += POLL_NS if self.is_polling else 1
+        while self.is_polling and self._socket and not self.is_waiting and self.now_ms < _millisecond_of(self._now_ns):
+            self._step(_millisecond_of(self._now_ns))
+        return self._now_ns
+
+    def sleep(self, seconds: float, is_done: Condition = bool) -> None:
+        """Lets more than that time pass, unless the condition holds earlier. As on a real machine, the clocks then show a little
+        more than the deadline, so no rounding of floats makes a sleep look too short."""
+        until_ns = self._now_ns + math.ceil(seconds * 1e9) + MARGIN_NS
+        until_ms = _millisecond_of(until_ns)
+        self.wait(is_done, until_ms)
+        if self.now_ms >= until_ms:
+            self._now_ns = max(self._now_ns, until_ns)
 
     def wait(self, is_done: Condition, until_ms: float = math.inf) -> None:
         """Lets time pass until the condition holds, or until that time."""
@@ -86,12 +116,15 @@ class Simulator:
             self._run_threads()
             if until_ms <= self.now_ms or is_done():
                 return
-            wake_ms = min([until_ms, *(turns.until_ms for turns in self._threads.values())])
-            self._output.append(b'0 {"wake_ms":null}\n' if wake_ms > 1e12 else b'0 {"wake_ms":%d}\n' % int(wake_ms))
-            self.is_waiting = True
-            self._flush()
-            self._read_step()
-            self.is_waiting = False
+            self._reads = 0
+            self._step(min([until_ms, *(turns.until_ms for turns in self._threads.values())]))
+
+    def _step(self, wake_ms: float) -> None:
+        self.is_waiting = True
+        self._output.append(b'0 {"wake_ms":null}\n' if wake_ms > 1e12 else b'0 {"wake_ms":%d}\n' % int(wake_ms))
+        self._flush()
+        self._read_step()
+        self.is_waiting = False
 
     def adopt(self, thread: threading.Thread) -> None:
         """Makes a thread, which has not started, take turns with the main one. It may block only in `wait`."""
@@ -124,6 +157,7 @@ class Simulator:
             connection, _, line = self._read_line().partition(b" ")
             if connection == b"0":
                 self.now_ms, wall_ms = map(int, line.split())
+                self._now_ns = max(self._now_ns, self.now_ms * 1_000_000)
                 self.wall_ahead_ms = wall_ms - self.now_ms  # it grows when the machine sleeps
                 self.steps += 1
                 return

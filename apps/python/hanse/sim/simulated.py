@@ -24,8 +24,9 @@ from .. import connection
 from ..errors import is_answer
 from ..handlers import failure_watchers
 from . import field_names, seeded
-from .event_loop import VirtualLoop, watch_tasks
+from .event_loop import VirtualLoop
 from .lockstep import NodeSocket, Queue, simulator
+from .lost_exceptions import LostExceptions
 from .tracebacks import describe, describe_exception, is_installed, place_of
 
 STEP_SECONDS = 20.0  # of real time without waiting; from 60 on, a search ends the run first, without a traceback
@@ -48,7 +49,6 @@ class Program:
         sys.path.insert(0, os.getcwd() if file == "-m" else os.path.dirname(os.path.realpath(file)))
         seeded.install()
         _replace_waiting()
-        watch_tasks()
         with contextlib.suppress(Exception):  # `run` meets the same error, and reports it
             if file != "-m":
                 self._code = self._compile()
@@ -119,7 +119,7 @@ def _replace_waiting() -> None:
     setattr(connection, "_connect", connect)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", DeprecationWarning)
-        setattr(asyncio.get_event_loop_policy(), "new_event_loop", VirtualLoop)
+        setattr(type(asyncio.get_event_loop_policy()), "_loop_factory", VirtualLoop)
     for name, module in list(sys.modules.items()):
         if name.startswith("hanse.") and name != __name__ and getattr(module, "queue", None) is queue:
             setattr(module, "queue", types.SimpleNamespace(SimpleQueue=Queue))
@@ -155,7 +155,7 @@ def _fail_at_exceptions(is_faulty: bool) -> None:
         if not isinstance(failure, asyncio.CancelledError):
             judge(failure)
 
-    VirtualLoop.on_lost_exception = judge_lost
+    LostExceptions.report = judge_lost
     failure_watchers.append(judge)
 
 
