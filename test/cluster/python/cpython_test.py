@@ -5,7 +5,6 @@ program waits. A test may be refused because it needs a thread, a socket or a pr
 fails in plain Python."""
 
 import collections
-import fnmatch
 import importlib
 import importlib.util
 import json
@@ -22,12 +21,10 @@ from hanse.sim.lockstep import simulator
 from hanse.sim.simulated import Program
 
 QUICK = ["test_abc", "test_class", "test_sched", "test_time", "test_asyncio.test_taskgroups", "test_asyncio.test_timeouts"]
-MORE = ["test_asyncgen", "test_contextlib_async", "test_copy", "test_dataclasses", "test_descr", "test_enum", "test_functools",
-        "test_genericclass", "test_hash", "test_logging", "test_secrets", "test_subclassinit", "test_super", "test_types", "test_typing",
-        "test_weakset"]
+MORE = ["datetimetester", "test_asyncgen", "test_contextlib_async", "test_copy", "test_dataclasses", "test_descr", "test_enum",
+        "test_functools", "test_genericclass", "test_hash", "test_logging", "test_secrets", "test_subclassinit", "test_super", "test_types",
+        "test_typing", "test_weakref", "test_weakset"]
 REFUSAL = "which the simulator cannot follow"
-# The tests that differ on purpose. docs/reference/python-sim.md names the same reasons.
-DIFFERENT = {}
 
 
 def tests_in(suite):
@@ -41,7 +38,7 @@ def run_in_program():
         unittest.TestSuite([test]).run(result)
         problems = [text for _, text in result.errors + result.failures]
         simulator.tell(outcome="failed" if problems else "skipped" if result.skipped else "passed", text="\n".join(problems))
-        simulator._flush()
+        simulator.sleep(0.001)  # sends it
     os._exit(0)
 
 
@@ -110,12 +107,10 @@ def main(arguments):
         with tempfile.TemporaryDirectory() as folder:
             said = subprocess.run([sys.executable, __file__, "--module", module], cwd=folder, stdout=subprocess.PIPE, check=True).stdout
             for test, outcome, text in json.loads(said.splitlines()[-1]):
-                if outcome == "failed" and any(fnmatch.fnmatch(test, pattern) for pattern in DIFFERENT):
-                    outcome = "differ on purpose"
-                elif outcome == "failed" and fails_in_plain_python(test, folder):
-                    outcome = "fail in plain Python"
-                elif outcome == "failed":
-                    print(f"FAILED: {test}\n{text}")
+                if outcome == "failed" and fails_in_plain_python(test, folder):
+                    outcome = "failed in plain Python, too"
+                if outcome.startswith("failed"):
+                    print(f"{test} has {outcome}:\n{text}")
                 counts[outcome] += 1
         print(f"{module}: {dict(counts)}", flush=True)
         total += counts

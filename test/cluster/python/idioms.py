@@ -154,6 +154,7 @@ class Idioms:
         return json.dumps(found)
 
     async def orders(self, caller):
+        assert hash(None) == 0xFCA86420  # that of Python 3.12; an address would differ from run to run in a container
         makers = {kind.__name__: kind for kind in (*CLASSES, asyncio.Event, asyncio.Future)}
         makers |= {"functions": lambda: lambda: 0, "classes": lambda: type("Made", (), {}), "methods": lambda: Plain().handle,
                    "partials": lambda: functools.partial(int)}

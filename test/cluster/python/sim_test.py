@@ -467,6 +467,8 @@ class Judges(Test):
         run = f"import hanse, judges; hanse.sim.run({self.CALCULATOR}, judge=judges.%s)"
         self.assertIn("has dropped any `assert` of is_two", self.shell(sys.executable, "-c", run % "asserts", status=1))
         self.shell(sys.executable, "-c", run % "returns")
+        without_file = f"import hanse\ndef judge(run):\n    assert not run.calls()\nhanse.sim.run({self.CALCULATOR}, judge=judge)"
+        self.assertIn("has dropped any `assert` of judge", self.shell(sys.executable, "-c", without_file, status=1))
 
     def has_no_calls(self, run):
         return not run.calls()

@@ -21,7 +21,7 @@ class _Function:
         return self._replacement(*arguments, **options)
 
     def __reduce__(self) -> str:
-        return self.__name__
+        return str(self.__name__)
 
     def __repr__(self) -> str:
         return repr(self._original)

@@ -7,7 +7,6 @@ import logging
 import operator
 import sys
 import time
-import warnings
 from collections.abc import Callable
 from typing import Any, NoReturn
 
@@ -86,9 +85,7 @@ def _replace_calendars() -> None:
         return cls.fromtimestamp(_wall_seconds(), tz)
 
     def utcnow(cls: type[datetime.datetime]) -> datetime.datetime:
-        if sys.version_info >= (3, 12):
-            warnings.warn("datetime.datetime.utcnow() is deprecated", DeprecationWarning, stacklevel=2)
-        return now(cls, datetime.UTC).replace(tzinfo=None)
+        return cls.utcfromtimestamp(_wall_seconds())
 
     replace_functions(time, gmtime=now_unless_given(time.gmtime), localtime=now_unless_given(localtime), ctime=now_unless_given(time.ctime),
                       asctime=lambda *when: asctime(*when or [localtime(_wall_seconds())]),

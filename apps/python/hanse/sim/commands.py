@@ -123,21 +123,22 @@ def _keep(files: list[Path], stem: str, out: Folder) -> list[Path]:
     other files have it, such as those of another test."""
     folder = Path(tempfile.mkdtemp(prefix="hanse-sim-") if out is None else out).absolute()
     folder.mkdir(parents=True, exist_ok=True)
-    name, number = stem, 1
-    while not all(_create(folder / (name + file.suffix), file.read_bytes()) for file in files):
+    copies, number = [folder / (stem + file.suffix) for file in files], 1
+    while any(map(_differs, copies, files)) or not all(map(_create, copies, files)):
         number += 1
-        name = f"{stem}-{number}"
-    return [folder / (name + file.suffix) for file in files]
+        copies = [folder / f"{stem}-{number}{file.suffix}" for file in files]
+    return copies
 
 
-def _create(file: Path, content: bytes) -> bool:
-    """Returns false if the file exists with another content."""
-    try:
-        with file.open("xb") as created:
-            created.write(content)
-    except FileExistsError:
-        return file.is_file() and file.read_bytes() == content
-    return True
+def _differs(copy: Path, file: Path) -> bool:
+    return os.path.lexists(copy) and not (copy.is_file() and copy.read_bytes() == file.read_bytes())
+
+
+def _create(copy: Path, file: Path) -> bool:
+    """Returns false if a test that runs at the same time has taken the name."""
+    with contextlib.suppress(FileExistsError), copy.open("xb") as created:
+        created.write(file.read_bytes())
+    return not _differs(copy, file)
 
 
 def _path_of(text: str) -> Path:
@@ -204,7 +205,7 @@ class _Command:
         words = [find_program(), "--json", "sim", what, f"--failures={self._folder}", *options, "--", self._file()]
         with tempfile.TemporaryFile() as printed, tempfile.TemporaryFile() as errors:
             for connection in _requests_of(words, printed.fileno(), errors.fileno()):
-                with refusing_dropped_assertions():
+                with refusing_dropped_assertions(self._judges.values()):
                     self.raised = judges.answer(connection, self._judges)
                 if judges.is_skip(self.raised):
                     self._skip = self.raised

@@ -6,7 +6,7 @@ import ast
 import contextlib
 import inspect
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from types import CodeType, FrameType
 
 from ..errors import Error
@@ -14,7 +14,7 @@ from .tracebacks import is_installed
 
 
 @contextlib.contextmanager
-def refusing_dropped_assertions() -> Iterator[None]:
+def refusing_dropped_assertions(judges: Iterable[object]) -> Iterator[None]:
     """Raises `Error` if the block has called a function of the user that has lost an `assert`. pytest keeps those of tests."""
     if not sys.flags.optimize:
         yield
@@ -31,8 +31,9 @@ def refusing_dropped_assertions() -> Iterator[None]:
         yield
     finally:
         sys.setprofile(before)
+    files_of_judges = {getattr(getattr(judge, "__code__", None), "co_filename", None) for judge in judges}  # these may be installed
     for code in called:
-        if not is_installed(code.co_filename) and _may_assert(code):
+        if (code.co_filename in files_of_judges or not is_installed(code.co_filename)) and _may_assert(code):
             raise Error("bad_config", f"Python has dropped any `assert` of {code.co_qualname} in {code.co_filename}, so the judge could "
                                       "pass a wrong run; start Python without -O and PYTHONOPTIMIZE")
 

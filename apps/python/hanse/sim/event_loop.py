@@ -9,6 +9,8 @@ from typing import Any, NoReturn
 from .lockstep import MARGIN_NS, NodeSocket, simulator
 from .lost_exceptions import LostExceptions
 
+NETWORK = "uses a socket", "reach others through engines"
+
 
 class VirtualLoop(asyncio.BaseEventLoop):
     """It is its own selector."""
@@ -80,4 +82,8 @@ class VirtualLoop(asyncio.BaseEventLoop):
     def _refuse_file(self, *_: object, **__: object) -> NoReturn:
         simulator.refuse("waits for a file or a process", "reach others through engines")
 
+    def _refuse_socket(self, *_: object, **__: object) -> NoReturn:
+        simulator.refuse(*NETWORK)
+
+    create_unix_connection = create_unix_server = _refuse_socket
     _make_read_pipe_transport = _make_write_pipe_transport = _make_subprocess_transport = _refuse_file

@@ -5,6 +5,7 @@ The watch reads the callbacks that the event loop is about to run. So tasks and 
 from __future__ import annotations
 
 import asyncio
+import gc
 import weakref
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -38,13 +39,15 @@ class LostExceptions:
         self._running.clear()
 
     def _hand_over(self, failed: asyncio.Future[Any], callback: object) -> None:
+        if getattr(getattr(callback, "func", None), "__name__", "") == "_discard_awaited_by":  # the bookkeeping of Python 3.14
+            return
         self._takers[failed] = self._takers.get(failed, 0) + 1
         if waiter := _variable_of(callback, "waiter"):  # of `wait`; when that returns, it is the program's turn
             waiter.add_done_callback(lambda _: self._hand_back(failed))
         elif (outer := _variable_of(callback, "outer")) and hasattr(outer, "_children") and not _variable_of(callback, "return_exceptions"):
             self._running.append(outer)
-            if _is_assertion(failure := _exception_of(failed)):  # `gather` drops the exceptions that come after the first
-                outer.get_loop().call_soon(lambda: failure is _exception_of(outer) or LostExceptions.report(failure))
+            if _is_assertion(failure := _exception_of(failed)):
+                outer.get_loop().call_soon(_report_if_dropped, failure, outer)
 
     def _hand_back(self, failed: asyncio.Future[Any]) -> None:
         self._takers[failed] -= 1
@@ -56,10 +59,16 @@ class LostExceptions:
             return
 
         def report_if_untaken() -> None:
-            if _is_untaken(future) and (_is_assertion(failure) or not self._takers.get(future)):
+            if _is_untaken(future) and (_is_assertion(failure) or not self._takers.get(future) and not _is_gathered(future)):
                 LostExceptions.report(failure)
 
         future.get_loop().call_later(0 if _is_assertion(failure) else UNTAKEN_SECONDS_MAX, report_if_untaken)
+
+
+def _report_if_dropped(failure: BaseException, outer: asyncio.Future[Any]) -> None:
+    """`gather` drops the exceptions that come after the first."""
+    if failure is not _exception_of(outer):
+        LostExceptions.report(failure)
 
 
 def _exception_of(future: asyncio.Future[Any]) -> Any:
@@ -69,6 +78,12 @@ def _exception_of(future: asyncio.Future[Any]) -> Any:
 
 def _is_untaken(future: asyncio.Future[Any]) -> bool:
     return bool(getattr(future, "_log_traceback"))
+
+
+def _is_gathered(future: asyncio.Future[Any]) -> bool:
+    """From Python 3.12 on, `gather` adds no callback to a task that has ended. This search is slow, but the run is about to fail."""
+    return any(issubclass(type(outer), asyncio.Future) and not outer.done() and future in getattr(outer, "_children", ())
+               for outer in gc.get_objects())
 
 
 def _is_assertion(failure: BaseException) -> bool:

@@ -24,7 +24,7 @@ from .. import connection
 from ..errors import is_answer
 from ..handlers import failure_watchers
 from . import field_names, seeded
-from .event_loop import VirtualLoop
+from .event_loop import NETWORK, VirtualLoop
 from .lockstep import NodeSocket, Queue, simulator
 from .lost_exceptions import LostExceptions
 from .tracebacks import describe, describe_exception, is_installed, place_of
@@ -34,10 +34,9 @@ STEP_SECONDS = 20.0  # of real time without waiting; from 60 on, a search ends t
 _SHARED_PACKAGES = {*sys.stdlib_module_names, "cryptography", "hanse", "nacl", "numpy"}
 _THREAD = "starts a thread", "use a task"
 _PROCESS = "starts a process", "name it as another engine of the scenario"
-_NETWORK = "uses a socket", "reach others through engines"
 _REFUSED = {"_thread.start_new_thread": _THREAD, "_thread.start_joinable_thread": _THREAD, "subprocess.Popen": _PROCESS,
             "os.fork": _PROCESS, "os.forkpty": _PROCESS, "os.posix_spawn": _PROCESS, "os.system": _PROCESS, "os.exec": _PROCESS,
-            "socket.__new__": _NETWORK, "socket.getaddrinfo": _NETWORK, "socket.gethostbyname": _NETWORK}
+            "socket.__new__": NETWORK, "socket.getaddrinfo": NETWORK, "socket.gethostbyname": NETWORK}
 
 
 class Program:
@@ -84,6 +83,8 @@ class Program:
         _fail_at_exceptions(orders["is_faulty"])
         _refuse_escapes()
         _watch_steps()
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])  # Ctrl-C is for the simulator, whatever handler the program sets
+        signal.signal(signal.SIGINT, signal.default_int_handler)
         try:
             self._run_main([os.fsdecode(word.encode()) for word in orders["program"]])
         except SystemExit as e:
