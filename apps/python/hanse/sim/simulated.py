@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from .. import connection
-from ..errors import is_answer
+from ..errors import is_answer, leaves_of
 from ..handlers import failure_watchers
 from . import field_names, seeded
 from .event_loop import NETWORK, VirtualLoop
@@ -104,6 +104,7 @@ class Program:
 
 
 def _fail_with(failure: BaseException) -> NoReturn:
+    failure = min(leaves_of(failure), key=is_answer)  # of a group, the first that is no answer
     text, trace = describe_exception(failure)
     simulator.fail(f"has raised {text}", trace, place=place_of(failure))
 

@@ -9,8 +9,6 @@ import sysconfig
 import traceback
 from pathlib import Path
 
-from ..errors import is_answer, leaves_of
-
 
 @functools.cache
 def _installed_places() -> tuple[str, ...]:
@@ -33,11 +31,7 @@ def describe(what: str, frames: traceback.StackSummary) -> tuple[str, str]:
 
 
 def describe_exception(failure: BaseException) -> tuple[str, str]:
-    """Describes a group by its first exception that is no answer."""
     frames = traceback.extract_tb(failure.__traceback__)
-    if isinstance(failure, BaseExceptionGroup):
-        failure = min(leaves_of(failure), key=is_answer)
-        frames += traceback.extract_tb(failure.__traceback__)
     text = str(failure) or (frames[-1].line if frames else "")
     return describe(f"{type(failure).__name__}: {text}", frames)
 
