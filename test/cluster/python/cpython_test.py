@@ -5,6 +5,7 @@ program waits. A test may be refused because it needs a thread, a socket or a pr
 fails in plain Python."""
 
 import collections
+import gc
 import importlib
 import importlib.util
 import json
@@ -80,6 +81,7 @@ def run_module(module, folder):
         left = tests_in(unittest.defaultTestLoader.loadTestsFromModule(importlib.import_module(f"test.{module}")))
     except unittest.SkipTest:
         left = []
+    gc.freeze()  # as the interpreter of the simulator does
     outcomes = []
     while count := len(left):
         for outcome in outcomes_of_one_program(program, folder):
