@@ -3,6 +3,7 @@
 #include "hanse/crypto/bech32m.hpp"
 
 #include <algorithm>
+#include <cstdio>
 
 namespace hanse {
 
@@ -55,6 +56,36 @@ char to_lower(char c) noexcept {
   return is_upper(c) ? static_cast<char>(c - 'A' + 'a') : c;
 }
 
+/// Returns the first character of UTF-8 text, or its first byte if that begins none.
+std::uint32_t first_code_point(std::string_view text) {
+  const auto byte = [text](std::size_t i) -> std::uint32_t { return static_cast<unsigned char>(text[i]); };
+  const std::size_t size = byte(0) >= 0xf0 ? 4 : byte(0) >= 0xe0 ? 3 : byte(0) >= 0xc0 ? 2 : 1;
+  if (size == 1 || size > text.size()) return byte(0);
+  auto code = byte(0) & (0x7fU >> size);
+  for (std::size_t i = 1; i < size; ++i) {
+    if ((byte(i) & 0xc0) != 0x80) return byte(0);
+    code = code << 6 | (byte(i) & 0x3f);
+  }
+  return code;
+}
+
+/// Names the character at `at` for a person who has pasted the text, and who may not see that character.
+std::string stray_character(std::string_view text, std::size_t at) {
+  const auto code = first_code_point(text.substr(at));
+  const auto is_in = [code](std::uint32_t first, std::uint32_t last) { return code >= first && code <= last; };
+  char name[16];
+  std::snprintf(name, sizeof name, is_in('!', '~') ? "%c" : "U+%04X", code);
+  const bool is_quote =
+      code == '"' || code == '\'' || code == '`' || code == 0xab || code == 0xbb || is_in(0x2018, 0x201f);
+  const bool is_invisible =
+      code <= ' ' || is_in(0x7f, 0xa0) || is_in(0x2000, 0x200f) || is_in(0x2028, 0x202f) || is_in(0x205f, 0x206f);
+  return "character " + std::to_string(at + 1) + " is " +
+         (is_quote       ? "the quotation mark "
+          : is_invisible ? "the invisible "
+                         : "") +
+         name + ", which does not belong there; remove it, or copy the text again";
+}
+
 } // namespace
 
 std::string encode_bech32m(std::string_view prefix, std::span<const std::uint8_t> groups) {
@@ -75,8 +106,8 @@ std::string encode_bech32m(std::string_view prefix, std::span<const std::uint8_t
 expected<bech32m_text> decode_bech32m(std::string_view text, std::size_t length_max) {
   if (text.size() > length_max)
     return error{errc::too_long, "the text has more than " + std::to_string(length_max) + " characters"};
-  if (!std::ranges::all_of(text, [](char c) { return c >= '!' && c <= '~'; }))
-    return error{errc::bad_value, "a character that bech32m does not have"};
+  for (std::size_t i = 0; i < text.size(); ++i)
+    if (text[i] < '!' || text[i] > '~') return error{errc::bad_value, stray_character(text, i)};
   if (std::ranges::any_of(text, is_upper) && std::ranges::any_of(text, is_lower))
     return error{errc::bad_value, "upper and lower case mixed"};
   const auto separator = text.rfind('1');
@@ -87,12 +118,15 @@ expected<bech32m_text> decode_bech32m(std::string_view text, std::size_t length_
   bech32m_text out;
   for (auto c : text.substr(0, separator)) out.prefix.push_back(to_lower(c));
   out.groups.reserve(text.size() - separator - 1);
-  for (auto c : text.substr(separator + 1)) {
-    const auto group = group_values[static_cast<std::size_t>(to_lower(c))];
-    if (group < 0) return error{errc::bad_value, "a character that bech32m does not have"};
+  for (auto i = separator + 1; i < text.size(); ++i) {
+    const auto group = group_values[static_cast<std::size_t>(to_lower(text[i]))];
+    if (group < 0) return error{errc::bad_value, stray_character(text, i)};
     out.groups.push_back(static_cast<std::uint8_t>(group));
   }
-  if (polymod(out.prefix, out.groups) != bech32m_constant) return errc::bad_checksum;
+  if (polymod(out.prefix, out.groups) != bech32m_constant) {
+    const auto stray = out.prefix.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789"); // BIP-173 allows it
+    return error{errc::bad_checksum, stray == std::string::npos ? "" : stray_character(text, stray)};
+  }
   out.groups.erase(out.groups.end() - static_cast<std::ptrdiff_t>(checksum_length), out.groups.end());
   return out;
 }

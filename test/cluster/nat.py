@@ -141,6 +141,7 @@ class Nat(Case):
     def test_nats_that_keep_ports_allow_a_direct_link(self):
         self.follow_guide("")
         self.until(lambda: self.link("alice", "bob") == self.link("bob", "alice") == "direct", seconds=5)
+        self.assertNotIn("circuit", self.at("alice", "hanse peers"))
         self.join_lab()
         before = self.relayed()
         self.seconds_of_get(1_000_000)
@@ -163,6 +164,7 @@ class Nat(Case):
                 break
         self.assertGreaterEqual(share, 0.7)
         self.assertEqual(self.link("alice", "bob"), "relayed")
+        self.assertIn("circuit", self.at("alice", "hanse peers"))
         self.assertIn("NAT", self.at("alice", "hanse why bob/echo"))
         self.assertIn("because a NAT", self.at("alice", "hanse node doctor"))
 
@@ -190,7 +192,22 @@ class Nat(Case):
             self.run_new_node(name, "")
         self.enter("alice", f"hanse add {self.tickets['bob']}")
         self.assertIn("it needs a relay", self.at("alice", "hanse ping bob --timeout 500", status=1))
-        self.assertIn("needs a relay", self.at("bob", "hanse node doctor", status=None))
+        self.assertIn("needs a relay", self.at("bob", "hanse node doctor"))
+        self.assertIn("needs a relay", self.at("bob", "hanse node doctor --strict", status=1))
+        self.assertIn("needs a relay", self.at("bob", "hanse --json node doctor --strict", status=1))
+
+    def test_a_relay_with_a_name_is_reached_by_both_versions_of_ip(self):
+        if not Path("/proc/net/if_inet6").exists():
+            self.skipTest("the kernel has no IPv6")
+        Path("hosts").write_text("192.88.99.1 relay.example.org\n2a0f:ffff::1 relay.example.org\n")
+        self.at("server", "ip address add 2a0f:ffff::1/64 dev wan nodad")
+        self.public("old", 2)
+        self.public("new", 3)
+        self.at("new", "ip address del 192.88.99.3/24 dev wan; ip address add 2a0f:ffff::3/64 dev wan nodad")
+        self.run_new_node("server", "--relay-at relay.example.org")
+        for name in "old", "new":
+            self.run_new_node(name, f"--relay {self.tickets['server']}")
+            self.until(lambda name=name: self.link(name, "server") == "direct")
 
 
 if __name__ == "__main__":

@@ -59,6 +59,9 @@ config c <<<'{"name": "c", "key_file": "node.key", "allow_private": "yes"}'
 mistake 'allow_private: expected true or false, found the text "yes"' -- "$hanse" node run c/config.json
 config c <<<'{"name": "c", "key_file": "node.key", "listen": ["127.0.0.1:7480"]}'
 mistake 'listen[0]: expected an address like "tls://0.0.0.0:7480"' -- "$hanse" node run c/config.json
+config c <<<'{"name": "c", "key_file": "node.key", "listen": ["tls://::1:7480"]}'
+mistake 'an IPv6 address needs brackets' -- "$hanse" node run c/config.json
+mistake 'an IPv6 address needs brackets' '[ADDRESS]:PORT' -- "$hanse" node init bare --no-passphrase --relay-at fd00::1
 config c <<<'{"name": "c", "key_file": "node.key", "listen": ["tls://0.0.0.0:0"]}'
 mistake 'listens on all addresses' 'advertise' -- "$hanse" node run c/config.json
 config c <<<'{"name": "c", "key_file": "node.key", "listen": ["tls://9.9.9.9:0"]}'

@@ -107,6 +107,16 @@ class TextFiles(Lab):
                                  (text.replace('"name"', "“name”").encode(), "file:2: .*typographic")]:
             self.assert_refused(pattern, "sim", "run", write("file", content))
 
+    def test_a_ticket_with_a_stray_character_is_refused_with_that_character(self):
+        other = Node("c")
+        self.addCleanup(other.stop)
+        domain = answer("domain", "show", self.shared("lab.json"))
+        for command, ticket in (["add"], other.ready["ticket"]), (["domain", "show"], domain["ticket"]):
+            for text, why in ((f"\u201c{ticket}\u201d", "character 1 is the quotation mark U+201C"), (f'"{ticket}"', 'the quotation mark "'),
+                              (f"<{ticket}", "character 1 is <"), (f"{ticket}.", f"character {len(ticket) + 1} is ."),
+                              (f"{ticket[:20]}\u200e{ticket[20:]}", "character 21 is the invisible U+200E")):
+                self.assertIn(why, said(run(*command, text)))
+
     def test_tickets_identities_and_capabilities_may_be_pasted_with_spaces(self):
         other = Node("b")
         self.addCleanup(other.stop)

@@ -109,6 +109,7 @@ expected<unit> read_host_port(std::string_view rest, transport_address& out) {
   } else {
     const auto colon = rest.rfind(':');
     if (colon == std::string_view::npos) return error{errc::bad_value, "expected host:port"};
+    if (rest.find(':') != colon) return error{errc::bad_value, "an IPv6 address needs brackets, as in [::1]:7480"};
     host = rest.substr(0, colon);
     port = rest.substr(colon + 1);
   }

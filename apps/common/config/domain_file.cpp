@@ -337,8 +337,14 @@ expected<signed_domain_advert> complete(const domain_file& domain) {
 }
 
 expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std::string& ticket_or_file) {
+  const auto has_domain_ticket = [](const std::string& pasted) { // quotation marks may come before it
+    const auto first = pasted.find_first_of("/0123456789abcdefghijklmnopqrstuvwxyz");
+    return first != pasted.npos && pasted.compare(first, 8, "hdomain1") == 0;
+  };
   const auto compact = without_spaces(ticket_or_file);
-  const bool is_ticket = compact.starts_with("hdomain1") || compact.starts_with("HDOMAIN1");
+  std::error_code ignored;
+  const bool is_ticket = compact.starts_with("hdomain1") || compact.starts_with("HDOMAIN1") ||
+                         (has_domain_ticket(compact) && !std::filesystem::exists(ticket_or_file, ignored));
   HANSE_TRY(const auto text, is_ticket ? ticket_or_file : read_text_file(ticket_or_file, json_file_size_max));
   if (looks_like_object(text)) {
     HANSE_TRY(auto domain, parse_domain_file(text, ticket_or_file));
@@ -346,7 +352,7 @@ expected<std::variant<signed_domain_advert, domain_file>> read_domain(const std:
   }
   auto advert = parse_domain_ticket(text);
   if (advert) return std::variant<signed_domain_advert, domain_file>{*std::move(advert)};
-  if (is_ticket || without_spaces(text).starts_with("hdomain1")) return advert.error();
+  if (is_ticket || has_domain_ticket(without_spaces(text))) return advert.error();
   return error{errc::bad_value, ticket_or_file + ":1: this is neither a domain file nor a domain's ticket; give what "
                                                  "`hanse domain create` wrote or printed"};
 }

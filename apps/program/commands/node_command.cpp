@@ -18,6 +18,7 @@
 
 #include <cerrno>
 #include <mutex>
+#include <sys/socket.h>
 #include <termios.h>
 
 namespace hanse::app {
@@ -58,7 +59,22 @@ expected<transport_address> read_public_address(const std::string& given) {
   auto address = parse_transport_address(text);
   if (!address) address = parse_transport_address(text + ":7480");
   if (address && address->scheme == "tls" && classify(*address) != address_range::unusable) return address;
+  if (const auto host = text.substr(text.find("://") + 3); !host.starts_with('[') && std::ranges::count(host, ':') > 1)
+    return error{errc::bad_config, given + ": an IPv6 address needs brackets; write [ADDRESS] or [ADDRESS]:PORT"};
   return error{errc::bad_config, given + ": expected the name or the public IP address of this machine, or HOST:PORT"};
+}
+
+/// Returns where a node listens that others dial at `address`. A name may lead to both versions of IP.
+std::vector<std::string> listeners_for(transport_address address) {
+  const bool is_ipv6 = address.host.find(':') != std::string::npos, is_name = !classify_ip(address.host);
+  std::vector<std::string> all;
+  const auto add = [&](const char* host) {
+    address.host = host;
+    all.push_back(to_string(address));
+  };
+  if (!is_ipv6) add("0.0.0.0");
+  if (is_ipv6 || (is_name && unique_fd{::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)})) add("::");
+  return all;
 }
 
 expected<std::string> first_config(const init_options& o, const std::string& name) {
@@ -72,8 +88,7 @@ expected<std::string> first_config(const init_options& o, const std::string& nam
   if (const auto& given = o.relay_address.empty() ? o.public_address : o.relay_address; !given.empty()) {
     HANSE_TRY(auto address, read_public_address(given));
     config["advertise"].push_back(to_string(address));
-    address.host = address.host.find(':') == std::string::npos ? "0.0.0.0" : "::";
-    if (o.listen.empty()) config["listen"] = std::vector{to_string(address)};
+    if (o.listen.empty()) config["listen"] = listeners_for(std::move(address));
   }
   return config.dump(2) + "\n";
 }
@@ -268,11 +283,19 @@ void node_check(command_context& c, const backup_options& o) {
   if (!found.problems.empty()) c.exit_code = exit_failed;
 }
 
-void print_findings(command_context& c, const json& answer) {
+struct doctor_options {
+  bool is_strict = false;
+};
+
+void node_doctor(command_context& c, const doctor_options& o) {
+  const auto answer = c.ask("examine the node", {{"command", "doctor"}}, std::chrono::seconds{15});
+  if (!answer) return;
   text_table table{{"", "about", "", "what to do"}};
-  for (const auto& f : answer.at("findings"))
+  for (const auto& f : answer->at("findings")) {
     table.add({f.at("ok") == true ? "ok" : "!!", field(f, "about"), field(f, "says"), field(f, "advice")});
-  table.print(c.out);
+    if (o.is_strict && f.at("ok") != true) c.exit_code = exit_failed;
+  }
+  c.print(*answer, [&] { table.print(c.out); });
 }
 
 } // namespace
@@ -320,8 +343,10 @@ void add_node_commands(CLI::App& program, command_context& context) {
         end_node(c, {{"command", "shutdown"}});
       },
       "Example:\n  hanse node stop --socket ~/.config/hanse/data/control.sock");
-  request_command(node, context, "doctor", "Look for what is wrong with a running node, and say what to do",
-                  "hanse node doctor", "examine the node", {{"command", "doctor"}}, print_findings);
+  auto [doctor, examined] =
+      add_command(node, context, "doctor", "Look for what is wrong with a running node, and say what to do",
+                  node_doctor, "Example:\n  hanse node doctor --strict");
+  doctor.add_flag("--strict", examined.is_strict, "Exit with status 1 if something is wrong");
 
   auto [drain, d] = add_command(node, context, "drain",
                                 "Let the engines of a node finish or move to another node, then stop it", node_drain,

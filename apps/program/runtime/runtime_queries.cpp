@@ -11,6 +11,7 @@
 #include "hanse/protocols/routing/key_rank.hpp"
 #include "hanse/test/forgeries.hpp"
 #include "hanse/transport/carriers/spool.hpp"
+#include "hanse/transport/pool/address.hpp"
 
 #include <unistd.h>
 
@@ -93,8 +94,18 @@ control_result status(const node_parts& n, const node_config& config, const node
               {"data_dir", config.data_dir}};
 }
 
+/// Returns the first address of a peer that fits its link. A direct link through a NAT may have none.
+std::string address_of_link(const peer_info& p) {
+  const auto fits = [&p](const weighted_address& a) {
+    const auto parsed = parse_transport_address(a.address);
+    return !p.connected || (parsed && parsed->form == address_form::relayed) == p.load.is_relayed;
+  };
+  const auto found = std::ranges::find_if(p.addresses, fits);
+  return found == p.addresses.end() ? std::string{} : found->address;
+}
+
 json json_of(const peer_info& p) {
-  const auto address = p.addresses.empty() ? std::string{} : p.addresses.front().address;
+  const auto address = address_of_link(p);
   auto j = HANSE_MEMBERS(p, name, addresses, connected, trouble, trust, reputation);
   j.update({{"identity", p.id},
             {"address", address.empty() ? json(nullptr) : json(address)},
