@@ -4,6 +4,7 @@ import csv
 import json
 import shlex
 import statistics
+import subprocess
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -73,6 +74,49 @@ class Figures(Case):
         self.assertIn("seed 1: load: bad_value: 5 of 5 calls failed", said)
         self.assertNotIn("±", said)  # one seed says nothing about the spread
         self.assertEqual([(run["ok"], run["p50_ms"] != "") for run in rows("compare-runs.csv")], [("0", False), ("1", True)])
+
+    def interrupt_experiment(self):
+        """Kills an experiment during its third run, which waits for the file "go". Returns its command."""
+        scenario = json.loads(small())
+        scenario["steps"].append({"do": "run", "command": "echo ${rate} >>begun; until [ ${rate} != 3 -o -e go ]; do sleep 0.1; done"})
+        Path("s.json").write_text(json.dumps(scenario))
+        words = HANSE, "sim", "compare", "s.json", "--processes", "--vary", "rate=1,2,3", "--repeat", "1"
+        runner = self.start(*words, stderr=subprocess.DEVNULL)
+        self.until(lambda: Path("begun").exists() and "3" in Path("begun").read_text())
+        runner.kill()
+        runner.wait()
+        Path("go").touch()
+        Path("begun").unlink()
+        return words
+
+    def test_an_experiment_that_was_killed_repeats_only_the_runs_that_are_not_whole_on_disk(self):
+        words = self.interrupt_experiment()
+        progress = Path("compare-progress.jsonl")
+        first = json.loads(progress.read_text().splitlines()[0])
+        progress.write_text(progress.read_text()[:-20])
+        self.call(*words)
+        self.assertEqual(Path("begun").read_text().split(), ["2", "3"])
+        runs = rows("compare-runs.csv")
+        self.assertEqual([run["calls"] for run in runs], ["1", "2", "3"])
+        self.assertAlmostEqual(float(runs[0]["p50_ms"]), first["figures"]["p50_ms"], places=3)
+        self.assertFalse(progress.exists())
+
+    def test_a_changed_experiment_takes_no_earlier_result(self):
+        words = self.interrupt_experiment()
+        Path("s.json").write_text(Path("s.json").read_text().replace('["x"]', '["y"]'))
+        self.call(*words)
+        self.assertEqual(Path("begun").read_text().split(), ["1", "2", "3"])
+
+    def test_an_experiment_that_goes_on_writes_the_same_files_as_one_without_a_break(self):
+        Path("servers.json").write_text(snippets("experiments", "json")[0])
+        words = HANSE, "sim", "compare", "servers.json", "--vary", "n=2", "--repeat", "2", "--out"
+        self.call(*words, "whole")
+        Path("broken/compare.svg").mkdir(parents=True)  # so the experiment fails after its last run
+        self.call(*words, "broken", status=1)
+        Path("broken/compare.svg").rmdir()
+        self.assertEqual(self.call(*words, "broken").count("(from compare-progress.jsonl)"), 2)
+        whole, broken = ({file.name: file.read_text() for file in Path(folder).iterdir()} for folder in ("whole", "broken"))
+        self.assertEqual(whole, broken)
 
     def test_mistakes_are_found_before_the_first_run(self):
         Path("s.json").write_text(small())

@@ -151,7 +151,9 @@ if unshare --user true 2>/dev/null; then
   if unshare --user "$hanse" cluster run works.json >said 2>&1; then fail "without root: it went well"; fi
   for text in root '"network": "auto"'; do grep -q "$text" said || fail "without root it does not say $text: $(cat said)"; done
   scenario auto "$add" '{"do": "partition", "node": "a"}, {"do": "ping", "from": "b", "to": "a"}, {"do": "heal"}' >auto.json
-  unshare --user "$hanse" cluster run auto.json --report report.json --junit report.xml >said 2>&1 || fail "$(cat said)"
+  if unshare --user "$hanse" cluster run auto.json >said 2>&1; then fail "it ran without its partition"; fi
+  grep -q 'cannot apply partitions' said || fail "it does not say what is left out: $(cat said)"
+  unshare --user "$hanse" cluster run auto.json --allow-incomplete --report report.json --junit report.xml >said 2>&1 || fail "$(cat said)"
   grep -q '"kind": "loopback"' report.json || fail "not on loopback: $(cat report.json)"
   [ "$(grep -c '"result": "skipped"' report.json)" = 2 ] || fail "not two steps skipped: $(cat report.json)"
   grep -q '<skipped message="loopback' report.xml || fail "not skipped in JUnit: $(cat report.xml)"

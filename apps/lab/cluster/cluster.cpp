@@ -83,10 +83,12 @@ cluster::cluster(const scenario_file& plan, cluster_options options)
   if (options_.keeps_log) journal.keep_log(sim::node_names(plan.scenario));
   if (options_.simulation)
     options_.simulation->record_to(&journal);
-  else if (options_.hosts.empty())
-    processes_ = std::make_unique<local_processes>(plan, options_.program, options_.directory, options_.keep);
+  else if (options_.hosts.machines.empty())
+    processes_ = std::make_unique<local_processes>(plan, options_.program, options_.directory, options_.keep,
+                                                   options_.allows_incomplete);
   else
-    processes_ = std::make_unique<remote_processes>(plan, options_.program, options_.directory, options_.hosts);
+    processes_ = std::make_unique<remote_processes>(plan, options_.program, options_.directory, options_.hosts,
+                                                    options_.allows_incomplete);
   for (const auto& n : plan_.nodes) {
     numbers_[n.name] = nodes_.size();
     auto& entry = nodes_.emplace_back(node{n.name, n.config, {}, options_.directory / n.name});

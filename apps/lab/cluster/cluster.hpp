@@ -19,12 +19,13 @@ struct cluster_options {
   std::filesystem::path program;         ///< runs a node as PROGRAM node run --json CONFIG
   std::filesystem::path directory;       ///< contains a directory for each node
   bool keep = false;                     ///< nodes may outlive this process
-  std::vector<remote_host> hosts = {};   ///< the machines that run the nodes; none: this one
+  host_options hosts = {};               ///< the machines that run the nodes; none: this one
   simulated_nodes* simulation = nullptr; ///< runs the nodes in place of processes
   milliseconds measure_every{0};         ///< the interval of series over time; 0: the run is not measured
   bool is_traced = false;                ///< keeps all that happens, for a picture
   bool keeps_log = false;                ///< a simulation keeps what its invariants see, too
   bool keeps_calls = false;              ///< for the record of the run
+  bool allows_incomplete = false;        ///< the run begins although the platform leaves a part of the scenario out
 };
 
 /// Returns what `work` returns, or an error if it throws, as it does when a node's answer has an unexpected form.

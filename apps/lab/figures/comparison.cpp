@@ -14,10 +14,10 @@ namespace {
 
 /// The figures in the table, which also has those of events and faults. The CSV files have all figures.
 constexpr std::array main_figures{
-    "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms", "delivered",
-    "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",   "event_p50_ms",
-    "event_p99_ms", "payloads",       "payloads_lost",    "messages",         "bytes",  "dials",
-    "settled_ms"};
+    "parts_left_out", "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms",
+    "delivered",      "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",
+    "event_p50_ms",   "event_p99_ms", "payloads",       "payloads_lost",    "messages",         "bytes",
+    "dials",          "settled_ms"};
 constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50_ms",
                                  "p99_ms",           "messages_per_second", "bytes_per_second"};
 
@@ -114,7 +114,8 @@ std::vector<std::string> figures_to_show(const comparison& c) {
 std::string caption_of(const comparison& c) {
   const auto& runs = c.variants.front().runs;
   return "Means of " + std::to_string(runs.size()) + " runs with 95 % confidence intervals; seeds " +
-         std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + "; " + c.origin;
+         std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + "; " + c.origin +
+         (names_in_runs(c, &measured_run::figures).contains("parts_left_out") ? "; INCOMPLETE" : "");
 }
 
 std::string plot_of_figures(const comparison& c) {

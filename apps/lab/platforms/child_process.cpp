@@ -24,7 +24,7 @@ namespace {
 
 constexpr std::size_t tool_output_max = 4 << 20;           // bytes that are kept of each stream
 constexpr int deadline_check_ms = 100;                     // a tool may run this much longer than its deadline
-constexpr auto passing_on_grace = std::chrono::seconds{1}; // for a signal to reach another machine
+constexpr auto passing_on_grace = std::chrono::seconds{5}; // for a guard to kill its processes
 
 /// Returns a descriptor that becomes readable when a child has ended. Before Linux 5.3, a thread waits for that.
 unique_fd watch_child(pid_t pid) {
@@ -112,6 +112,7 @@ expected<tool_output> run_tool(const std::vector<std::string>& arguments, const 
   HANSE_TRY(const auto errors, input_file_with(""));
   HANSE_TRY(auto process, child_process::fork_and_exec({arguments, {}, {}},
                                                        options.input < 0 ? text.get() : options.input, errors.get()));
+  process.is_tool_ = true;
   tool_output said;
   const auto collect = [&said](std::string_view piece) -> expected<unit> {
     if (said.out.append(piece).size() > 2 * tool_output_max) said.out.erase(0, tool_output_max);
@@ -151,13 +152,14 @@ void child_process::signal(int number) const noexcept {
   const auto line = std::to_string(number) + '\n';
   if (input_)
     (void)::send(input_.get(), line.data(), line.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-  else if (pidfd_ && !status_)
+  else if (pidfd_ && !status_ && ::kill(-pid_, number) != 0) // a new process has no group at first
     ::kill(pid_, number);
 }
 
 bool child_process::ended(steady_time deadline) {
   if (status_ || !pidfd_) return true;
   if (!await_readable(pidfd_.get(), deadline)) return false;
+  if (!is_tool_) ::kill(-pid_, SIGKILL); // before it is reaped, which frees the number
   siginfo_t info{};
   if (::waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED) == 0)
     status_ = info.si_code == CLD_EXITED ? info.si_status : -info.si_status;

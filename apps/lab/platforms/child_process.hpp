@@ -20,8 +20,8 @@ struct process_spec {
   std::filesystem::path directory;    ///< working directory; empty: the current one
   bool die_with_parent = true;        ///< the kernel kills it when this process ends, for whatever reason
   int network = -1;                   ///< an open network namespace to run in, not owned; -1: the current one
-  bool signals_by_input = false; ///< it reads signals as numbers, one a line, and passes them on to another machine
-  bool has_input_pipe = false;   ///< the caller writes to it, after `take_input`
+  bool signals_by_input = false;      ///< it reads signals as numbers, one a line, as a guard does
+  bool has_input_pipe = false;        ///< the caller writes to it, after `take_input`
 };
 
 /// When to stop waiting.
@@ -49,7 +49,8 @@ std::string tool_path();
 /// that it has started. Errors: `not_found` (not installed), `io_error` with what it said, `timed_out`, `cancelled`.
 expected<tool_output> run_tool(const std::vector<std::string>& arguments, const tool_options& options = {});
 
-/// A started process. The destructor kills it (SIGKILL) and waits for it, unless it was released. Not thread-safe.
+/// A started process, whose process group ends with it. The destructor kills it (SIGKILL) and waits for it, unless it
+/// was released. Not thread-safe.
 class child_process {
 public:
   child_process(child_process&&) = default;
@@ -64,7 +65,7 @@ public:
   /// Returns the socket or pipe to its standard input, once. Signals then go to the process itself.
   unique_fd take_input() noexcept { return std::move(input_); }
 
-  /// Sends `signal`, or does nothing if the process has ended.
+  /// Sends a signal to its process group, or does nothing if the process has ended.
   void signal(int number) const noexcept;
 
   /// Returns whether it has ended, and waits for that until `deadline`.
@@ -94,6 +95,7 @@ private:
   unique_fd output_;
   unique_fd input_;           ///< see `take_input`
   std::optional<int> status_; ///< exit status, or minus the signal
+  bool is_tool_ = false;      ///< what it has started may outlive it
 };
 
 /// Starts processes from a thread of its own, because the kernel regards the thread that forked as the parent. Must

@@ -47,7 +47,8 @@ class platform {
 public:
   virtual ~platform() = default;
 
-  /// Makes the network, and gives each node its configuration with an address in it.
+  /// Makes the network, and gives each node its configuration with an address in it. Fails with `bad_config` if
+  /// something is `left_out` and the user has not accepted that.
   virtual expected<unit> prepare(node_configs configs, step_scope& scope) = 0;
 
   /// Starts a node and its programs, and waits until all are ready. Returns the node's "identity" and "ticket".
@@ -88,6 +89,9 @@ public:
   /// long to wait for that.
   virtual expected<unit> check_alive(milliseconds /*grace*/, step_scope&) { return ok(); }
 
+  /// Fails if the machine of a node is lost. That also sets the event that aborts the run.
+  virtual expected<unit> check_hosts() { return ok(); }
+
   /// Copies a file to the machine of a node and returns its path there, or the other way round.
   virtual expected<std::filesystem::path> send_file(const std::filesystem::path& file, const std::string& /*node*/,
                                                     step_scope&) {
@@ -102,7 +106,8 @@ public:
   virtual void keep_running() {} ///< lets the nodes outlive this process
 
   network_summary network;
-  std::size_t starts_at_once = 32; ///< more: nodes compete for processors, and each is ready later
+  std::vector<std::string> left_out; ///< the parts of the scenario that this platform cannot apply
+  std::size_t starts_at_once = 32;   ///< more: nodes compete for processors, and each is ready later
 };
 
 } // namespace hanse::app

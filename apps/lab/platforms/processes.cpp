@@ -1,7 +1,9 @@
 #include "hanse/lab/platforms/processes.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/control_client.hpp"
+#include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 
 #include <algorithm>
@@ -36,8 +38,10 @@ bool has_only_maelstrom(const scenario_file& plan) {
 
 } // namespace
 
-local_processes::local_processes(const scenario_file& plan, fs::path program, fs::path directory, bool keep)
-    : plan_(plan), program_(std::move(program)), directory_(std::move(directory)), keep_(keep) {
+local_processes::local_processes(const scenario_file& plan, fs::path program, fs::path directory, bool keep,
+                                 bool allows_incomplete)
+    : plan_(plan), program_(std::move(program)), directory_(std::move(directory)), keep_(keep),
+      allows_incomplete_(allows_incomplete) {
   for (const auto& n : plan.nodes) nodes_.try_emplace(n.name);
 }
 
@@ -46,15 +50,13 @@ expected<unit> local_processes::make_network() {
   auto made = cluster_network::make(plan_, keep_);
   if (!made && plan_.network == network_kind::automatic) {
     network.note = "loopback, as no network namespaces can be made: " + made.error().detail;
-    cuts_only_programs_ = has_only_maelstrom(plan_);
-    if (cuts_only_programs_) network.note += "; partitions lose the messages between the programs all the same";
     return ok();
   }
   if (!made)
     return error{made.error().code,
                  "the scenario's network namespaces cannot be made: " + made.error().detail +
-                     "; with \"network\": \"auto\" it runs on loopback instead, without the steps that "
-                     "shape and cut links"};
+                     "; with \"network\": \"auto\" and --allow-incomplete it runs on loopback instead, "
+                     "without shaping or cutting links"};
   namespaces_ = *std::move(made);
   network.kind = "namespaces";
   network.links = namespaces_->links();
@@ -65,8 +67,18 @@ expected<unit> local_processes::make_network() {
   return plan_.shapes_links ? namespaces_->shape_links(plan_.scenario) : ok();
 }
 
+expected<unit> local_processes::check_left_out() {
+  cuts_only_programs_ = !namespaces_ && !network.note.empty() && has_only_maelstrom(plan_);
+  if (cuts_only_programs_) network.note += "; partitions lose the messages between the programs all the same";
+  left_out = left_out_by_processes(plan_, {namespaces_ && network.note.empty(), controls_network()});
+  if (left_out.empty() || allows_incomplete_) return ok();
+  return error{errc::bad_config, "these processes cannot apply " + joined(left_out, " or ") +
+                                     "; use the simulator, or pass --allow-incomplete to run the rest"};
+}
+
 expected<unit> local_processes::prepare(node_configs configs, step_scope&) {
   HANSE_CHECK(make_network());
+  HANSE_CHECK(check_left_out());
   for (auto& [name, config] : configs)
     HANSE_CHECK(write_config(name, std::move(config), namespaces_ ? namespaces_->address_of(name) : ""));
   return ok();
@@ -76,7 +88,7 @@ expected<unit> local_processes::write_config(const std::string& name, json confi
   if (!address.empty() && config["listen"] == json::array({loopback_listen}))
     config["listen"] = json::array({"tls://" + address + ":0"});
   config["control_socket"] = control_socket_of(directory_, name).string();
-  return write_new_file(directory_ / name / "config.json", to_line(config, 2) + "\n");
+  return write_new_file(directory_ / name / "config.json", to_line(translated(std::move(config), name), 2) + "\n");
 }
 
 fs::path local_processes::socket_of(const std::string& name) const {
@@ -91,12 +103,16 @@ process_spec local_processes::node_command(const std::string& name, const std::s
 }
 
 process_spec local_processes::program_command(const std::string&, const std::vector<std::string>& words) const {
-  return {words, {}, {}};
+  if (keep_) return {words, {}, {}}; // a guard would end the program with the runner
+  process_spec spec{{program_.string(), "cluster", "guard", shell_command_of(words)}, {}, {}};
+  spec.signals_by_input = true;
+  spec.die_with_parent = false; // it must live to see its input end
+  return spec;
 }
 
 expected<child_process> local_processes::launch(const std::string& name, process_spec spec) {
   spec.log = directory_ / name / "node.log";
-  spec.die_with_parent = !keep_;
+  if (keep_) spec.die_with_parent = false;
   if (namespaces_) spec.network = namespaces_->network_of(name);
   return starter_.start(std::move(spec));
 }
@@ -162,7 +178,7 @@ expected<unit> local_processes::start_program(const std::string& name, const pro
     words.insert(words.end(), more.begin(), more.end());
   };
   add(program.environment);
-  add({"sh", "-c", engine_script, "sh", unknown ? directory_ / name : here, directory_ / name});
+  add({"sh", "-c", engine_script, "sh", unknown ? directory_ / name : folder_at(name, here), directory_ / name});
   if (!program.maelstrom.empty()) {
     add(own_program());
     add({"cluster", "maelstrom", program.maelstrom, "--"});
@@ -377,12 +393,18 @@ void local_processes::stop_all() {
   for (auto& [name, n] : nodes_) {
     std::lock_guard lock{n.mutex};
     n.wanted = false;
+    for (const auto& [engine, program] : n.programs) program.signal(SIGKILL);
+  }
+  auto deadline = steady_now() + stop_grace;
+  for (auto& [name, n] : nodes_) {
+    std::lock_guard lock{n.mutex};
+    for (auto& [engine, program] : n.programs) program.kill_at(deadline);
     n.programs.clear();
     if (!n.process || n.process->ended()) continue;
     n.process->signal(SIGTERM);
     n.process->signal(SIGCONT); // a paused process must resume to end
   }
-  auto deadline = steady_now() + stop_grace;
+  deadline = steady_now() + stop_grace;
   for (auto& [name, n] : nodes_) {
     std::lock_guard lock{n.mutex};
     if (n.process && !n.process->ended(deadline)) n.process->signal(SIGKILL);
@@ -408,28 +430,41 @@ void local_processes::keep_running() {
   if (namespaces_) network.removal = namespaces_->keep();
 }
 
-remote_processes::remote_processes(const scenario_file& plan, fs::path program, fs::path directory,
-                                   std::vector<remote_host> hosts)
-    : local_processes(plan, std::move(program), std::move(directory), false), machines_(std::move(hosts)) {
+remote_processes::remote_processes(const scenario_file& plan, fs::path program, fs::path directory, host_options hosts,
+                                   bool allows_incomplete)
+    : local_processes(plan, std::move(program), std::move(directory), false, allows_incomplete),
+      options_(std::move(hosts)) {
   starts_at_once = logins_at_once;
 }
 
 expected<unit> remote_processes::prepare(node_configs configs, step_scope& scope) {
   if (plan_.network == network_kind::namespaces)
-    return error{errc::bad_config, "hosts have their own network; with \"network\": \"auto\" the scenario runs there "
-                                   "without the steps that shape and cut links"};
+    return error{errc::bad_config, "hosts have their own network; with \"network\": \"auto\" and --allow-incomplete "
+                                   "the scenario runs there without shaping or cutting links"};
   network.kind = "hosts";
-  network.note = std::to_string(machines_.size()) + " hosts, whose links are not shaped or cut";
-  HANSE_TRY(hosts_,
-            remote_hosts::connect(machines_, sim::node_names(plan_.scenario), directory_, starter_, scope.limit()));
+  network.note = std::to_string(options_.machines.size()) + " hosts, whose links are not shaped or cut";
+  HANSE_CHECK(check_left_out());
+  HANSE_TRY(auto used, find_used_files(plan_, options_.copies));
+  HANSE_TRY(hosts_, remote_hosts::connect(options_, sim::node_names(plan_.scenario), std::move(used), directory_,
+                                          starter_, scope.limit()));
   for (auto& [name, config] : configs) HANSE_CHECK(write_config(name, std::move(config), hosts_->address_of(name)));
   return hosts_->copy_cluster(program_, starter_, scope.limit());
 }
 
 control_result remote_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
                                      step_scope& scope) {
-  return file >= 0 ? hosts_->ask(name, request, file, scope.limit())
-                   : local_processes::ask(name, request, timeout, file, scope);
+  if (file >= 0) return hosts_->ask(name, request, file, scope.limit());
+  if (!request.contains("parameters")) return local_processes::ask(name, request, timeout, file, scope);
+  auto there = request;
+  there["parameters"] = translated(request["parameters"], name);
+  return local_processes::ask(name, there, timeout, file, scope);
+}
+
+/// The sessions of nodes also end if their host is lost, so the hosts are asked before a node is blamed.
+expected<unit> remote_processes::check_alive(milliseconds grace, step_scope& scope) {
+  auto alive = local_processes::check_alive(grace, scope);
+  if (!alive || grace.count() > 0) HANSE_CHECK(check_hosts());
+  return alive;
 }
 
 void remote_processes::stop_all() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "hanse/lab/platforms/cluster_network.hpp"
+#include "hanse/lab/platforms/left_out.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 
 namespace hanse::app {
@@ -9,7 +10,8 @@ namespace hanse::app {
 class local_processes : public platform {
 public:
   /// `program` runs a node as PROGRAM node run --json CONFIG. With `keep`, nodes may outlive this process.
-  local_processes(const scenario_file& plan, std::filesystem::path program, std::filesystem::path directory, bool keep);
+  local_processes(const scenario_file& plan, std::filesystem::path program, std::filesystem::path directory, bool keep,
+                  bool allows_incomplete);
 
   expected<unit> prepare(node_configs configs, step_scope& scope) override;
   control_result start(const std::string& name, const std::vector<program_launch>& programs,
@@ -33,6 +35,15 @@ public:
 protected:
   /// Writes the configuration of a node. It listens at `address` unless that is empty, or it names another place.
   expected<unit> write_config(const std::string& name, nlohmann::json config, const std::string& address) const;
+
+  /// Notes what is left out, now that the network is known, and fails unless the user has accepted that.
+  expected<unit> check_left_out();
+
+  /// These return what the machine of a node has in place of the paths in `value`, and of the current folder.
+  virtual nlohmann::json translated(nlohmann::json value, const std::string& /*name*/) const { return value; }
+  virtual std::filesystem::path folder_at(const std::string& /*name*/, const std::filesystem::path& current) const {
+    return current;
+  }
 
   virtual std::filesystem::path socket_of(const std::string& name) const;
   virtual process_spec node_command(const std::string& name, const std::string& option) const;
@@ -67,7 +78,7 @@ private:
   void tell_cut(const std::string& name);
   expected<unit> tell_commit_time(const std::string& name);
 
-  const bool keep_;
+  const bool keep_, allows_incomplete_;
   std::unique_ptr<cluster_network> namespaces_;   ///< fixed after `prepare`
   std::map<std::string, node> nodes_;             ///< has all from the start
   bool cuts_only_programs_ = false;               ///< there are no namespaces, but partitions work
@@ -82,7 +93,7 @@ private:
 class remote_processes final : public local_processes {
 public:
   remote_processes(const scenario_file& plan, std::filesystem::path program, std::filesystem::path directory,
-                   std::vector<remote_host> hosts);
+                   host_options hosts, bool allows_incomplete);
 
   expected<unit> prepare(node_configs configs, step_scope& scope) override;
   control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
@@ -95,9 +106,17 @@ public:
                                              step_scope& scope) override {
     return hosts_->fetch(file, name, scope.limit());
   }
+  expected<unit> check_alive(milliseconds grace, step_scope& scope) override;
+  expected<unit> check_hosts() override { return hosts_ ? hosts_->check() : ok(); }
   void stop_all() override;
 
 private:
+  nlohmann::json translated(nlohmann::json value, const std::string& name) const override {
+    return hosts_->translated(std::move(value), name);
+  }
+  std::filesystem::path folder_at(const std::string& name, const std::filesystem::path& current) const override {
+    return hosts_->folder_at(name, current);
+  }
   std::filesystem::path socket_of(const std::string& name) const override {
     return (directory_ / name).string() + ".sock"; // which leads to the one on the host
   }
@@ -109,7 +128,7 @@ private:
   }
   std::vector<std::string> own_program() const override { return hosts_->own_program(); }
 
-  const std::vector<remote_host> machines_;
+  const host_options options_;
   std::unique_ptr<remote_hosts> hosts_; ///< fixed after `prepare`
 };
 

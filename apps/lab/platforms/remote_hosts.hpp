@@ -1,14 +1,17 @@
-// The machines of `hanse cluster run --hosts`, which `ssh` or Slurm's `srun` reaches. A node's files are at the same
-// place on each of them, and its control socket is forwarded to this machine.
+// The machines of `hanse cluster run --hosts`, which `ssh` or Slurm's `srun` reaches. Each gets a copy of the cluster's
+// directory, and the control sockets of its nodes are forwarded to this machine.
 #pragma once
 
 #include "hanse/common/control/control_backend.hpp"
+#include "hanse/lab/files/used_files.hpp"
 #include "hanse/lab/platforms/child_process.hpp"
 
+#include <deque>
 #include <map>
 
 namespace hanse::app {
 
+class heartbeat_sender;
 class socket_relay;
 
 /// A machine, and how to run a command there.
@@ -22,20 +25,39 @@ struct remote_host {
 /// Errors: `bad_config` with file and line, `not_found`, `io_error`.
 expected<std::vector<remote_host>> read_hosts(const std::string& file);
 
-/// Has one session on each host. When it ends, even because this process was killed, the host kills its nodes and
-/// removes their files. Thread-safe once connected. Each function gives up at its `limit`.
+struct host_options {
+  std::vector<remote_host> machines = {};
+  std::vector<std::string> copies = {}; ///< files and folders that the hosts need, beside those of find_used_files
+  std::chrono::seconds silence_max{10}; ///< of a host; a host waits twice as long for the runner
+  stop_event* abort = nullptr;          ///< is set when a host is lost
+};
+
+/// Has one session on each host. When it ends or falls silent, the host kills its nodes and removes their files.
+/// Callers name files by their paths on this machine. Thread-safe after `copy_cluster`. Each function gives up at its
+/// `limit`.
 class remote_hosts {
 public:
-  /// Logs in to each of `hosts`, over which `nodes` are spread in turn. `directory` is the cluster's, and gets a socket
-  /// for each node. Errors: `unreachable` with the message of `ssh` or `srun`, `bad_value`.
-  static expected<std::unique_ptr<remote_hosts>> connect(const std::vector<remote_host>& hosts,
-                                                         const std::vector<std::string>& nodes,
+  /// Logs in to each of the machines, over which `nodes` are spread in turn. `directory` is the cluster's, and gets a
+  /// socket for each node. Finds out which hosts need copies of the `used` files. Errors: `unreachable` with the
+  /// message of `ssh` or `srun`, `bad_value`, `io_error`.
+  static expected<std::unique_ptr<remote_hosts>> connect(const host_options& options,
+                                                         const std::vector<std::string>& nodes, used_files used,
                                                          const std::filesystem::path& directory,
                                                          process_starter& starter, const wait_limit& limit);
   ~remote_hosts();
 
-  /// Copies the program with its libraries, and the directories of the nodes, to each host. Error: `io_error`.
+  /// Copies the program, the used files and the directories of the nodes to each host, and starts the program there.
+  /// Errors: `io_error`, `unreachable`.
   expected<unit> copy_cluster(const std::filesystem::path& program, process_starter& starter, const wait_limit& limit);
+
+  /// Waits until each host has answered or is lost. Error: `unreachable`, with the host and its nodes.
+  expected<unit> check();
+
+  /// Returns `value` with the paths in its texts replaced by those on the node's host.
+  nlohmann::json translated(nlohmann::json value, const std::string& node) const;
+
+  /// Returns the place of a folder of this machine on the node's host, given that it holds used files.
+  std::filesystem::path folder_at(const std::string& node, const std::filesystem::path& folder) const;
 
   /// Copies a file to the node's host, under the same name. Returns its place there. Error: `io_error`.
   expected<std::filesystem::path> send(const std::filesystem::path& file, const std::string& node,
@@ -55,7 +77,7 @@ public:
   /// What starts the node at its host, with one more option. Login scripts may print lines before the node does.
   process_spec node_command(const std::string& node, const std::string& option) const;
 
-  /// What runs a program at the node's host.
+  /// What runs a program at the node's host, under a guard.
   process_spec command_for(const std::string& node, const std::vector<std::string>& program) const;
 
   /// The words that run the copy of this program on a host.
@@ -63,26 +85,38 @@ public:
 
 private:
   struct host : remote_host {
-    std::filesystem::path files; ///< how the names of its ssh socket and of its log begin
+    std::filesystem::path files;     ///< how the names of its ssh socket and of its log begin
+    std::filesystem::path directory; ///< the cluster's, on the host
     std::vector<std::string> nodes = {};
     std::string address = {};
     bool shares_directory = false; ///< it is this machine, or has the same file system: nothing needs to be copied
+    bool needs_copies = false;     ///< it lacks a used file, or has another version of it
+    std::optional<child_process> session = {};
+    unique_fd output = {}; ///< of the session, until the heartbeats begin
+    std::shared_ptr<heartbeat_sender> heartbeats = {};
   };
 
-  explicit remote_hosts(std::filesystem::path directory);
+  remote_hosts(const host_options& options, used_files used, std::filesystem::path directory);
   const host& host_of(const std::string& node) const { return hosts_[places_.at(node)]; }
+  std::string translated_text(const host& h, const std::string& text) const;
   std::vector<std::string> command(const host& h, const std::string& script, const std::vector<std::string>& arguments,
                                    std::vector<std::string> ssh_options = {}) const;
   expected<tool_output> run(const host& h, const std::string& script, const std::vector<std::string>& arguments,
                             int input, int output, const wait_limit& limit) const;
-  expected<unit> await_login(host& h, child_process& session, const wait_limit& limit);
-  expected<unit> pack_program(const std::filesystem::path& program, const wait_limit& limit) const;
+  expected<unit> at_each_host(const std::function<expected<unit>(host&)>& work);
+  expected<unit> await_login(host& h, const wait_limit& limit);
+  expected<unit> compare_files(const wait_limit& limit);
+  expected<unit> start_heartbeats(host& h, const wait_limit& limit);
+  expected<unit> forward_sockets(const host& h, process_starter& starter, const wait_limit& limit);
 
   const std::filesystem::path directory_;
-  std::vector<host> hosts_;
+  const std::chrono::seconds silence_max_;
+  stop_event* const abort_;
+  const used_files used_;
+  std::deque<host> hosts_;
   std::map<std::string, std::size_t> places_;         ///< of each node: its host
-  std::vector<child_process> sessions_;               ///< one for each host, and one more for each relay
-  std::vector<std::unique_ptr<socket_relay>> relays_; ///< one for each host that srun reaches
+  std::vector<child_process> relay_sessions_;         ///< one for each host that srun reaches
+  std::vector<std::unique_ptr<socket_relay>> relays_; ///< the same
   mutable std::atomic<std::uint64_t> copies_ = 0;     ///< numbers the files that are sent or fetched
 };
 

@@ -176,12 +176,6 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
   note(root.contains("computing") && !root["computing"].empty(), "computing", why);
   note(s.workers > 0, "workers", why);
   note(s.domain && root["domain"].contains("enter_ms"), "domain.enter_ms", why);
-  for (std::size_t i = 0; i < s.faults.size(); ++i)
-    note(s.faults[i].what == fault_kind::sleep || hits_engines(s.faults[i].what) ||
-             type_of(s.faults[i].what).name == sim::asynchrony_name,
-         item_path("faults", i), why);
-  note(f.schedule && std::ranges::count(*f.schedule, sim::action_kind::adversary, &sim::action::what) > 0,
-       "the action \"adversary\"", why);
   note(f.undone_turns == undone_turn_rule::fail, "undone_turns", why);
   for (std::size_t i = 0; i < s.topics.size(); ++i)
     note(s.topics[i].history > 0, item_path("topics", i) + ".history", why);
@@ -190,10 +184,8 @@ std::vector<std::string> unused_keys(const json& root, const scenario_file& f, s
     note(w.what == sim::work_kind::publish && w.reliable_permille < 1000,
          item_path("workload", i) + ".reliable_permille", why);
   }
-  for (std::size_t i = 0; i < s.links.size(); ++i) {
-    note(s.links[i].path.spike_permille > 0, item_path("links", i) + ".spike_permille", why);
+  for (std::size_t i = 0; i < s.links.size(); ++i)
     note(s.links[i].path.split_permille > 0, item_path("links", i) + ".split_permille", why);
-  }
   return notes;
 }
 

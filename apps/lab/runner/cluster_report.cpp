@@ -166,6 +166,8 @@ json to_json(const run_report& report) {
                 {"steps", json::array()},
                 {"nodes", json::array()}};
   if (!report.problem.empty()) document["problem"] = report.problem;
+  document["complete"] = report.ok && report.left_out.empty();
+  document["left_out"] = report.left_out;
   document["network"] = {{"kind", report.network.kind}};
   if (!report.network.links.empty()) document["network"]["links"] = report.network.links;
   if (!report.network.note.empty()) document["network"]["note"] = report.network.note;
@@ -193,7 +195,8 @@ void print_summary(std::ostream& out, const run_report& report) {
   out << printable(report.scenario) << ": " << (all ? "all " : "") << done
       << (all ? "" : " of " + std::to_string(report.steps.size())) << " steps done in "
       << duration_text(report.elapsed_us)
-      << (report.ok ? "" : std::string{"; "} + verdict_form_of(verdict_of(report).kind).word) << '\n';
+      << (report.ok ? "" : std::string{"; "} + verdict_form_of(verdict_of(report).kind).word)
+      << (report.left_out.empty() ? "" : "; INCOMPLETE, without " + joined(report.left_out, " or ")) << '\n';
   print_evidence(out, report);
   if (!report.network.note.empty()) out << "Network: " << report.network.note << '\n';
   if (report.kept) print_kept(out, report);

@@ -174,6 +174,17 @@ void judge_processes(cluster& nodes, const stop_event& abort, run_report& report
   doubt_idle_attacks(nodes.plan(), heard->attack_hits, report);
 }
 
+/// Puts a lost host in place of what its loss has caused.
+void blame_lost_host(platform& machines, run_report& report) {
+  const auto reached = machines.check_hosts();
+  if (reached) return;
+  report.ok = report.interrupted = false;
+  report.has_lost_host = true;
+  report.problem_kind = verdict_kind::could_not_run;
+  report.problem = reached.error().detail;
+  report.logs.clear();
+}
+
 } // namespace
 
 std::string undone_turns_in_words(const sim::counts& by_reason) {
@@ -277,6 +288,7 @@ void cluster_run::conclude(run_report& report) {
   report.early_checks = early_checks_;
   report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
+  blame_lost_host(cluster_.platform(), report);
   if (!report.kept) {
     shown_.note("stopping the nodes");
     cluster_.platform().stop_all();
@@ -286,6 +298,7 @@ void cluster_run::conclude(run_report& report) {
   report.elapsed_us = since_start();
   if (report.kept) cluster_.platform().keep_running();
   report.network = cluster_.platform().network;
+  report.left_out = cluster_.platform().left_out;
 }
 
 expected<unit> cluster_run::bring_up() {

@@ -26,6 +26,8 @@ struct run_report {
   std::uint64_t elapsed_us = 0;
   std::filesystem::path directory;
   network_summary network;
+  std::vector<std::string> left_out;  ///< the parts of the scenario that the platform cannot apply
+  bool has_lost_host = false;         ///< so the run says nothing about the scenario
   sim::counts faults, checked;        ///< faults that happened, and operations whose results were checked
   std::vector<std::string> notes;     ///< what the scenario says without effect
   std::set<std::string> idle_attacks; ///< the actions of `schedule` that name messages and have hit none, in words
@@ -57,8 +59,8 @@ nlohmann::json to_json(const run_report& report);
 void print_summary(std::ostream& out, const run_report& report);
 
 /// Returns JUnit XML for test servers. The scenario is a suite, each step a case. `now_ms` is the end of the run. A
-/// failed step is a `failure` with the end of its nodes' logs, and a step that was not reached is `skipped`. Any other
-/// verdict, and a problem that no step caused, is an `error`.
+/// failed step is a `failure` with the end of its nodes' logs. A step that was not reached and a part that was left out
+/// are `skipped`. Any other verdict, and a problem that no step caused, is an `error`.
 std::string to_junit(const run_report& report, std::uint64_t now_ms);
 
 /// One run. `abort` ends it early, after Ctrl-C or a failure.

@@ -50,11 +50,11 @@ std::string to_junit(const run_report& report, std::uint64_t now_ms) {
   const auto failures = std::ranges::count_if(
       report.steps, [](const auto& r) { return r.status == state::failed && r.why.kind == verdict_kind::failed; });
   const auto errors = count(state::failed) - failures + (problem.empty() ? 0 : 1);
-  const auto totals = attribute("tests", std::to_string(report.steps.size() + (problem.empty() ? 0 : 1))) +
+  const auto parts = report.steps.size() + report.left_out.size();
+  const auto totals = attribute("tests", std::to_string(parts + (problem.empty() ? 0 : 1))) +
                       attribute("failures", std::to_string(failures)) + attribute("errors", std::to_string(errors));
   const auto skipped =
-      attribute("skipped", std::to_string(report.steps.size() -
-                                          static_cast<std::size_t>(count(state::failed) + count(state::done))));
+      attribute("skipped", std::to_string(parts - static_cast<std::size_t>(count(state::failed) + count(state::done))));
   const auto time = attribute("time", seconds(report.elapsed_us));
   std::ostringstream out;
   out << "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites" << totals << time << ">\n  <testsuite"
@@ -63,6 +63,12 @@ std::string to_junit(const run_report& report, std::uint64_t now_ms) {
                    time_text(now_ms - std::min(now_ms, report.elapsed_us / 1000), "%Y-%m-%dT%H:%M:%S", true))
       << ">\n";
   for (const auto& r : report.steps) write_case(out, report, r);
+  for (const auto& part : report.left_out)
+    write_case(out, report,
+               {.name = part,
+                .kind = "",
+                .status = state::skipped,
+                .outcome = {0, "the run is incomplete: the platform cannot apply this"}});
   if (!problem.empty())
     out << "    <testcase" << attribute("name", "the run") << attribute("classname", report.scenario)
         << attribute("time", "0") << "><error" << attribute("message", problem) << "/></testcase>\n";

@@ -1,4 +1,4 @@
-// hanse cluster run and export.
+// hanse cluster run and export, and the commands that the runner starts beside its nodes.
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
@@ -7,14 +7,18 @@
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/lab/files/cluster_export.hpp"
 #include "hanse/lab/files/engine_program.hpp"
+#include "hanse/lab/platforms/heartbeats.hpp"
 #include "hanse/lab/platforms/maelstrom.hpp"
+#include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 #include "hanse/lab/reader/scenario_schema.hpp"
 #include "hanse/lab/record/trace_page.hpp"
 #include "hanse/lab/runner/cluster_run.hpp"
+#include "hanse/program/commands/request_command.hpp"
 
 #include <CLI/CLI.hpp>
 #include <cstdlib>
+#include <sys/resource.h>
 #include <unistd.h>
 
 namespace hanse::app {
@@ -79,7 +83,47 @@ void cluster_relay_command(const relay_options& o) {
   (void)write_all(STDERR_FILENO, as_byte_view(line), "standard error"); // the runner notices a missing answer
 }
 
+struct guard_options {
+  std::string command, host;
+};
+
+/// Ends as the guarded command has ended. On a host, a signal becomes a status as in a shell, because ssh takes a
+/// signal for a failure of its own.
+void cluster_guard_command(command_context& c, const guard_options& o) {
+  const auto status = guard_command(o.command, o.host);
+  if (!status) return c.fail("guard the command", status.error());
+  c.exit_code = *status >= 0 ? *status : 128 - *status;
+  if (*status >= 0 || !o.host.empty()) return;
+  const rlimit no_core{};
+  ::setrlimit(RLIMIT_CORE, &no_core);
+  std::signal(-*status, SIG_DFL);
+  std::raise(-*status);
+}
+
+struct host_command_options {
+  std::string socket;
+  std::uint32_t silence_s = 0;
+};
+
+void cluster_host_command(command_context& c, const host_command_options& o) {
+  if (const auto served = answer_heartbeats(o.socket, std::chrono::seconds{o.silence_s}); !served)
+    c.fail("serve the runner", served.error());
+}
+
 } // namespace
+
+void add_process_options(CLI::App& command, cluster_arguments& a) {
+  command.add_flag("--allow-incomplete", a.allows_incomplete,
+                   "Run although processes cannot apply some faults or links here; the results then say so");
+  command.add_option("--copy", a.copies, "One more file or folder that the hosts need")
+      ->type_name("PATH")
+      ->allow_extra_args(false)
+      ->needs("--hosts");
+  command.add_option("--host-timeout", a.host_timeout_s, "Seconds of silence after which a host counts as lost")
+      ->check(CLI::Range(1U, 3600U))
+      ->capture_default_str()
+      ->needs("--hosts");
+}
 
 expected<fs::path> make_run_directory(bool is_short_lived) {
   constexpr const char* memory = "/dev/shm";
@@ -143,8 +187,9 @@ std::optional<run_report> run_nodes(command_context& c, const cluster_arguments&
   if (!simulation) return fail("simulate the nodes", simulation.error());
   timeline shown{c.raw, style_of_stdout(), c.json || o.quiet || plan.is_plain};
   const bool is_traced = !o.trace.empty() && !(o.keeps_log && plan.nodes.empty()); // a log has all of light nodes
-  const cluster_options options{program,       *directory, o.keep,      *hosts,           simulation->get(),
-                                measure_every, is_traced,  o.keeps_log, !o.record.empty()};
+  const host_options machines{*hosts, o.copies, std::chrono::seconds{o.host_timeout_s}, &abort};
+  const cluster_options options{program,       *directory, o.keep,      machines,          simulation->get(),
+                                measure_every, is_traced,  o.keeps_log, !o.record.empty(), o.allows_incomplete};
   const bool is_drawn = *simulation && o.trace.ends_with(".html");
   if (is_drawn) (*simulation)->prepare_picture();
   auto report = cluster_run{plan, options, shown, abort}.run();
@@ -190,6 +235,7 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
                 "Run the nodes on the machines in this file, over ssh; \"slurm\": those of this job, by srun")
       ->type_name("FILE")
       ->excludes(keep);
+  add_process_options(*r, *o);
   r->add_option("--file", o->file, "Set the scenario's variable \"file\", like --set file=PATH");
   r->add_option("--set", o->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
   r->footer("Exit status 1 if a step fails. Ctrl-C stops every node.\n\n"
@@ -222,6 +268,21 @@ void add_cluster_commands(CLI::App& program, command_context& context) {
   y->footer("`hanse cluster run --hosts` starts it on the hosts.\n\nExample:\n  hanse cluster relay "
             "/tmp/hanse-cluster-a1b2c3");
   y->callback([relay] { cluster_relay_command(*relay); });
+
+  auto [guard, g] =
+      add_command(*cluster, context, "guard", "Run a command, and end all that it starts", cluster_guard_command,
+                  "`hanse cluster run` starts it for programs, and for nodes on hosts. It passes on the signals whose\n"
+                  "numbers it reads, and kills the command when its input ends.\n\n"
+                  "Example:\n  hanse cluster guard 'sh start.sh'");
+  guard.add_option("COMMAND", g.command, "A text for the shell")->required();
+  guard.add_option("--host", g.host, "The socket of `hanse cluster host`, with which the command ends, too");
+
+  auto [host, h] = add_command(*cluster, context, "host", "End the nodes on this machine when their runner is gone",
+                               cluster_host_command,
+                               "`hanse cluster run --hosts` starts it on the hosts.\n\n"
+                               "Example:\n  hanse cluster host /tmp/hanse-cluster-a1b2c3/_host1.life 20");
+  host.add_option("SOCKET", h.socket, "Where the guards connect")->required();
+  host.add_option("SILENCE", h.silence_s, "Seconds without input after which the runner counts as gone")->required();
 
   auto* m = cluster->add_subcommand("maelstrom", "Run a program that speaks Maelstrom's protocol as an engine");
   auto adapted = std::make_shared<std::pair<std::string, std::vector<std::string>>>();

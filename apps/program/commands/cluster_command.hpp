@@ -11,8 +11,11 @@ struct cluster_arguments {
   std::string scenario, report, junit, logs, file, hosts, trace, record;
   std::vector<std::string> set;
   std::optional<std::uint64_t> seed;
-  std::uint32_t nodes = 0; ///< replaces the number of nodes, unless it is 0
-  bool keeps_log = false;  ///< for a trace as text or for Perfetto
+  std::uint32_t nodes = 0;         ///< replaces the number of nodes, unless it is 0
+  bool keeps_log = false;          ///< for a trace as text or for Perfetto
+  std::vector<std::string> copies; ///< for the hosts
+  std::uint32_t host_timeout_s = 10;
+  bool allows_incomplete = false;
   bool keep = false;
   bool quiet = false; ///< prints no line for each step
 };
@@ -22,6 +25,9 @@ void exit_by(command_context& c, verdict_kind kind);
 
 /// Returns whether a long command says how far it is. It does so on standard error, if that is a terminal.
 bool shows_progress();
+
+/// Adds the options that all runs of processes have, beside the command's own option `--hosts`.
+void add_process_options(CLI::App& command, cluster_arguments& a);
 
 /// Returns the variables of `--set` and `--file`. Error: `bad_value`.
 expected<scenario_variables> variables_of(const cluster_arguments& a);

@@ -3,7 +3,8 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/common/json/json_field.hpp"
-#include "hanse/lab/figures/comparison.hpp"
+#include "hanse/lab/figures/finished_runs.hpp"
+#include "hanse/lab/files/used_files.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 #include "hanse/program/commands/sim/exit_guard.hpp"
 
@@ -17,6 +18,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr std::size_t variants_max = 64;
+constexpr const char* progress_file = "compare-progress.jsonl";
 
 struct compare_arguments : cluster_arguments {
   std::vector<std::string> variants, vary;
@@ -36,6 +38,7 @@ struct scenario_variant {
   std::string name;
   std::string text; ///< on one line, which takes much less memory than its JSON values and their lines
   scenario_variables variables;
+  std::string setup = {}; ///< see finished_runs
 };
 
 /// Applies a change to the scenario. "a.b=1,c=2" sets values, "plumtree/1" selects a dissemination protocol with its
@@ -171,6 +174,10 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
   const auto report = run_nodes(c, a, plan, a.runner(), abort, milliseconds{plan.is_plain ? 0 : a.interval_ms});
   ended.set();
   if (!report) return std::nullopt;
+  if (report->has_lost_host) {
+    c.fail("finish the comparison", {errc::unreachable, report->problem});
+    return std::nullopt;
+  }
   if (!report->network.note.empty() && plan.seed == a.from_seed) c.err << "Network: " << report->network.note << '\n';
   auto run = plan.is_plain ? measured_run{} : measure_run(report->history, a.interval_ms);
   if (plan.is_plain) { // without calls to measure, the figures are those of the work
@@ -182,6 +189,8 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     if (run.problem.empty() && !step.problem.empty()) run.problem = step.name + ": " + step.problem;
     if (report->ok && step.outcome.skipped) run.problem = step.name + " was skipped: " + step.outcome.detail;
   }
+  if (!report->left_out.empty()) run.figures["parts_left_out"] = static_cast<double>(report->left_out.size());
+  if (report->ok && !report->left_out.empty()) run.problem = "incomplete, without " + joined(report->left_out, " or ");
   if (!report->ok && !plan.is_plain) run.problem += "; the nodes' files are in " + report->directory.string();
   if (report->ok || report->interrupted || report->steps.front().problem.empty()) return run;
   c.fail("start the nodes", {errc::bad_config, run.problem});
@@ -202,6 +211,65 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
   return record;
 }
 
+/// Returns a hash of all that the runs of a variant depend on, except the seed.
+expected<std::string> setup_of(const compare_arguments& a, const scenario_variant& v, const scenario_file& plan) {
+  std::error_code unknown; // then the version stands for the program
+  json setup{HANSE_VERSION,
+             fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count(),
+             v.name,
+             v.text,
+             v.variables,
+             a.processes,
+             a.hosts,
+             a.interval_ms,
+             a.allows_incomplete};
+  HANSE_TRY(const auto used, find_used_files(plan, a.copies));
+  for (const auto& file : used.all) {
+    HANSE_TRY(const auto content, hash_file(file));
+    setup.push_back(to_hex(content.hash.view()));
+  }
+  return to_hex(blake2b_256(as_byte_view(to_line(setup))).view());
+}
+
+/// Adds the runs of all seeds to `all`, and performs those that are not `finished`. Returns false after it has reported
+/// why the comparison cannot go on.
+bool run_variants(command_context& c, const compare_arguments& a, const std::vector<scenario_variant>& variants,
+                  finished_runs& finished, comparison& all) {
+  const auto fail = [&](std::string_view doing, const error& why) {
+    c.fail(doing, why);
+    return false;
+  };
+  const exit_guard guard;
+  interrupt_watch interrupts;
+  for (auto seed = a.from_seed; seed - a.from_seed < a.seeds; ++seed) // so a slow minute hits all variants alike
+    for (std::size_t i = 0; i < variants.size(); ++i) {
+      const auto& v = variants[i];
+      const auto say = [&](const std::string& what) {
+        c.err << v.name << ", seed " << seed << ": " << what << std::endl;
+      };
+      auto run = finished.find(v.setup, seed);
+      if (run) {
+        say((run->problem.empty() ? "ok" : printable(run->problem)) + " (from " + progress_file + ")");
+      } else {
+        const auto plan = plan_of_variant(a, v, seed);
+        if (!plan) return fail("change the scenario", plan.error());
+        run = measure(c, a, *plan, interrupts.abort);
+        if (!run) return false;
+        if (interrupts.abort.is_set())
+          return fail("finish the comparison",
+                      {errc::cancelled, "it was interrupted; the same command goes on after the finished runs"});
+        run->seed = seed;
+        if (const auto kept = finished.add(v.setup, v.name, *run); !kept)
+          return fail("write the results", kept.error());
+        if (!run->problem.empty() || (!plan->is_plain && shows_progress()))
+          say(run->problem.empty() ? "ok" : printable(run->problem));
+      }
+      if (!run->problem.empty()) c.exit_code = exit_failed;
+      all.variants[i].runs.push_back(*std::move(run));
+    }
+  return true;
+}
+
 void compare_variants(command_context& c, compare_arguments a) {
   if (a.scenario.empty() && a.variants.empty()) return c.usage_error("expected the file of a scenario");
   a.quiet = true;
@@ -212,13 +280,16 @@ void compare_variants(command_context& c, compare_arguments a) {
   for (const auto& values : a.vary)
     if (values.find('=') == values.npos || values.starts_with('=') || values.ends_with('='))
       return c.usage_error("--vary takes NAME=VALUE,VALUE…, such as n=3,5,9");
-  const auto variants = variants_of(a);
+  auto variants = variants_of(a);
   if (!variants) return c.fail("change the scenario", variants.error());
   std::set<std::string> notes;
-  for (const auto& v : *variants) { // finds mistakes before the first run
+  for (auto& v : *variants) { // finds mistakes before the first run
     const auto plan = plan_of_variant(a, v, a.from_seed);
     if (!plan) return c.fail("change the scenario", plan.error());
     notes.insert(plan->notes.begin(), plan->notes.end());
+    const auto setup = setup_of(a, v, *plan);
+    if (!setup) return c.fail("read the files of the experiment", setup.error());
+    v.setup = *setup;
   }
   for (const auto& note : notes) c.err << "Note: " << note << '\n';
   std::error_code failed;
@@ -228,23 +299,9 @@ void compare_variants(command_context& c, compare_arguments a) {
   const auto record = record_of(a, *variants);
   comparison all{a.scenario, field(record, "runner") + "; Hanse " HANSE_VERSION, a.interval_ms};
   for (const auto& v : *variants) all.variants.push_back({v.name});
-  const exit_guard guard;
-  interrupt_watch interrupts;
-  for (auto seed = a.from_seed; seed - a.from_seed < a.seeds; ++seed) // so a slow minute hits all variants alike
-    for (std::size_t i = 0; i < variants->size(); ++i) {
-      const auto plan = plan_of_variant(a, (*variants)[i], seed);
-      if (!plan) return c.fail("change the scenario", plan.error());
-      auto run = measure(c, a, *plan, interrupts.abort);
-      if (!run) return;
-      if (interrupts.abort.is_set()) return c.fail("finish the comparison", {errc::cancelled, "it was interrupted"});
-      if (!run->problem.empty()) c.exit_code = exit_failed;
-      if (!run->problem.empty() || (!plan->is_plain && shows_progress()))
-        c.err << all.variants[i].name << ", seed " << seed << ": "
-              << (run->problem.empty() ? "ok" : printable(run->problem)) << '\n'
-              << std::flush;
-      run->seed = seed;
-      all.variants[i].runs.push_back(*std::move(run));
-    }
+  auto finished = finished_runs::open(fs::path{a.out} / progress_file);
+  if (!finished) return c.fail("write the results", finished.error());
+  if (!run_variants(c, a, *variants, *finished, all)) return;
 
   auto files = all.files();
   files["compare-record.json"] = to_line(record, 2) + '\n';
@@ -254,6 +311,7 @@ void compare_variants(command_context& c, compare_arguments a) {
     if (const auto written = replace_file(fs::path{a.out} / name, text); !written)
       return c.fail("write the results", written.error());
   }
+  if (const auto removed = finished->remove(); !removed) return c.fail("write the results", removed.error());
   c.print({{"scenario", a.scenario}, {"from_seed", a.from_seed}, {"seeds", a.seeds}, {"figures", all.means()}}, [&] {
     all.table().print(c.out);
     c.out << (a.seeds > 1 ? "± is the 95 % confidence interval; * marks a significant difference\n"
@@ -282,11 +340,13 @@ void add_compare_command(CLI::App& sim, command_context& context) {
   s->add_flag("--processes", a->processes, "Run real processes on this machine, as `hanse cluster run` does");
   s->add_option("--hosts", a->hosts, "Run real processes on the machines in this file, or in this job with \"slurm\"")
       ->type_name("FILE");
+  add_process_options(*s, *a);
   s->add_option("--interval-ms", a->interval_ms, "The time between two values of a series")
       ->check(CLI::Range(10U, 3'600'000U))
       ->capture_default_str();
   s->add_option("--out", a->out, "The directory for the tables and plots")->capture_default_str();
-  s->footer("Exit status 1 if a run fails.\n\n"
+  s->footer("Exit status 1 if a run fails or is incomplete. After an interruption, the same command skips the\n"
+            "runs that have finished.\n\n"
             "Example:\n  hanse sim compare raft.json --vary n=3,5,9 --repeat 5\n"
             "  hanse sim compare full-mesh/1 plumtree/1 --scenario topic_faults.json --seeds 20");
   s->callback([&context, a] { compare_variants(context, *a); });

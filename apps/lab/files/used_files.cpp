@@ -1,0 +1,105 @@
+#include "hanse/lab/files/used_files.hpp"
+
+#include "hanse/common/base/text_file.hpp"
+#include "hanse/lab/files/engine_program.hpp"
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+
+class used_file_finder {
+public:
+  used_files found;
+
+  /// Adds a file, or a folder with all that it contains.
+  expected<unit> add_named(const fs::path& name) {
+    auto path = (here_ / name).lexically_normal();
+    if (!path.has_filename()) path = path.parent_path();
+    found.named.insert(path);
+    return add_tree(path);
+  }
+
+  void add_plugin(const std::string& name) {
+    if (is_file(name) && add_named(name)) found.plugins.insert(name);
+  }
+
+  void add_command(const std::vector<std::string>& command) {
+    if (const auto python = python_command_of(command)) {
+      found.python = python->interpreter.front();
+      if (python->program.front() == "-m" && is_module(here_, python->program.at(1))) add_modules_in(here_);
+    }
+    for (const auto& word : command) {
+      if (add_word(word)) continue;
+      for (std::size_t from = 0; from < word.size();) { // it may be a text for a shell, or --option=FILE
+        const auto to = std::min(word.find_first_of(" \t\n'\"=;|&<>()", from), word.size());
+        add_word(word.substr(from, to - from));
+        from = to + 1;
+      }
+    }
+  }
+
+private:
+  static bool is_file(const fs::path& path) {
+    std::error_code missing;
+    return fs::is_regular_file(path, missing);
+  }
+
+  static bool is_module(const fs::path& folder, const std::string& dotted_name) {
+    const auto top = dotted_name.substr(0, dotted_name.find('.'));
+    return is_file(folder / (top + ".py")) || is_file(folder / top / "__init__.py");
+  }
+
+  /// Returns whether the word is the name of a file.
+  bool add_word(const fs::path& word) {
+    if (!is_file(word)) return false;
+    const bool is_python = word.extension() == ".py", is_script = is_python || word.extension() == ".sh";
+    const bool is_near = word.is_relative() || word.string().starts_with(here_.string() + '/');
+    if (!is_script && (!is_near || word.filename().string().starts_with("python"))) return true;
+    if (!add_named(word) || !is_python) return true;
+    if (found.python.empty()) found.python = "python3";
+    add_modules_in((here_ / word).lexically_normal().parent_path());
+    return true;
+  }
+
+  void add_modules_in(const fs::path& folder) {
+    if (!searched_.insert(folder).second) return;
+    std::error_code failed; // the program says which module it misses
+    for (fs::directory_iterator entry{folder, failed}, end; !failed && entry != end; entry.increment(failed))
+      if (const auto& path = entry->path(); path.extension() == ".py" || is_file(path / "__init__.py"))
+        if (::access(path.c_str(), R_OK) == 0) (void)add_tree(path);
+  }
+
+  expected<unit> add_tree(const fs::path& path) {
+    if (is_file(path)) {
+      found.all.insert(path);
+      return ok();
+    }
+    std::error_code failed;
+    for (fs::recursive_directory_iterator entry{path, fs::directory_options::follow_directory_symlink, failed}, end;
+         !failed && entry != end; entry.increment(failed))
+      if (is_file(entry->path()) && entry->path().parent_path().filename() != "__pycache__")
+        found.all.insert(entry->path());
+    return failed ? io_failure(path, failed.value()) : ok();
+  }
+
+  std::error_code no_current_folder_; // then no relative name is a file
+  const fs::path here_ = fs::current_path(no_current_folder_);
+  std::set<fs::path> searched_;
+};
+
+} // namespace
+
+expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more) {
+  used_file_finder finder;
+  for (const auto& node : plan.nodes) {
+    auto config = node.config;
+    for (const auto& program : take_programs(config)) finder.add_command(program.command);
+    for (const auto& plugin : config.value("plugins", nlohmann::json::array()))
+      if (plugin.is_string()) finder.add_plugin(plugin.get<std::string>());
+  }
+  for (const auto& name : more) HANSE_CHECK(finder.add_named(name));
+  return std::move(finder.found);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,21 @@
+// Finds the files that the nodes of a scenario use: hosts need copies of them, and results depend on them.
+#pragma once
+
+#include "hanse/lab/files/scenario_file.hpp"
+
+namespace hanse::app {
+
+/// All paths are absolute.
+struct used_files {
+  std::set<std::filesystem::path> all;     ///< regular files
+  std::set<std::filesystem::path> named;   ///< the files and folders that the scenario or the user names
+  std::set<std::filesystem::path> plugins; ///< they may need libraries
+  std::string python;                      ///< the interpreter of the programs in Python, if there are any
+};
+
+/// Returns the plug-ins, the files that the commands of engines name, and the files and folders in `more`. A Python
+/// program brings the modules and packages beside it. A file outside of the current folder counts as installed if a
+/// command has its absolute path, unless it is a script. Errors, only for `more`: `not_found`, `io_error`.
+expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more);
+
+} // namespace hanse::app

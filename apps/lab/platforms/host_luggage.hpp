@@ -1,0 +1,20 @@
+// Gathers what other hosts need in folders of the cluster's directory.
+#pragma once
+
+#include "hanse/lab/files/used_files.hpp"
+#include "hanse/lab/platforms/child_process.hpp"
+
+namespace hanse::app {
+
+/// Puts this program into `folder`, with its libraries and those of the plug-ins. For programs in Python, the packages
+/// hanse and msgpack go into `folder`/python. The C library is the host's own, because it fits the loader there.
+/// Errors: `io_error`, and those of `run_tool`.
+expected<unit> gather_program(const std::filesystem::path& program, const used_files& used,
+                              const std::filesystem::path& folder, const wait_limit& limit);
+
+/// Copies the used files into `folder`, each under its whole path. Writes their checksums to the file `checksums`, for
+/// `sha256sum -c` in the root directory. Errors: as above.
+expected<unit> gather_files(const used_files& used, const std::filesystem::path& folder,
+                            const std::filesystem::path& checksums, const wait_limit& limit);
+
+} // namespace hanse::app
