@@ -208,6 +208,8 @@ class Nat(Case):
         for name in "old", "new":
             self.run_new_node(name, f"--relay {self.tickets['server']}")
             self.until(lambda name=name: self.link(name, "server") == "direct")
+        said = self.at("new", "hanse node doctor --strict; echo passed", status=None)
+        self.assertEqual("passed" in said, "!!" not in said, said)
 
 
 if __name__ == "__main__":

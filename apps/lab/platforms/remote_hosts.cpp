@@ -338,7 +338,7 @@ expected<unit> remote_hosts::start_heartbeats(host& h, const wait_limit& limit) 
   const auto started = has_begun ? heartbeats->start(limit) : has_begun;
   if (started) h.heartbeats = std::move(heartbeats);
   if (started || started.error() == errc::cancelled) return started;
-  return error{errc::unreachable, "hanse does not run on " + h.name + ": " + session_log(h.files)};
+  return error{errc::unreachable, "the copied program does not run on " + h.name + ": " + session_log(h.files)};
 }
 
 expected<unit> remote_hosts::forward_sockets(const host& h, process_starter& starter, const wait_limit& limit) {
