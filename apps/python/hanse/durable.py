@@ -15,7 +15,7 @@ from .connection import Line, Link, error_in
 from .engines import Engine
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
-from .handlers import failure_watchers, log, log_failure, pack_answer, why_of
+from .handlers import Unhandled, failure_watchers, log, log_failure, pack_answer, why_of
 from .objects import ObjectHandlers
 from .remotes import Receiver, Remote
 from .session import Session
@@ -228,18 +228,21 @@ class DurableEngine(Engine):
         self._turns.put(None)
 
     def _run(self) -> None:
+        intact_in = None  # the session whose last turn was undone without a handler, so that the state need not be made again
         while (work := self._turns.get()) and not self._failure:
             turn, message = work
             self._context._own_turn = turn
             deadlines.enter(message)
+            keeps_state, intact_in = "start" in message and intact_in is turn.session, None
             with turn.entered():
                 try:
-                    turn.add({"do": "commit", "msgpack": pack_answer(self._perform(message)).hex()})
+                    turn.add({"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()})
                 except deadlines.Late as e:  # no handler has run, so there is nothing to undo
                     turn.add({"do": "commit", **why_of(e)})
                 except BaseException as e:  # the node waits for the end of each turn
                     log_failure(e, self.name, message, not message.get("one_way"))
                     turn.add({"do": "abort", **why_of(e)})
+                    intact_in = turn.session if isinstance(e, Unhandled) else None
 
     def _perform(self, message: Line) -> Any:
         if "start" not in message:

@@ -18,6 +18,10 @@ from .values import DESCRIPTION_PROTOCOL, pack_results, unpack
 log = logging.getLogger("hanse")
 
 
+class Unhandled(Error):
+    """A message fits no handler, so the engine's own code has not run."""
+
+
 class _Handler:
     """A method that answers calls. Its arguments are converted to the types that it declares."""
 
@@ -30,13 +34,13 @@ class _Handler:
         try:
             values = self.signature.read(values)
         except (TypeError, ValueError) as e:
-            raise Error(e.code, e.detail) if isinstance(e, Error) else Error("schema_mismatch", str(e)) from None
+            raise Unhandled(e.code, e.detail) if isinstance(e, Error) else Unhandled("schema_mismatch", str(e)) from None
         try:
             return self.call(caller, *values)
         except TypeError as e:
             if e.__traceback__ and e.__traceback__.tb_next:
                 raise  # by the handler
-            raise Error("schema_mismatch", str(e)) from None  # the arguments do not fit
+            raise Unhandled("schema_mismatch", str(e)) from None  # the arguments do not fit
 
 
 def methods_of(state: Any) -> list[tuple[str, Any]]:
@@ -80,12 +84,15 @@ class Handlers:
 
     def run(self, message: Line) -> Any:
         """Returns what the message's handler returns."""
-        body = unpack(bytes.fromhex(message["msgpack"]))
+        try:
+            body = unpack(bytes.fromhex(message["msgpack"]))
+        except Error as e:
+            raise Unhandled(e.code, e.detail) from None
         if body and isinstance(body[0], str) and body[0] in self._by_name and body[0] != "__call__":
             return self._call(self._by_name[body[0]], message, body[1:])
         if "__call__" in self._by_name:
             return self._call(self._by_name["__call__"], message, body)
-        raise Error("schema_mismatch", "the engine has no such handler")
+        raise Unhandled("schema_mismatch", "the engine has no such handler")
 
     def _call(self, handler: _Handler, message: Line, values: list[Any]) -> Any:
         if not self._punctuality or "timeout_ms" not in message:

@@ -12,7 +12,7 @@ from typing import Any, Generic, TypeVar
 from .connection import Line
 from .declared import ObjectKey, Signature, read_as
 from .errors import BadType, BadValue, Error
-from .handlers import Handlers, methods_of, why_of
+from .handlers import Handlers, Unhandled, methods_of, why_of
 from .states import StoredState
 from .turns import Turn, milliseconds, text_of
 from .values import Identity, identity_bytes, pack, pack_results, unpack
@@ -208,9 +208,9 @@ class ObjectHandlers(Handlers):
             try:
                 signature.bind(caller, *values)
             except TypeError as e:
-                raise Error("schema_mismatch", str(e)) from None
+                raise Unhandled("schema_mismatch", str(e)) from None
             if not values or not isinstance(key := values[0], str):
-                raise Error("schema_mismatch", "the first value after the handler's name is the object's key, which is text")
+                raise Unhandled("schema_mismatch", "the first value after the handler's name is the object's key, which is text")
             return self._run(key, declared, lambda o: method(caller, o, *values[1:]))
 
         return call
