@@ -22,8 +22,13 @@ Memo = dict[tuple[str, int, int], Any]
 class StateMemo(Memo):
     """The memo for the stored state of an object. A message may have fields that its type lacks, but a state would lose them."""
 
-    def __init__(self, may_upgrade: bool):
-        self.may_upgrade = may_upgrade
+    def __init__(self, may_upgrade: bool, keeps_misfits: bool = False):
+        """With `keeps_misfits`, a field whose value has another type gets that value as it is."""
+        self.may_upgrade, self.keeps_misfits = may_upgrade, keeps_misfits
+
+
+class Loss(ValueError):
+    """A type has no place for a part of a stored state."""
 
 
 _CPP_TYPE = re.compile(r"\w+::.*|u?int\d+_t|bool|float|l?double")
@@ -336,9 +341,9 @@ class Record(Kind):
         if not isinstance(memo, StateMemo):
             return
         if lost := [str(name) for name in given if name not in self.fields]:
-            raise ValueError(f"{self.name} lacks the stored field {', '.join(lost)}")
+            raise Loss(f"{self.name} lacks the stored field {', '.join(lost)}")
         if len(value) > len(self.fields):
-            raise ValueError(f"{self.name} has {len(self.fields)} fields, but {len(value)} are stored")
+            raise Loss(f"{self.name} has {len(self.fields)} fields, but {len(value)} are stored")
 
     def _is_in_pairs(self, value: list[Any]) -> bool:
         """Whether it is a list of the names and values of fields, which is how the shell and scenarios send an object."""
@@ -386,7 +391,9 @@ class Dataclass(Record):
                 try:
                     fields[name] = _read_variant(field.kind, given[name], memo) if is_of_cpp else field.kind.read(given[name], memo)
                 except (TypeError, ValueError) as e:
-                    raise _in_field(kind, name, e) from None
+                    if isinstance(e, Loss) or not (isinstance(memo, StateMemo) and memo.keeps_misfits):
+                        raise _in_field(kind, name, e) from None
+                    fields[name] = given[name]
             elif not field.has_default and isinstance(value, list) and position < len(value) and value[position] is None:
                 raise ValueError(f"{self.name}.{name} is absent; give it the fallback of C++ as its default, or admit None")
         later = {f.name: fields.pop(f.name) for f in dataclasses.fields(kind._class) if not f.init and f.name in fields}
@@ -465,7 +472,7 @@ class TypedDict(Record):
 
 def _in_field(record: Record, name: str, why: Exception) -> Exception:
     """Returns the error with the name of the innermost field. An `Error` keeps its code."""
-    return why if isinstance(why, (Error, _InField)) else _InField(f"{record.name}.{name}: {why}")
+    return why if isinstance(why, (Error, Loss, _InField)) else _InField(f"{record.name}.{name}: {why}")
 
 
 class _InField(ValueError):

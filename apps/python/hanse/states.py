@@ -7,7 +7,7 @@ from typing import Any
 
 from .declared import ObjectKey, read_as
 from .errors import BadValue, Error
-from .kinds import StateMemo
+from .kinds import Kind, Loss, StateMemo
 from .values import pack_results, unpack
 
 
@@ -17,7 +17,7 @@ class StoredState:
     def __init__(self, key: str, declared: ObjectKey, stored: bytes):
         self._key, self._kind = key, declared.state
         try:
-            self.value = read_as(self._kind, unpack(stored), StateMemo(may_upgrade=True)) if stored else declared.make()
+            self.value = _read_whole(self._kind, stored, may_upgrade=True) if stored else declared.make()
         except (TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the stored state of the object "{key}" does not fit its type: {e}; go back to the '
                                               "earlier type, or give the dataclass a method upgrade_stored") from None
@@ -31,11 +31,23 @@ class StoredState:
         if packed == self._unchanged:
             return None
         try:
-            read_as(self._kind, unpack(packed), StateMemo(may_upgrade=False))
+            _read_whole(self._kind, packed, may_upgrade=False)
         except (Error, TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the handler has left the object "{self._key}" in a state that does not fit its '
                                               f"type: {e}; change the value or the annotation") from None
         return packed
+
+
+def _read_whole(kind: Kind, stored: bytes, may_upgrade: bool) -> Any:
+    """Python lets a handler leave a value of any type in a state. Such a value stays as it is, so that its object still opens."""
+    with contextlib.suppress(TypeError, ValueError):
+        return read_as(kind, unpack(stored), StateMemo(may_upgrade))
+    try:
+        return read_as(kind, unpack(stored), StateMemo(may_upgrade, keeps_misfits=True))
+    except (TypeError, ValueError) as e:
+        if isinstance(e, Loss) or kind.has_fields:
+            raise
+        return unpack(stored)
 
 
 def _bytes_of(value: Any) -> bytes:

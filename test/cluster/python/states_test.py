@@ -86,6 +86,13 @@ def holds(newer, older):
     return holds(newer[0], older[0]) if isinstance(newer, list) and isinstance(older, list) else newer == older
 
 
+def loses(newer, older):
+    """Whether one form lacks a field of another."""
+    if isinstance(newer, dict) and isinstance(older, dict):
+        return any(name not in newer or loses(newer[name], inner) for name, inner in older.items())
+    return isinstance(newer, list) and isinstance(older, list) and loses(newer[0], older[0])
+
+
 class States(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
@@ -111,10 +118,10 @@ class States(NodeTest):
                 await self.release()
                 engine = await self.version(type_of(newer))
                 self.assertEqual(await self.fits(), holds(newer, older))
-                if holds(newer, older):
-                    await engine.get(key)
-                else:
+                if loses(newer, older):
                     self.assertEqual((await self.error_of(engine.get(key))).code, "schema_mismatch")
+                else:
+                    await engine.get(key)
                 self.assertEqual(await (await self.version(type_of(older))).get(key), value)
 
     async def test_a_type_upgrades_a_state_which_is_stored_with_the_first_change(self):
@@ -149,11 +156,10 @@ class States(NodeTest):
 
     async def test_a_handler_cannot_store_what_the_next_one_could_not_read(self):
         engine = await self.version(record(sum=int))
-        for value in ({"sum": 2.5}, {"sum": None}, {"sum": 7}):
+        for value in ({"sum": 2.5}, {"sum": None}, {"sum": "seven"}, {"sum": 7}):
             await engine.put("k", value)
             self.assertEqual(await engine.get("k"), value)
-        for value in ({"sum": "seven"}, {"total": 8}):
-            self.assertIn("has left the object", (await self.error_of(engine.put("k", value))).detail)
+        self.assertIn("has left the object", (await self.error_of(engine.put("k", {"total": 8}))).detail)
         self.assertEqual(await engine.get("k"), {"sum": 7})
 
 
