@@ -153,7 +153,7 @@ class Hosts(Scripts):
         runner.send_signal(signal.SIGSTOP)
         self.await_clean_hosts()
         runner.send_signal(signal.SIGCONT)
-        self.assertRegex(runner.communicate(timeout=60)[0], r"FAILED\n(.*\n)*the host 10\.9\.0\.1 is lost, with n1")
+        self.assertRegex(runner.communicate(timeout=60)[0], r"COULD NOT RUN\n(.*\n)*the host 10\.9\.0\.1 is lost, with n1")
 
     def test_a_host_that_falls_silent_is_named_in_place_of_its_nodes(self):
         runner = self.start_runner("--hosts", "hosts", "--host-timeout", "5")
