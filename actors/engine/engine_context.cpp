@@ -1,4 +1,5 @@
 // What a node gives each of its engines: peers, clock, randomness, and a way to report events.
+#include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/internal/engine_rules.hpp"
@@ -8,8 +9,6 @@
 
 namespace hanse {
 namespace {
-
-constexpr std::size_t logged_value_size_max = 4096; ///< larger: a caller fills the log and the trace sooner
 
 /// Returns `text` as the value of a label in Prometheus's text format, which CAF's exporter copies unchanged.
 /// Prometheus drops a whole scrape for one stray quotation mark or byte.
@@ -24,28 +23,18 @@ std::string label_value(std::string_view text) {
   return value;
 }
 
-/// Cuts a long value between two characters. The hash keeps values apart for the checks that read the log.
-std::string shortened(const std::string& value) {
-  if (value.size() <= logged_value_size_max) return value;
-  auto size = logged_value_size_max;
-  while (size > 0 && (static_cast<unsigned char>(value[size]) & 0xc0U) == 0x80) --size;
-  return value.substr(0, size) + "... (" + std::to_string(value.size()) + " bytes, hash " +
-         to_hex(blake2b_256(as_byte_view(value)).view().first(16)) + ')';
-}
-
 void report_event(const node_core& core, const identity& engine, const std::string& engine_name,
                   const std::string& event, const std::vector<event_field>& fields) {
   auto& services = *core.services;
   log_fields line{{"engine", engine_name}, {"name", event}};
-  log_fields whole;
   std::string detail;
   for (const auto& field : fields) {
-    if (!services.observers().empty()) whole.emplace_back(field.name, field.value);
-    line.emplace_back(field.name, shortened(field.value));
-    detail += (detail.empty() ? "" : " ") + field.name + '=' + line.back().second;
+    line.emplace_back(field.name, field.value);
+    detail += (detail.empty() ? "" : " ") + field.name + '=' + internal::shortened(field.value);
   }
   services.log_always(log_level::info, "engine_event", line);
-  for (auto* observer : services.observers()) observer->engine_event(engine, engine_name, event, whole);
+  for (auto* observer : services.observers())
+    observer->engine_event(engine, engine_name, event, {line.begin() + 2, line.end()});
 
   services.counters.metrics()
       .counter("engine-events", "Events that engines reported.",

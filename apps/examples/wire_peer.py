@@ -188,7 +188,7 @@ def read_payload(data: bytes) -> list[Envelope]:
             require(len(seed) == 32 and bursts, "no batch")
             verify(signer, sha256(b"hanse-whole-v1\7" + sha256(pack(seed) + pack(bursts))), b"\1" + signature)
             messages = [read_envelope(envelope) for envelope in envelopes_in(bursts)]
-            require(all(m.source == signer for m in messages), "a message of another source", BAD_SIGNATURE)
+            require(all(m.source == signer for m in messages), "a message of another source", WRONG_SIGNER)
             return messages
     raise Refused(BAD_VALUE, "no payload that this peer reads")
 

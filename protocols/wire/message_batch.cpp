@@ -167,13 +167,12 @@ std::vector<delegation> read_delegations(msgpack_reader& in, const identity& nod
   return all;
 }
 
-/// Checks that the signer of a batch may sign this message, if the batch's delegations are valid. A false source has
-/// the same error as in a payload with one message, where it cannot be told from a broken signature.
+/// Checks that the signer of a batch may sign this message, if the batch's delegations are valid.
 expected<unit> check_signer(const unopened_batch& payload, const envelope& e) {
   if (e.source == payload.source) return ok();
   const auto d = std::ranges::lower_bound(payload.delegations, e.source, {}, &delegation::engine);
   if (d == payload.delegations.end() || d->engine != e.source)
-    return error{errc::bad_signature, "the source of a message has not signed its batch"};
+    return error{errc::wrong_signer, "source of a message in a batch"};
   if (e.expires_ms() > d->until_ms) return error{errc::wrong_signer, "a message outlives its source's delegation"};
   return ok();
 }

@@ -371,7 +371,7 @@ TEST_CASE("a member's postponed message is judged again in its turn, which waits
     const auto handle = t.w["member"].remote<talker_actor>(id_of(t.w, "c"), {.reliable = true});
     t.w.call<std::string>(handle, run_atom_v, std::string{"k"}, std::string{"when open 1"});
     t.w.run_for(2000);
-    if (is_expelled) REQUIRE(t.w.member("c").domains->expel(lab, t.w["member"].id()));
+    if (is_expelled) REQUIRE(t.w["c"].parts()->domains->expel(lab, t.w["member"].id()));
     t.say("c", "open soon");
     REQUIRE(read_object(t.w["c"], id_of(t.w, "c"), "k")->postponed.size() == 1);
     t.w.crash("c");

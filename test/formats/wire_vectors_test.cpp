@@ -203,7 +203,7 @@ void add_payloads(json& all) {
   add("an altered signature", with_last_bit_flipped(alone(tell)), errc::bad_signature);
   add("a signature by another key", alone(tell, key(2)), errc::bad_signature);
   add("an altered body in a batch", with_last_bit_flipped(batch(batch_form::whole)), errc::bad_signature);
-  add("a batch with messages of another source", batch_of_another_signer(), errc::bad_signature);
+  add("a batch with messages of another source", batch_of_another_signer(), errc::wrong_signer);
   add("another version of the payload", edited(alone(tell), "940300", "940400"), errc::bad_version);
   add("an unknown form", edited(alone(tell), "940300", "940304"), errc::bad_value);
   auto longer = alone(tell), shorter = longer;
@@ -242,7 +242,7 @@ void add_delegations(json& all) {
   add("a batch of a node and its engine", with({good}));
   add("a delegation to another node", with({delegate(engine, key(2).identity(), expiry)}), errc::bad_signature);
   add("a delegation with an altered end", with({extended}), errc::bad_signature);
-  add("a delegation of another engine", with({delegate(key(2), node.identity(), expiry)}), errc::bad_signature);
+  add("a delegation of another engine", with({delegate(key(2), node.identity(), expiry)}), errc::wrong_signer);
   add("a message that outlives its delegation", with({delegate(engine, node.identity(), expiry - 1)}),
       errc::wrong_signer);
   add("a delegation twice", with({good, good}), errc::not_canonical);

@@ -1,5 +1,6 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
+#include "hanse/actors/base/internal/shortened.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/program/runtime/agent/lab_agent.hpp"
 #include "hanse/program/runtime/configured_options.hpp"
@@ -23,6 +24,13 @@ constexpr const char* for_programs[] = {"content_get",   "content_put", "dial_en
                                         "domain_status", "engines",     "host_engine",     "status",
                                         "topic_events",  "topic_list",  "topic_subscribe", "topic_unsubscribe",
                                         "domain_get",    "domain_keys", "domain_watch"};
+
+log_sink with_short_values(const log_sink& sink) {
+  return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {
+    for (auto& [name, value] : fields) value = internal::shortened(value);
+    sink(level, event, fields);
+  };
+}
 
 } // namespace
 
@@ -85,6 +93,7 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   options.on_fatal = [this](const error& why) { life_.request_end(why); };
   options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };
   HANSE_TRY(options.sink, config_.log_file.empty() ? options.sink : log_.open(config_.log_file));
+  if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events
   if (simulate) simulate(options);
   if (config_.control.has_agent) {
     HANSE_TRY(agent_, lab_agent::make(config_, options));

@@ -78,8 +78,8 @@ TEST_CASE_FIXTURE(two_engines, "a node cannot sign for an engine without its del
   SUBCASE("after the real delegations were verified") {
     REQUIRE(refusal_with({by(low), by(high)}) == errc::none);
   }
-  CHECK(refusal_with({by(low)}) == errc::bad_signature);
-  CHECK(refusal_with({by(high)}) == errc::bad_signature);
+  CHECK(refusal_with({by(low)}) == errc::wrong_signer);
+  CHECK(refusal_with({by(high)}) == errc::wrong_signer);
   CHECK(refusal_with({by(low), delegate(high, key(8).identity(), expiry)}) == errc::bad_signature);
   CHECK(refusal_with({by(low), delegate(high, node.identity(), expiry - 1)}) == errc::wrong_signer);
   auto extended = by(high), self_made = by(node);

@@ -390,21 +390,32 @@ TEST_CASE("the signature is checked before an envelope is decoded") {
   CHECK(open_error(out.view()) == errc::bad_signature);
 }
 
-TEST_CASE("a false source and a broken signature are refused for one reason in every form") {
+TEST_CASE("a batch is refused if it contains a message of another source") {
+  for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole}) {
+    auto messages = plain_envelopes(3);
+    CHECK(open_error(sealed(key(2), messages, 1, form)) == errc::wrong_signer);
+    messages[2].source = id(2);
+    CHECK(open_error(sealed(key(1), messages, 1, form)) == errc::wrong_signer);
+  }
+}
+
+TEST_CASE("a broken signature and a false signer are refused for one reason in every form") {
   for (const auto form : {batch_form::tree, batch_form::list, batch_form::whole, batch_form::blake3_whole})
     for (const std::size_t count : {1, 3}) {
       CAPTURE(static_cast<int>(form));
       CAPTURE(count);
-      auto messages = plain_envelopes(count);
-      auto payload = sealed(key(1), messages, 1, form);
-      REQUIRE(open_error(payload) == errc::none);
-      const auto read = read_payload(shared_bytes{bytes{payload}}).value();
+      auto broken = sealed(key(1), plain_envelopes(count), 1, form);
+      REQUIRE(open_error(broken) == errc::none);
+      const auto read = read_payload(shared_bytes{bytes{broken}}).value();
       const auto signature = read.signed_hash ? std::get<signature_bytes>(read.signature.value) : read.batch.signature;
-      *std::ranges::search(payload, signature).begin() ^= std::byte{1};
-      CHECK(open_error(payload) == errc::bad_signature);
-      CHECK(open_error(sealed(key(2), messages, 1, form)) == errc::bad_signature);
-      messages.back().source = id(2);
-      CHECK(open_error(sealed(key(1), messages, 1, form)) == errc::bad_signature);
+      *std::ranges::search(broken, signature).begin() ^= std::byte{1};
+      CHECK(open_error(broken) == errc::bad_signature);
+
+      const auto impostor = id(7), victim = id(1);
+      auto claimed = sealed(key(7), plain_envelopes(count), 1, form);
+      if (const auto name = std::ranges::search(claimed, impostor.wire())) // only a batch names its signer
+        std::ranges::copy(victim.wire(), name.begin());
+      CHECK(open_error(claimed) == errc::bad_signature);
     }
 }
 
