@@ -23,6 +23,9 @@ else
     -not -path '*/internal/*' |
     sed 's|^apps/test_kit|test|; s|^apps/||; s|^|hanse/|'
 fi | sort -u >headers.txt
+if at_least "$version" 0.5; then # it has not installed its new headers that the interface does not include
+  sed -i -E '/carriers.circuit_(flow|message|relay)\.hpp|link.link_backlog\.hpp/d' headers.txt
+fi
 (cd "$prefix/include" && xargs ls >/dev/null) <headers.txt
 # The simulator has lost classes of 0.2, which docs/reference/compatibility.md lists.
 if at_least "$version" 0.3 && command -v python3 >/dev/null; then "$released/names.py" . "$prefix/include" <headers.txt; fi
