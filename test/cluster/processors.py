@@ -5,7 +5,7 @@ import os
 import re
 from pathlib import Path
 
-from scenario_kit import HANSE, ROOT, Case, main
+from scenario_kit import ECHO, HANSE, ROOT, Case, main
 
 SCENARIOS = ROOT / "apps/scenarios"
 CORES = os.sched_getaffinity(0)
@@ -37,6 +37,15 @@ class Machines(Case):
                 old, new = (self.trace_on(machine, SCENARIOS / f"{name}.json", seed) for machine in (OLD, NEW))
                 self.assertGreater(old[0].count("\n"), 100)
                 self.assertTrue(old == new, "the runs differ")
+
+    def test_forgeries_of_each_kind_cost_no_honest_call(self):
+        load = {"do": "load", "from": ["a"], "to": "b/e", "protocol": "echo/1.0", "body": ["hi"], "per_second": 1000, "seconds": 1,
+                "call_timeout_ms": 1500, "reliable": False}
+        for seed, kind in enumerate(["replay", "broken_signature", "impostor"] * 3, 1):
+            with self.subTest(kind, seed=seed):
+                self.run_scenario("sim", {"nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": [
+                    {"do": "add"}, {"do": "background", "name": "honest", "steps": [load]}, {"do": "wait", "duration_ms": 200 + seed},
+                    {"do": "inject", "kind": kind, "from": "a", "to": "b/e", "count": 5}, {"do": "join"}]}, "--seed", str(seed))
 
 
 if __name__ == "__main__":

@@ -20,14 +20,16 @@ expected<unit> forge_messages(node& from, const identity& target, std::string_vi
   m.destination = target;
   m.protocol = node_protocol();
   m.body = shared_bytes{*encode_body(std::string{"ping"})};
-  for (std::uint32_t i = 0; i < count; ++i) {
-    m.sent_ms = core.services->now_ms();
-    m.id = std::max(core.services->now_us(), m.id + 1);
+  m.sent_ms = core.services->now_ms();
+  m.id = m.sent_ms; // far below those of the node's own messages, which count microseconds
+  const bool is_replay = kind == "replay";
+  for (std::uint32_t i = 0; i < count + (is_replay ? 1 : 0); ++i) {
+    if (!is_replay) ++m.id;
     const auto wire = encode(m);
     auto signature = sign_single(key, message_hash(wire));
     if (kind == "broken_signature") signature.front() ^= std::byte{1};
-    const std::vector<bytes> copies(kind == "replay" ? 2 : 1, wrap(wire, {signature}));
-    HANSE_CHECK(ask<unit>(core, caf::actor_cast<link_actor>(link), sealed_atom_v, copies));
+    const std::vector<bytes> payloads{wrap(wire, {signature})};
+    HANSE_CHECK(ask<unit>(core, caf::actor_cast<link_actor>(link), sealed_atom_v, payloads));
   }
   return ok();
 }

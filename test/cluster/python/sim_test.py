@@ -87,6 +87,12 @@ class Programs(Test):
         for what, drawn in first.calls()[0].result.items():
             self.assertNotEqual(drawn, other.calls()[0].result[what], what)
 
+    def test_a_program_sees_the_same_machine_everywhere(self):
+        here = sim.run(scenario(call("machine"))).calls()[0].result
+        os.environ.update(TZ="JST-9", LC_ALL="C", GLIBC_TUNABLES="glibc.cpu.hwcaps=-AVX2,-FMA")
+        self.assertEqual(sim.run(scenario(call("machine"))).calls()[0].result, here)
+        self.assertEqual((here["encoding"], here["cores"]), ("UTF-8", 1))
+
     def test_a_crash_kills_the_program_and_keeps_its_store_and_timers(self):
         add = call("relay", "durable", "durable/1.0", "add")
         run = sim.run(scenario(call("process"), add, {"do": "kill", "node": "a", "length_ms": 100}, call("process"), wait(3000), add))

@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
+import locale
 import logging
 import os
 import random
@@ -113,6 +114,11 @@ class Plain:
         return {"random": random.random(), "generator": random.Random().random(), "secret": secrets.token_hex(8), "uuid": str(uuid.uuid4()),
                 "texts": list(set("abcdefghijkl")), "things": [thing.number for thing in set(map(Thing, range(12)))],
                 "tasks": [task.result() for task in done]}
+
+    def machine(self, caller):
+        rounded = [random.gauss(0, 1) + random.expovariate(1) for _ in range(20_000)]
+        return {"time": time.asctime(), "encoding": locale.getencoding(), "cores": len(os.sched_getaffinity(0)) * os.cpu_count(),
+                "rounded": hash(tuple(rounded))}
 
     def process(self, caller):
         return os.getpid()

@@ -1,4 +1,4 @@
-"""Makes the clocks, the randomness and the order of sets in a simulated program follow from the seed."""
+"""Makes the clocks, the randomness and the order of sets in a simulated program follow from the seed, and gives it one core."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ def install() -> None:
     clocks.install()
     _replace_randomness()
     hashes.install()
+    replace_functions(os, cpu_count=lambda: 1, sched_getaffinity=lambda pid: {0})
 
 
 def seed(number: int) -> None:
