@@ -52,7 +52,7 @@ constexpr const char* guard_script =
     R"(exec env HANSE_HOST_LIBRARIES="$LD_LIBRARY_PATH" LD_LIBRARY_PATH="$1" "$1/hanse" cluster guard --host "$2" )"
     R"("LD_LIBRARY_PATH=\$HANSE_HOST_LIBRARIES; unset HANSE_HOST_LIBRARIES; $3")";
 
-/// Prints the mark $2 if the host has the folder $1, and the files whose checksums are the input.
+/// Reads a list of checksums. Prints the mark $2 if the folder $1 exists and all listed files match.
 constexpr const char* compare_script =
     R"(if [ -d "$1" ] && cd / && sha256sum -c >/dev/null 2>&1; then echo "$2" >&2; else cat >/dev/null; fi)";
 constexpr const char* same_files_mark = "hanse-has-the-same-files";

@@ -14,7 +14,7 @@ namespace hanse::app {
 /// line says that it failed. Error: `bad_value`.
 expected<sim::recorded_call> call_of_line(const nlohmann::json& line);
 
-/// The times of a file have any unit, and are shown as they are. Those of a run are shown in ms, like all its others.
+/// Times from a file are shown unchanged, because their unit is unknown. Times from a run are shown in ms.
 enum class call_times : std::uint8_t { of_file, of_run };
 
 /// Returns "node2: read "k" returned 1 (sent at 2000, answered at 2400)".

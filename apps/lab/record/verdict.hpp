@@ -58,7 +58,7 @@ inline check_verdict could_not_run(error why) {
   return check_verdict{std::move(why), verdict_kind::could_not_run};
 }
 
-/// The evidence of something that has passed, or else its verdict. It is used like `expected`, also with HANSE_TRY.
+/// Holds the evidence if a check has passed, and its verdict if not. Use it like `expected`; HANSE_TRY works, too.
 template <class T>
 class [[nodiscard]] judged {
 public:

@@ -31,7 +31,7 @@ public:
   /// Marks a message as handled, with the result for its sender.
   void advance(const inbound& in, const outbox_position& position, errc result, time_ms now);
 
-  /// Returns the node of a sender that has a mark or was screened last. Otherwise, returns none.
+  /// Returns the sender's node. It is known only if the sender has a mark or was the last one screened.
   account node_of(const identity& sender) const;
 
   /// Writes the marks that have changed to `rows.next`, and erases those whose messages cannot come again.

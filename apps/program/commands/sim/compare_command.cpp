@@ -211,7 +211,7 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
   return record;
 }
 
-/// Returns a hash of all that the runs of a variant depend on, except the seed.
+/// Hashes the inputs of a variant's runs, except the seed.
 expected<std::string> setup_of(const compare_arguments& a, const scenario_variant& v, const scenario_file& plan) {
   std::error_code unknown; // then the version stands for the program
   json setup{HANSE_VERSION,
