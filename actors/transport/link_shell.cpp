@@ -535,7 +535,7 @@ void link_shell::measure() {
                        outbox_.size_bytes(),
                        now,
                        link_.role() == link_role::acceptor};
-  compat::send(self_, peers_.router, link_measured_atom_v, peer_, measured, load);
+  compat::send(self_, peers_.router, link_measured_atom_v, id_, measured, load);
 }
 
 void link_shell::end(const error& why) {

@@ -551,7 +551,11 @@ void directory::set_connected(const identity& node, bool up) {
 }
 
 void directory::set_relayed(const identity& node, bool is_relayed) {
-  if (const auto i = connected_.find(node); i != connected_.end()) i->second.is_relayed = is_relayed;
+  const auto i = connected_.find(node);
+  if (i == connected_.end()) return;
+  if (!check_clock(node)) change();
+  i->second.is_relayed = is_relayed;
+  i->second.clock_ahead_ms.reset();
 }
 
 /// Forgets a node that has left a domain, with its engines, as soon as it has no link. The operator's tickets and trust

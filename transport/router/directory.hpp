@@ -165,7 +165,8 @@ public:
   // --- reports from other parts of the node ---
 
   void set_connected(const identity& node, bool up);
-  void set_relayed(const identity& node, bool is_relayed); ///< of a connected node
+  /// A connected node has a new link, which has not compared the clocks yet.
+  void set_relayed(const identity& node, bool is_relayed);
   bool connected(const identity& node) const override { return connected_.contains(node); }
   bool undialable(const identity& node) const override; ///< the last attempt to connect has failed, not long ago
   std::vector<identity> linked() const;                 ///< all that are connected

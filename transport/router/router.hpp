@@ -123,6 +123,7 @@ public:
   /// A peer has opened a connection to us; see pool::accept.
   expected<link_id> accept(const std::string& source = {});
   void link_up(link_id id, const receiver& link, const link_peer& far);
+  void link_measured(link_id id, const link_metrics& metrics, const link_load& load);
   void link_closed(link_id id, const error& why);                        ///< it has ended, or could not be opened
   void keep_link(const identity& peer, const std::string& address = {}); ///< `address` is used if no advert has one
   /// Like `keep_link`, for a program that lacks the operator's rights. Errors: those of pool::keep_for_program.

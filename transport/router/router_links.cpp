@@ -51,6 +51,13 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
   drop_repeats(peer);
 }
 
+/// Only the link in use counts. One that was replaced may still hear the clock of the peer's last life.
+void router::link_measured(link_id id, const link_metrics& metrics, const link_load& load) {
+  const auto peer = pool_.peer_of(id);
+  if (const auto link = peer ? links_.find(*peer) : links_.end(); link != links_.end() && link->second.id == id)
+    directory_.measured(*peer, metrics, load);
+}
+
 void router::link_closed(link_id id, const error& why) {
   const auto peer = pool_.peer_of(id);
   forget_link(id);

@@ -431,6 +431,24 @@ TEST_CASE("a better link replaces the old one, and services are told only if mes
   }
 }
 
+TEST_CASE("a link that was replaced says nothing about its peer's clock") {
+  router_pair nodes;
+  auto& near = nodes.a.machine;
+  far_node far{nodes.a};
+  link_metrics wrong;
+  wrong.clock_ahead_ms = clock_skew_max_ms + 1000;
+  const auto route_error = [&] { return near.known().decide({far.engine.identity(), {}, {}}).code(); };
+  const auto first = *near.accept(), second = *near.accept();
+  far.link_up(first, 1);
+  near.link_measured(first, wrong, {});
+  CHECK(route_error() == errc::clock_skew);
+  far.link_up(second, 2);
+  REQUIRE(near.connections().link_of(far.id()) == second);
+  CHECK(route_error() == errc::none);
+  near.link_measured(first, wrong, {});
+  CHECK(route_error() == errc::none);
+}
+
 TEST_CASE("a refusal survives the change to a better link, but causes no dial if none comes") {
   for (const bool comes : {true, false}) {
     CAPTURE(comes);
