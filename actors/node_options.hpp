@@ -53,6 +53,7 @@ struct limit_settings {
   std::uint64_t queue_messages = 4096;   ///< that wait for one peer
   std::uint64_t queue_bytes = 16 << 20;  ///< that wait for one peer
   std::uint64_t flooded_nodes = 256;     ///< up to so many nodes pass on all adverts; a larger network looks them up
+  std::uint64_t memory_bytes = 0;        ///< the node sizes its tables and queues for so much memory; 0: no bound
 };
 
 struct node_options {

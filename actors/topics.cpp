@@ -12,6 +12,18 @@ using internal::ask;
 
 namespace {
 
+/// A limit that the node has made smaller holds for its topics, whatever their options say.
+void fit_into(multicast_config& config, const internal::capacity& limits) {
+  const auto shrink = [&limits](std::size_t& size, internal::limit internal::capacity::*limit) {
+    const auto most = (limits.*limit).size();
+    if (most < (internal::capacity{}.*limit).size()) size = std::min(size, most);
+  };
+  shrink(config.store_events_max, &internal::capacity::kept_events);
+  shrink(config.store_bytes_max, &internal::capacity::kept_event_bytes);
+  shrink(config.pending_bytes_max, &internal::capacity::held_event_bytes);
+  config.books = limits;
+}
+
 std::uint64_t number_of(byte_view data) {
   std::uint64_t n = 0;
   for (const auto b : data.first(std::min<std::size_t>(data.size(), 8))) n = n << 8 | std::to_integer<unsigned>(b);
@@ -53,6 +65,7 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
     if (const auto topic = identity::decode(r.key)) memory.kept.push_back(*topic);
   HANSE_TRY(memory.archives,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_archive_table}));
+  fit_into(options.machine.multicast, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);
   auto actor = caf::actor_cast<topic_actor>(n.system().spawn<topic_actor::stateful_impl<topic_shell>>(

@@ -202,6 +202,7 @@ using router_actor = caf::typed_actor<
     // queries and reports about other nodes
     caf::result<route>(resolve_atom, route_request), caf::result<route_explanation>(explain_atom, route_request),
     caf::result<std::vector<peer_info>>(list_peers_atom),
+    caf::result<void>(remove_atom, identity),                           // the idempotency keys of that node
     caf::result<std::vector<engine_info>>(list_engines_atom, identity), // with a known domain: at its members
     caf::result<std::vector<weighted_address>, bool>(get_addresses_atom,
                                                      identity), // a node's addresses; true: by the operator

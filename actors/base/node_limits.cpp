@@ -21,6 +21,10 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
       return error{errc::bad_config, std::string{"limits."} + range.key + ": expected " + std::to_string(range.min) +
                                          " to " + std::to_string(range.max) + ", found " + std::to_string(value)};
 
+  const auto memory = options.limits.memory_bytes;
+  if (memory != 0 && memory < memory_bytes_min)
+    return error{errc::bad_config, "limits.memory_bytes: expected at least " + std::to_string(memory_bytes_min) +
+                                       ", or 0 for no bound, found " + std::to_string(memory)};
   const node_options defaults;
   if (options.schemes != defaults.schemes) tuning.schemes = {options.schemes.begin(), options.schemes.end()};
   const auto copy = [&](std::uint64_t limit_settings::*limit, auto& setting, std::uint64_t factor = 1) {
@@ -36,6 +40,9 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
   copy(&limit_settings::heartbeat_ms, tuning.link.dead_ms, 3);
   copy(&limit_settings::queue_messages, tuning.pool.queue_messages_max);
   copy(&limit_settings::queue_bytes, tuning.pool.queue_bytes_max);
+  if (memory == 0) return ok();
+  tuning.environment.capacity.fit_into(memory);
+  tuning.pool.queue_bytes_max = std::min<std::size_t>(tuning.pool.queue_bytes_max, memory / 32);
   return ok();
 }
 

@@ -15,7 +15,7 @@ struct limit_range {
   std::uint64_t min, max;
 };
 
-inline constexpr std::array<limit_range, 8> limit_ranges{{
+inline constexpr std::array<limit_range, 9> limit_ranges{{
     {"handshakes", &limit_settings::handshakes, 1, 4096},
     {"handshake_timeout_ms", &limit_settings::handshake_timeout_ms, 100, 600'000},
     {"links", &limit_settings::links, 1, 100'000},
@@ -24,7 +24,10 @@ inline constexpr std::array<limit_range, 8> limit_ranges{{
     {"queue_messages", &limit_settings::queue_messages, 1, 1'000'000},
     {"queue_bytes", &limit_settings::queue_bytes, 1 << 20, 1 << 30},
     {"flooded_nodes", &limit_settings::flooded_nodes, 8, 16'384},
+    {"memory_bytes", &limit_settings::memory_bytes, 0, std::uint64_t{1} << 50},
 }};
+
+inline constexpr std::uint64_t memory_bytes_min = 64 << 20; ///< with less, the largest body would not fit a share
 
 inline constexpr std::array<std::string_view, 7> known_schemes{"tls",   "unix", "mem",    "relay",
                                                                "spool", "dtls", "circuit"};

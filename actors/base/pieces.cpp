@@ -138,8 +138,10 @@ void send_in_pieces(const piece_outlet& outlet, const envelope& like, bytes argu
 }
 
 struct piece_store::ledger {
+  explicit ledger(const limit& room) : piece_shares(room) {}
+
   std::mutex mutex;
-  quota<> piece_shares{kept_pieces_bytes_max};
+  quota<> piece_shares;
   std::map<std::pair<identity, identity>, std::size_t> by_receiver; ///< the same bytes, by peer and receiver
 };
 
@@ -186,8 +188,11 @@ expected<unit> piece_store::put(const reference& transfer, byte_view payload, co
   const auto number = in.unsigned_integer(message_size_max / piece_size);
   const auto piece = in.blob(piece_size);
   HANSE_CHECK(in.finish());
+  if (!fits_share(room_.size(), 0, 0, (number + 1) * piece_size, room_.is_established(peer)))
+    return error{errc::too_long, "the receiver's node has too little memory for a message of this size; send it as "
+                                 "content, or raise limits.memory_bytes there"};
   const std::lock_guard guard{mutex_};
-  if (!ledger_) ledger_ = std::make_shared<ledger>();
+  if (!ledger_) ledger_ = std::make_shared<ledger>(room_);
   const auto known = transfers_.find(transfer);
   const auto room =
       known != transfers_.end() ? known->second.room : std::make_shared<reservation>(ledger_, peer, receiver);

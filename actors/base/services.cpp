@@ -110,6 +110,7 @@ node_services::node_services(caf::actor_system& system, const identity& id, log_
   const auto idle = [] { return caf::behavior{[](tick_atom) {}}; };
   ticker_ = caf::actor_cast<caf::strong_actor_ptr>(system.spawn<caf::hidden + caf::lazy_init>(idle));
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
+  environment_.capacity.open_books();
 }
 
 std::uint64_t node_services::now_us() const {

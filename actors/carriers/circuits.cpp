@@ -317,7 +317,8 @@ private:
   bool take_ack(const identity& relay, circuit_flow& flow, const circuit_message& m) {
     const auto ack = m.ack();
     if (!ack || !flow.take(*ack, services().now_ms())) return false;
-    if (flow.asked() > 0 && grants_.take(relay, flow.asked())) flow.grant();
+    if (flow.asked() > 0 && grants_.take(relay, flow.asked(), services().capacity().nodes->is_established(relay)))
+      flow.grant();
     return true;
   }
 

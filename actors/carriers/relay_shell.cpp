@@ -18,7 +18,7 @@ expected<transport_listener> relay_shell::listen(const transport_address&) {
 
 expected<unit> relay_shell::start_with_node() {
   const auto& core = host().core();
-  machine_.emplace(*core.key, options_.config, core.services->random());
+  machine_.emplace(*core.key, options_.config, core.services->random(), core.services->capacity().relayed_messages);
   for (const auto& node : options_.through)
     compat::send(host().self(), core.router, keep_link_atom_v, node, std::string{});
   return ok();

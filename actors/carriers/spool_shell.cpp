@@ -39,7 +39,7 @@ expected<unit> spool_shell::start_with_node() {
   if (options_.life_ms == 0 || options_.life_ms > bundle_life_max_ms || options_.scan_ms == 0)
     return error{errc::bad_config, "life_ms must be between 1 ms and 30 days, and scan_ms must not be 0"};
   HANSE_TRY(directory_, spool_directory::open(options_.directory));
-  inbox_.emplace(*host().core().key);
+  inbox_.emplace(*host().core().key, host().core().services->capacity().spooled_bundles);
   load(spool_own_table, [this](const std::vector<record>& own) {
     for (const auto& r : own) {
       msgpack_reader in{r.value};

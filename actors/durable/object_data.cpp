@@ -50,33 +50,17 @@ expected<std::vector<stored_object::message>> kept_by_object(const internal::tur
   }
 }
 
-/// Runs `change` between two turns of the engine, and waits for its commit.
+/// Runs `change` between two turns of the engine, and waits for its commit. `not_found` is no failure for the log.
 expected<unit> change_objects(node& n, const identity& id,
                               std::function<expected<unit>(internal::turn_objects&)> change) {
-  HANSE_CHECK(internal::check_may_wait());
-  auto& engines = *n.core()->durable;
-  const auto engine = engines.find(id);
-  if (!engine || engine->state().is_closed)
-    return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
-  struct outcome {
-    expected<unit> done = ok();
-    std::atomic<bool> is_final = false;
-  };
-  const auto shared = std::make_shared<outcome>();
-  const auto chore = [shared, change = std::move(change)](internal::turn_machine& machine) -> expected<unit> {
+  const auto done = std::make_shared<expected<unit>>(ok());
+  const auto chore = [done, change = std::move(change)](internal::turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
-    shared->done = change(*objects);
-    if (shared->done.code() != errc::not_found) HANSE_CHECK(shared->done);
-    machine.defer([shared] { shared->is_final = true; });
-    return ok();
+    *done = change(*objects);
+    return done->code() == errc::not_found ? ok() : *done;
   };
-  HANSE_CHECK(internal::with_machine(*engine, [&chore](auto& machine) { return machine.run_between_turns(chore); }));
-  for (;;) {
-    const auto before = engine->state();
-    HANSE_CHECK(engines.write_and_wait(*n.core(), {}));
-    if (shared->is_final) return shared->done;
-    if (before.is_closed && before.is_idle) return error{errc::engine_down, "the engine has stopped"};
-  }
+  HANSE_CHECK(internal::run_chore(*n.core(), id, chore));
+  return *done;
 }
 
 } // namespace

@@ -100,6 +100,7 @@ private:
     std::uint64_t handler = 0;
     std::optional<internal::open_handlers> handlers = {}; ///< of an engine; other actors take any message
     internal::provenance from = {};
+    bool is_error = false; ///< the message is a caf::error
   };
 
   /// A message on its way through the gateway.
@@ -160,11 +161,11 @@ private:
   void queue_for_turns(std::vector<inbound> messages, compat::host_type* host) {
     std::vector<inbound> pieces, others;
     for (auto& in : messages) {
-      const auto [encoded, arguments] = split_call(in.message.body.view());
-      const bool may_be_large = arguments.empty() || in.message.protocol.name == actors_protocol().name;
-      auto header = in.count == 1 && may_be_large ? decode_call_header(encoded) : call_header{};
-      if (header && header->kind == call_kind::call && header->transfer) join_pieces(in, *header);
-      (header && header->kind == call_kind::piece && !in.delivery ? pieces : others).push_back(std::move(in));
+      const bool may_be_large =
+          in.message.protocol.name == actors_protocol().name || split_call(in.message.body.view()).arguments.empty();
+      const auto call = internal::read_call(in.count == 1 && may_be_large ? in.message.body.view() : byte_view{});
+      if (call && call->header.kind == call_kind::call && call->header.transfer) join_pieces(in, call->header);
+      (call && call->header.kind == call_kind::piece && !in.delivery ? pieces : others).push_back(std::move(in));
     }
     if (!pieces.empty()) take(pieces, host);
     options_.durable->push(std::move(others));
@@ -193,7 +194,7 @@ private:
       for_each_in_burst(in.message, in.count, [&](message_id id, byte_view body) {
         const auto [header, payload] = split_call(body);
         if (std::exchange(is_new_caller, false) || !equal(header, to.encoded))
-          to = admit(header, who, in.message.destination);
+          to = admit(header, body, who, in.message.destination);
         if (to.receiver != tells.receiver) mark(std::exchange(tells, {to.receiver, {}}), &host);
         if (tells.credits.empty() || tells.credits.back() != in.credit) tells.credits.push_back(in.credit);
         tells.size_bytes += body.size();
@@ -203,12 +204,16 @@ private:
     mark(std::move(tells), &host);
   }
 
-  addressing admit(byte_view encoded, const caller_info& who, const identity& destination) {
+  addressing admit(byte_view encoded, byte_view body, const caller_info& who, const identity& destination) {
     addressing to{encoded, who};
-    if (!encoded.empty()) to.header = decode_call_header(encoded);
+    if (auto call = internal::read_call(body))
+      to.header = std::move(call->header);
+    else
+      to.header = call.error();
     if (!encoded.empty() && !who.node) to.header = error{errc::bad_type, "an event has no call header"};
     if (!to.header) return to;
     const auto& h = *to.header;
+    to.is_error = is_error_message(h);
     const auto receiver = !needs_receiver(h.kind) ? nullptr
                           : is_for_references()   ? table_->actor_of(h.target)
                                                   : engine();
@@ -293,8 +298,7 @@ private:
 
   /// If the refused message is an error, nobody else would report it.
   static std::string refused_error_in_words(const arrival& a) {
-    const auto header = decode_call_header(a.to.encoded);
-    if (!header || !is_error_message(*header)) return {};
+    if (!a.to.is_error) return {};
     const auto sent = decode_body<caf::error>(a.payload);
     return sent ? "; the error was " + to_string(std::get<0>(*sent)) : std::string{};
   }

@@ -38,8 +38,9 @@ void for_each_live(const Entry& e, F f) {
 } // namespace
 
 handle_table::handle_table(node_core& core)
-    : system_(core.system), core_(core.weak_from_this()), services_(core.services), router_(core.router),
-      posts_(core.posts), epoch_(next_epoch()), renewed_ms_(services_->now_ms()) {}
+    : pieces(core.services->capacity().piece_bytes), system_(core.system), core_(core.weak_from_this()),
+      services_(core.services), router_(core.router), posts_(core.posts), epoch_(next_epoch()),
+      renewed_ms_(services_->now_ms()) {}
 
 // --- from addresses to handles ---
 
@@ -66,7 +67,7 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
       for (auto [i, end] = known->second.shared.equal_range(use); i != end && !handle; ++i)
         if (!as_remote(i->second).has_ended() && (same_as == 0 || i->second->id() == same_as)) handle = i->second;
     if (!handle && !remote_shares_.has_room(peer))
-      return error{errc::table_full, "its node has sent too many handles that are still in use"};
+      return error{errc::table_full, "too many handles are still in use" + remote_shares_.largest_user_in_words()};
     if (!handle) handle = add({address}, use, options, peer, same_as);
   }
   hold_now(handle);
@@ -423,7 +424,7 @@ void handle_table::close() {
   handles dropped;
   sweep_pins(UINT64_MAX, dropped);
   const auto remotes = std::exchange(remotes_, {});
-  const auto references = std::exchange(references_, {});
+  const auto references = std::exchange(references_, reference_table{services_->capacity().held_references});
   places_.clear();
   guard.unlock();
   const auto why = to_caf(error{errc::cancelled, "the node stopped"});

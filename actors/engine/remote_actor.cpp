@@ -456,12 +456,10 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
 
 expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a) {
   handle_scope scope{*table_, source_};
-  scope.peer = a.from;
-  auto [encoded_header, results] = split_call(a.body.view());
-  call_header header;
-  if (!encoded_header.empty()) {
-    HANSE_TRY(header, decode_call_header(encoded_header));
-  }
+  scope.peer = a.node ? a.node : a.from;
+  HANSE_TRY(auto call, read_call(a.body.view()));
+  auto& header = call.header;
+  auto results = call.arguments;
   const provenance from{{a.from, a.node}, named, std::move(header.passed)};
   scope.from = &from;
   if (header.kind == call_kind::failure) {

@@ -2,6 +2,7 @@
 #include "hanse/actors/engine/internal/type_names.hpp"
 
 #include "hanse/actors/engine/internal/handle_scope.hpp"
+#include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
 #include <caf/init_global_meta_objects.hpp>
@@ -68,7 +69,9 @@ expected<caf::type_id_list> keep_types(std::span<const caf::type_id_t> types) {
   const std::lock_guard guard{kept.mutex};
   auto known = kept.lists.find(list);
   if (known == kept.lists.end()) {
-    if (!kept.shares.take(handle_scope::now ? handle_scope::now->peer : identity{}, list.size()))
+    const auto* scope = handle_scope::now;
+    const bool is_established = !scope || scope->table.services().capacity().nodes->is_established(scope->peer);
+    if (!kept.shares.take(scope ? scope->peer : identity{}, list.size(), is_established))
       return error{errc::table_full, "its node has sent too many different lists of types"};
     known = kept.lists.insert(std::move(list)).first;
   }

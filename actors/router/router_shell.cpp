@@ -198,7 +198,8 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](explain_atom, const route_request& request) {
         return run([&] { return router_.known().explain(request); });
       },
-      [&known](list_peers_atom) { return known.peers(); },
+      [this](list_peers_atom) { return router_.peers_with_backlogs(); },
+      [this](remove_atom, const identity& node) { run([&] { router_.drop_idempotency_keys(node); }); },
       [&known](list_engines_atom, const identity& domain) {
         auto engines = known.engines();
         if (const auto* d = known.domain(domain)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });

@@ -1,6 +1,7 @@
 // See durable_engine.hpp.
 #include "hanse/actors/turns/durable_engine.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
@@ -26,16 +27,16 @@ void tell_outcome(const receiver& handle, answer outcome) {
 /// Sends the arguments of a large message ahead, and then the message, which names them.
 void post_in_pieces(const std::shared_ptr<node_core>& core, post p, compat::host_type* host) {
   const auto body = std::exchange(p.message.body, {});
-  const auto parts = split_call(body.view());
-  const auto header = decode_call_header(parts.header);
-  if (!header) return tell_outcome(p.reply_to, failed(p.token, fault_of(header.error())));
-  auto proceed = [posts = core->posts, p, h = *header](expected<reference> transfer, compat::host_type* later) mutable {
+  const auto call = internal::read_call(body.view());
+  if (!call) return tell_outcome(p.reply_to, failed(p.token, fault_of(call.error())));
+  auto proceed = [posts = core->posts, p, h = call->header](expected<reference> transfer,
+                                                            compat::host_type* later) mutable {
     if (!transfer) return tell_outcome(p.reply_to, failed(p.token, fault_of(transfer.error())));
     h.transfer = *transfer;
     p.message.body = shared_bytes{encode(h)};
     posts->add(std::move(p), later); // if the node has stopped, its next life sends the message
   };
-  internal::send_in_pieces({core->system, core->services, core->posts}, p.message, to_bytes(parts.arguments),
+  internal::send_in_pieces({core->system, core->services, core->posts}, p.message, to_bytes(call->arguments),
                            std::move(proceed), host);
 }
 
@@ -334,6 +335,34 @@ expected<unit> internal::with_machine(durable_engine& engine,
                                       const std::function<expected<unit>(turn_machine&)>& work) {
   if (typeid(engine) == typeid(turn_shell)) return static_cast<turn_shell&>(engine).run(work);
   return error{errc::unsupported_protocol, "this needs a durable engine that a node has opened"};
+}
+
+expected<unit> internal::run_chore(const node_core& core, const identity& id,
+                                   std::function<expected<unit>(turn_machine&)> chore) {
+  HANSE_CHECK(check_may_wait());
+  const auto engine = core.durable->find(id);
+  if (!engine || engine->state().is_closed)
+    return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
+  struct outcome {
+    expected<unit> done = ok();
+    std::atomic<bool> is_final = false;
+  };
+  const auto shared = std::make_shared<outcome>();
+  const auto reporting = [shared, chore = std::move(chore)](turn_machine& machine) {
+    shared->done = chore(machine);
+    if (shared->done)
+      machine.defer([shared] { shared->is_final = true; });
+    else
+      shared->is_final = true;
+    return shared->done;
+  };
+  HANSE_CHECK(with_machine(*engine, [&](turn_machine& machine) { return machine.run_between_turns(reporting); }));
+  for (;;) {
+    const auto before = engine->state();
+    HANSE_CHECK(core.durable->write_and_wait(core, {}));
+    if (shared->is_final) return shared->done;
+    if (before.is_closed && before.is_idle) return error{errc::engine_down, "the engine has stopped"};
+  }
 }
 
 void internal::finish_engine(durable_engine& engine, std::function<void()> done) {

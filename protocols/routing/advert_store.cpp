@@ -71,6 +71,12 @@ std::vector<identity> sorted_keys(const Map& map) {
 
 } // namespace
 
+/// The tellers share one and a half times the size of a table, so that one of them can hold half of a full table.
+advert_store::advert_store(const internal::capacity& limits)
+    : nodes_max_(limits.known_nodes), engines_max_(limits.known_engines),
+      node_tellers_(nodes_max_.resized(nodes_max_.size() * 3 / 2)),
+      engine_tellers_(engines_max_.resized(engines_max_.size() * 3 / 2)) {}
+
 /// Moves an entry to the end of the eviction order. Entries that are never evicted are not in it.
 template <class Entry>
 void advert_store::rank(eviction_order& order, const identity& id, Entry& e, bool used) {
@@ -99,8 +105,8 @@ bool advert_store::make_room(bool nodes, advert_effects* out) {
 advert_store::node_entry* advert_store::touch_node(const identity& id, advert_effects* out, const identity& teller) {
   if (const auto it = nodes_.find(id); it != nodes_.end()) return &it->second;
   if (!node_tellers_.has_room(teller)) return nullptr;
-  if (nodes_.size() >= advert_nodes_max && !make_room(true, out)) return nullptr;
-  node_tellers_.take(teller);
+  if (nodes_max_.is_reached_by(nodes_.size()) && !make_room(true, out)) return nullptr;
+  node_tellers_.restore(teller);
   auto& e = nodes_[id];
   e.teller = teller;
   rank(node_order_, id, e, false);
@@ -155,8 +161,8 @@ expected<unit> advert_store::put(signed_engine_advert advert, advert_origin orig
     summary_.toggle(id, e.advert.value.version);
   } else {
     if (!make_room_for(teller, out)) return errc::table_full;
-    if (engines_.size() >= advert_engines_max && !make_room(false, &out)) return errc::table_full;
-    engine_tellers_.take(teller);
+    if (engines_max_.is_reached_by(engines_.size()) && !make_room(false, &out)) return errc::table_full;
+    engine_tellers_.restore(teller);
     it = engines_.try_emplace(id).first;
     it->second.teller = teller;
   }

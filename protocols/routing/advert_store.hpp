@@ -16,9 +16,7 @@
 
 namespace hanse {
 
-inline constexpr std::size_t advert_nodes_max = 16'384;   ///< nodes known
-inline constexpr std::size_t advert_engines_max = 65'536; ///< engine adverts known
-inline constexpr std::size_t trust_entries_max = 65'536;  ///< identities whose trust was set
+inline constexpr std::size_t trust_entries_max = 65'536; ///< identities whose trust was set
 inline constexpr std::uint8_t trust_banned = 0;
 inline constexpr std::uint8_t trust_default = 128;
 inline constexpr std::int32_t reputation_max = 1000;                  ///< and -1000
@@ -106,7 +104,8 @@ struct engine_listing {
 /// cannot evict everything that others have told.
 class advert_store {
 public:
-  advert_store() = default;
+  advert_store() : advert_store(internal::capacity{}) {}
+  explicit advert_store(const internal::capacity& limits);
   advert_store(advert_store&&) = default; ///< a copy would point into the original
   advert_store& operator=(advert_store&&) = default;
 
@@ -214,9 +213,8 @@ private:
   std::unordered_map<identity, std::uint8_t> trust_;
   eviction_order node_order_;
   eviction_order engine_order_;
-  // One and a half times the size of a table: so one teller can hold up to half of a full table.
-  quota<> node_tellers_{advert_nodes_max + advert_nodes_max / 2};
-  quota<> engine_tellers_{advert_engines_max + advert_engines_max / 2};
+  internal::limit nodes_max_, engines_max_;
+  quota<> node_tellers_, engine_tellers_;
   advert_summary summary_;
 };
 

@@ -58,19 +58,18 @@ verdict by_rules(const engine_access& access, const visit& v) {
   return result;
 }
 
-} // namespace
-
-verdict gate::decide(const visit& v) const {
-  assert_that(is_engine || !access, "only an engine has rules");
-  if (v.what == purpose::keep_books && (is_engine || v.signer.id != v.signer.node))
+verdict judge(const gate& g, const visit& v) {
+  const auto& access = g.access;
+  assert_that(g.is_engine || !access, "only an engine has rules");
+  if (v.what == purpose::keep_books && (g.is_engine || v.signer.id != v.signer.node))
     return refused("only nodes tell each other of references", errc::wrong_signer);
   if (v.named && v.named.hops > hops_max)
     return refused("a third party has started this conversation, and it has gone on for " + std::to_string(hops_max) +
                    " messages; to go on, call remote(caller(self).id)");
   if (v.what == purpose::use_service &&
-      std::ranges::count(v.named.namers, host, &party::node) < std::ssize(v.named.namers))
+      std::ranges::count(v.named.namers, g.host, &party::node) < std::ssize(v.named.namers))
     return refused("a topic or a service takes no message through a handle that another node has passed");
-  if (!is_engine || (v.what == purpose::answer && is_durable)) return {};
+  if (!g.is_engine || (v.what == purpose::answer && g.is_durable)) return {};
 
   auto result = access ? by_rules(*access, v) : verdict{};
   const bool is_all_open = result && result.closed.empty();
@@ -82,11 +81,24 @@ verdict gate::decide(const visit& v) const {
   if (!result) return result;
   if (v.flaw.code != errc::none) return {verdict::kind::no, v.flaw};
   if (v.names_reference) return refused("an engine has no references", errc::bad_value);
-  if (v.what == purpose::supervise && !may_supervise(*this, v))
+  if (v.what == purpose::supervise && !may_supervise(g, v))
     return refused("only the supervisors of an engine may end it, link it to themselves or send it an error; "
                    "name them in engine_options::supervisors");
-  if (v.what == purpose::read_exit_reason && !is_all_open && !is_supervisor(*this, v.signer))
+  if (v.what == purpose::read_exit_reason && !is_all_open && !is_supervisor(g, v.signer))
     return refused("some handlers are closed to this watcher");
+  return result;
+}
+
+} // namespace
+
+admission verdict::admitted() const {
+  assert_that(pass.has_value(), "a host gets only what a gate has admitted");
+  return *pass;
+}
+
+verdict gate::decide(const visit& v) const {
+  auto result = judge(*this, v);
+  if (result) result.pass = admission{};
   return result;
 }
 
@@ -108,9 +120,8 @@ bool gate::admits_node(purpose what, const identity& node,
          (access && std::ranges::any_of(access->individuals(), passes_there));
 }
 
-visit visit_of(const envelope& message, const identity& node) {
+visit visit_of(const envelope& message, const identity& node, const expected<checked_call>& call) {
   const party signer{message.source, node};
-  const auto call = read_call(message.body.view());
   if (!call) return {.signer = signer, .flaw = call.error()};
   auto v = visit_of(call->header, signer);
   v.arguments = call->arguments;

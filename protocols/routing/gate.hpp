@@ -38,18 +38,27 @@ struct visit {
 };
 
 /// Returns the visit that a message from this node makes. It has a view of the message's arguments.
-visit visit_of(const envelope& message, const identity& node);
+visit visit_of(const envelope& message, const identity& node, const expected<checked_call>& call);
 
 /// The same for a message with this header that is on its way to a handler.
 visit visit_of(const call_header& header, const party& signer);
+
+/// Shows that a gate has admitted a message. Only a gate makes one, and the router and the turns of a durable engine
+/// need one to hand a message to its host.
+class admission {
+  friend struct gate;
+  admission() = default;
+};
 
 struct verdict {
   enum class kind : std::uint8_t { yes, no, not_yet };
   kind is = kind::yes;
   error why = {};                            ///< unless it is yes
   std::vector<std::string_view> closed = {}; ///< handlers that must not run and must not be described
+  std::optional<admission> pass = {};        ///< if a gate has said yes
 
   explicit operator bool() const noexcept { return is == kind::yes; }
+  admission admitted() const; ///< precondition: a gate has said yes
 };
 
 /// Immutable and thread-safe.
@@ -61,6 +70,12 @@ struct gate {
   bool is_engine = true;   ///< false: a service, or an actor that is open to all who were given its reference
 
   verdict decide(const visit& v) const;
+
+  /// Decides before the node keeps a message, or before the turn of one that it has kept. Only rules can refuse it
+  /// there, so `make_visit` is not called without them.
+  verdict decide_at_node(const auto& make_visit) const {
+    return access ? decide(make_visit()) : verdict{.pass = admission{}};
+  }
 
   /// Decides a call by an event. The publisher has the rights of the best node among `hosts`, from which it publishes.
   verdict decide_event(const identity& publisher, std::span<const identity> hosts) const;

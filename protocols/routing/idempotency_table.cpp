@@ -70,7 +70,7 @@ expected<idempotency_table::verdict> idempotency_table::take(const envelope& req
     return verdict{};
   }
   const auto count = per_caller_.find(request.source);
-  if (count != per_caller_.end() && count->second >= per_caller_max_)
+  if (count != per_caller_.end() && per_caller_max_.is_reached_by(count->second))
     return error{errc::queue_full, "too many idempotency keys of this caller are remembered; each is for an hour"};
   if (!key_shares_.take(from.node, 1, from.established)) {
     const auto holder = key_shares_.largest_user();
@@ -130,6 +130,12 @@ void idempotency_table::engine_removed(const identity& engine) {
     for (const auto id : std::exchange(e.waiting, {})) open_.erase(std::pair{std::get<0>(k), id});
     e.end = {message_kind::fault, doubt("the engine ended while it handled it")};
   }
+}
+
+std::vector<record> idempotency_table::drop(const identity& node) {
+  for (auto& [k, e] : entries_)
+    if (e.node == node && e.waiting.empty()) e.forget_ms = 0;
+  return sweep(0);
 }
 
 std::vector<record> idempotency_table::sweep(time_ms now) {

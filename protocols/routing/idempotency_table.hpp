@@ -63,6 +63,9 @@ public:
   /// Forgets old entries, and returns the records to erase.
   std::vector<record> sweep(time_ms now);
 
+  /// Forgets the answered requests of a node, and returns the records to erase.
+  std::vector<record> drop(const identity& node);
+
   bool empty() const noexcept { return entries_.empty(); }
 
 private:
@@ -79,7 +82,7 @@ private:
   static record record_of(const key& k, const entry* e); ///< null: erases it
   table::iterator erase(table::iterator gone);
 
-  std::size_t per_caller_max_;
+  internal::limit per_caller_max_;
   quota<> key_shares_;
   table entries_;
   std::map<identity, std::size_t> per_caller_;

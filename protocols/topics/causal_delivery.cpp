@@ -187,11 +187,14 @@ std::size_t impl::weight_of(const slot& s) const {
   return std::max(s.size(), config_.pending_bytes_max / config_.pending_max);
 }
 
+/// A chain holds one event beyond its share, because only a later event lets it skip one that no node has any more.
 void impl::hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now) {
   const auto seq = e.seq;
-  if (!held_.take(c.key.publisher, weight_of(where))) {
+  const bool is_needed = c.pending.empty() && held_.used() <= config_.pending_bytes_max;
+  if (!held_.has_room(c.key.publisher, weight_of(where), true) && !is_needed) {
     ++stats_.dropped; // it is known to exist, so it will be asked for again
   } else {
+    held_.restore(c.key.publisher, weight_of(where));
     ++stats_.pending;
     c.pending.emplace(seq, held_event{std::move(e), std::move(where), from, now});
     waiting_.insert(c.key);
@@ -311,6 +314,8 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
 
 void impl::trim_store() {
   while (store_.order.size() > config_.store_events_max || store_.bytes > config_.store_bytes_max) {
+    const auto& books = config_.books;
+    (store_.bytes > config_.store_bytes_max ? books.kept_event_bytes : books.kept_events).note_reached();
     auto& c = *store_.order.front();
     store_.order.pop_front();
     store_.bytes -= c.stored.front().size();

@@ -22,6 +22,7 @@
 
 #include "hanse/protocols/dissemination/dissemination.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
+#include "hanse/protocols/wire/capacity.hpp"
 
 namespace hanse {
 
@@ -50,6 +51,7 @@ struct multicast_config {
   std::uint32_t join_tries = 10;          ///< members asked without success; then the node starts alone
   std::uint32_t join_alone_ms = 1000;     ///< how long a node without other members waits before it starts alone
   std::uint64_t answer_bytes_per_second = 8 << 20; ///< to each peer, in answer to its wants and joins
+  internal::capacity books = {}; ///< of the node; they note who holds the tables, whose sizes stand above
 };
 
 /// Where the signed bytes of an event are, for code that keeps them longer than this machine does.

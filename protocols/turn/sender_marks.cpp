@@ -28,7 +28,7 @@ expected<unit> sender_marks::load() {
     HANSE_CHECK(in.finish());
     HANSE_TRY(mark.stream, decode_record(stream));
     mark.node = node.value_or(identity{});
-    mark.is_charged = mark_shares_.take(mark.node);
+    mark_shares_.restore(mark.node);
   }
   return ok();
 }
@@ -55,24 +55,29 @@ bool sender_marks::make_room(const account& node, time_ms now) {
   const auto has_room = [&] { return mark_shares_.has_room(node.node, 1, node.established); };
   if (has_room() || now < make_room_ms_) return has_room();
   make_room_ms_ = now + mark_search_pause_ms;
+  return forget_oldest(node.node, now) && has_room();
+}
+
+bool sender_marks::forget_oldest(const identity& node, time_ms now) {
   std::vector<std::pair<std::uint64_t, identity>> idle;
   for (const auto& [sender, mark] : marks_)
-    if (mark.node == node.node && mark.stream.retain_until_ms <= now && !changed_.contains(sender))
+    if (mark.node == node && mark.stream.retain_until_ms <= now && !changed_.contains(sender))
       idle.emplace_back(mark.number, sender);
   if (idle.empty()) return false;
   std::ranges::sort(idle);
   idle.resize(std::min(idle.size(), marks_forgotten_at_once));
-  const auto highest = std::max(forgotten_number(node.node), idle.back().first);
-  rows_.next[row_key(row_kind::forgotten, as_text(node.node.wire()))] = encode_array(highest);
+  const auto highest = std::max(forgotten_number(node), idle.back().first);
+  rows_.next[row_key(row_kind::forgotten, as_text(node.wire()))] = encode_array(highest);
   for (const auto& [number, sender] : idle) {
-    if (marks_.extract(sender).mapped().is_charged) mark_shares_.give_back(node.node);
+    marks_.erase(sender);
+    mark_shares_.give_back(node);
     rows_.next[mark_row(sender)] = {};
   }
-  return has_room();
+  return true;
 }
 
 std::optional<errc> sender_marks::screen(const inbound& in, const outbox_position& position, time_ms now) {
-  screened_ = {in.message.source, in.sender_node};
+  screened_ = {in.message.source, in.sender_node.node};
   if (!marks_.contains(in.message.source) && !make_room(in.sender_node, now)) return errc::table_full;
   const auto known = marks_.find(in.message.source);
   if (position.number != 0) {
@@ -95,9 +100,8 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   auto& mark = known->second;
   if (is_new) {
     mark.node = in.sender_node.node;
-    mark.is_charged = mark_shares_.take(mark.node);
+    mark_shares_.restore(mark.node);
   }
-  mark.is_established = in.sender_node.established;
   auto& stream = mark.stream;
   if (stream.epoch != in.delivery->epoch) stream = {in.delivery->epoch, 0, stream.retain_until_ms, {}, {}};
   // The messages in between were answers, or were refused. A stream that is restored must not confirm the latter.
@@ -113,10 +117,10 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   changed_.insert(in.message.source);
 }
 
-account sender_marks::node_of(const identity& sender) const {
+identity sender_marks::node_of(const identity& sender) const {
   if (sender == screened_.first) return screened_.second;
   const auto known = marks_.find(sender);
-  return known == marks_.end() ? account{} : account{known->second.node, known->second.is_established};
+  return known == marks_.end() ? identity{} : known->second.node;
 }
 
 void sender_marks::write(time_ms now) {
@@ -130,7 +134,7 @@ void sender_marks::write(time_ms now) {
   std::erase_if(marks_, [&](const auto& entry) {
     const auto& mark = entry.second;
     if (now < mark.stream.retain_until_ms + (mark.number != 0 ? durable_memory_ms : 0)) return false;
-    if (mark.is_charged) mark_shares_.give_back(mark.node);
+    mark_shares_.give_back(mark.node);
     rows_.next[mark_row(entry.first)] = {};
     return true;
   });

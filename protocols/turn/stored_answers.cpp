@@ -16,11 +16,9 @@ question_id question_id_of(const envelope& message) {
   return call ? call->header.question : question_id{};
 }
 
-question_id arrived_question_of(const envelope& message) {
+question_id arrived_question_of(const envelope& message, const call_header& header) {
   if (message.kind != message_kind::ask || !message.stream || message.in_reply_to != 0) return {};
-  const auto call = read_call(message.body.view());
-  if (!call || call->header.kind != call_kind::call || call->header.position.number == 0) return {};
-  return call->header.question;
+  return header.kind == call_kind::call && header.position.number != 0 ? header.question : question_id{};
 }
 
 std::optional<question_outcome> outcome_of_reply(byte_view body) {

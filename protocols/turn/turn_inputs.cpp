@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
+#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -24,6 +25,15 @@ expected<std::uint64_t> first_number_of(byte_view row) {
 
 } // namespace
 
+void turn_input::read_header() {
+  const auto call = read_call(in.message.body.view());
+  if (!call) return;
+  is_answer = is_stored_answer(in.message, call->header);
+  question = arrived_question_of(in.message, call->header);
+  if (in.delivery) position = call->header.position;
+  lacks_pieces = call->header.transfer && position.number != 0;
+}
+
 expected<unit> turn_inputs::load() {
   HANSE_TRY(const auto stored, rows_.scan(row_key(row_kind::tries)));
   for (const auto& [key, value] : stored) {
@@ -42,11 +52,8 @@ expected<unit> turn_inputs::load() {
 
 void turn_inputs::add(inbound in) {
   turn_input input{std::move(in), next_arrival()};
+  input.read_header();
   if (const auto& m = input.in.message; input.in.delivery) {
-    if (const auto call = read_call(m.body.view())) {
-      input.position = call->header.position;
-      input.lacks_pieces = call->header.transfer && input.position.number != 0;
-    }
     const auto number = input.position.number;
     input.name = row_key(row_kind::mark, as_text(m.source.wire())) + sortable(number != 0 ? number : m.id);
     input.made_ms = number != 0 ? number / 1000 : m.sent_ms;
@@ -176,7 +183,7 @@ expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound&
     input.name = input.cursor + sortable(event.seq);
     input.made_ms = event.published_ms;
   }
-  if (event_bytes_ >= queued_event_bytes_max) return missed + 1;
+  if (event_bytes_max_.is_reached_by(event_bytes_)) return missed + 1;
   input.event_bytes = 1024 + event.body.size();
   event_bytes_ += input.event_bytes;
   queue_.push_back(std::move(input));

@@ -30,6 +30,17 @@ bool is_stored_message(const turn_input& input) {
   return of_object && of_object->part == object_part::retry;
 }
 
+/// Makes an answer say that it has no room.
+void replace_by_doubt(post& answer, const error& why) {
+  auto& e = answer.message;
+  const auto stored =
+      is_answer_kind(e) ? expected<std::pair<question_id, question_outcome>>{errc::bad_type} : read_stored_answer(e);
+  e.kind = message_kind::fault;
+  e.body = shared_bytes{hanse::encode(
+      fault_of({errc::in_doubt, "the request was handled, but its answer cannot be sent: " + why.detail}))};
+  if (stored) answer = as_stored_answer(answer, stored->first);
+}
+
 void write_key_record(turn_rows::changes& to, record r) {
   to[row_key(row_kind::idempotency, as_text(r.key))] = std::move(r.value);
 }
@@ -113,8 +124,7 @@ void turn_machine::refuse_at_end(turn_input input) {
   const auto& in = input.in;
   if (!input.timer.empty()) inputs_.timer_was_set(input.made_ms);
   if (!in.delivery) return refuse(in, {errc::engine_down, "the engine has ended"});
-  if (is_stored_answer(in.message) || !is_settled_without_turn(input))
-    after_commit(handled{*in.delivery, errc::engine_down});
+  if (input.is_answer || !is_settled_without_turn(input)) after_commit(handled{*in.delivery, errc::engine_down});
 }
 
 bool turn_machine::revive(std::uint64_t quota_bytes) {
@@ -303,8 +313,7 @@ bool turn_machine::lacks_members() const {
 bool turn_machine::is_cleared(turn_input& input) {
   if (suspect_ != suspect::none) return false;
   if (!inputs_.is_suspect(input) || inputs_.tries(input) >= turn_tries_max) return true;
-  if (input.in.delivery && (is_stored_answer(input.in.message) || marks_.screen(input.in, input.position, now())))
-    return true;
+  if (input.in.delivery && (input.is_answer || marks_.screen(input.in, input.position, now()))) return true;
   if (inputs_.tries(input) > 0 && suspect_ms_ == 0) suspect_ms_ = now() + random_.below(suspect_jitter_ms);
   if (now() < suspect_ms_) return false;
   inputs_.count_try(input, now());
@@ -318,7 +327,7 @@ bool turn_machine::is_cleared(turn_input& input) {
 bool turn_machine::is_settled_without_turn(const turn_input& input) {
   const auto& in = input.in;
   auto result = marks_.screen(in, input.position, now());
-  const bool is_question = input.position.number != 0 && arrived_question_of(in.message);
+  const bool is_question = static_cast<bool>(input.question);
   if (is_question && result == errc::replayed) { // its answer is stored
     after_commit(acceptance_of(config_.engine, in.message));
     result = errc::none;
@@ -346,7 +355,7 @@ void turn_machine::take_stored_answer(const inbound& in) {
   end_turn();
 }
 
-expected<inbound> turn_machine::for_handlers(inbound in) const {
+expected<inbound> turn_machine::for_handlers(inbound in, const admission&) const {
   if (is_actor_) return in;
   if (in.message.protocol.name == actors_protocol().name)
     return error{errc::unsupported_protocol, "only a C++ engine takes this message"};
@@ -356,7 +365,7 @@ expected<inbound> turn_machine::for_handlers(inbound in) const {
 
 /// Returns the message for the handler, unless the machine has dealt with the input itself.
 std::optional<inbound> turn_machine::begin_with(turn_input input) {
-  if (is_stored_answer(input.in.message)) {
+  if (input.is_answer) {
     take_stored_answer(input.in);
     return std::nullopt;
   }
@@ -365,8 +374,10 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
     set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
   }
-  if (!open_with(std::move(input)) || !is_still_admitted()) return std::nullopt;
-  auto in = for_handlers(turn_->input->in);
+  if (!open_with(std::move(input))) return std::nullopt;
+  const auto decided = judge_again();
+  if (!decided) return std::nullopt;
+  auto in = for_handlers(turn_->input->in, decided.admitted());
   if (!in) abort(in.error(), false);
   if (!in || !is_first_with_its_key()) return std::nullopt;
   return *std::move(in);
@@ -409,6 +420,7 @@ bool turn_machine::open_with(turn_input input) {
   if (!has_message) halt(has_message.error());
   if (!has_message) return false;
   if (*has_message) {
+    if (input.in.was_kept) input.read_header();
     turn_->input = std::move(input);
     objects_.begin_turn(&turn_->input->in);
     return true;
@@ -418,14 +430,17 @@ bool turn_machine::open_with(turn_input input) {
   return false;
 }
 
-/// Ends the open turn and returns false if the gate refuses its stored message. The rules, or the members of a domain,
-/// may have changed since the router has admitted it.
-bool turn_machine::is_still_admitted() {
+/// Ends the open turn if the gate refuses its stored message. The rules, or the members of a domain, may have changed
+/// since the router has admitted it. Other inputs come from the router or from the engine itself, and meet no rules.
+verdict turn_machine::judge_again() {
   const auto& in = turn_->input->in;
-  if (!gate_.access || !in.was_kept || !in.peer || is_object_message(in.message)) return true;
-  const auto decided = gate_.decide(visit_of(in.message, in.peer));
+  const bool was_stored = in.was_kept && in.peer && !is_object_message(in.message);
+  const gate without_rules{};
+  auto decided = (was_stored ? gate_ : without_rules).decide_at_node([&in] {
+    return visit_of(in.message, in.peer, read_call(in.message.body.view()));
+  });
   if (!decided) end_without_handler(decided.why);
-  return static_cast<bool>(decided);
+  return decided;
 }
 
 /// Ends the open turn and returns false if its request repeats an idempotency key.
@@ -554,6 +569,27 @@ void turn_machine::spoil(error why) {
   if (turn_) turn_->spoiled = std::move(why);
 }
 
+expected<unit> turn_machine::drop_holdings(const identity& holder) {
+  const error why{errc::cancelled, "an operator has dropped the messages of this node"};
+  HANSE_TRY(const auto kept_bytes, state_.held_by(holder));
+  if (kept_bytes != 0) HANSE_CHECK(objects_.drop_postponed(holder, why));
+  for (std::uint64_t after = 0; kept_bytes != 0;) {
+    HANSE_TRY(const auto kept, next_kept_message(rows_, row_key(row_kind::skipped), after));
+    if (!kept) break;
+    after = kept->number;
+    if (kept->in.peer != holder) continue;
+    objects_.refuse(kept->in.message, why);
+    HANSE_CHECK(erase_kept_message(state_, *kept));
+  }
+  for (auto& gone : keys_.drop(holder)) write_key_record(rows_.next, std::move(gone));
+  while (marks_.forget_oldest(holder, now())) continue;
+  outbox_effects effects;
+  outbox_.drop(holder, now(), effects);
+  commits_.require(now_us_);
+  follow(std::move(effects));
+  return ok();
+}
+
 // --- ending a turn ---
 
 expected<unit> turn_machine::commit() {
@@ -595,13 +631,14 @@ identity turn_machine::payer() const {
 /// Each engine of this node has a share of its own.
 account turn_machine::account_of_asker(const identity& asker) const {
   const auto from = marks_.node_of(asker);
-  return from.node && from.node != config_.node ? from : account{asker, true};
+  if (!from || from == config_.node) return {asker, true};
+  return {from, config_.limits.unsent_bytes.is_established(from)};
 }
 
 expected<unit> turn_machine::check_room() {
   std::vector<const post*> stored;
   for (const auto& output : turn_->outputs)
-    if (const auto* p = std::get_if<post>(&output); p && p->reliable) stored.push_back(p);
+    if (const auto* p = std::get_if<post>(&output); p && p->reliable && !is_promised_answer(*p)) stored.push_back(p);
   const auto is_call = [](const post* p) { return !is_answer_kind(p->message); };
   if (state_.exceeds_quota() && std::ranges::any_of(stored, is_call)) {
     HANSE_TRY(const auto kept, rows_.scan(row_key(row_kind::given_up), {}, 1));
@@ -615,11 +652,30 @@ expected<unit> turn_machine::check_room() {
     stored.push_back(&doubt);
   }
   auto room = outbox_.check_room(stored, payer());
+  if (room) fit_promised_answers(stored);
   if (room || !turn_->input || !turn_->input->in.was_kept) return room;
   // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
   std::erase_if(stored, [&](const post* p) { return p != &doubt && !answers_request(*p, turn_->input->in.message); });
   turn_->is_asker_full = !outbox_.check_room(stored, payer());
   return room;
+}
+
+bool turn_machine::is_promised_answer(const post& p) const {
+  return is_any_answer(p.message) && !(turn_->input && answers_request(p, turn_->input->in.message));
+}
+
+/// The turn of one caller must not fail because another one takes no answers. The asker had room when it got its
+/// promise, so a small answer is stored in any case. A large one without room gives way to a doubt.
+void turn_machine::fit_promised_answers(std::vector<const post*> others) {
+  for (auto& output : turn_->outputs) {
+    auto* p = std::get_if<post>(&output);
+    if (!p || !p->reliable || p->message.body.size() <= unsent_overhead_bytes || !is_promised_answer(*p)) continue;
+    others.push_back(p);
+    const auto room = outbox_.check_room(others, payer());
+    if (room) continue;
+    others.pop_back();
+    replace_by_doubt(*p, room.error());
+  }
 }
 
 void turn_machine::end_turn() {
@@ -659,8 +715,7 @@ void turn_machine::end_turn() {
 /// no answer, but says that the engine is working.
 void turn_machine::end_request(open_turn& ended, bool is_kept, const identity& payer) {
   const auto& in = ended.input->in;
-  const auto question =
-      ended.input->position.number != 0 || ended.input->in.was_kept ? arrived_question_of(in.message) : question_id{};
+  const auto& question = ended.input->question;
   bool is_answered = false;
   for (auto& output : ended.outputs)
     if (auto* p = std::get_if<post>(&output); p && answers_request(*p, in.message) && !p->message.body.empty()) {
@@ -668,7 +723,8 @@ void turn_machine::end_request(open_turn& ended, bool is_kept, const identity& p
       if (question) *p = as_stored_answer(*p, question);
     }
   if (is_kept && !question) callers_.add(in, now());
-  if (!is_kept && !is_answered && is_reliable_request(in.message)) outbox_.expect_answer(in.message, payer, now_us_);
+  if (!is_kept && !is_answered && is_reliable_request(in.message))
+    outbox_.expect_answer(in.message, question, payer, now_us_);
   if (question && in.delivery) ended.outputs.emplace_back(acceptance_of(config_.engine, in.message));
 }
 
@@ -790,11 +846,8 @@ void turn_machine::send_between_turns(post message) {
   if (turn_ && turn_->input && answers_request(message, turn_->input->in.message)) return send(std::move(message));
   if (is_closed() || !prepare(message)) return;
   if (const auto room = message.reliable && is_answer_kind(message.message) ? outbox_.check_room({&message}, {}) : ok();
-      !room) {
-    message.message.kind = message_kind::fault; // it takes the place of the doubt that is stored for the request
-    message.message.body = shared_bytes{hanse::encode(
-        fault_of({errc::in_doubt, "the request was handled, but its answer cannot be sent: " + room.error().detail}))};
-  }
+      !room)
+    replace_by_doubt(message, room.error()); // it takes the place of the doubt that is stored for the request
   send_after_commit(std::move(message));
   flush();
 }
@@ -831,6 +884,7 @@ void turn_machine::refuse(const inbound& in, const error& why) {
 }
 
 void turn_machine::follow(outbox_effects effects) {
+  if (effects.failure.code != errc::none) return halt(effects.failure);
   for (auto& p : effects.posts) {
     p.reply_to = config_.outcomes;
     ready_.effects.emplace_back(std::move(p));

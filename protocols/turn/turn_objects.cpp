@@ -27,7 +27,7 @@ post late_answer_to(const envelope& request, const question_outcome& outcome, co
   auto p = reply_to(request.destination, request, shared_bytes{std::move(body)});
   if (outcome.fault) p.message.kind = message_kind::fault;
   p.reliable = request.stream.has_value();
-  const auto question = arrived_question_of(request);
+  const auto question = call ? arrived_question_of(request, call->header) : question_id{};
   return question ? as_stored_answer(p, question) : p;
 }
 
@@ -136,6 +136,39 @@ expected<unit> turn_objects::erase(std::string_view key) {
   return ok();
 }
 
+expected<unit> turn_objects::drop_postponed(const identity& node, const error& why) {
+  constexpr std::size_t rows_at_once = 64;
+  const auto count_of_node = object_row({}, object_part::postponed_by, as_text(node.wire())).substr(1);
+  for (std::string from;;) {
+    HANSE_TRY(const auto page, rows_.scan(row_key(row_kind::object), from, rows_at_once));
+    if (page.empty()) return ok();
+    from = page.back().first + '\0';
+    for (const auto& [row, value] : page) {
+      const auto key_end = row.find('\0');
+      if (row.substr(key_end) != count_of_node) continue;
+      HANSE_TRY(auto object, load(row.substr(1, key_end - 1)));
+      const auto prefix = object_row(object.key, object_part::postponed);
+      for (std::uint64_t after = 0;;) {
+        HANSE_TRY(const auto kept, next_kept_message(rows_, prefix, after));
+        if (!kept) break;
+        after = kept->number;
+        if (kept->in.peer != node) continue;
+        refuse(kept->in.message, why);
+        HANSE_CHECK(erase_postponed(object.key, *kept));
+        --object.head.postponed;
+      }
+      store(object);
+    }
+  }
+}
+
+void turn_objects::refuse(const envelope& kept, const error& why) const {
+  if (kept.kind != message_kind::ask) return;
+  auto refusal = late_answer_to(kept, {fault_of(why)}, {});
+  refusal.reliable = false; // a stored one would take room again
+  send_(std::move(refusal));
+}
+
 // --- timers and conversations ---
 
 object_message turn_objects::message_of(const open_object& object, std::string handler, bytes arguments) const {
@@ -234,9 +267,13 @@ expected<unit> turn_objects::keep_postponed(open_object& object) {
   const auto sender = in.peer ? in.peer : in.message.source;
   HANSE_TRY(const auto held, count_postponed(object.key, sender, 0));
   // A durable sender would repeat a message that is refused with `queue_full`, and hold up its later ones.
-  if (!turn_.is_own &&
-      !fits_share(postponed_max_, object.head.postponed, held, 1, !in.sender_node.node || in.sender_node.established))
-    return error{errc::rate_limited, "too many messages wait for the object \"" + object.key + "\"; try again later"};
+  const bool is_established = !in.sender_node.node || in.sender_node.established;
+  if (!turn_.is_own && !fits_share(postponed_max_.size(), object.head.postponed, held, 1, is_established)) {
+    postponed_max_.note_reached();
+    return error{errc::rate_limited, "too many messages wait for the object \"" + object.key + "\", " +
+                                         std::to_string(held) + " of " + std::to_string(object.head.postponed) +
+                                         " from the node " + to_short_string(sender) + "; try again later"};
+  }
   HANSE_CHECK(count_postponed(object.key, sender, +1));
   const auto number = header_.next_number(now_us_);
   HANSE_CHECK(keep_message(state_, object_row(object.key, object_part::postponed), number, in));

@@ -8,7 +8,7 @@
 namespace hanse::internal {
 namespace {
 
-constexpr std::size_t lane_window_bytes = 4 * 1024 * 1024; ///< fills 100 Mbit/s over a round trip of 300 ms
+constexpr std::size_t rows_loaded_at_once = 8; ///< each may have a MiB
 constexpr std::size_t lane_messages_min = 512, lane_messages_max = 8192;
 
 /// An older message could arrive when its receiver has forgotten whether it was handled.
@@ -16,7 +16,7 @@ constexpr time_ms outbox_age_max_ms = durable_memory_ms - 24 * 3'600'000ULL;
 
 /// A request is free, because its answer may take long, or depend on a later message. A message that travels in pieces
 /// fills the window, because later ones would overtake it and be refused.
-std::size_t window_cost(const envelope& e, std::size_t successes) {
+std::size_t window_cost(const envelope& e, std::size_t successes, std::size_t lane_window_bytes) {
   if (e.kind == message_kind::ask) return 0;
   if (e.body.size() > body_size_max) return lane_window_bytes;
   return std::max(e.body.size(), lane_window_bytes / std::min(lane_messages_min + successes, lane_messages_max));
@@ -38,8 +38,13 @@ bool precedes_marks(errc code) {
          code == errc::untrusted;
 }
 
-bool is_any_answer(const envelope& e) {
-  return is_answer_kind(e) || is_stored_answer(e);
+expected<envelope> read_unsent(bytes row, const turn_rows& rows) {
+  HANSE_TRY(auto head, decode_envelope(shared_bytes{std::move(row)}));
+  return with_tail(std::move(head), rows);
+}
+
+answer dropped() {
+  return failed(0, fault_of({errc::in_doubt, "an operator has dropped it, but it may have been handled"}));
 }
 
 answer unconfirmed(const std::string& why) {
@@ -53,6 +58,10 @@ bool is_answer_kind(const envelope& e) {
   return e.kind == message_kind::reply || e.kind == message_kind::fault;
 }
 
+bool is_any_answer(const envelope& e) {
+  return is_answer_kind(e) || is_stored_answer(e);
+}
+
 bool may_pass(errc code) {
   constexpr std::array passing{errc::timed_out,  errc::expired,         errc::in_doubt,    errc::no_route,
                                errc::no_address, errc::unreachable,     errc::link_closed, errc::queue_full,
@@ -62,27 +71,38 @@ bool may_pass(errc code) {
 }
 
 expected<unit> turn_outbox::load() {
-  HANSE_TRY(auto stored, rows_.scan(row_key(row_kind::unsent)));
-  for (auto& [key, value] : stored) {
-    post p;
-    p.reliable = p.is_patient = true;
-    HANSE_TRY(auto head, decode_envelope(shared_bytes{std::move(value)}));
-    HANSE_TRY(p.message, with_tail(std::move(head), rows_));
-    const auto number = p.message.id;
-    insert(std::move(p), {});
-    unsent_.at(number).may_be_handled = true;
-    wait(number, 0);
+  for (std::string from;;) {
+    HANSE_TRY(auto stored, rows_.scan(row_key(row_kind::unsent), from, rows_loaded_at_once));
+    for (auto& [key, value] : stored) {
+      post p;
+      p.reliable = p.is_patient = true;
+      HANSE_TRY(p.message, read_unsent(std::move(value), rows_));
+      const auto number = p.message.id;
+      insert(std::move(p), {});
+      unsent_.at(number).may_be_handled = true;
+      wait(number, 0);
+    }
+    if (stored.size() < rows_loaded_at_once) return ok();
+    from = stored.back().first + '\0';
   }
-  return ok();
 }
 
+account turn_outbox::holder_of(const envelope& e) const {
+  return is_any_answer(e) ? account_of_(e.destination) : account{e.destination, true};
+}
+
+/// An empty outbox takes a call of any size.
 turn_outbox::charge turn_outbox::take_room(const post& p, const identity& payer, bool may_use_reserve) {
   const auto size = unsent_overhead_bytes + p.message.body.size();
-  const bool is_answer = is_any_answer(p.message);
-  const auto [user, is_established] =
-      is_answer ? account_of_(p.message.destination) : account{p.message.destination, true};
-  if (outbox_shares_.take(user, size, is_established)) return {&outbox_shares_, user, size};
-  const auto& in_reserve = is_answer ? user : payer;
+  const auto holder = holder_of(p.message);
+  const auto& [user, is_established] = holder;
+  const bool is_first = outbox_shares_.used() == 0 && is_established;
+  if (limits_.unsent_messages.has_room_in_book(holder, 1) &&
+      (is_first || outbox_shares_.has_room(user, size, is_established))) {
+    outbox_shares_.restore(user, size);
+    return {&outbox_shares_, user, size};
+  }
+  const auto& in_reserve = is_any_answer(p.message) ? user : payer;
   if (may_use_reserve && reserve_.take(in_reserve, size, is_established)) return {&reserve_, in_reserve, size};
   return {};
 }
@@ -95,12 +115,17 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
     taken.push_back(room);
   }
   const bool fits = taken.size() == messages.size();
-  const auto holder = fits ? identity{} : outbox_shares_.largest_user();
+  auto holder = fits ? identity{} : outbox_shares_.largest_user();
+  if (!fits && !limits_.unsent_messages.has_room_in_book(holder_of(messages[taken.size()]->message), 1)) {
+    const auto of_node = limits_.unsent_messages.holders();
+    const auto most = std::ranges::max_element(of_node, {}, [](const auto& held) { return held.second; });
+    if (most != of_node.end()) holder = most->first;
+  }
   for (const auto& room : taken) room.to->give_back(room.user, room.size);
   if (fits) return ok();
   return error{errc::table_full, "too many reliable messages wait for " +
                                      to_short_string(holder ? holder : messages[taken.size()]->message.destination) +
-                                     "; try again when it is back"};
+                                     "; try again when it is back, or see `hanse node holders`"};
 }
 
 void turn_outbox::insert(post message, const identity& payer) {
@@ -110,14 +135,40 @@ void turn_outbox::insert(post message, const identity& payer) {
   const bool is_numbered = !is_any_answer(message.message);
   if (is_numbered) l.calls.insert(number);
   const auto paid = take_room(message, payer, true);
-  unsent_.emplace(number, unsent{std::move(message), paid, is_numbered});
+  const auto holder = holder_of(message.message);
+  auto& body = message.message.body;
+  const bool is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(holder, body.size());
+  if (is_on_disk)
+    body = shared_bytes::copy_of(body.view().first(body.size() - split_call(body.view()).arguments.size()));
+  else
+    limits_.unsent_bytes_in_memory.charge(holder.node, body.size());
+  if (paid.to == &outbox_shares_) limits_.unsent_messages.charge(holder.node, 1);
+  unsent_.emplace(number, unsent{std::move(message), paid, holder, is_on_disk, is_numbered});
+}
+
+void turn_outbox::give_back(const unsent& gone) {
+  if (gone.paid.to) gone.paid.to->give_back(gone.paid.user, gone.paid.size);
+  if (!gone.is_on_disk) limits_.unsent_bytes_in_memory.give_back(gone.holder.node, gone.message.message.body.size());
+  if (gone.paid.to == &outbox_shares_) limits_.unsent_messages.give_back(gone.holder.node, 1);
+}
+
+/// Returns the message with all of its body.
+post turn_outbox::whole(const unsent& u, outbox_effects& out) const {
+  auto p = u.message;
+  if (!u.is_on_disk) return p;
+  auto row = rows_.get(row_key(row_kind::unsent, sortable(p.message.id)));
+  auto stored = row ? read_unsent(*std::move(row), rows_) : row.error();
+  if (!stored) out.failure = stored.error();
+  if (stored) p.message.body = std::move(stored->body);
+  out.read_bytes += p.message.body.size();
+  return p;
 }
 
 /// Precondition: the message is neither waiting nor under way.
 void turn_outbox::erase(std::uint64_t number) {
   const auto gone = std::move(unsent_.extract(number).mapped());
   const auto& to = gone.message.message.destination;
-  if (gone.paid.to) gone.paid.to->give_back(gone.paid.user, gone.paid.size);
+  give_back(gone);
   auto& l = lanes_.at(to);
   l.calls.erase(number);
   if (--l.size != 0) return;
@@ -141,11 +192,11 @@ std::uint64_t turn_outbox::add(post message, const identity& payer, time_us now)
   return number;
 }
 
-void turn_outbox::expect_answer(const envelope& request, const identity& payer, time_us now) {
+void turn_outbox::expect_answer(const envelope& request, const question_id& question, const identity& payer,
+                                time_us now) {
   auto doubt = refusal_of(request.destination, request,
                           {errc::in_doubt, "the engine restarted after it had begun this request, before it answered"});
   doubt.reliable = true;
-  const auto question = arrived_question_of(request);
   const auto number = add(question ? as_stored_answer(doubt, question) : std::move(doubt), payer, now);
   open_requests_[{request.source, request.id}] = {number, question};
 }
@@ -180,14 +231,18 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     auto& l = found->second;
     if (l.waiting.empty()) return;
     const auto number = *l.waiting.begin();
-    const auto& e = unsent_.at(number).message.message;
+    const auto& u = unsent_.at(number);
+    const auto& e = u.message.message;
     const bool is_failing = l.pause_ms != 0;
     const bool is_too_old = now >= e.sent_ms + outbox_age_max_ms || (is_failing && is_overdue(e, now));
-    const bool is_window_full = l.window_bytes >= (is_failing ? 1 : lane_window_bytes);
-    if (!is_too_old && (l.retry_ms || l.given_up != 0 || is_window_full)) return;
+    const bool ends = is_too_old || u.is_dropped;
+    const auto& window = limits_.lane_window_bytes;
+    if (!ends && (l.retry_ms || l.given_up != 0)) return;
+    if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;
+    if (u.is_on_disk && out.read_bytes >= window.size()) return wait(number, now + outbox_retry_min_ms);
     l.waiting.erase(number);
-    if (is_too_old)
-      end(number, unconfirmed("the receiver or this engine was away"), false, out);
+    if (ends)
+      end(number, u.is_dropped ? dropped() : unconfirmed("the receiver or this engine was away"), false, out);
     else
       transmit(number, out);
   }
@@ -197,9 +252,9 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
   auto& u = unsent_.at(number);
   auto& l = lanes_.at(u.message.message.destination);
   u.at = stage::under_way;
-  u.window_bytes = window_cost(u.message.message, l.successes);
+  auto& p = out.posts.emplace_back(whole(u, out));
+  u.window_bytes = window_cost(p.message, l.successes, limits_.lane_window_bytes.size());
   l.window_bytes += u.window_bytes;
-  auto& p = out.posts.emplace_back(u.message);
   p.token = number;
   p.message.transport.patient = true;
   // The next life sends it. But a topic would publish an event again, so a stop waits for its receipt.
@@ -209,13 +264,17 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
   p.message.body = with_position(p.message.body, {number, self == l.calls.begin() ? 0 : *std::prev(self)});
 }
 
-/// An answer that was not delivered is not kept, because its caller has been told `in_doubt`.
+/// An answer that was not delivered is not kept, because its caller has been told `in_doubt`. Neither is that to a
+/// stranger's question, because the stranger could fill the disk by taking no answers.
 void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, outbox_effects& out) {
   auto& u = unsent_.at(number);
-  const bool is_given_up = !is_delivered && !is_answer_kind(u.message.message);
-  const bool is_question = static_cast<bool>(question_id_of(u.message.message));
-  if (!is_question) erase_rows(u.message.message);
-  out.ended.push_back({u.message, std::move(outcome), is_given_up, is_question});
+  auto message = u.is_numbered ? whole(u, out) : u.message;
+  const auto& e = message.message;
+  const bool is_unwanted = is_answer_kind(e) || (!u.is_numbered && (u.is_dropped || !holder_of(e).established));
+  const bool is_given_up = !is_delivered && !is_unwanted;
+  const bool is_question = static_cast<bool>(question_id_of(e));
+  if (!is_question) erase_rows(e);
+  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, is_question});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
   ++lanes_.at(u.message.message.destination).given_up;
@@ -259,9 +318,7 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
     if (outcome.fault && found->second.may_be_handled && precedes_marks(outcome.fault->code))
       outcome.fault = fault_of({errc::in_doubt, "it may have been handled before its repetition was refused with " +
                                                     to_string(error{outcome.fault->code, outcome.fault->detail})});
-    // A stranger could refuse each answer that it has asked for, and so fill the disk with given-up messages.
-    const bool is_unwanted = failure != errc::none && is_stored_answer(e) && !account_of_(destination).established;
-    end(number, std::move(outcome), failure == errc::none || failure == errc::replayed || is_unwanted, out);
+    end(number, std::move(outcome), failure == errc::none || failure == errc::replayed, out);
   } else {
     found->second.may_be_handled |= failure == errc::in_doubt;
     if (!l.retry_ms) l.pause_ms = std::clamp(2 * l.pause_ms, outbox_retry_min_ms, outbox_retry_max_ms);
@@ -281,9 +338,27 @@ void turn_outbox::tick(time_ms now, outbox_effects& out) {
   }
 }
 
+/// Calls end in the order of their lane, which bounds how many of their bodies are read at once.
+void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out) {
+  std::set<identity> destinations;
+  for (auto next = unsent_.begin(); next != unsent_.end();) {
+    auto& [number, u] = *next++;
+    if (u.holder.node != holder || (u.at != stage::waiting && u.at != stage::under_way)) continue;
+    auto& l = lanes_.at(*destinations.insert(u.message.message.destination).first);
+    if (u.at == stage::under_way) l.window_bytes -= u.window_bytes;
+    l.waiting.erase(number);
+    u.is_dropped = true;
+    u.is_numbered ? wait(number, now) : end(number, dropped(), false, out);
+  }
+  for (const auto& destination : destinations) pump(destination, now, out);
+}
+
 std::vector<post> turn_outbox::clear() {
   std::vector<post> all;
-  for (auto& [number, u] : std::exchange(unsent_, {})) all.push_back(std::move(u.message));
+  for (auto& [number, u] : std::exchange(unsent_, {})) {
+    give_back(u);
+    all.push_back(std::move(u.message));
+  }
   lanes_.clear();
   retries_.clear();
   open_requests_.clear();

@@ -13,7 +13,6 @@ inline constexpr std::size_t store_value_size_max = 1024 * 1024;     ///< bytes 
 inline constexpr std::uint32_t turn_tries_max = 5;                   ///< then a message is set aside
 inline constexpr time_ms outbox_patience_ms = 7 * 24 * 3'600'000ULL; ///< then a message is given up
 inline constexpr time_ms durable_memory_ms = 2 * outbox_patience_ms; ///< a receiver remembers a durable sender so long
-inline constexpr std::size_t queued_event_bytes_max = 64 << 20;      ///< per engine; each event counts 1 KiB more
 inline constexpr std::size_t set_aside_slots = 64;                   ///< per engine; a new message replaces the oldest
 
 /// Write these rows in one transaction, then call `committed`. An empty value erases its row.

@@ -28,14 +28,15 @@ expected<unit> waiting_callers::load() {
     read_array(in, caller.node, field(wire, envelope_size_max));
     HANSE_CHECK(in.finish());
     HANSE_TRY(caller.request, decode_envelope(wire));
-    if (!insert(std::move(caller))) rows_.next[row] = {};
+    insert(std::move(caller));
   }
   return ok();
 }
 
 bool waiting_callers::insert(waiting caller) {
   auto row = waiting_row(caller.request.source, caller.request.id);
-  if (waiting_.contains(row) || !waiting_shares_.take(caller.node)) return false;
+  if (waiting_.contains(row)) return false;
+  waiting_shares_.restore(caller.node);
   due_ms_ = std::min(due_ms_, caller.due_ms);
   waiting_.emplace(std::move(row), std::move(caller));
   return true;
@@ -52,6 +53,7 @@ void waiting_callers::add(const inbound& request, time_ms now) {
   assert_that(waiting_shares_.used() == waiting_.size(), "each waiting caller is charged once");
   waiting caller{request.message, request.peer ? request.peer : request.message.source,
                  next_notice_ms(request.message, now)};
+  if (!waiting_shares_.has_room(caller.node)) return;
   caller.request.body = {};
   caller.request.stream.reset();
   caller.request.sent_ms = now;

@@ -40,7 +40,11 @@ in_stream* reliable_receiver::find(const stream_key& key) {
 }
 
 in_stream* reliable_receiver::open(const stream_key& key, std::uint64_t epoch, const account& from) {
-  if (!places_.take(from.node, 1, from.established)) return nullptr;
+  return places_.has_room(from.node, 1, from.established) ? insert(key, epoch, from) : nullptr;
+}
+
+in_stream* reliable_receiver::insert(const stream_key& key, std::uint64_t epoch, const account& from) {
+  places_.restore(from.node);
   auto& s = streams_.try_emplace(key).first->second;
   s.key = key;
   s.from = from;
@@ -68,7 +72,8 @@ expected<unit> reliable_receiver::restore(byte_view key, byte_view value) {
   HANSE_TRY(const auto stream, decode_record_key(key));
   HANSE_TRY(const auto record, decode_record(value));
   if (find(stream)) return error{errc::bad_value, "its stream is open already"};
-  auto* s = open(stream, record.epoch, {});
+  // The table may be smaller than in the last life. Without its mark, a plain engine would get a message twice.
+  auto* s = pasts_.is_durable(stream.destination) ? open(stream, record.epoch, {}) : insert(stream, record.epoch, {});
   if (!s) return errc::table_full;
   s->restore(record);
   s->of_earlier_life = true;
@@ -99,7 +104,7 @@ expected<in_stream*> reliable_receiver::stream_of(const envelope& m, time_ms now
   }
   if (!s && !places_.has_room(from.node, 1, from.established)) make_room_for_streams(now);
   if (!s) s = open(key, m.stream->epoch, from);
-  if (!s) return error{errc::table_full, "too many streams"};
+  if (!s) return error{errc::table_full, "too many streams" + places_.largest_user_in_words()};
   if (m.stream->epoch < s->epoch) {
     queue_ack(*s, true); // tells the sender which epoch it has to exceed
     return error{errc::replayed, "of an earlier life of its sender"};

@@ -28,13 +28,25 @@ std::uint32_t rtt_estimate::timeout_ms(const reliable_config& config) const noex
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(bounded << std::min(backoff, 16u), config.rto_max_ms));
 }
 
-expected<unit> reliable_sender::check_room(const out_stream* s, const envelope& message) const {
+expected<unit> reliable_sender::check_room(const out_stream* s, const envelope& message, const account& asker) const {
   const auto size = message.body.size();
-  if (stats_.queued_bytes + size > config_.node_bytes_max)
-    return error{errc::queue_full, "too much is being sent by this node"};
-  if (!s) return streams_.size() < config_.streams_max ? ok() : error{errc::table_full, "too many streams"};
-  if (s->messages.size() >= config_.queue_max || (s->live != 0 && s->bytes + size > config_.queue_bytes_max))
-    return error{errc::queue_full, "too much is on its way to this destination"};
+  const auto refuse = [](const limit& reached, errc code, const char* why) {
+    reached.note_reached();
+    return error{code, why};
+  };
+  const auto& books = config_.books;
+  const auto of_calls = stats_.queued_bytes - answer_bytes_.used(); // they leave the answers their own room
+  if (!asker.node && of_calls != 0 && of_calls + size > config_.node_bytes_max)
+    return refuse(books.sent_stream_bytes, errc::queue_full, "too much is being sent by this node");
+  if (!s && streams_.size() >= config_.streams_max)
+    return refuse(books.answer_streams, errc::table_full, "too many streams");
+  if (s && (s->messages.size() >= config_.queue_max || (s->live != 0 && s->bytes + size > config_.queue_bytes_max)))
+    return refuse(books.stream_messages, errc::queue_full, "too much is on its way to this destination");
+  if (!asker.node) return ok();
+  if ((!s || !s->asker) && !answer_streams_.has_room(asker.node, 1, asker.established))
+    return error{errc::table_full, "too many streams carry answers" + answer_streams_.largest_user_in_words()};
+  if (answer_bytes_.used() != 0 && !answer_bytes_.has_room(asker.node, size, asker.established))
+    return error{errc::queue_full, "too many answers are on their way" + answer_bytes_.largest_user_in_words()};
   return ok();
 }
 
@@ -56,6 +68,7 @@ void reliable_sender::close(out_stream& s) {
   assert_that(s.live == 0, "a stream closes only when all its messages have outcomes");
   const auto key = s.key;
   timers_.cancel(s);
+  if (s.asker) answer_streams_.give_back(s.asker);
   const auto sources = by_destination_.find(key.destination);
   sources->second.erase(key.source);
   if (sources->second.empty()) by_destination_.erase(sources);
@@ -90,11 +103,11 @@ std::uint32_t reliable_sender::ttl_for(out_stream* s, const envelope& message, t
   return std::max(message.ttl_ms, static_cast<std::uint32_t>(std::min<time_ms>(needed_ms, raised_ttl_max_ms)));
 }
 
-expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effects& out) {
+expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effects& out, const account& asker) {
   if (message.expires_ms() <= now) return errc::expired;
   const stream_key key{message.source, message.destination};
   const auto it = streams_.find(key);
-  HANSE_CHECK(check_room(it != streams_.end() ? &it->second : nullptr, message));
+  HANSE_CHECK(check_room(it != streams_.end() ? &it->second : nullptr, message, asker));
   auto& e = pasts_.get(key.source);
   e.past.expire(now);
   if (!e.past.contains(key.source, key.destination) && !pasts_.has_room(e, 1, now))
@@ -114,6 +127,9 @@ expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effe
   m.message = std::make_shared<envelope>(std::move(message));
   m.order = ++e.sends;
   m.charge = m.size + static_cast<std::uint32_t>(m.past ? m.past->size() * sizeof(causal_dep) : 0);
+  m.is_answer = asker.node && m.charge != 0;
+  if (asker.node && !s.asker) answer_streams_.restore(s.asker = asker.node);
+  if (m.is_answer) answer_bytes_.restore(s.asker, m.charge);
   s.bytes += m.charge;
   s.live += 1;
   stats_.queued_bytes += m.charge;

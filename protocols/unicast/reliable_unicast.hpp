@@ -81,6 +81,8 @@ struct reliable_config {
 
   /// Returns the path to the node of a destination. Empty: nothing is known about any path.
   std::function<internal::path_state(const identity&)> path_to = {};
+
+  internal::capacity books = {}; ///< of the node; they note who holds the tables, whose sizes stand above
 };
 
 /// Identifies a message at its receiver.
@@ -179,8 +181,8 @@ public:
   /// Accepts a message of an engine on this node, and fills in its `stream`. It ends in one `unicast_confirmed` or
   /// `unicast_failed`. Preconditions: the id is from message_clock, and body and ttl are within their limits.
   /// Errors, with nothing accepted: `queue_full` (of the stream, the node, or the engine's context), `table_full`
-  /// (streams_max), `expired`.
-  expected<unit> send(envelope message, time_ms now, unicast_effects& out);
+  /// (streams_max), `expired`. An answer takes the shares of `asker`, the node that has asked for it.
+  expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& asker = {});
 
   /// Returns the ttl that `send` would give this message now. It differs from its own only if it is patient.
   std::uint32_t ttl_for(const envelope& message, time_ms now);

@@ -200,15 +200,16 @@ bool has_lineage(const envelope& e, std::size_t count) {
 }
 
 bool ttl_is_deadline(const envelope& request) {
-  const auto header = split_call(request.body.view()).header;
-  if (header.empty()) return true;
-  if (msgpack_reader{header}.array(call_field_count_max) <= deadline_field) return false;
-  const auto h = decode_call_header(header);
-  return h && h->has_deadline;
+  const auto call = internal::read_call(request.body.view());
+  return call && call->has_deadline();
 }
 
 expected<unit> remove_call_header(envelope& e) {
   HANSE_TRY(const auto call, internal::read_call(e.body.view()));
+  return internal::remove_header(e, call);
+}
+
+expected<unit> internal::remove_header(envelope& e, const checked_call& call) {
   if (!call.has_header) return ok();
   const auto& h = call.header;
   if (h.kind != call_kind::call || h.target || h.types || h.transfer)

@@ -102,10 +102,17 @@ struct checked_call {
   call_header header; ///< the default one if the body has none
   byte_view arguments;
   bool has_header = false;
+
+  /// Whether the caller of this request waits no longer than its ttl. Only a typed handle may wait longer.
+  bool has_deadline() const noexcept { return !has_header || header.has_deadline; }
 };
 
-/// Errors: those of decode_call_header, and `bad_value` if a call has a second header.
+/// The only way in which a node reads a header. Errors: those of decode_call_header, and `bad_value` if a call has a
+/// second header.
 expected<checked_call> read_call(byte_view body);
+
+/// As remove_call_header, for a message whose body was read.
+expected<unit> remove_header(envelope& e, const checked_call& call);
 
 /// Whether the message answers the question of a durable object (protocols/turn/internal/stored_answers.hpp). Such a
 /// message reaches no handler, so the gate lets it pass.

@@ -3,45 +3,53 @@
 // test/tidy/bounds.txt lists all containers of remote data, and the quota or constant that bounds each.
 #pragma once
 
+#include "hanse/protocols/wire/capacity.hpp"
 #include "hanse/protocols/wire/envelope.hpp"
 
 #include <algorithm>
 #include <map>
+#include <optional>
 
 namespace hanse {
 
-/// The node that is charged for what it makes this node keep. None: this node itself, which only the total limits.
-struct account {
-  identity node = {};
-  bool established = false; ///< known to the operator or by a common domain: it may use the reserve
-};
-
-namespace internal {
-/// Whether a user that has `held` of what is `used` may take `amount` more. Nobody may hold more than is still free: a
-/// single user gets at most half, two get a third each, and there is always something left for a newcomer. A quarter is
-/// reserved for established users.
-inline bool fits_share(std::size_t room, std::size_t used, std::size_t held, std::size_t amount, bool established) {
-  if (!established) room -= room / 4;
-  return used <= room && amount <= room - used && held <= room - used - amount;
-}
-} // namespace internal
-
-/// Divides a total among its users, by the rule of `fits_share`.
+/// Divides a total among its users, by the rule of `internal::fits_share`. If the total is a limit of a node, its book
+/// shows what each identity holds, and says which of them are established.
 template <class User = identity>
 class quota {
 public:
   /// `each`: the limit for one user, however much is free.
-  explicit quota(std::size_t room, std::size_t each = SIZE_MAX) : room_(room), each_(each) {}
+  explicit quota(internal::limit room, std::size_t each = SIZE_MAX) : room_(std::move(room)), each_(each) {}
 
-  /// Whether `take` would succeed.
-  bool has_room(const User& who, std::size_t amount = 1, bool established = true) const {
-    if (who == User{}) return internal::fits_share(room_, used_, 0, amount, true);
-    const auto own = held(who);
-    return internal::fits_share(room_, used_, own, amount, established) && own + amount <= each_;
+  quota(const quota& other) : room_(other.room_), each_(other.each_) {
+    for (const auto& [who, amount] : other.held_) restore(who, amount);
+  }
+
+  quota& operator=(quota other) noexcept {
+    std::swap(room_, other.room_);
+    std::swap(each_, other.each_);
+    std::swap(used_, other.used_);
+    std::swap(held_, other.held_);
+    return *this;
+  }
+
+  ~quota() { clear(); }
+
+  /// Whether `take` would succeed. `established` is for a caller that knows it better than the book.
+  bool has_room(const User& who, std::size_t amount = 1, std::optional<bool> established = {}) const {
+    const bool is_charged = who != User{};
+    const auto own = is_charged ? held(who) : 0;
+    const auto fits = [&](bool with_reserve) {
+      return internal::fits_share(room_.size(), used_, own, amount, with_reserve);
+    };
+    const auto may_use_reserve = [&] { return !is_charged || (established ? *established : is_established(who)); };
+    if (is_charged && own + amount > each_) return false;
+    if (fits(false) || (fits(true) && may_use_reserve())) return true;
+    room_.note_reached();
+    return false;
   }
 
   /// Charges `amount` to `who`. Returns false, and charges nothing, if that exceeds its share.
-  bool take(const User& who, std::size_t amount = 1, bool established = true) {
+  bool take(const User& who, std::size_t amount = 1, std::optional<bool> established = {}) {
     if (!has_room(who, amount, established)) return false;
     restore(who, amount);
     return true;
@@ -51,16 +59,20 @@ public:
   void restore(const User& who, std::size_t amount = 1) {
     used_ += amount;
     held_[who] += amount;
+    if constexpr (has_book) room_.charge(who, amount);
   }
 
   /// Precondition: `who` holds at least `amount`.
   void give_back(const User& who, std::size_t amount = 1) {
+    if constexpr (has_book) room_.give_back(who, amount);
     const auto i = held_.find(who);
     used_ -= amount;
     if ((i->second -= amount) == 0) held_.erase(i);
   }
 
   void clear() {
+    if constexpr (has_book)
+      for (const auto& [who, amount] : held_) room_.give_back(who, amount);
     held_.clear();
     used_ = 0;
   }
@@ -77,8 +89,22 @@ public:
     return most == held_.end() ? User{} : most->first;
   }
 
+  /// For an error: names the user that holds the most.
+  std::string largest_user_in_words() const {
+    const auto holder = largest_user();
+    return holder ? ", most of them for " + to_short_string(holder) + " (see `hanse node holders`)" : "";
+  }
+
 private:
-  std::size_t room_, each_;
+  static constexpr bool has_book = std::is_same_v<User, identity>;
+
+  bool is_established([[maybe_unused]] const User& who) const {
+    if constexpr (has_book) return room_.is_established(who);
+    return true;
+  }
+
+  internal::limit room_;
+  std::size_t each_;
   std::size_t used_ = 0;
   std::map<User, std::size_t> held_; ///< never 0
 };

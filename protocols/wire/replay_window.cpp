@@ -22,8 +22,9 @@ message_id floor_at_start(message_id durable_mark, time_ms now) noexcept {
   return std::min<message_id>(durable_mark, (now + clock_skew_max_ms) * us_per_ms);
 }
 
-replay_window::replay_window(message_id durable_mark) noexcept
-    : floor_(durable_mark), durable_mark_(durable_mark), asked_mark_(durable_mark) {}
+replay_window::replay_window(message_id durable_mark, const internal::capacity& limits)
+    : shares_(limits.replay_pairs), ids_max_(limits.replay_ids), floor_(durable_mark), durable_mark_(durable_mark),
+      asked_mark_(durable_mark) {}
 
 expected<replay_verdict> replay_window::accept(const identity& source, const identity& destination, message_id id,
                                                time_ms expires_ms, time_ms now, const account& from) {
@@ -44,7 +45,8 @@ expected<replay_verdict> replay_window::accept(const identity& source, const ide
   }
   if (it == pairs_.end()) {
     if (!shares_.has_room(from.node, 1, from.established) && now >= swept_ms_ + 1000) sweep(now);
-    if (!shares_.take(from.node, 1, from.established)) return errc::table_full;
+    if (!shares_.take(from.node, 1, from.established))
+      return error{errc::table_full, "too many senders are remembered" + shares_.largest_user_in_words()};
     it = pairs_.try_emplace(pair_key{source, destination}).first;
     it->second.from = from.node;
   }
@@ -73,7 +75,7 @@ bool replay_window::accept_burst(const identity& source, const identity& destina
 
 void replay_window::record(window& w, message_id id) {
   auto& ids = w.recent;
-  const auto cap = ids_ < replay_ids_max ? replay_window_size : replay_window_small;
+  const auto cap = ids_max_.is_reached_by(ids_) ? replay_window_small : replay_window_size;
   if (ids.size() >= cap) {
     const auto gone = ids.size() - cap / 2;
     w.low = ids[gone - 1];

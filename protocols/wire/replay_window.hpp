@@ -10,8 +10,6 @@
 
 namespace hanse {
 
-inline constexpr std::size_t replay_pairs_max = 65'536;         ///< (source, destination) pairs
-inline constexpr std::size_t replay_ids_max = 4'194'304;        ///< remembered ids over all pairs, 32 MiB
 inline constexpr std::size_t replay_window_size = 1024;         ///< ids remembered per pair: at least half of it
 inline constexpr std::size_t replay_window_small = 32;          ///< the same, once replay_ids_max is reached
 inline constexpr std::uint64_t replay_mark_step_us = 2'000'000; ///< how far a mark lies ahead: a write a second
@@ -40,7 +38,7 @@ enum class replay_verdict : std::uint8_t {
 class replay_window {
 public:
   /// `durable_mark`: the result of `floor_at_start`, 0 on a new node.
-  explicit replay_window(message_id durable_mark = 0) noexcept;
+  explicit replay_window(message_id durable_mark = 0, const internal::capacity& limits = {});
 
   /// Checks a message whose signature was verified. Errors:
   /// `replayed`   seen before, at or below the floor, or older than all that is remembered of a full window;
@@ -91,7 +89,8 @@ private:
   void record(window& w, message_id id);
 
   std::unordered_map<pair_key, window, pair_hash> pairs_; // the order of iteration is never visible
-  quota<> shares_{replay_pairs_max};                      ///< of pairs_
+  quota<> shares_;                                        ///< of pairs_
+  internal::limit ids_max_;
   message_id floor_;
   message_id durable_mark_;
   message_id asked_mark_;

@@ -201,7 +201,7 @@ TEST_CASE("one-way messages that a busy engine has not handled count as open, ho
 }
 
 TEST_CASE("small one-way messages that pile up at a busy engine wait at their sender, and none is lost") {
-  constexpr std::size_t size = 8192, window = internal::one_way_window_bytes / size;
+  constexpr std::size_t size = 8192, window = internal::one_way_share_bytes / 2 / size;
   busy_pair f;
   const auto idle = f.b->spawn_engine<calculator_actor, calculator_engine>({});
   const caf::scoped_actor self{f.system};

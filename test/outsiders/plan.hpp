@@ -43,10 +43,11 @@ struct plan {
   bool has_client;             ///< the outsider also has a program at the host's client socket
   /// The outsider passes handles of its own actors. An engine that has called it may converse for it without a limit.
   bool lures;
-  bool restarts, respawns;          ///< the host restarts; the operator spawns a closed engine again, without its rules
-  bool is_harmless = false;         ///< the outsider only makes plain calls of handlers that are open to it
-  std::vector<engine_plan> engines; ///< the first two are the hubs of the host and its friend, which have no rules
-  std::set<std::size_t> actions;    ///< the outsider performs these; each is drawn from the seed and its number
+  bool restarts, respawns; ///< the host restarts; the operator spawns a closed engine again, without its rules
+  bool has_tiny_limits = seed % 2 == 1; ///< at the host and its friend
+  bool is_harmless = false;             ///< the outsider only makes plain calls of handlers that are open to it
+  std::vector<engine_plan> engines;     ///< the first two are the hubs of the host and its friend, which have no rules
+  std::set<std::size_t> actions;        ///< the outsider performs these; each is drawn from the seed and its number
 };
 
 inline bool one_in(hanse::random_source& random, std::uint64_t n) {

@@ -1,16 +1,22 @@
 // Tests that nobody can use up what others need. Each seed draws tiny tables for a host, and nodes that flood it in the
 // names of many engines and take no answers. An honest node's work must succeed beside them, also after a restart, and
-// weeks later nothing of the flood may be left. Usage: shares SEEDS FIRST
+// months later nothing of the flood may be left. It names the limits that no seed has reached.
+// Usage: shares SEEDS FIRST
 #include "outsiders/plan.hpp"
 
 #include <hanse/actors/base/internal/ask.hpp>
+#include <hanse/actors/engine/internal/handle_table.hpp>
 #include <hanse/actors/objects.hpp>
 #include <hanse/actors/turns/internal/durable_engines.hpp>
 #include <hanse/actors/turns/internal/engine_rows.hpp>
+#include <hanse/actors/turns/internal/holdings.hpp>
 #include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/lab/world/disk.hpp>
+#include <hanse/lab/world/tiny_limits.hpp>
 #include <hanse/lab/world/world.hpp>
 #include <hanse/protocols/routing/idempotency_table.hpp>
+#include <hanse/protocols/wire/internal/wire_fields.hpp>
+#include <hanse/transport/router/router.hpp>
 
 #include <iostream>
 
@@ -42,17 +48,7 @@ using outsiders::one_in;
 
 constexpr std::size_t masks_per_node = 12, messages_per_node = 120, payload_size_max = 6000;
 constexpr std::array busy_keys{"one", "two", "three"};
-constexpr std::uint64_t seeds_for_evidence = 20; ///< fewer seeds may miss a limit by chance
-
-/// The limits that a flood must reach in some seed, each with a part of the error that it then gets.
-constexpr std::array<std::pair<const char*, const char*>, 6> limits_by_error{{
-    {"idempotency keys of a caller", "idempotency keys of this caller"},
-    {"idempotency keys of a node", "most of them for the node"},
-    {"postponed messages of an object", "wait for the object"},
-    {"the quota", "share of the quota"},
-    {"the outbox", "reliable messages wait for"},
-    {"the marks of senders", "table_full"},
-}};
+constexpr std::uint64_t seeds_for_evidence = 30; ///< fewer seeds may miss a limit by chance
 
 struct kiosk {
   explicit kiosk(kiosk_actor::pointer) {}
@@ -61,8 +57,18 @@ struct kiosk {
   }
 };
 
+/// Subscribes to the news of the town, if there is one.
 struct vault {
-  vault(vault_actor::pointer, const durable_context&) {}
+  vault(vault_actor::pointer self, const durable_context& context, const text& town) {
+    if (town.empty()) return;
+    const auto ignore = [](const auto&) {};
+    context.join(self, town)
+        .then(
+            [self, ignore](const async_domain& joined) {
+              joined.topic<vault_actor>("news").subscribe(vault_actor{self}).then(ignore, ignore);
+            },
+            ignore);
+  }
   static vault_actor::behavior_type make_behavior() {
     using room = object<text>; // it is locked while it has a text
     return object_behavior<vault_actor>([](room& r, lock_atom, const text& payload) { *r = payload; },
@@ -82,31 +88,40 @@ bool is_ready(const answer_future& outcome) {
   return outcome.wait_for(std::chrono::seconds{0}) == std::future_status::ready;
 }
 
+template <class T>
+T must(expected<T> result) {
+  if (!result) throw test::failure{"the test cannot go on: " + to_string(result.error())};
+  return *std::move(result);
+}
+
 class flood_run {
 public:
-  flood_run(std::uint64_t seed, std::set<std::string>& reached) : random_(seed), reached_(reached), w_(seed) {}
+  explicit flood_run(std::uint64_t seed) : random_(seed), w_(seed) {}
 
-  void perform() {
+  std::map<std::string, std::uint64_t> perform() {
     start_nodes();
     for (const auto* key : busy_keys) await(call("vault", "lock", key));
+    w_.set_handling_time("host", id("stuck"), test::world::stuck);
     for (const auto& name : flooders_) flood_from(name);
     w_.run_for(3000);
-    note_refusals();
     work_honestly();
+    if (one_in(random_, 2)) drop_holdings();
     auto waiting = call("vault", "enter", busy_keys.front());
     w_.run_for(1000);
+    if (one_in(random_, 2)) overwork_host();
     for (const auto& name : flooders_) w_.crash(name);
     w_.crash("host");
     w_.restart("host");
     work_honestly();
     for (const auto* key : busy_keys) await(call("vault", "unlock", key));
     await(std::move(waiting));
-    for (int week = 0; week < 4; ++week) {
-      w_.sleep(7 * 24 * 3'600'000ULL);
+    for (int round = 0; round < 4; ++round) {
+      w_.sleep(between(7, 40) * 24 * 3'600'000ULL);
       w_.run_for(70'000);
       await(call("vault", "report", "")); // its commit sweeps the tables
     }
     expect_nothing_left();
+    return w_.reached_limits();
   }
 
 private:
@@ -116,32 +131,27 @@ private:
   };
 
   std::size_t between(std::size_t least, std::size_t most) { return least + random_.below(most - least + 1); }
+  bool happens(std::uint64_t percent) { return random_.below(100) < percent; }
   identity id(const std::string& name) { return w_.key(name).identity(); }
 
   void start_nodes() {
     const bool is_member = one_in(random_, 3);
     for (std::size_t i = is_member ? 1 : between(1, 4); i > 0; --i) flooders_.push_back("flooder-" + std::to_string(i));
-    auto tuning = std::make_shared<node_tuning>();
-    tuning->environment.capacity = {.idempotency_keys = between(16, 32),
-                                    .idempotency_keys_per_caller = between(2, 4),
-                                    .durable_senders = between(8, 96),
-                                    .postponed = between(8, 32),
-                                    .unsent_bytes = between(32, 64) * 1024,
-                                    .unsent_reserve_bytes = between(8, 32) * 1024};
+    w_.use_tiny_limits(2, {"host"});
     auto options = quiet();
-    options.tuning = tuning;
     for (const auto& name : flooders_)
       if (!is_member) options.trust[id("node " + name)] = trust_default - 1; // the world adds each node by its ticket
+    w_.start("honest", {}, quiet());
+    for (const auto& name : flooders_) w_.start(name, {}, quiet());
+    if (is_member) town_ = must(w_[flooders_.front()].create_domain("town")).ticket();
     const auto spawn_engines = [this, quota = between(32, 64) * 1024](node& n) {
       engine_options of_vault{.key = w_.key("vault")};
       of_vault.store_quota_bytes = quota;
-      w_.expect(n.spawn_engine<vault_actor, vault>(of_vault) &&
-                    n.spawn_engine<kiosk_actor, kiosk>({.key = w_.key("kiosk")}),
-                "the engines start");
+      must(n.spawn_engine<vault_actor, vault>(of_vault, town_));
+      for (const auto* name : {"kiosk", "stuck"}) must(n.spawn_engine<kiosk_actor, kiosk>({.key = w_.key(name)}));
     };
     w_.start("host", spawn_engines, options);
-    w_.start("honest", {}, quiet());
-    for (const auto& name : flooders_) w_.start(name, {}, quiet());
+    w_.run_for(is_member ? 6000 : 0);
   }
 
   post request(const identity& from, const char* engine, bytes header, const text& handler, const text& key,
@@ -173,33 +183,113 @@ private:
     w_.run_for(1000);
     const auto draw_share = [this] { return any_of<std::uint64_t>(random_, {0, 50, 100}); };
     const auto keyed = draw_share(), questions = draw_share(), entering = draw_share(), reliable = draw_share();
+    const auto stuck = draw_share() / 2, one_way = draw_share() / 2, handles = draw_share();
     const auto size_max = one_in(random_, 3) ? 1 : payload_size_max;
+    const auto burst = any_of<std::uint64_t>(random_, {1, 20});
     for (std::uint64_t n = 1; n <= messages_per_node; ++n) {
       const auto number = w_.wall_ms() * 1000 + n;
-      const bool is_question = random_.below(100) < questions;
-      const auto header = is_question ? encode(call_header{.position = {number}, .question = {number}}) : bytes{};
-      const bool enters = random_.below(100) < entering;
+      const bool is_question = happens(questions), enters = happens(entering);
+      call_header header{.position = {is_question ? number : 0}, .question = {is_question ? number : 0}};
+      if (happens(handles)) random_.fill(header.sender.emplace().ref.bytes);
       const auto from = any_of(random_, masks);
-      const auto* engine = !enters && one_in(random_, 3) ? "kiosk" : "vault";
+      const auto* engine = happens(stuck) ? "stuck" : !enters && one_in(random_, 3) ? "kiosk" : "vault";
       const auto* key = any_of(random_, busy_keys);
       const auto halvings = random_.below(6);
-      auto p = request(from, engine, header, enters ? "enter" : "report", key, random_.below(size_max) >> halvings);
-      p.reliable = is_question || random_.below(100) < reliable;
-      if (!is_question && random_.below(100) < keyed) p.message.in_reply_to = n;
-      flood_.push_back(w_[node].send(std::move(p)));
+      auto p = request(from, engine, is_question || header.sender ? encode(header) : bytes{},
+                       enters ? "enter" : "report", key, random_.below(size_max) >> halvings);
+      p.reliable = is_question || happens(reliable);
+      if (!is_question && happens(one_way))
+        p.message.kind = message_kind::tell;
+      else if (!is_question && happens(keyed))
+        p.message.in_reply_to = n;
+      w_[node].send(std::move(p));
+      if (n % burst == 0) w_.run_for(5 * burst);
+    }
+    if (one_in(random_, 2)) flood_services_from(node);
+    if (!town_.empty()) flood_news_from(node);
+  }
+
+  /// Invents nodes and has their adverts kept, watches engines, holds references, and begins large messages.
+  void flood_services_from(const std::string& node) {
+    const auto self = id("node " + node), host = id("node host");
+    const auto tell = [&](const identity& to, const protocol_id& protocol, bytes body) {
+      w_[node].send(note_to(self, to, protocol, shared_bytes{std::move(body)}));
+    };
+    for (const auto* engine : {"vault", "kiosk", "stuck"})
+      tell(host, monitor_protocol(), encode(monitor_message{id(engine)}));
+    for (std::uint64_t n = 0; n < 24; ++n) {
+      const auto& key = w_.key(node + " invents " + std::to_string(n));
+      const std::vector adverts{
+          sign(node_advert{key.identity(), w_.wall_ms(), {}, {lookup_protocol()}, "invented"}, key).wire};
+      tell(host, lookup_protocol(), internal::encode_array(1U, 1U, 60'000U, adverts));
+
+      w_.work_for("host");
+      const auto actor = internal::make_sink(w_.actors(), [](caf::message&) {});
+      auto hold = encode(call_header{.kind = call_kind::hold});
+      append(hold, w_["host"].core()->handles->give_reference(actor).ref.bytes);
+      w_.work_for(node);
+      tell(host, actors_protocol(), std::move(hold));
+
+      call_header first{.kind = call_kind::piece};
+      random_.fill(first.transfer.bytes);
+      auto piece = encode(first);
+      append(piece, internal::encode_array(random_.below(32), to_bytes("end")));
+      tell(id("kiosk"), actors_protocol(), std::move(piece));
       w_.run_for(5);
+    }
+    for (int n = 0; n < 10; ++n) tell(id("stuck"), {"vault", 1, 0}, *encode_body(text(2000, 'x')));
+  }
+
+  /// The host misses the first events, so the later ones wait there.
+  void flood_news_from(const std::string& node) {
+    const auto news = must(w_[node].domain("town")).topic<vault_actor>("news");
+    for (const bool is_lost : {true, false}) {
+      if (is_lost) w_.cut_off("host");
+      for (int n = 0; n < 30; ++n) must(news.publish(unlock_atom_v, text{"news"}, text(random_.below(2000), 'x')));
+      w_.run_for(is_lost ? 20'000 : 3000);
+      w_.heal();
+      w_.run_for(is_lost ? 200 : 20'000);
     }
   }
 
-  void note_refusals() {
-    for (auto& outcome : flood_) {
-      const auto fault = is_ready(outcome) ? outcome.get().fault : std::nullopt;
-      if (!fault) continue;
-      const auto said = to_string(error{fault->code, fault->detail});
-      const auto limit =
-          std::ranges::find_if(limits_by_error, [&](auto l) { return said.find(l.second) != said.npos; });
-      if (limit != limits_by_error.end()) reached_.insert(limit->first);
+  /// The host's own program sends more than its node can keep. It has to get errors, and no honest work may suffer
+  /// once it has restarted.
+  void overwork_host() {
+    w_.work_for("host");
+    const auto& node = flooders_.front();
+    const auto mask = id(node + " as 0");
+    for (std::uint64_t n = 0; n < 40; ++n) {
+      const auto unknown = id("nobody " + std::to_string(n));
+      for (const auto& to : {mask, unknown}) {
+        auto p = note_to(id("node host"), to, actors_protocol(), shared_bytes{*encode_body(text(1000, 'x'))});
+        w_["host"].send(p);
+        p.reliable = true;
+        w_["host"].send(std::move(p));
+      }
+      compat::anon_send(w_["host"].core()->router, watch_engine_atom_v, unknown);
+      if (town_.empty()) continue;
+      auto to_all = request(id("node host"), "kiosk", {}, "report", "", 1);
+      to_all.message.destination = must(w_[node].domain("town")).id();
+      w_["host"].send(std::move(to_all));
     }
+    w_.run_for(1000);
+  }
+
+  /// The operator frees what the flooders hold on the disk.
+  void drop_holdings() {
+    w_.work_for("host");
+    for (const auto& name : flooders_) w_.crash(name);
+    w_.run_for(1000);
+    for (const auto& name : flooders_) must(internal::drop_holdings(w_["host"], id("node " + name)));
+    expect_no_holdings([](std::string_view what) { return what == "kept_bytes" || what.starts_with("unsent_"); });
+    for (const auto& name : flooders_) w_.restart(name);
+  }
+
+  void expect_no_holdings(const std::function<bool(std::string_view)>& counts) {
+    for (const auto& h : must(internal::holdings_of(w_["host"])))
+      for (const auto& name : flooders_)
+        w_.expect(h.holder != id("node " + name) || !counts(h.what),
+                  name + " still holds " + std::to_string(h.amount) + " " + std::string{h.what});
   }
 
   // --- honest work ---
@@ -227,7 +317,9 @@ private:
     await(std::move(entering));
   }
 
+  /// Adverts stay until others need their room.
   void expect_nothing_left() {
+    expect_no_holdings([](std::string_view what) { return !what.starts_with("known_"); });
     auto& tables = w_.disk_of("host").tables;
     w_.expect(tables[std::string{idempotency_records}].empty(), "the router forgets all idempotency keys");
     std::map<row_kind, std::size_t> rows;
@@ -242,9 +334,8 @@ private:
   }
 
   seeded_random random_;
-  std::set<std::string>& reached_;
+  text town_; ///< the ticket of a domain of the host and its only flooder; empty: the flooders are strangers
   std::vector<std::string> flooders_;
-  std::vector<answer_future> flood_;
   std::uint64_t rounds_ = 0;
   test::world w_;
 };
@@ -256,16 +347,21 @@ int search(std::uint64_t seeds, std::uint64_t first) {
   for (auto seed = first; seed < first + seeds; ++seed) {
     try {
       const sim::stand_in_signatures cheap;
-      flood_run{seed, reached}.perform();
+      for (const auto& [limit, times] : flood_run{seed}.perform()) reached.insert(limit);
     } catch (const test::failure& f) {
       ++failures;
       std::cout << "seed " << seed << " fails: " << f.what() << "\nrepeat it with: shares 1 " << seed << std::endl;
     }
   }
-  for (const auto& [limit, said] : limits_by_error)
-    if (!reached.contains(limit)) std::cout << "no seed has reached the limit on " << limit << '\n';
+  bool has_reached_all = true;
+  for (const auto& limit : internal::all_limits()) {
+    if (reached.contains(limit.name)) continue;
+    std::cout << "no seed has reached the limit " << limit.name
+              << (test::may_be_tiny(limit) ? "\n" : ", which is never tiny\n");
+    has_reached_all &= !test::may_be_tiny(limit);
+  }
   std::cout << seeds - failures << " of " << seeds << " seeds pass\n";
-  return failures == 0 && (seeds < seeds_for_evidence || reached.size() == limits_by_error.size()) ? 0 : 1;
+  return failures == 0 && (seeds < seeds_for_evidence || has_reached_all) ? 0 : 1;
 }
 
 } // namespace

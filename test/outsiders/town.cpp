@@ -300,6 +300,7 @@ record town::run() {
   for (const auto& e : p.engines)
     for (const auto& name : {e.name, e.name + "-child"}) names[id(name)] = name;
   w.observe([this](const test::sighting& s) { observe(s); });
+  if (p.has_tiny_limits) w.use_tiny_limits(3, {"host", "friend"});
   auto observed = quiet();
   auto tuning = std::make_shared<node_tuning>();
   tuning->environment.observers = {this};
@@ -336,6 +337,7 @@ record town::run() {
   seen.evidence["an honest subscriber gets an event"] += seen.events.size();
   for (const auto& e : p.engines) call(e, e.has_rules && one_in(random_, 2) ? "quit" : "note", true);
   await_calls();
+  if (p.seed % 4 >= 2) w.sleep(p.seed % 100 * 86'400'000); // up to three months
   act(70, 80, false);
   if (p.restarts) restart_host();
   act(80, action_count, false);

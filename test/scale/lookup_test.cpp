@@ -22,7 +22,8 @@ bool knows(open_network& net, const std::string& name, const std::string& engine
 
 /// Two newcomers at opposite ends of a large network. Neither has heard of the other.
 struct far_apart : open_network {
-  explicit far_apart(std::uint64_t seed = 1) : open_network(seed, 1, few_nodes) {
+  explicit far_apart(std::uint64_t seed = 1, bool has_one_operator = false)
+      : open_network(seed, 1, few_nodes, usual_path, has_one_operator) {
     grow(30, 2);
     start("alice", {"n20"});
     start("bob", {"n29"});
@@ -30,6 +31,17 @@ struct far_apart : open_network {
     REQUIRE_FALSE(knows(*this, "alice", "bob/0"));
   }
 };
+
+struct of_one_operator : far_apart {
+  of_one_operator() : far_apart(1, true) {}
+};
+
+/// Returns the options of a node that does not offer lookups, like one of 0.4.
+node_options without_lookups() {
+  auto tuning = std::make_shared<node_tuning>();
+  tuning->share_adverts = false;
+  return {.tuning = tuning};
+}
 
 } // namespace
 
@@ -173,10 +185,16 @@ TEST_CASE("nodes behind NATs are found, and the network does not rely on them") 
   for (int i = 1; i < 50; i += 10) CHECK(net.ask("laptop" + std::to_string(i), "alice/0") == 42);
 }
 
-TEST_CASE_FIXTURE(far_apart, "while a node cannot look up, the flood brings it the adverts of all, and theirs to all") {
-  auto tuning = std::make_shared<node_tuning>();
-  tuning->share_adverts = false; // then it does not offer lookups, like a node of 0.4
-  start("old", {"alice"}, {.tuning = tuning});
+TEST_CASE_FIXTURE(far_apart, "a stranger that cannot look up does not make a large network flood") {
+  start("old", {"alice"}, without_lookups());
+  w.run_for(10'000);
+  host("bob", "news");
+  w.run_for(3000);
+  CHECK(std::ranges::count_if(names, [&](const auto& name) { return knows(*this, name, "news"); }) < 24);
+}
+
+TEST_CASE_FIXTURE(of_one_operator, "while an established node cannot look up, the flood serves it in both directions") {
+  start("old", {"alice"}, without_lookups());
   w.run_for(10'000);
   host("bob", "news");
   w.run_for(3000);

@@ -20,8 +20,9 @@ struct doubler {
 
 class open_network {
 public:
-  open_network(std::uint64_t seed, std::size_t engines, std::uint64_t flooded_nodes, const sim_path& path = usual_path)
-      : w(seed, path), engines_(engines), flooded_nodes_(flooded_nodes) {}
+  open_network(std::uint64_t seed, std::size_t engines, std::uint64_t flooded_nodes, const sim_path& path = usual_path,
+               bool has_one_operator = false)
+      : w(seed, path), engines_(engines), flooded_nodes_(flooded_nodes), has_one_operator_(has_one_operator) {}
   open_network(const open_network&) = delete;
   open_network& operator=(const open_network&) = delete;
 
@@ -39,6 +40,7 @@ public:
     tuning.environment.shares_metrics = true;
     tuning.adjust_directory = [this](directory_options& o) {
       o.read_advert = std::bind_front(&open_network::read, this);
+      if (has_one_operator_) o.established_trust = trust_default;
     };
     auto& started = *(nodes_[name] = node::start(w.actors(), std::move(options)).value());
     names.push_back(name);
@@ -127,6 +129,7 @@ public:
 private:
   std::size_t engines_, joined_ = 0;
   std::uint64_t flooded_nodes_;
+  bool has_one_operator_; ///< then all nodes are established
   std::map<std::string, std::unique_ptr<node>> nodes_;
 };
 

@@ -87,7 +87,7 @@ TEST_CASE("one-way messages wait at their sender while their engine is stuck, an
   }
   const auto last = s.w.call<void>(s.handle(), sent.emplace_back(60), std::string{});
   s.w.run_for(10'000);
-  CHECK(s.backlog().size_bytes <= internal::one_way_window_bytes + 2 * large.size());
+  CHECK(s.backlog().size_bytes <= internal::one_way_share_bytes / 2 + 2 * large.size());
   s.check_that_the_idle_engine_answers();
   s.w.set_handling_time("b", s.busy, 10);
   REQUIRE(s.w.run_until([&] { return last->has_value(); }));
@@ -119,7 +119,7 @@ TEST_CASE("a sender that waits for its messages to leave stands still with a stu
     REQUIRE(s.w.run_until([&] { return s.work.handled.size() == 25; }));
     CHECK(std::ranges::is_sorted(s.work.handled));
   };
-  check_pacing("a", {}, internal::one_way_window_bytes / large.size() + 2);
+  check_pacing("a", {}, internal::one_way_share_bytes / 2 / large.size() + 2);
   check_pacing("a", {.reliable = true}, 1);
   check_pacing("b", {.ttl_ms = 60'000}, 1);
 }

@@ -2,6 +2,7 @@
 
 #include <hanse/actors/engine_copies.hpp>
 #include <hanse/actors/given_up.hpp>
+#include <hanse/actors/turns/internal/holdings.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <malloc.h>
@@ -71,6 +72,7 @@ account_actor bank::handle(const std::string& account, std::uint64_t idempotency
 std::uint64_t bank::pay(const std::string& payer, const std::string& payee, std::uint32_t delay_ms,
                         std::size_t attachment_bytes) {
   const payment p{orders.size(), id(payee), caf::byte_buffer(attachment_bytes)};
+  if (!copies_.contains(payee)) dead_peers_.insert(id(payee));
   orders.push_back({payer, "paid/", copies_.contains(payee) ? payee : ""});
   orders.back().answer = w.call<void>(handle(payer), pay_atom_v, p, delay_ms);
   orders.back().teller_life = teller_life;
@@ -124,6 +126,13 @@ hanse::node& bank::repair(const std::string& node) {
 void bank::repair_all() {
   w.heal();
   for (const auto& node : node_names) repair(node);
+}
+
+void bank::drop_dead_peers() {
+  for (const auto& node : node_names)
+    for (const auto& held : done(w, hanse::internal::holdings_of(w[node]), "a node lists its holders"))
+      if (held.what == "unsent_bytes" && dead_peers_.contains(held.holder))
+        done(w, hanse::internal::drop_holdings(w[node], held.holder), "an operator drops a dead peer");
 }
 
 exported_account bank::export_account(const std::string& account) {

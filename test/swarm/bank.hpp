@@ -67,6 +67,7 @@ public:
 
   /// Ends the faults of a node, and returns it.
   hanse::node& repair(const std::string& node);
+  void drop_dead_peers(); ///< as an operator whose outboxes they fill
   void repair_all();
 
   exported_account export_account(const std::string& account);
@@ -105,6 +106,7 @@ public:
   int teller_life = 0;   ///< the teller forgets its calls when it crashes
 
 private:
+  std::set<hanse::identity> dead_peers_;
   void open(const std::string& account, hanse::node& node);
   void remove(const std::string& account, const std::string& node);
   void excuse_turns_after(const std::string& account, const ledger& kept);

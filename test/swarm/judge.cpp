@@ -101,6 +101,10 @@ void judge_memory(bank& b) {
 
 void judge(bank& b, bool has_news) {
   b.repair_all();
+  for (int round = 0; round < 3 && !b.w.reached_limits().empty(); ++round) { // the teller may still have orders
+    b.w.run_for(30'000);
+    b.drop_dead_peers();
+  }
   check_orders(b, settling_ms);
   b.w.run_for(70'000); // a duplicate would come by now, and every link is back
   for (const auto& account : account_names) b.w.expect(b.runs_at(account, b.home(account)), "every account runs");

@@ -25,7 +25,7 @@ BASH
 bash "$work/ask" "$work" >"$work/bash_said"
 diff "$work/bash_said" - <<'SAID'
 node
-init run schema status reload stop doctor drain backup restore check
+init run schema status reload stop doctor holders drain backup restore check
 spawn stop resume delete list keys get objects waiting object failed retry drop move export import restore describe fits
 --no-passphrase
 --relay-at --relay
@@ -43,7 +43,7 @@ fi
 if command -v zsh >/dev/null; then
   said=$(zsh -f -c "compdef() { :; }; _files() { echo files; }; _describe() { print -l \${(P)2} | cut -d: -f1; }
     source $work/zsh; words=(hanse --socket x node ''); CURRENT=5; _hanse; words=(hanse node run ''); CURRENT=4; _hanse" | tr '\n' ' ')
-  [ "$said" = "init run schema status reload stop doctor drain backup restore check files " ] || { echo "zsh said: $said"; exit 1; }
+  [ "$said" = "init run schema status reload stop doctor holders drain backup restore check files " ] || { echo "zsh said: $said"; exit 1; }
   echo "zsh completes"
 else
   echo "not tried: zsh is not here"

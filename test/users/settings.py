@@ -202,6 +202,17 @@ class Settings(Lab):
         until(lambda: "the network is large" in said(run(*at(late, "why", nobody))))
         ok(*at(late, "ping", leaves[0].ready["identity"]))
 
+    @shows("limits.memory_bytes", "require_secrets")
+    def test_memory_and_secrets(self):
+        node = self.start("small", limits={"memory_bytes": "64MiB"}, require_secrets=True, peers=[self.ticket])
+        ok(*at(node, "ping", self.node.ready["identity"]))
+        held = answer(*at(node, "node", "holders"))["holdings"]
+        self.assertLess(next(h["limit"] for h in held if h["what"] == "replay_pairs"), 65_536)
+        with socket.socket(socket.AF_UNIX) as program:
+            program.connect(os.path.join(os.path.dirname(node.socket), "client.sock"))
+            program.sendall(b'{"command": "host_engine", "name": "mine"}\n')
+            self.assertIn("requires one", program.makefile().readline())
+
     @shows("limits.handshakes", "limits.handshake_timeout_ms")
     def test_handshakes(self):
         few = self.start("few", limits={"handshakes": 4, "handshake_timeout_ms": "10m"})

@@ -14,7 +14,6 @@ namespace hanse {
 inline constexpr std::string_view relay_protocol_name = "hanse.relay";
 inline constexpr std::size_t relay_hops_max = 4;             ///< relays between sender and receiver
 inline constexpr std::size_t relay_payload_max = 900 * 1024; ///< bytes; leaves room for the wrapping in a body
-inline constexpr std::size_t relay_seen_max = 65'536;        ///< messages remembered until they expire
 inline constexpr time_ms relay_life_max_ms = ttl_max_ms;     ///< the same as for any message
 inline constexpr time_ms relay_quota_ms = 60'000;            ///< the window in which bytes and adverts are counted
 inline constexpr std::size_t relay_adverts_max = 4096;       ///< per neighbour and window; takes 0.3 s to verify
@@ -39,10 +38,10 @@ using relay_effect = std::variant<peer_message, relay_deliver, relay_refused>;
 /// The relay machine of one node: sends, forwards, receives. Not thread-safe. `random` must outlive it.
 class relay {
 public:
-  relay(key_pair self, relay_config config, random_source& random)
+  relay(key_pair self, relay_config config, random_source& random, internal::limit seen = relay_seen_max)
       : self_(std::move(self)), forwards_(config.forwards), random_(random),
         bytes_({config.bytes_per_minute, config.bytes_per_minute_in_all, relay_quota_ms}),
-        adverts_({relay_adverts_max, 4 * relay_adverts_max, relay_quota_ms}) {}
+        adverts_({relay_adverts_max, 4 * relay_adverts_max, relay_quota_ms}), shares_(std::move(seen)) {}
 
   /// Sends a signed payload to `recipient` through `relays`, nearest first, 1..relay_hops_max, all different.
   /// Errors: `hop_limit`, `bad_value` (relays), and those of make_bundle.
@@ -79,7 +78,7 @@ private:
   rate_limiter adverts_; // adverts in messages for this node
   std::map<digest, seen_box> seen_;
   std::set<std::pair<time_ms, digest>> by_expiry_;
-  quota<> shares_{relay_seen_max}; // of seen_
+  quota<> shares_; // of seen_
 };
 
 /// "relay://hk1…": the relay that an advert names. Errors: `bad_value`, and those of identity::parse.

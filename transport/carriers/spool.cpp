@@ -14,7 +14,7 @@ expected<unit> spool_inbox::restore(byte_view key, byte_view value) {
   const auto expires = in.unsigned_integer(wire_number_max);
   HANSE_CHECK(in.finish());
   if (seen_.contains(id)) return errc::already_exists;
-  if (!shares_.take({})) return errc::table_full;
+  shares_.restore({});
   seen_[id] = {};
   by_expiry_.insert({expires, id});
   return ok();

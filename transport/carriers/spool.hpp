@@ -31,9 +31,8 @@ inline constexpr std::size_t bundle_adverts_max = 64;              ///< adverts 
 inline constexpr std::size_t bundle_adverts_bytes_max = 16 * 1024; ///< of all adverts in one bundle
 inline constexpr time_ms bundle_life_max_ms = 30ull * 86'400'000;  ///< thirty days
 inline constexpr time_ms bundle_life_default_ms = 7ull * 86'400'000;
-inline constexpr std::size_t bundles_seen_max = 65'536; ///< digests remembered; a sender whose share is full is refused
-inline constexpr std::size_t bundles_open_max = 64;     ///< being read or delivered
-inline constexpr std::size_t spool_files_max = 65'536;  ///< names looked at in one scan
+inline constexpr std::size_t bundles_open_max = 64;    ///< being read or delivered
+inline constexpr std::size_t spool_files_max = 65'536; ///< names looked at in one scan
 
 /// The name of a file: "<recipient>.<expiry, 11 hex digits>.<BLAKE2b-256 of the file, 64 hex digits>.bundle". It lets
 /// nodes without the key sort and delete files. It is not signed.
@@ -99,7 +98,8 @@ using spool_effect = std::variant<spool_read, spool_persist, spool_deliver, spoo
 /// Takes the bundles for this node out of one directory. Leaves those of other nodes alone. Not thread-safe.
 class spool_inbox {
 public:
-  explicit spool_inbox(key_pair self) : self_(std::move(self)) {}
+  explicit spool_inbox(key_pair self, internal::limit seen = bundles_seen_max)
+      : self_(std::move(self)), shares_(std::move(seen)) {}
 
   /// Restores a record that `spool_persist` wrote before a restart. Errors: `bad_value`, those of msgpack_reader.
   expected<unit> restore(byte_view key, byte_view value);
@@ -124,7 +124,7 @@ private:
   std::map<std::string, std::optional<bundle>> open_; // no value while the file is being read
   std::map<digest, identity> seen_;                   // digest -> sender; none if restored after a restart
   std::set<std::pair<time_ms, digest>> by_expiry_;
-  quota<> shares_{bundles_seen_max}; // of seen_
+  quota<> shares_; // of seen_
 };
 
 // --- export ---

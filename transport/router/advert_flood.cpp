@@ -137,7 +137,8 @@ void advert_flood::heard(const identity& peer, bool has_own, bool is_brief) {
   to_meet.push_back(peer);
   if (looks_up(advert))
     dependants_.erase(peer);
-  else if (lists_protocol(advert, unicast_protocol()) && dependants_.insert(peer).second)
+  else if (lists_protocol(advert, unicast_protocol()) && directory_.account_of(peer).established &&
+           dependants_.insert(peer).second)
     update();
 }
 
@@ -150,7 +151,8 @@ bool advert_flood::take_note(byte_view wire, const identity& from) {
   if (!directory_.connected(from)) return true;
   const auto latest_ms = now() + flood_note_ms;
   note_.publish_until_ms = std::max(note_.publish_until_ms, std::min(publish_until_ms, latest_ms));
-  note_.flood_until_ms = std::max(note_.flood_until_ms, std::min(flood_until_ms, latest_ms));
+  if (directory_.account_of(from).established)
+    note_.flood_until_ms = std::max(note_.flood_until_ms, std::min(flood_until_ms, latest_ms));
   update();
   return true;
 }

@@ -14,13 +14,34 @@ constexpr std::size_t idle_shares_min = 1024;     ///< are kept, so that a call 
 
 } // namespace
 
-bool backlog_table::has_room(const share& s, kind k, std::size_t size, bool is_established) {
+backlog_table::backlog_table(const capacity& limits)
+    : engine_max_(limits.backlog_bytes), one_way_max_(limits.one_way_bytes), all_max_(limits.all_backlog_bytes) {}
+
+/// An engine without a backlog takes any message, and one with a small backlog is not held to the limits of all.
+bool backlog_table::has_room(const share& s, kind k, std::size_t size, bool is_established) const {
   if (k == reliable) return true;
-  if (s.of_engine->total() >= busy_backlog_bytes && s.of_peer->total() + size > peer_backlog_bytes_max) return false;
+  const auto holds = [](const limit& most, bool fits) {
+    if (!fits) most.note_reached();
+    return fits;
+  };
   const std::size_t held = s.own.bytes[k], used = s.of_engine->bytes[k];
-  if (k == one_way) return held + size <= one_way_share_bytes && (is_established || used + size <= backlog_bytes_max);
-  const auto room = is_established ? backlog_bytes_max : backlog_bytes_max - backlog_bytes_max / 4;
-  return (held + size) + (used + size) <= room; // nobody holds more than stays free
+  if (used == 0 && s.of_engine->total() < busy_backlog_bytes) return true;
+  if (s.of_engine->total() >= std::min(busy_backlog_bytes, engine_max_.size() / 32)) {
+    const auto of_peer = s.of_peer->total();
+    if (!holds(all_max_, of_peer + size <= all_max_.size() / 4 &&
+                             fits_share(all_max_.size(), all_->total(), of_peer, size, is_established)))
+      return false;
+  }
+  if (k == request) return holds(engine_max_, fits_share(engine_max_.size(), used, held + size, size, is_established));
+  return holds(one_way_max_, held + size <= one_way_max_.size()) &&
+         holds(engine_max_, is_established || used + size <= engine_max_.size());
+}
+
+identity backlog_table::largest_sender(const actor_address& to) const {
+  std::pair<std::size_t, identity> most;
+  for (auto s = shares_.lower_bound({to, {}}); s != shares_.end() && s->first.first == to; ++s)
+    most = std::max(most, {s->second->own.total(), s->first.second});
+  return most.second;
 }
 
 expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const account& from, bool is_local,
@@ -36,20 +57,21 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
     watched_.insert(to);
     if (k == request || !in.credit || now >= e.progress_ms + engine_stuck_ms) {
       e.refused += in.count;
-      return error{errc::queue_full, "the engine is behind with its messages; try again later"};
+      return error{errc::queue_full, "the engine is behind with its messages, most of them from the node " +
+                                         to_short_string(largest_sender(to)) + "; try again later"};
     }
     auto& link = stalled_[key];
     link.is_established = from.established;
     if (link.credits.empty() || link.credits.back() != in.credit) link.credits.push_back(in.credit);
   }
-  for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get()}) t->bytes[k] += size;
+  for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) t->bytes[k] += size;
   if (in.needs_outcome) ++e.all->outcomes[k];
   e.arrived += in.count;
   // A sender on this node has no window. It is paced by the life of its messages' bodies instead.
   auto body = is_local && k == one_way ? in.message.body : shared_bytes{};
   in.credit = std::make_shared<const credit>(
       [s, k, size, count = in.count, needs_outcome = in.needs_outcome, body = std::move(body)](std::uint32_t cost_ms) {
-        for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get()}) {
+        for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) {
           assert_that(t->bytes[k] >= size, "a backlog gets back only what it was charged");
           t->bytes[k] -= size;
         }
@@ -69,6 +91,7 @@ std::shared_ptr<backlog_table::share>& backlog_table::share_of(const share_key& 
   s = std::make_shared<share>();
   s->of_engine = engines_[key.first].all;
   s->of_peer = of_peer;
+  s->of_all = all_;
   return s;
 }
 
@@ -101,6 +124,11 @@ engine_backlog backlog_table::backlog_of(entry e, time_ms now) {
 engine_backlog backlog_table::of(const identity& engine, time_ms now) const {
   const auto found = engines_.find(actor_address{engine});
   return found == engines_.end() ? engine_backlog{} : backlog_of(found->second, now);
+}
+
+std::size_t backlog_table::bytes_of(const identity& peer) const {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? 0 : found->second->total();
 }
 
 bool backlog_table::owes_outcomes() const {

@@ -15,14 +15,10 @@
 
 namespace hanse::internal {
 
-inline constexpr std::size_t message_overhead_bytes = 512;       ///< what a waiting message counts as, beside its body
-inline constexpr std::size_t backlog_bytes_max = 128 << 20;      ///< of one engine's requests; a peer gets at most half
-inline constexpr std::size_t one_way_share_bytes = 32 << 20;     ///< of one peer, for one engine
-inline constexpr std::size_t peer_backlog_bytes_max = 512 << 20; ///< of one peer, for all engines that are busy
-inline constexpr std::size_t busy_backlog_bytes = 4 << 20;       ///< an engine with more is behind
-inline constexpr time_ms engine_silence_ms = 10'000; ///< an engine that finishes nothing for so long is behind
-inline constexpr time_ms engine_stuck_ms = 30'000;   ///< after so long, it no longer holds up any link
-inline constexpr time_ms backlog_poll_ms = 10;       ///< how often the router looks while it waits for an engine
+inline constexpr std::size_t busy_backlog_bytes = 4 << 20; ///< an engine with more is behind
+inline constexpr time_ms engine_silence_ms = 10'000;       ///< an engine that finishes nothing for so long is behind
+inline constexpr time_ms engine_stuck_ms = 30'000;         ///< after so long, it no longer holds up any link
+inline constexpr time_ms backlog_poll_ms = 10;             ///< how often the router looks while it waits for an engine
 
 /// What a message, or a burst of `count`, counts as at both ends.
 inline std::size_t backlog_cost(const envelope& e, std::size_t count) {
@@ -31,12 +27,15 @@ inline std::size_t backlog_cost(const envelope& e, std::size_t count) {
 
 class backlog_table {
 public:
+  explicit backlog_table(const capacity& limits = {});
+
   /// Charges a message to the share of `from`, and replaces its credit. A cost that is added to the new credit says
   /// that the engine has refused the message as late. Error, with `in` unchanged: `queue_full`.
   /// `is_local`: it comes from this node, whose one-way messages are never refused.
   expected<unit> charge(const actor_address& to, inbound& in, const account& from, bool is_local, time_ms now);
 
   engine_backlog of(const identity& engine, time_ms now) const;
+  std::size_t bytes_of(const identity& peer) const; ///< for all engines
   bool owes_outcomes() const; ///< whether a request with `needs_outcome` but no stream is not handled yet
 
   /// Lets links read on, and reports the engines that are behind or have just caught up.
@@ -56,7 +55,7 @@ private:
   };
   struct share {
     tally own;
-    std::shared_ptr<tally> of_engine, of_peer;
+    std::shared_ptr<tally> of_engine, of_peer, of_all;
   };
   struct entry {
     std::shared_ptr<tally> all = std::make_shared<tally>();
@@ -71,12 +70,15 @@ private:
   };
   using share_key = std::pair<actor_address, identity>;
 
-  static bool has_room(const share& s, kind k, std::size_t size, bool is_established);
+  bool has_room(const share& s, kind k, std::size_t size, bool is_established) const;
+  identity largest_sender(const actor_address& to) const;
   static void notice_progress(entry& e, time_ms now);
   static engine_backlog backlog_of(entry e, time_ms now);
   std::shared_ptr<share>& share_of(const share_key& key);
   void forget_idle();
 
+  const limit engine_max_, one_way_max_, all_max_;
+  const std::shared_ptr<tally> all_ = std::make_shared<tally>();
   std::map<actor_address, entry> engines_;
   std::map<share_key, std::shared_ptr<share>> shares_;
   std::map<identity, std::shared_ptr<tally>> peers_;

@@ -53,7 +53,10 @@ const bytes& wire_of(const any_signed_advert& advert) {
 }
 
 directory::directory(router_scope& scope, directory_options options)
-    : scope_(scope), options_(std::move(options)), flood_(std::make_unique<internal::advert_flood>(*this)) {
+    : scope_(scope), options_(std::move(options)), store_(scope.limits),
+      flood_(std::make_unique<internal::advert_flood>(*this)) {
+  if (scope_.limits.nodes) scope_.limits.nodes->set_default(trust_default >= options_.established_trust);
+  publish_standing(scope_.self);
   routing_.set_policies(options_.policies);
 }
 
@@ -81,6 +84,8 @@ void directory::restored() {
   });
   advert_effects ignored; // not stored, because the configuration is read at every start
   for (const auto& [id, trust] : options_.trust) (void)store_.set_trust(id, trust, ignored);
+  for (const auto& [id, trust] : options_.trust) publish_standing(id);
+  for (const auto& n : store_.nodes(scope_.now())) publish_standing(n.node);
 }
 
 // --- routes ---
@@ -110,7 +115,8 @@ expected<route> directory::route_of(const envelope& message) {
   if (!is_answer(message) && has_ended(store_, to)) return error{errc::engine_down, "the engine is not running"};
   if (usual) {
     auto decided = decide({to, wanted, {}});
-    if (decided && routes_.size() < cached_routes_max && !has_ended(store_, to)) routes_.emplace(key, *decided);
+    if (decided && !scope_.limits.cached_routes.is_reached_by(routes_.size()) && !has_ended(store_, to))
+      routes_.emplace(key, *decided);
     if (!decided || fits(*decided)) return decided;
   }
   return decide({to, wanted, message.transport, message.id, 0, message.ttl_ms, message.body.size()});
@@ -228,6 +234,12 @@ account directory::account_of(const identity& node) const {
                         std::ranges::any_of(domains_, shares_domain);
   last_account_ = {node, is_known && trust >= trust_default}; // low trust outweighs a ticket
   return last_account_;
+}
+
+/// Tells the limits of the node's other parts whether `node` may use their reserves.
+void directory::publish_standing(const identity& node) {
+  last_account_ = {};
+  if (scope_.limits.nodes) scope_.limits.nodes->set(node, account_of(node).established);
 }
 
 bool directory::is_distant(const identity& node) const {
@@ -458,7 +470,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     if (origin == advert_origin::learned && subject == scope_.self) return false;
     if (origin == advert_origin::pinned) {
       pinned_.insert(subject);
-      last_account_ = {};
+      publish_standing(subject);
     }
     was_known = store_.node(subject) != nullptr;
     done = store_.put(std::move(*node), origin, effects, from);
@@ -624,6 +636,7 @@ void directory::not_dialled(const identity& node, const error& why) {
 expected<unit> directory::set_trust(const identity& id, std::uint8_t trust) {
   advert_effects effects;
   HANSE_CHECK(store_.set_trust(id, trust, effects));
+  publish_standing(id);
   perform(std::move(effects));
   change();
   return ok();
@@ -658,7 +671,10 @@ expected<unit> directory::set_domain(domain_members d) {
   if (d.members.size() > domain_view_members_max || d.introducers.size() > domain_view_introducers_max)
     return errc::too_long;
   if (d.members.empty() && d.introducers.empty()) {
-    if (domains_.erase(d.domain) > 0) (void)routing_.set_kind(d.domain, destination_kind::unknown);
+    if (const auto gone = domains_.extract(d.domain)) {
+      (void)routing_.set_kind(d.domain, destination_kind::unknown);
+      for (const auto& node : gone.mapped().members) publish_standing(node);
+    }
     change();
     return ok();
   }
@@ -669,7 +685,13 @@ expected<unit> directory::set_domain(domain_members d) {
   auto& known = domains_[d.domain];
   std::vector<identity> removed;
   if (d.contains(scope_.self)) std::ranges::set_difference(known.members, d.members, std::back_inserter(removed));
+  std::vector<identity> affected;
+  if (known.contains(scope_.self) == d.contains(scope_.self))
+    std::ranges::set_symmetric_difference(known.members, d.members, std::back_inserter(affected));
+  else
+    std::ranges::set_union(known.members, d.members, std::back_inserter(affected));
   known = std::move(d);
+  for (const auto& node : affected) publish_standing(node);
   flood_->members_changed(known);
   for (const auto& node : removed) forget_if_gone(node);
   change();

@@ -44,7 +44,6 @@ inline constexpr std::size_t undialable_max = 4096;    ///< nodes whose failed d
 /// immediately. A stranger is a node that is not established. Every node verifies what it gets, so a larger limit would
 /// let a flood keep the whole network busy.
 inline constexpr std::size_t shared_adverts_max = 1024; // under 1 MiB
-inline constexpr std::size_t cached_routes_max = 65'536;
 /// Adverts of strangers beyond shared_adverts_max wait. After each interval, a few of them are verified, which takes
 /// about 0.2 ms for each, and written in one commit. They are not passed on. If more were verified, a flood would take
 /// more processor time from honest traffic. If fewer were, it would take longer until a new node with thousands of
@@ -91,6 +90,7 @@ struct peer_info {
   link_load load;
   error trouble;                           ///< why the last attempt to connect failed
   std::vector<protocol_id> protocols = {}; ///< of its advert
+  std::uint64_t backlog_bytes = 0;         ///< of its messages that wait for engines of this node
 };
 
 class directory final : private routing_view, private way_view {
@@ -255,6 +255,7 @@ private:
     perform(std::move(effects));
   }
   void change();
+  void publish_standing(const identity& node);
   void forget_if_gone(const identity& node);
   void forget_advert(const identity& subject, advert_effects& out);
 

@@ -56,7 +56,7 @@ expected<unit> group_table::start(const post& p) {
     return error{errc::bad_value, "an answer goes to the one who asked"};
   if (e.kind == message_kind::ask && e.in_reply_to != 0)
     return error{errc::constraint, "an idempotency key is for one engine: a repetition may go to another member"};
-  if (entries_.size() >= groups_max)
+  if (scope_.limits.group_messages.is_reached_by(entries_.size()))
     return error{errc::queue_full, "too many messages to groups and domains are under way"};
   entry g;
   g.original = p;
@@ -100,7 +100,8 @@ void group_table::find_members(message_id id) {
 void group_table::consider_trial(entry& g, message_id id, const route& first) {
   auto& p = g.original;
   g.is_trial = p.message.kind == message_kind::tell && !p.reliable && !p.message.transport.datagrams &&
-               first.what == route::kind::remote && first.connected && entries_.size() <= groups_max / 2 &&
+               first.what == route::kind::remote && first.connected &&
+               entries_.size() <= scope_.limits.group_messages.size() / 2 &&
                load_.is_untried(p.message, first.next_hop);
   if (!g.is_trial) return;
   answer sent;

@@ -14,7 +14,6 @@
 
 namespace hanse {
 
-inline constexpr std::size_t groups_max = 16'384;        ///< messages under way
 inline constexpr std::uint32_t route_patience_ms = 2000; ///< how long a message waits for its destination's advert
 
 class group_table {

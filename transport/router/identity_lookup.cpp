@@ -25,7 +25,8 @@ constexpr std::uint64_t last_search_kind = 4; ///< referrals are for private dom
 } // namespace
 
 identity_lookup::identity_lookup(directory& known, random_source& random)
-    : directory_(known), random_(random), search_(known.scope_.self, random, identity_search_config) {}
+    : directory_(known), random_(random), search_(known.scope_.self, random, identity_search_config),
+      sources_(known.scope_.limits.sought_identities), tellers_(known.scope_.limits.kept_adverts) {}
 
 const bytes* identity_lookup::advert_of(const identity& subject) const {
   if (const auto* engine = directory_.store_.engine(subject)) return &engine->wire;
@@ -58,7 +59,7 @@ bool identity_lookup::seek(const search_request& request) {
     return !expected_.empty();
   auto found = sought_.find(request.subject);
   if (found == sought_.end()) {
-    if (!sources_.take(request.source)) {
+    if (!sources_.take(request.source, 1, true)) {
       directory_.scope_.drop({errc::table_full, "too many identities are being looked up"});
       return false;
     }

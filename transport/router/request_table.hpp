@@ -8,9 +8,8 @@
 
 namespace hanse {
 
-inline constexpr std::size_t pending_requests_max = 262'144; ///< per node
-inline constexpr std::uint32_t resolve_again_ms = 100;       ///< wait before a request follows an engine that moves
-inline constexpr std::uint32_t late_answer_ms = 1000;        ///< how long after a request expired its answer may come
+inline constexpr std::uint32_t resolve_again_ms = 100; ///< wait before a request follows an engine that moves
+inline constexpr std::uint32_t late_answer_ms = 1000;  ///< how long after a request expired its answer may come
 
 struct pending_request {
   std::uint64_t token = 0;
@@ -31,11 +30,15 @@ struct pending_request {
   std::size_t member = 0;
   identity answered_by = {};     ///< set if `source` has rules: the engine or node that may send it a large answer
   std::uint32_t patience_ms = 0; ///< a patient ask waits this long after the last progress of its link
+  identity asker = {};           ///< of an answer: the node that is charged for it
 };
 
 class request_table {
 public:
-  bool is_full() const noexcept { return requests_.size() >= pending_requests_max; }
+  explicit request_table(const internal::limit& most = pending_requests_max) : requests_max_(most), answers_(most) {}
+
+  bool is_full() const { return requests_max_.is_reached_by(requests_.size()); }
+  bool has_share(const account& asker) const { return answers_.has_room(asker.node, 1, asker.established); }
   std::size_t size() const noexcept { return requests_.size(); }
   void add(message_id id, pending_request r);
   pending_request* find(message_id id);
@@ -61,6 +64,8 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
+  internal::limit requests_max_;
+  quota<> answers_; ///< by asker
   std::unordered_map<message_id, pending_request> requests_;
   std::deque<std::pair<time_ms, message_id>> retries_;           ///< in order of time
   std::map<std::pair<identity, identity>, std::size_t> awaited_; ///< counts requests by `source` and `answered_by`

@@ -11,7 +11,8 @@ namespace hanse {
 namespace {
 
 constexpr std::string_view lease_key = "lease", mark_key = "mark", copied_key = "copied";
-constexpr std::size_t large_copy_bytes = 4096; // from this size on, only one copy of a message waits for a route
+constexpr std::size_t held_message_bytes_min = 1024; // what a small message counts as while its stream holds it
+constexpr std::size_t large_copy_bytes = 4096;       // from this size on, only one copy of a message waits for a route
 
 record clock_record(std::string_view key, message_id value) {
   msgpack_writer out;
@@ -39,15 +40,23 @@ std::vector<record> adopt_copy(const std::vector<record>& clock, time_us now) {
 
 router::router(const key_pair& key, directory_options options, pool_config pool, random_source& random,
                router_observer& observer, time_us now, const internal::capacity& limits)
-    : random_(random), scope_{key.identity(), observer, now}, key_(key), topic_policy_(options.policies.topic),
-      directory_(scope_, std::move(options)), services_(directory_), groups_(scope_, directory_, requests_),
+    : random_(random), scope_{key.identity(), observer, now, limits}, key_(key), topic_policy_(options.policies.topic),
+      directory_(scope_, std::move(options)), services_(directory_), requests_(limits.requests),
+      groups_(scope_, directory_, requests_), watches_(limits.watches), backlogs_(limits), windows_(limits),
       pool_(std::move(pool), random), lookup_(std::make_unique<internal::identity_lookup>(directory_, random)),
-      unicast_(random, {.queue_max = reliable_queue_max,
-                        .queue_bytes_max = reliable_queue_bytes_max,
+      replay_(0, limits),
+      unicast_(random, {.streams_max = limits.streams.size(),
+                        .queue_max = limits.stream_messages.size(),
+                        .queue_bytes_max = std::min(reliable_queue_bytes_max, limits.sent_stream_bytes.size() / 4),
+                        .node_bytes_max = limits.sent_stream_bytes.size(),
+                        .pending_max = limits.held_stream_bytes.size() / held_message_bytes_min,
+                        .pending_bytes_max = limits.held_stream_bytes.size(),
+                        .open_max = limits.open_stream_messages.size(),
                         .ack_every = stream_window_max / 2, // an ack that only says "held" costs a signature
                         .is_durable = [this](const identity& engine) { return is_durable(engine); },
-                        .path_to = [this](const identity& destination) { return path_to(destination); }}),
-      idempotent_(limits), started_ms_(now / 1000) {
+                        .path_to = [this](const identity& destination) { return path_to(destination); },
+                        .books = limits}),
+      idempotent_(limits), early_shares_(limits.early_messages), started_ms_(now / 1000) {
   limits.assert_relations();
   scope_.lookup = lookup_.get();
 }
@@ -77,7 +86,7 @@ expected<unit> router::restore(const record& r) {
     stored_.copied_ms = value;
   } else {
     stored_.mark = value;
-    replay_ = replay_window{floor_at_start(value, scope_.now())};
+    replay_ = replay_window{floor_at_start(value, scope_.now()), scope_.limits};
   }
   return ok();
 }
@@ -94,7 +103,8 @@ router_effects router::finish() {
   persist_ids();
   greet_for_messages();
   address_adverts();
-  internal::assert_that(domain_waits_.used() == without_domains_.size(), "each call that waits for a gate is charged");
+  internal::assert_that(early_shares_.used() == without_mark_.size() + without_engine_.size() + without_domains_.size(),
+                        "each message that has come too early is charged");
   internal::assert_that(are_domains_loading_ || without_domains_.empty(),
                         "calls wait for a gate only while the domains are loading");
   audit();
@@ -179,8 +189,7 @@ void router::tick() {
   }
   resolve_overdue();
   while (!departed_.empty() && departed_.front().until_ms <= now) departed_.pop_front();
-  if (now >= started_ms_ + hosting_patience_ms)
-    for (auto& in : std::exchange(without_engine_, {})) screen(std::move(in));
+  if (now >= started_ms_ + hosting_patience_ms) screen_again(without_engine_);
   if (now >= last_.tended_ms + router_tend_ms) tend();
   if (now >= last_.renewed_ms + watch_renewal_ms) {
     last_.renewed_ms = now;
@@ -244,6 +253,10 @@ std::size_t router::waiting() const noexcept {
 
 // --- durable data ---
 
+void router::drop_idempotency_keys(const identity& node) {
+  for (auto& gone : idempotent_.drop(node)) scope_.write(std::move(gone));
+}
+
 void router::save(std::vector<record> records, std::function<void()> then) {
   after_write_.emplace(++last_write_, std::move(then));
   scope_.out.writes.push_back({last_write_, std::move(records)});
@@ -268,7 +281,7 @@ void router::persist_ids() {
     stored_.mark = std::max(stored_.mark, *mark);
     save({clock_record(mark_key, stored_.mark)}, [this, mark = *mark] {
       replay_.persisted(mark);
-      for (auto& in : std::exchange(without_mark_, {})) screen(std::move(in));
+      screen_again(without_mark_);
     });
   }
 }
@@ -344,7 +357,7 @@ void router::add_engine(engine_entry e) {
   engines_.add(std::move(e));
   watches_.hosted(id);
   std::erase_if(departed_, [&id](const auto& engine) { return engine.key.identity() == id; });
-  for (auto& in : std::exchange(without_engine_, {})) screen(std::move(in));
+  screen_again(without_engine_);
 }
 
 /// Advertises an engine with a version above `above` and all that are known here. Returns that version.

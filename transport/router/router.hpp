@@ -31,18 +31,13 @@
 
 namespace hanse {
 
-inline constexpr std::size_t unresolved_posts_max = 16'384; ///< posts that wait for a route or an id
-inline constexpr std::size_t held_messages_max = 16'384;    ///< received messages that wait for an engine or the disk
-inline constexpr std::size_t slow_streams_max = 65'536;     ///< streams without encryption; a full table is cleared
-inline constexpr std::uint32_t router_tend_ms = 1000; ///< how often the router looks for late answers and lost nodes
+inline constexpr std::size_t slow_streams_max = 65'536; ///< streams without encryption; a full table is cleared
+inline constexpr std::uint32_t router_tend_ms = 1000;   ///< how often the router looks for late answers and lost nodes
 inline constexpr std::uint32_t replay_sweep_ms = 10'000;
 inline constexpr std::uint32_t hosting_patience_ms = 2000; ///< wait for engines that ran here before a restart
 inline constexpr std::uint32_t stop_patience_ms = 2000;    ///< wait at a stop for busy engines and unsent messages
 inline constexpr std::string_view clock_table = "clock";   ///< holds the lease of message ids and the replay mark
 inline constexpr std::string_view router_tables[] = {clock_table, advert_table, unicast_table, idempotency_records};
-
-/// Reliable messages that wait for one destination. Their senders get `queue_full` beyond these limits.
-inline constexpr std::size_t reliable_queue_max = 131'072, reliable_queue_bytes_max = 64 * 1024 * 1024;
 
 /// The last messages of an engine may still wait for an id, a route or a link when it ends. So its key outlives it.
 inline constexpr std::uint32_t last_words_ms = 30'000;
@@ -149,6 +144,9 @@ public:
   service_table& services() noexcept { return services_; }
   const engine_table& engines() const noexcept { return engines_; }
   std::vector<engine_entry> engines_with_backlogs() const;
+  std::vector<peer_info> peers_with_backlogs() const;
+  void drop_idempotency_keys(const identity& node); ///< of its requests that have their answers
+  const internal::capacity& limits() const noexcept { return scope_.limits; }
   const pool& connections() const noexcept { return pool_; }
   const request_table& requests() const noexcept { return requests_; }
   const replay_window& replays() const noexcept { return replay_; }
@@ -156,6 +154,9 @@ public:
   std::size_t waiting() const noexcept; ///< messages that wait for the disk, an engine, a domain or a route
 
 private:
+  /// The header of a message that is being delivered. The router reads it once.
+  using reading = expected<internal::checked_call>;
+
   struct link_entry {
     receiver handle;
     link_id id = 0;
@@ -184,6 +185,7 @@ private:
   void accept(post p);
   void answer_for_removed(const post& p);
   void admit(post&& p);
+  account asker_of(const post& p) const;
   void start_group(post p);
   void send_copies();
   void fail_post(const post& p, const error& why);
@@ -214,9 +216,11 @@ private:
   bool is_from_host(const inbound& in) const;
   void screen(inbound in);
   void dispatch(inbound&& in);
-  bool remove_header(inbound& in);
+  void hold_early(std::vector<inbound>& waiting, inbound in);
+  void screen_again(std::vector<inbound>& waiting);
+  bool remove_header(inbound& in, const reading& call);
   void to_engine(inbound&& in);
-  void to_engine_once(inbound in);
+  void to_engine_once(inbound in, const internal::admission& pass);
   void note_answer(const post& p);
   void to_service(const receiver& service, inbound in);
   void to_node(inbound in);
@@ -226,13 +230,14 @@ private:
   bool is_here(const envelope& e) const;
   bool may_be_taken(const envelope& e);
   bool is_expected(const identity& engine) const;
-  expected<identity> serving_engine(const envelope& e, const inbound* from = nullptr) const;
+  expected<identity> serving_engine(const envelope& e,
+                                    const std::function<internal::verdict(const engine_entry&)>& gate = {}) const;
   expected<unit> check_scope(const envelope& e, const identity& peer) const;
 
   // router_load.cpp
   bool is_own_reliable_request(const inbound& in);
-  expected<unit> charge(const actor_address& to, inbound& in);
-  expected<unit> charge_actors_message(const identity& at, inbound& in);
+  expected<unit> charge(const actor_address& to, inbound& in, bool has_deadline);
+  expected<unit> charge_actors_message(const identity& at, inbound& in, const reading& call);
   void send_or_hold(post p);
   void send_counted(post p);
   void send_held(const identity& source, const identity& destination);
@@ -244,11 +249,10 @@ private:
 
   // router_gate.cpp
   internal::gate gate_of(const engine_entry& engine) const;
-  internal::verdict ask_gate(const engine_entry& engine, const inbound& in) const;
-  internal::verdict ask_gate_of_services(const inbound& in) const;
+  internal::verdict ask_gate(const engine_entry& engine, const inbound& in, const reading& call) const;
+  internal::verdict ask_gate_of_services(const inbound& in, const reading& call) const;
   bool admits_node(const internal::gate& rules, internal::purpose what, const identity& node) const;
   bool waits_for_domains(const inbound& in) const;
-  void hold_for_domains(inbound in);
   void tell_end(const identity& node, const identity& engine);
 
   // router_links.cpp
@@ -330,7 +334,7 @@ private:
   std::vector<inbound> without_mark_;
   std::vector<inbound> without_engine_;
   std::vector<inbound> without_domains_;
-  quota<> domain_waits_{held_messages_max}; ///< the shares of `without_domains_`
+  quota<> early_shares_; ///< of the last three
   bool are_domains_loading_ = false;
   std::deque<unrouted_message> unrouted_; ///< in order of since_ms
   struct departed_engine {

@@ -8,23 +8,24 @@ internal::gate router::gate_of(const engine_entry& engine) const {
 }
 
 /// Refuses what an engine's rules forbid, before the node stores anything for it.
-internal::verdict router::ask_gate(const engine_entry& engine, const inbound& in) const {
-  if (!engine.access) return {};
+internal::verdict router::ask_gate(const engine_entry& engine, const inbound& in, const reading& call) const {
   const auto& m = in.message;
-  auto v = internal::visit_of(m, in.peer);
-  v.are_domains_loading = are_domains_loading_;
-  v.is_awaited = v.what == internal::purpose::send_piece && m.protocol.name == actors_protocol().name &&
-                 (requests_.awaits(engine.id, m.source) || requests_.awaits(engine.id, in.peer));
-  return gate_of(engine).decide(v);
+  return gate_of(engine).decide_at_node([&] {
+    auto v = internal::visit_of(m, in.peer, call);
+    v.are_domains_loading = are_domains_loading_;
+    v.is_awaited = v.what == internal::purpose::send_piece && m.protocol.name == actors_protocol().name &&
+                   (requests_.awaits(engine.id, m.source) || requests_.awaits(engine.id, in.peer));
+    return v;
+  });
 }
 
-/// Services check the signer themselves, but they get no headers, and so would not learn of the namers.
-internal::verdict router::ask_gate_of_services(const inbound& in) const {
-  const auto header =
-      has_lineage(in.message) ? decode_call_header(split_call(in.message.body.view()).header) : call_header{};
-  if (!header || !header->named) return {};
-  const internal::gate services{.host = scope_.self, .is_engine = false};
-  return services.decide({internal::purpose::use_service, {in.message.source, in.peer}, header->named});
+/// Services check the signer themselves, but they get no headers, and so would not learn of the namers. The gateway of
+/// the node's references reads headers, and asks the gates behind them.
+internal::verdict router::ask_gate_of_services(const inbound& in, const reading& call) const {
+  const auto& m = in.message;
+  internal::visit v{internal::purpose::use_service, {m.source, in.peer}};
+  if (call && (m.destination != scope_.self || m.protocol.name != actors_protocol().name)) v.named = call->header.named;
+  return internal::gate{.host = scope_.self, .is_engine = false}.decide(v);
 }
 
 bool router::admits_node(const internal::gate& rules, internal::purpose what, const identity& node) const {
@@ -34,20 +35,13 @@ bool router::admits_node(const internal::gate& rules, internal::purpose what, co
 bool router::waits_for_domains(const inbound& in) const {
   const auto& m = in.message;
   const auto* engine = are_domains_loading_ ? engines_.find(m.destination) : nullptr;
-  return engine &&
-         (m.routing.scope == scope_kind::domain || ask_gate(*engine, in).is == internal::verdict::kind::not_yet);
-}
-
-void router::hold_for_domains(inbound in) {
-  if (!domain_waits_.take(in.peer, 1, directory_.account_of(in.peer).established))
-    return reject(in, {errc::queue_full, "too many messages wait while the engine's node loads its domains"});
-  without_domains_.push_back(std::move(in));
+  return engine && (m.routing.scope == scope_kind::domain ||
+                    ask_gate(*engine, in, internal::read_call(m.body.view())).is == internal::verdict::kind::not_yet);
 }
 
 void router::set_domains_loading(bool are_loading) {
   are_domains_loading_ = are_loading;
-  domain_waits_.clear();
-  for (auto& in : std::exchange(without_domains_, {})) screen(std::move(in));
+  screen_again(without_domains_);
 }
 
 /// Tells a watcher that an engine has ended. It learns why only if the engine's gate admits that.

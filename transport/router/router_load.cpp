@@ -14,7 +14,7 @@ bool router::is_own_reliable_request(const inbound& in) {
 }
 
 /// Call it after the gate, so that only an admitted caller learns that an engine is busy.
-expected<unit> router::charge(const actor_address& to, inbound& in) {
+expected<unit> router::charge(const actor_address& to, inbound& in, bool has_deadline) {
   const auto& m = in.message;
   const auto now = scope_.now();
   const bool is_local = in.peer == scope_.self;
@@ -22,19 +22,25 @@ expected<unit> router::charge(const actor_address& to, inbound& in) {
   if (m.kind == message_kind::ask) {
     in.needs_outcome |= is_own_reliable_request(in) || (!to.ref && m.destination != to.at);
     // The time counts from now, because links do not correct small differences between clocks.
-    if (ttl_is_deadline(m))
+    if (has_deadline)
       in.deadline_ms = std::min(now + m.ttl_ms, m.expires_ms() + static_cast<time_ms>(clock_difference_min_ms));
   }
   return backlogs_.charge(to, in, directory_.account_of(in.peer), is_local, now);
 }
 
 /// Charges a message of actors_protocol, unless the node deals with it at once. Pieces have a quota of their own.
-expected<unit> router::charge_actors_message(const identity& at, inbound& in) {
-  const auto header = decode_call_header(split_call(in.message.body.view()).header);
-  const auto kind = header ? header->kind : call_kind::call;
+expected<unit> router::charge_actors_message(const identity& at, inbound& in, const reading& call) {
+  const auto kind = call ? call->header.kind : call_kind::call;
   if (kind == call_kind::probe || (kind >= call_kind::hold && kind <= call_kind::piece)) return ok();
-  if (at != scope_.self) return charge({at}, in);
-  return header && header->target ? charge({at, header->target}, in) : ok();
+  const bool has_deadline = call && call->has_deadline();
+  if (at != scope_.self) return charge({at}, in, has_deadline);
+  return call && call->header.target ? charge({at, call->header.target}, in, has_deadline) : ok();
+}
+
+std::vector<peer_info> router::peers_with_backlogs() const {
+  auto all = directory_.peers();
+  for (auto& p : all) p.backlog_bytes = backlogs_.bytes_of(p.id);
+  return all;
 }
 
 std::vector<engine_entry> router::engines_with_backlogs() const {

@@ -10,10 +10,9 @@ namespace hanse {
 namespace {
 
 /// Whether the message is a barrier of send_windows.hpp.
-bool is_window_barrier(const envelope& e) {
-  if (e.protocol.name != actors_protocol().name) return false;
-  const auto header = decode_call_header(split_call(e.body.view()).header);
-  return header && header->kind == call_kind::barrier && !header->sender && e.kind == message_kind::ask;
+bool is_window_barrier(const envelope& e, const call_header& header) {
+  return header.kind == call_kind::barrier && !header.sender && e.kind == message_kind::ask &&
+         e.protocol.name == actors_protocol().name;
 }
 
 } // namespace
@@ -57,17 +56,16 @@ bool router::receive_burst(inbound& in) {
   const auto* engine = engines_.find(m.destination);
   if (!engine || services_.claimant(m) || directory_.domain(m.destination) || !negotiate(engine->protocols, m.protocol))
     return false;
-  if (engine->access) {
-    const auto decided = gate_of(*engine).decide({.signer = {m.source, in.peer}});
-    if (!decided || !decided.closed.empty() || are_domains_loading_ || has_lineage(m, in.count)) return false;
-  }
+  const auto decided = gate_of(*engine).decide_at_node([&] { return internal::visit{.signer = {m.source, in.peer}}; });
+  if (!decided || !decided.closed.empty()) return false;
+  if (engine->access && (are_domains_loading_ || has_lineage(m, in.count))) return false;
   if (!engine->reads_call_headers && has_call_header(m, in.count)) return false;
   if (!replay_.accept_burst(m.source, m.destination, m.id, in.count, m.expires_ms(), now)) return false;
   if (engine->is_durable) in.sender_node = directory_.account_of(in.peer);
-  if (const auto room = charge({engine->id}, in); !room)
+  if (const auto room = charge({engine->id}, in, false); !room)
     for (const auto& one : singles_of(std::move(in))) reject(one, room.error());
   else
-    scope_.deliver(engine->gateway, std::move(in));
+    scope_.deliver(engine->gateway, std::move(in), decided.admitted());
   return true;
 }
 
@@ -83,9 +81,8 @@ void router::screen(inbound in) {
   const auto now = scope_.now();
   if (!in.skip_replay_check)
     if (const auto timely = check_time(m, now); !timely) return reject(in, timely.error());
-  if (is_expected(m.destination) && without_engine_.size() < held_messages_max)
-    return without_engine_.push_back(std::move(in));
-  if (waits_for_domains(in)) return hold_for_domains(std::move(in));
+  if (is_expected(m.destination)) return hold_early(without_engine_, std::move(in));
+  if (waits_for_domains(in)) return hold_early(without_domains_, std::move(in));
   unicast_effects effects;
   if (const auto within = check_scope(m, in.peer); !within) {
     reject(in, within.error()); // tells the sender; its stream must know, too, so that it can go on
@@ -111,8 +108,23 @@ void router::screen(inbound in) {
       replay_.accept(m.source, m.destination, m.id, m.expires_ms(), now, directory_.account_of(in.peer));
   if (!verdict) return scope_.observer.dropped(&m, verdict.error()); // no fault: it would answer the original request
   if (*verdict == replay_verdict::fresh) return dispatch(std::move(in));
-  if (without_mark_.size() >= held_messages_max) return reject(in, errc::queue_full);
-  without_mark_.push_back(std::move(in));
+  hold_early(without_mark_, std::move(in));
+}
+
+/// Keeps a message that has come before its engine, its domain or the mark of its id. A reliable one is not refused
+/// for lack of room, because its stream repeats it.
+void router::hold_early(std::vector<inbound>& waiting, inbound in) {
+  if (early_shares_.take(in.peer, 1, directory_.account_of(in.peer).established))
+    return waiting.push_back(std::move(in));
+  const error why{errc::queue_full,
+                  "too many messages wait until the node is ready for them" + early_shares_.largest_user_in_words()};
+  in.message.stream ? scope_.observer.dropped(&in.message, why) : reject(in, why);
+}
+
+void router::screen_again(std::vector<inbound>& waiting) {
+  auto all = std::exchange(waiting, {});
+  for (const auto& in : all) early_shares_.give_back(in.peer);
+  for (auto& in : all) screen(std::move(in));
 }
 
 /// Whether something on this node takes messages to that destination, or waits for that answer.
@@ -144,19 +156,12 @@ void router::dispatch(inbound&& in) {
 }
 
 /// Prepares a message for a receiver that does not read call headers. Returns false if it was refused.
-bool router::remove_header(inbound& in) {
-  const auto removed = remove_call_header(in.message);
+bool router::remove_header(inbound& in, const reading& call) {
+  const auto removed = call ? internal::remove_header(in.message, *call) : call.error();
   if (removed) return true;
   if (in.delivery) handled({{*in.delivery, removed.code()}});
   reject(in, removed.error());
   return false;
-}
-
-/// Returns the place of a reliable message in the outbox of its durable sender. Other messages have the number 0.
-static outbox_position position_of(const inbound& in) {
-  if (!in.delivery) return {};
-  const auto call = internal::read_call(in.message.body.view());
-  return call ? call->header.position : outbox_position{};
 }
 
 void router::to_engine(inbound&& in) {
@@ -166,9 +171,10 @@ void router::to_engine(inbound&& in) {
     if (in.delivery) handled({{*in.delivery, result}});
     reject(in, why);
   };
+  const auto call = internal::read_call(m.body.view());
   auto target = m.destination;
   if (directory_.domain(target)) {
-    const auto serving = serving_engine(m, &in);
+    const auto serving = serving_engine(m, [&](const engine_entry& e) { return ask_gate(e, in, call); });
     if (!serving) return reject(in, serving.error());
     if (last_.wound_down_ms != 0 && m.kind == message_kind::ask)
       return reject(in, {errc::engine_down, "the member's node is stopping"});
@@ -177,13 +183,16 @@ void router::to_engine(inbound&& in) {
   }
   const auto* engine = engines_.find(target);
   if (!engine) return refuse_it({errc::wrong_recipient, "no such engine on this node"}, errc::engine_down);
-  if (const auto decided = ask_gate(*engine, in); !decided) return refuse_it(decided.why, decided.why.code);
+  const auto decided = ask_gate(*engine, in, call);
+  if (!decided) return refuse_it(decided.why, decided.why.code);
   const bool is_for_actors = m.protocol.name == actors_protocol().name;
-  if (const auto room = is_for_actors ? charge_actors_message(target, in) : charge({target}, in); !room)
-    return refuse_it(room.error(), room.code());
-  const bool keeps_header = engine->reads_call_headers || (engine->is_in_program && is_window_barrier(m));
-  if (engine->is_in_program && !engine->is_durable) in.position = position_of(in);
-  if (!keeps_header && !remove_header(in)) return;
+  const auto room =
+      is_for_actors ? charge_actors_message(target, in, call) : charge({target}, in, call && call->has_deadline());
+  if (!room) return refuse_it(room.error(), room.code());
+  const bool keeps_header =
+      engine->reads_call_headers || (engine->is_in_program && call && is_window_barrier(m, call->header));
+  if (engine->is_in_program && !engine->is_durable && in.delivery && call) in.position = call->header.position;
+  if (!keeps_header && !remove_header(in, call)) return;
   const bool has_ended = engine->is_durable && engine->protocols.empty() && !engine->engine; // its marks still count
   if (!has_ended && (!keeps_header || !is_for_actors))
     if (const auto spoken = negotiate(engine->protocols, m.protocol); !spoken)
@@ -195,24 +204,24 @@ void router::to_engine(inbound&& in) {
   // A durable engine keeps its idempotency keys itself. The router knows only those that Hanse 0.3 has stored.
   if (m.kind == message_kind::ask && m.in_reply_to != 0 && target == m.destination &&
       (!engine->is_durable || idempotent_.knows(m)))
-    return to_engine_once(std::move(in));
+    return to_engine_once(std::move(in), decided.admitted());
   scope_.trace(m, "deliver");
-  scope_.deliver(engine->gateway, std::move(in));
+  scope_.deliver(engine->gateway, std::move(in), decided.admitted());
 }
 
 /// Handles a request with an idempotency key. The first one goes to its engine as soon as its record is durable.
 /// Repetitions get the same answer.
-void router::to_engine_once(inbound in) {
+void router::to_engine_once(inbound in, const internal::admission& pass) {
   const auto& m = in.message;
   auto known = idempotent_.take(m, scope_.now(), directory_.account_of(in.peer));
   if (known && known->is_first) {
     std::vector<record> change;
     change.push_back(std::move(*known->change));
-    return save(std::move(change), [this, in = std::move(in)]() mutable {
+    return save(std::move(change), [this, pass, in = std::move(in)]() mutable {
       const auto* engine = engines_.find(in.message.destination);
       if (!engine) return reject(in, {errc::engine_down, "the engine has ended"});
       scope_.trace(in.message, "deliver");
-      scope_.deliver(engine->gateway, std::move(in));
+      scope_.deliver(engine->gateway, std::move(in), pass);
     });
   }
   if (in.delivery) handled({{*in.delivery, errc::none}});
@@ -240,16 +249,17 @@ void router::note_answer(const post& p) {
 void router::to_service(const receiver& service, inbound in) {
   const bool is_for_actors =
       in.message.destination == scope_.self && in.message.protocol.name == actors_protocol().name;
-  if (const auto decided = is_for_actors ? internal::verdict{} : ask_gate_of_services(in); !decided)
-    return reject(in, decided.why);
-  if (!is_for_actors && !remove_header(in)) return;
-  if (const auto room = is_for_actors ? charge_actors_message(scope_.self, in) : ok(); !room)
+  const auto call = internal::read_call(in.message.body.view());
+  const auto decided = ask_gate_of_services(in, call);
+  if (!decided) return reject(in, decided.why);
+  if (!is_for_actors && !remove_header(in, call)) return;
+  if (const auto room = is_for_actors ? charge_actors_message(scope_.self, in, call) : ok(); !room)
     return reject(in, room.error());
   scope_.trace(in.message, "deliver");
   in.delivery.reset();
   in.needs_outcome = is_own_reliable_request(in);
   if (const auto link = links_.find(in.peer); link != links_.end()) in.channel = link->second.channel;
-  scope_.deliver(service, std::move(in));
+  scope_.deliver(service, std::move(in), decided.admitted());
 }
 
 /// Handles messages to the node itself: pings, watches, and the protocols of its services.
@@ -355,13 +365,14 @@ bool router::is_here(const envelope& e) const {
 }
 
 /// The engine here that takes a message to a domain. Errors: `permission_denied` (this node is neither a member nor an
-/// introducer), and those of engine_table::serving. With `from`, only engines count whose gates admit that message.
-expected<identity> router::serving_engine(const envelope& e, const inbound* from) const {
+/// introducer), and those of engine_table::serving. With `gate`, only the engines count that it admits.
+expected<identity> router::serving_engine(const envelope& e,
+                                          const std::function<internal::verdict(const engine_entry&)>& gate) const {
   const auto* d = directory_.domain(e.destination);
   if (!d || (!d->contains(scope_.self) && std::ranges::find(d->introducers, scope_.self) == d->introducers.end()))
     return error{errc::permission_denied, "this node is no member of the domain " + to_short_string(e.destination)};
   return engines_.serving(e.destination, e.protocol, [&](const engine_entry& engine) {
-    const auto decided = from ? ask_gate(engine, *from) : internal::verdict{};
+    const auto decided = gate ? gate(engine) : internal::verdict{};
     return decided ? ok() : expected<unit>{decided.why};
   });
 }

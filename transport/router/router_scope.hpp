@@ -1,6 +1,7 @@
 // What the parts of a router share while they handle an input: the time, the effects so far, and the observer.
 #pragma once
 
+#include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/routing/routing.hpp"
 #include "hanse/protocols/wire/durable.hpp"
@@ -124,6 +125,7 @@ struct router_scope {
   identity self;
   router_observer& observer;
   time_us now_us = 0;
+  internal::capacity limits = {};
   router_effects out = {};
   std::vector<identity> readdressed = {};      ///< nodes whose addresses have changed, for the pool
   std::vector<engine_advert> rivals = {};      ///< of other copies of engines here; see router_copies.cpp
@@ -153,7 +155,7 @@ struct router_scope {
   }
 
   /// A message of a typed actor does not overtake an answer that came before it.
-  void deliver(const receiver& to, inbound in) {
+  void deliver(const receiver& to, inbound in, const internal::admission&) {
     if (!out.answers.empty() && has_call_header(in.message, in.count))
       out.earlier.push_back({std::exchange(out.deliveries, {}), std::exchange(out.answers, {})});
     add_to_batch(out.deliveries, to, std::move(in));

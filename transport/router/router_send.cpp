@@ -110,7 +110,7 @@ void router::accept(post p) {
     p.message.id = *id;
     return admit(std::move(p));
   }
-  if (without_id_.size() < unresolved_posts_max) return without_id_.push_back(std::move(p));
+  if (!scope_.limits.unrouted_messages.is_reached_by(without_id_.size())) return without_id_.push_back(std::move(p));
   scope_.observer.dropped(&p.message, errc::queue_full);
   fail_post(p, {errc::queue_full, "the node has no ids yet"});
 }
@@ -141,13 +141,15 @@ void router::admit(post&& p) {
   if (!p.group && spreads && (!is_here(e) || e.routing.key != 0)) return start_group(std::move(p));
   e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
+  const auto asker = asker_of(p);
   if (p.reply_to || p.group) {
-    if (requests_.is_full()) {
+    if (requests_.is_full() || (asker.node && !requests_.has_share(asker))) {
       scope_.drop(errc::queue_full);
       return fail_post(p, {errc::queue_full, "too many requests wait for answers"});
     }
     pending_request r;
     r.token = p.token;
+    r.asker = asker.node;
     r.reply_to = std::move(p.reply_to);
     r.source = e.source;
     r.destination = e.destination;
@@ -174,12 +176,32 @@ void router::admit(post&& p) {
   if (!p.reliable || is_handed_over(e)) return resolve(std::move(e), scope_.now());
   note_stream(e.source, e);
   const auto id = e.id;
+  const bool is_only_copy = asker.node && e.kind != message_kind::tell && !requests_.find(id);
+  auto instead = is_only_copy ? std::optional{e} : std::nullopt;
   unicast_effects effects;
-  const auto taken = unicast_.send(std::move(e), scope_.now(), effects);
+  const auto taken = unicast_.send(std::move(e), scope_.now(), effects, asker);
   perform(std::move(effects));
   if (taken) return;
   scope_.drop(taken.error());
   settle(id, failed(0, fault_of(taken.error())));
+  if (!instead) return;
+  instead->kind = message_kind::fault; // or else the caller would wait for its timeout
+  instead->body = shared_bytes{encode(
+      fault_of({errc::in_doubt, "the request was handled, but its answer cannot be sent: " + taken.error().detail}))};
+  accept(post{*std::move(instead)});
+}
+
+/// Returns the other node that a reliable answer is for. It is charged, because it has caused the answer.
+account router::asker_of(const post& p) const {
+  const auto& e = p.message;
+  if (!p.reliable || e.kind == message_kind::ask) return {};
+  if (e.kind == message_kind::tell) {
+    if (e.protocol.name != actors_protocol().name) return {};
+    const auto call = internal::read_call(e.body.view());
+    if (!call || !internal::is_stored_answer(e, call->header)) return {};
+  }
+  const auto host = directory_.host_of(e.destination);
+  return host == scope_.self ? account{} : directory_.account_of(host ? host : e.destination);
 }
 
 /// Whether a reliable message stays on this node, and no earlier one is still on its way here. Otherwise it needs a
@@ -279,7 +301,8 @@ void router::resolve(envelope e, time_ms since_ms) {
                               : awaits_caller || (!decided && decided.code() == errc::no_route);
   const bool may_be_found = !decided && is_sought(e, decided.error(), since_ms);
   if ((may_be_found || (waits && scope_.now() < since_ms + route_patience_ms)) && !is_probe(e)) {
-    if (unrouted_.size() < unresolved_posts_max) return unrouted_.push_back({std::move(e), since_ms});
+    if (!scope_.limits.unrouted_messages.is_reached_by(unrouted_.size()))
+      return unrouted_.push_back({std::move(e), since_ms});
     return refuse(e, {errc::queue_full, "too many messages wait for a route"});
   }
   if (!decided) return refuse(e, decided.error());

@@ -6,6 +6,7 @@ namespace hanse::internal {
 
 namespace {
 
+constexpr std::size_t barriers_per_window = 4; ///< more: more signatures
 constexpr std::size_t idle_windows_min = 4096; ///< are kept, with their counts
 
 bool uses_window(const post& p) {
@@ -24,12 +25,12 @@ bool send_windows::must_wait(const post& p) const {
   const auto found = windows_.find(p.message.destination);
   if (found == windows_.end()) return false;
   const auto& w = found->second;
-  return is_request ? w.held_by_source.contains(p.message.source) : w.is_full() || !w.held.empty();
+  return is_request ? w.held_by_source.contains(p.message.source) : is_full(w) || !w.held.empty();
 }
 
 expected<unit> send_windows::hold(post& p, time_ms now) {
   auto& w = windows_.at(p.message.destination);
-  if (w.held_bytes + memory_of(p) > held_one_way_bytes_max)
+  if (!w.held.empty() && held_max_.is_reached_by(w.held_bytes + memory_of(p) - 1))
     return error{errc::queue_full, "too many messages wait for a busy engine; pace them with hanse::when_sent"};
   holding_.insert(p.message.destination);
   w.held_bytes += memory_of(p);
@@ -46,7 +47,7 @@ std::optional<post> send_windows::count(const post& p) {
   }
   auto& w = windows_[p.message.destination];
   w.sent += backlog_cost(p.message, p.count);
-  if (w.sent - w.marked < barrier_every_bytes) return std::nullopt;
+  if (w.sent - w.marked < window_bytes_ / barriers_per_window) return std::nullopt;
   return barrier_like(p.message, w);
 }
 
@@ -80,7 +81,7 @@ identity send_windows::settle(const answer& a) {
 std::optional<post> send_windows::next(const identity& destination, time_ms now) {
   if (!holding_.contains(destination)) return std::nullopt;
   auto& w = windows_.at(destination);
-  if (w.is_full() && uses_window(w.held.front().message)) return std::nullopt;
+  if (is_full(w) && uses_window(w.held.front().message)) return std::nullopt;
   return release(w, w.held.begin(), now);
 }
 

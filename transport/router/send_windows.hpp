@@ -12,13 +12,11 @@
 
 namespace hanse::internal {
 
-/// Unconfirmed bytes for one engine, as `backlog_cost` counts them. Smaller: slower over long distances.
-inline constexpr std::size_t one_way_window_bytes = one_way_share_bytes / 2;
-inline constexpr std::size_t barrier_every_bytes = one_way_window_bytes / 4; ///< smaller: more signatures
-inline constexpr std::size_t held_one_way_bytes_max = 64 << 20;              ///< for one engine; more are refused
-
 class send_windows {
 public:
+  explicit send_windows(const capacity& limits = {})
+      : window_bytes_(limits.one_way_bytes.size() / 2), held_max_(limits.held_one_way_bytes) {}
+
   /// Whether the message must wait: its window is full, or it is a request behind messages of its own source.
   bool must_wait(const post& p) const;
 
@@ -57,13 +55,14 @@ private:
     std::list<held_post> held;
     std::size_t held_bytes = 0;
     std::map<identity, std::size_t> held_by_source;
-
-    bool is_full() const { return sent - confirmed >= one_way_window_bytes; }
   };
 
+  bool is_full(const window& w) const { return w.sent - w.confirmed >= window_bytes_; }
   post barrier_like(const envelope& e, window& w);
   post release(window& w, std::list<held_post>::iterator held, time_ms now);
 
+  std::size_t window_bytes_; ///< unconfirmed for one engine, as `backlog_cost` counts; smaller: slower on long paths
+  limit held_max_;
   std::unordered_map<identity, window> windows_;                         ///< by destination; the order never matters
   std::set<identity> holding_;                                           ///< the windows with held messages
   std::map<std::uint64_t, std::pair<identity, std::uint64_t>> barriers_; ///< by token: its window, and what it confirms

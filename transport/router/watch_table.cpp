@@ -35,7 +35,7 @@ expected<monitor_message> decode_monitor_message(byte_view body) {
 }
 
 bool watch_table::watch(const identity& engine) {
-  if (watched_.size() >= watches_max) return false;
+  if (!watched_.contains(engine) && watched_max_.is_reached_by(watched_.size())) return false;
   watched_.try_emplace(engine);
   let_go_.erase(engine);
   return true;

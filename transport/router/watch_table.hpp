@@ -12,7 +12,6 @@
 
 namespace hanse {
 
-inline constexpr std::size_t watches_max = 65'536;  ///< engines watched, in each direction
 inline constexpr std::size_t released_max = 65'536; ///< engines remembered to have moved away
 inline constexpr std::size_t recent_ends_max = 256; ///< ends of engines that are remembered for late watchers
 inline constexpr std::size_t exit_reason_size_max = 16 * 1024; ///< bytes
@@ -42,6 +41,8 @@ decode_monitor_message(byte_view body); ///< errors: those of msgpack_reader, `s
 
 class watch_table {
 public:
+  explicit watch_table(const internal::limit& most = watches_max) : watched_max_(most), shares_(most) {}
+
   // --- engines on other nodes that this node watches ---
   bool watch(const identity& engine); ///< false: too many
   void unwatch(const identity& engine);
@@ -89,11 +90,12 @@ private:
   };
   const recent_end* find_end(const identity& engine) const;
 
+  internal::limit watched_max_;
   std::map<identity, identity> watched_;            ///< engine -> the node that reports its end; none: unknown
   std::map<identity, time_ms> let_go_;              ///< of watched_ -> when it is unwatched
   std::map<identity, time_ms> lost_;                ///< node -> when its link went away
   std::map<identity, std::set<identity>> watchers_; ///< engine here -> nodes
-  quota<> shares_{watches_max};                     ///< of watchers_
+  quota<> shares_;                                  ///< of watchers_
   std::map<identity, time_ms> leases_;              ///< engine here -> when it ends
   std::set<identity> released_;
   std::deque<recent_end> recent_ends_;

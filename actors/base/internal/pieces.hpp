@@ -10,7 +10,6 @@ namespace hanse::internal {
 
 inline constexpr std::size_t piece_size = 256 * 1024; ///< larger: other messages of the same sender wait longer
 inline constexpr std::size_t pieces_under_way_min = 8, pieces_under_way_max = 24; ///< per message, by its path
-inline constexpr std::size_t kept_pieces_bytes_max = 256 * 1024 * 1024; ///< per node; one peer gets at most half
 /// How long pieces wait for the next one, or for their message. A sender waits at least as long for room.
 inline constexpr time_ms piece_patience_ms = 60'000;
 /// The same while the pieces of other messages come from that peer, because they may be ahead on a slow link.
@@ -32,6 +31,8 @@ void send_in_pieces(const piece_outlet& outlet, const envelope& like, bytes argu
 /// Thread-safe.
 class piece_store {
 public:
+  explicit piece_store(limit room = kept_pieces_bytes_max) : room_(std::move(room)) {}
+
   struct whole {
     bytes arguments;
     std::shared_ptr<void> room; ///< gives the sender's share back when it is destroyed
@@ -58,6 +59,7 @@ private:
     time_ms last_piece_ms = 0, expires_ms = 0;
   };
 
+  const limit room_;
   std::mutex mutex_;
   std::map<reference, kept_transfer> transfers_;
   std::shared_ptr<ledger> ledger_; ///< null until the first piece

@@ -18,7 +18,6 @@ namespace hanse::internal {
 inline constexpr time_ms handle_sweep_ms = 1000;
 /// A monitored actor whose node was never reached is down after this time.
 inline constexpr time_ms unreached_after_ms = 4000;
-inline constexpr std::size_t remote_actors_max = 1 << 20; ///< representatives that messages of other nodes have made
 inline constexpr std::size_t references_per_message_max = 4096;
 
 /// Thread-safe. It never locks an actor while it is locked itself, because `link_to` locks in the other order.
@@ -153,9 +152,9 @@ private:
 
   std::mutex mutex_; ///< guards the members below
   std::map<key, entry> remotes_;
-  quota<> remote_shares_{remote_actors_max};
+  quota<> remote_shares_{services_->capacity().remote_handles};
   std::map<identity, place> places_;
-  reference_table references_;
+  reference_table references_{services_->capacity().held_references};
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
   time_ms renewed_ms_;

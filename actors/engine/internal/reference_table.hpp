@@ -16,12 +16,13 @@ namespace hanse::internal {
 /// How long a reference is valid after it was sent or released. Shorter: a reference that is still on its way, or is
 /// being passed on, may find its actor gone.
 inline constexpr time_ms reference_grace_ms = 30'000;
-inline constexpr std::size_t reference_holds_max = 1 << 20; ///< pairs of a reference and a node that holds it
 /// In a larger table, the references of actors that have ended are dropped early. Their monitors get no exit reason.
 inline constexpr std::size_t ended_references_max = 65'536;
 
 class reference_table {
 public:
+  explicit reference_table(limit holds) : holds_(std::move(holds)) {}
+
   /// Returns the reference of a local actor, and renews it.
   reference give(const caf::strong_actor_ptr& actor, time_ms now, random_source& random);
 
@@ -55,7 +56,7 @@ private:
 
   std::map<reference, entry> entries_;
   std::unordered_map<caf::actor_id, reference> by_actor_;
-  quota<> holds_{reference_holds_max};
+  quota<> holds_;
 };
 
 } // namespace hanse::internal

@@ -275,6 +275,7 @@ node_config read_config(object_reader& in, const fs::path& file) {
   config.lan = in.text("lan");
   config.is_temporary = in.flag("temporary");
   config.control.testing = in.flag("testing");
+  config.control.requires_secrets = in.flag("require_secrets");
   config.control.clock_ahead_ms = std::int64_t{1000} * in.count("clock_ahead_s", 0, 86'400, 0);
   read_trust(in, config.trust);
   for (const auto& group : in.texts("groups")) config.group_files.push_back(resolve(group, base));

@@ -44,6 +44,7 @@ struct control_config {
   std::vector<identity> operators; ///< nodes that may send the same commands
   bool testing = false;            ///< allows the command `inject`
   std::int64_t clock_ahead_ms = 0; ///< for tests: the node believes that it is later by so much
+  bool requires_secrets = false;   ///< a program gets an engine with a name only with a secret
   bool has_agent = false;          ///< `hanse cluster run` has started the node
 };
 

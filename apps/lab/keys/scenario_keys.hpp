@@ -87,7 +87,8 @@ void visit_keys(auto& v, some<fault_rule> auto& f) {
   }
   v.number("per_minute", f.per_minute, 0, per_minute_max);
   v.key("at_ms", f.at_ms);
-  v.range("length_ms", f.length_ms.min, f.length_ms.max, 0, duration_max_ms);
+  v.range("length_ms", f.length_ms.min, f.length_ms.max, 0,
+          f.what == fault_kind::sleep ? sleep_max_ms : duration_max_ms);
   if (f.what == fault_kind::partition) v.key("mode", f.mode);
   if (hits_engines(f.what)) v.key("engine", f.engine);
   if (f.what == fault_kind::slow) v.number("each_ms", f.each_ms, 1, duration_max_ms);
@@ -147,6 +148,7 @@ void visit_keys(auto& v, some<scenario> auto& s) {
   v.key("expect", s.expect);
   v.key("computing", s.computing);
   v.number("workers", s.workers, 0, 1024);
+  v.key("limits", s.limits);
 }
 
 } // namespace hanse::sim

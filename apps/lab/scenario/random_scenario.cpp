@@ -175,6 +175,9 @@ scenario random_scenario(std::uint64_t seed) {
   if (seed % 16 == 4) hinder_engines(s, random);
   if (seed % 64 == 20) hinder_member(s, random);
   if (seed % 32 == 9) sleep_in_domain(s, random);
+  if (seed % 3 == 2) s.limits = limit_sizes::tiny;
+  for (auto& f : s.faults)
+    if (f.what == fault_kind::sleep && chance(500)) f.length_ms.max = 90 * duration_max_ms;
   return s;
 }
 

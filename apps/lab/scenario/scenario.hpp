@@ -15,6 +15,7 @@ namespace hanse::sim {
 
 inline constexpr std::uint32_t nodes_max = 10'000;           ///< of one simulation
 inline constexpr time_ms duration_max_ms = 24 * 3600 * 1000; ///< virtual
+inline constexpr time_ms sleep_max_ms = 400 * duration_max_ms;
 inline constexpr std::size_t rules_max = 256;          ///< entries of each list of groups, links, workloads and faults
 inline constexpr std::size_t actions_max = 10'000'000; ///< of one schedule
 inline constexpr std::uint64_t registers_max = 8;      ///< how many registers workloads write
@@ -247,6 +248,14 @@ enum class signing_share : std::uint8_t {
 template <>
 inline constexpr std::array<std::string_view, 3> words<signing_share>{"cheap", "some", "real"};
 
+/// The sizes of the nodes' tables, windows and queues.
+enum class limit_sizes : std::uint8_t {
+  usual,
+  tiny, ///< a handful of entries, drawn from the seed for each node
+};
+template <>
+inline constexpr std::array<std::string_view, 2> words<limit_sizes>{"usual", "tiny"};
+
 struct scenario {
   std::string name;
   std::vector<node_group> groups;
@@ -264,6 +273,7 @@ struct scenario {
   std::optional<computing_costs> computing = {}; ///< none: computing takes no time
   time_ms crash_within_ms = 5000; ///< a crash waits at most this long for one of the next commits of its node
   std::uint32_t workers = 0;      ///< of each node; a slow or stuck engine occupies one; 0: as many as it needs
+  limit_sizes limits = limit_sizes::usual;
 
   std::uint32_t node_count() const noexcept;
 };

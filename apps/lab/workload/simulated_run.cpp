@@ -60,6 +60,7 @@ simulated_run::simulated_run(const scenario& s, std::uint64_t seed, std::vector<
   set_paths(world_.network(), s, run_.hosts);
   if (s.computing) world_.set_costs(*s.computing);
   world_.set_workers(s.workers);
+  if (s.limits == limit_sizes::tiny) world_.use_tiny_limits(run_.nodes.size());
   for (const auto& a : schedule_) {
     if (!hits_engines(a.what) || a.a >= run_.nodes.size()) continue;
     hindered_.insert(a.a);
@@ -133,6 +134,7 @@ run_result simulated_run::result() {
   if (run_.domain) r.counters["events_delivered"] = run_.domain->events.deliveries();
   add_delays(r, "message", run_.message_delays);
   add_delays(r, "event", run_.event_delays);
+  for (const auto& [limit, times] : world_.reached_limits()) r.counters["limit." + limit] = times;
   auto dropped = run_.dropped;
   for (const auto& n : run_.nodes) n->add_drops(dropped);
   for (const auto& [reason, n] : dropped) r.counters["drop." + reason] = n;
@@ -273,6 +275,7 @@ std::uint64_t simulated_run::version_known(std::uint32_t node, std::uint32_t of)
 /// Linked nodes exchange adverts, so both must know the same versions. Without gossip, or in a network that looks
 /// adverts up, a node tells only of itself. Returns a difference, or an empty string.
 std::string simulated_run::adverts_apart() const {
+  if (const auto reached = world_.reached_limits(); reached.contains("known_nodes")) return {}; // it forgets adverts
   const bool is_large = run_.what.contacts > 0 && run_.nodes.size() > limit_settings{}.flooded_nodes;
   const bool floods = run_.what.gossip && !is_large;
   for (const auto& node : run_.nodes) {

@@ -11,18 +11,20 @@ void work_site::check_size(std::string_view table, std::uint64_t size, std::uint
 }
 
 void work_site::check_sizes(const router& machine) {
-  const reliable_config limits;
+  const auto& limits = machine.limits();
   const auto s = machine.streams();
-  check_size("outgoing streams", s.streams_out, limits.streams_max);
-  check_size("queued bytes", s.queued_bytes, limits.node_bytes_max);
-  check_size("incoming streams", s.streams_in, limits.streams_max);
-  check_size("messages held back", s.pending, limits.pending_max);
-  check_size("bytes held back", s.pending_bytes, limits.pending_bytes_max);
-  check_size("messages in hand", s.open, limits.open_max);
-  check_size("nodes known", machine.known().adverts().node_count(), advert_nodes_max);
-  check_size("engines known", machine.known().adverts().engine_count(), advert_engines_max);
-  check_size("replay pairs", machine.replays().size(), replay_pairs_max);
-  check_size("replay ids", machine.replays().remembered_ids(), replay_ids_max);
+  const auto& adverts = machine.known().adverts();
+  check_size("outgoing streams", s.streams_out, limits.answer_streams.size());
+  check_size("queued bytes", s.queued_bytes, 2 * std::max(limits.sent_stream_bytes.size(), envelope_size_max));
+  check_size("incoming streams", s.streams_in, limits.streams.size());
+  check_size("messages held back", s.pending, limits.held_stream_bytes.size() / 1024);
+  check_size("bytes held back", s.pending_bytes, limits.held_stream_bytes.size());
+  check_size("messages in hand", s.open, limits.open_stream_messages.size());
+  check_size("nodes known", adverts.node_count(), limits.known_nodes.size());
+  check_size("engines known", adverts.engine_count(), limits.known_engines.size());
+  check_size("replay pairs", machine.replays().size(), limits.replay_pairs.size());
+  check_size("replay ids", machine.replays().remembered_ids(),
+             limits.replay_ids.size() + replay_window_small * machine.replays().size());
 }
 
 void work_site::check_sizes(const topics& machine) {

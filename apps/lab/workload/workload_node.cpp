@@ -10,7 +10,8 @@ namespace hanse::sim {
 
 namespace {
 
-constexpr std::int64_t skew_max_ms = 100;           ///< normal difference of a clock, as with NTP
+constexpr std::int64_t skew_max_ms = 100; ///< normal difference of a clock, as with NTP
+constexpr time_ms probe_again_ms = 2000;
 constexpr std::size_t large_body_min = 4096;        ///< bytes; copies of smaller messages are cheap
 constexpr std::uint64_t first_node_stream = 0x1000; ///< each node has a random stream of its own
 
@@ -255,6 +256,10 @@ void workload_node::learned(const identity& subject, std::uint64_t version) {
 
 bool workload_node::testify(const testimony& t) {
   using kind = testimony::kind;
+  const auto lacks_room = [](errc code) { return outcome_for(code) == outcome::refused || code == errc::in_doubt; };
+  if (t.what == kind::ended && t.flag && run_.what.limits == limit_sizes::tiny &&
+      lacks_room(static_cast<errc>(t.value)))
+    return probe_again(t);
   const bool is_known = tell(run_.judge, index_, t);
   if (t.what == kind::sent) {
     run_.messages[t.number].sent_ms = run_.now();
@@ -281,6 +286,13 @@ bool workload_node::testify(const testimony& t) {
     run_.record(trace_kind::proof, index_, t.peer);
   }
   return is_known;
+}
+
+/// Tiny tables may still be full when the faults have ended. They have to make room before the run ends.
+bool workload_node::probe_again(testimony refused) {
+  later(probe_again_ms, [this, m = run_.messages[refused.number]] { post(run_.number(m), 8); });
+  refused.flag = false;
+  return testify(refused);
 }
 
 /// An engine that was stuck empties its mailbox in one millisecond. That shows how much has waited there.

@@ -92,7 +92,7 @@ bool fault_driver::apply(const sim::action& a) {
     world_.faulty().apply(a, [this, node = a.a] { reboot(node, 0); });
   } else if (a.what == kind::sleep) {
     ++happened_["sleep"];
-    world_.sleep(std::min(a.x, sim::duration_max_ms));
+    world_.sleep(std::min(a.x, sim::sleep_max_ms));
   } else if (a.what == kind::clog || a.what == kind::block) {
     const auto is_partition = a.what == kind::block;
     if (!is_partition) ++happened_["clog"];

@@ -7,6 +7,7 @@
 #include "hanse/lab/world/disk.hpp"
 #include "hanse/lab/world/processor.hpp"
 #include "hanse/lab/world/simulated_addresses.hpp"
+#include "hanse/lab/world/tiny_limits.hpp"
 #include "hanse/lab/world/wiring.hpp"
 #include "hanse/protocols/wire/burst.hpp"
 #include "hanse/protocols/wire/message_batch.hpp"
@@ -218,6 +219,9 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
   environment.machine = draw_machine(random_for(seed_, "machine of " + name));
+  const bool is_tiny = tiny_network_ != 0 && (tiny_nodes_.empty() || tiny_nodes_.contains(name));
+  if (auto drawn = random_for(seed_, "limits of " + name); is_tiny)
+    environment.capacity = draw_tiny_limits(drawn, tiny_network_);
   if (costs_) environment.machine.steps_lone_messages = false; // computing delays only the next step of an actor
   environment.run_actors = [this, number = h.life](const auto& done) {
     // A planned action that calls the node gets a worker, because no fault can end while it waits.
@@ -238,7 +242,8 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   tuning->sessions = [](link_role role, const link_config& link) {
     return make_plain_session(role, link.self, link.expected_peer);
   };
-  o.on_start = [this, name, number = h.life, next = std::move(o.on_start)](node& n) {
+  o.on_start = [this, name, is_tiny, number = h.life, next = std::move(o.on_start)](node& n) {
+    if (is_tiny) tiny_limits_.push_back(n.services().capacity());
     lives_[number].store = n.core()->store->id();
     if (!faulty_->is_twin(name)) names_[n.id()] = name;
     hosts_.at(name).observer->posts = n.core()->posts;
@@ -247,6 +252,19 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   };
   o.tuning = tuning;
   return *tuning;
+}
+
+void world::use_tiny_limits(std::size_t nodes, std::set<std::string> only) {
+  tiny_network_ = std::max<std::size_t>(nodes, 1);
+  tiny_nodes_ = std::move(only);
+}
+
+std::map<std::string, std::uint64_t> world::reached_limits() const {
+  std::map<std::string, std::uint64_t> reached;
+  for (const auto& limits : tiny_limits_)
+    for (const auto& traits : hanse::internal::all_limits())
+      if (const auto times = (limits.*traits.member).times_reached()) reached[traits.name] += times;
+  return reached;
 }
 
 void world::power_off(const std::string& name) {

@@ -142,6 +142,13 @@ public:
   /// their own work with hanse::charge.
   void set_costs(const sim::computing_costs& costs) { costs_ = costs; }
 
+  /// Gives the nodes that start from now on limits of a handful of entries, drawn from the seed. Each has room for a
+  /// network of `nodes`. If `only` has names, the other nodes keep the usual limits.
+  void use_tiny_limits(std::size_t nodes, std::set<std::string> only = {});
+
+  /// Returns how often the nodes with tiny limits have reached each of them so far.
+  std::map<std::string, std::uint64_t> reached_limits() const;
+
   // --- faults ---
 
   /// Runs for this time with faults. At the end, the network is healed and all nodes are up. faults.hpp has more kinds.
@@ -289,6 +296,9 @@ private:
   kept_faults kept_faults_;
   seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;
+  std::size_t tiny_network_ = 0; ///< 0: the limits are the usual ones
+  std::set<std::string> tiny_nodes_;
+  std::vector<hanse::internal::capacity> tiny_limits_; ///< of each life, with their books
 };
 
 // --- many seeds ---

@@ -283,6 +283,21 @@ void node_check(command_context& c, const backup_options& o) {
   if (!found.problems.empty()) c.exit_code = exit_failed;
 }
 
+void show_holders(command_context& c, const json& answer) {
+  text_table table{{"holder", "name", "holds", ">amount", ">limit", "at engine"}};
+  for (const auto& h : answer.at("holdings"))
+    table.add({field(h, "holder"), field(h, "name"), field(h, "what"), field(h, "amount"), field(h, "limit"),
+               field(h, "engine_name").empty() ? field(h, "engine") : field(h, "engine_name")});
+  if (answer.contains("dropped")) {
+    c.out << "dropped what could be dropped; the rest ends by itself once you ban the node: hanse trust NODE 0\n";
+    return table.print_or(c.out, "it holds nothing any more");
+  }
+  table.print_or(c.out, "nobody holds anything");
+  if (answer.at("left_out") != 0) c.out << "and " << answer.at("left_out") << " smaller ones\n";
+  for (const auto& [limit, times] : answer.at("reached").items())
+    c.out << "the limit " << printable(limit) << " was reached " << times << " times since the start\n";
+}
+
 struct doctor_options {
   bool is_strict = false;
 };
@@ -347,6 +362,19 @@ void add_node_commands(CLI::App& program, command_context& context) {
       add_command(node, context, "doctor", "Look for what is wrong with a running node, and say what to do",
                   node_doctor, "Example:\n  hanse node doctor --strict");
   doctor.add_flag("--strict", examined.is_strict, "Exit with status 1 if something is wrong");
+
+  request_command{node,
+                  context,
+                  "holders",
+                  "Show who holds how much of the node's tables, queues and disk",
+                  "hanse node holders --drop mallory",
+                  "list the holders",
+                  {{"command", "holders"}},
+                  show_holders,
+                  std::chrono::minutes{5}}
+      .add("--drop", "drop",
+           "Refuse the messages that engines keep for this holder, give up those that wait for it, and forget its "
+           "idempotency keys");
 
   auto [drain, d] = add_command(node, context, "drain",
                                 "Let the engines of a node finish or move to another node, then stop it", node_drain,

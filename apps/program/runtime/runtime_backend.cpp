@@ -64,6 +64,7 @@ runtime_backend::~runtime_backend() {
 
 expected<std::unique_ptr<control_backend>> start_node(const node_config& config, node_secrets secrets,
                                                       end_handler on_end) {
+  end_when_memory_runs_out(config.log_file);
   HANSE_CHECK(register_types(config));
   auto backend = std::make_unique<runtime_backend>(config, std::move(secrets), std::move(on_end));
   HANSE_CHECK(backend->start());
@@ -79,7 +80,8 @@ void runtime_backend::add_commands() {
   for (const auto& table :
        {node_commands(parts_, config_, life_), engine_commands(parts_, engines_), move_commands(engines_, *this, life_),
         domain_commands(parts_, life_), value_commands(parts_, life_), topic_commands(parts_, program_subscriptions_),
-        block_commands(parts_, life_), upkeep_commands(parts_, config_, life_, engines_), others})
+        block_commands(parts_, life_), holder_commands(parts_), upkeep_commands(parts_, config_, life_, engines_),
+        others})
     for (const auto& [name, run] : table)
       commands[name].answer = [this, run = run](control_request& request) { return life_.run(run, request); };
   for (const auto* name : for_programs) commands.at(name).for_programs = true;
@@ -103,6 +105,11 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   HANSE_TRY(parts_, node_->parts());
   if (agent_) HANSE_CHECK(agent_->start(*node_));
   if (!simulate) HANSE_CHECK(open_sockets());
+  if (!simulate && config_.limits.memory_bytes != 0)
+    memory_ = watch_memory(config_.limits.memory_bytes, [this](const error& why) {
+      node_->services().log(log_level::error, "out_of_memory", {{"reason", why.detail}});
+      life_.request_end(why);
+    });
   life_.set_ready(true);
   return ok();
 }
@@ -150,6 +157,7 @@ void runtime_backend::stop() {
   life_.begin_ending();
   client_socket_.reset(); // requests of programs still need the node
   lan_.reset();
+  memory_ = {};
   if (agent_) agent_->stop();
   life_.stop([this] {
     if (node_) node_->stop();

@@ -5,6 +5,7 @@
 #include "hanse/common/control/control_server.hpp"
 #include "hanse/program/runtime/config_reloader.hpp"
 #include "hanse/program/runtime/log_file.hpp"
+#include "hanse/program/runtime/memory_guard.hpp"
 #include "hanse/program/runtime/program_subscriptions.hpp"
 #include "hanse/program/runtime/runtime_clients.hpp"
 
@@ -57,9 +58,10 @@ private:
   std::shared_ptr<void> health_; ///< null without metrics
   std::unique_ptr<node> node_;
   node_parts parts_; ///< of `node_`
-  program_engines program_engines_{parts_, life_, engine_keys_, engines_};
+  program_engines program_engines_{parts_, life_, engine_keys_, engines_, config_.control.requires_secrets};
   program_subscriptions program_subscriptions_;
   std::shared_ptr<void> lan_; ///< null unless `lan` is configured
+  std::jthread memory_;
   std::unique_ptr<control_server> client_socket_;
 };
 

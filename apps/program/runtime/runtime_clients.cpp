@@ -126,7 +126,7 @@ private:
     open_call c{std::move(m), std::move(in.delivery), std::move(in.credit), in.needs_outcome, is_patient, due_ms};
     if (!body) return settle(c, fault_of(body.error()));
     if (wants_answer && !c.delivery) { // streams limit the reliable messages
-      if (!open_shares_.take(in.peer)) {
+      if (!open_shares_.take(in.peer, 1, core_.services->capacity().nodes->is_established(in.peer))) {
         if (c.credit) c.credit->add_cost(1); // the engine is behind; see backlog_table::charge
         return settle(c, fault_of({errc::queue_full, "the engine has too many calls of this node to answer"}));
       }
@@ -450,6 +450,9 @@ control_result program_engines::host(control_request& r) {
   if (r.in.has("secret") && (e.name.empty() || secret.size() < engine_secret_size_min))
     r.in.problem("secret", "expected at least " + std::to_string(engine_secret_size_min) +
                                " random characters, for an engine with a name");
+  if (requires_secrets_ && !e.name.empty() && !r.in.has("secret"))
+    r.in.problem("secret", "this node requires one for an engine with a name; give the program a secret of its own, "
+                           "in Python as secret=… or HANSE_ENGINE_SECRET");
   if (!r.input) r.in.problem("command", "an engine needs a connection that lasts; use the client socket, client.sock");
   HANSE_CHECK(r.check());
   for (const auto& domain : domains) {

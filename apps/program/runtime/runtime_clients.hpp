@@ -13,8 +13,8 @@ namespace hanse::app {
 class program_engines {
 public:
   program_engines(const node_parts& parts, const node_life& life, const engine_key_files& keys,
-                  guarded_engines& engines)
-      : parts_(parts), life_(life), keys_(keys), engines_(engines) {}
+                  guarded_engines& engines, bool requires_secrets)
+      : parts_(parts), life_(life), keys_(keys), engines_(engines), requires_secrets_(requires_secrets) {}
 
   /// The command `host_engine`. It returns when the program disconnects or its engine is stopped.
   control_result host(control_request& request);
@@ -31,6 +31,7 @@ private:
   const node_life& life_;
   const engine_key_files& keys_;
   guarded_engines& engines_;
+  const bool requires_secrets_;
   task_mutex names_mutex_; ///< one program at a time takes a name for its engine
 };
 

@@ -115,7 +115,7 @@ class Node:
         engine without a name may have the identity of a `key`. It also takes calls to the domains that it `serves`.
         `callers` and `handler_callers` say who may call it, as in a node's configuration. A name keeps its rules until others
         replace them. Once it was used with a `secret`, other programs at this node need that secret to take it."""
-        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=secret, seed=key.seed.hex() if key else None)
+        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret), seed=key.seed.hex() if key else None)
 
         def host(handlers: Any) -> Engine:
             state = handlers() if inspect.isclass(handlers) else handlers
@@ -129,7 +129,7 @@ class Node:
         """Like `engine`, for a class whose constructor takes a `Context`. All that a handler stores and sends commits
         together with its answer. If it raises, that is undone, and the class is constructed again. `peers` has
         identities by name, for `Context.peers`."""
-        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=secret)
+        options = _options(serves, callers=callers, handler_callers=handler_callers, secret=_secret(name, secret))
         if peers and not isinstance(peers, Mapping):
             raise BadType("bad_type", f"peers is a dict of identities by name, not a {type(peers).__name__}")
         known = {peer: str(getattr(engine, "identity", engine)) for peer, engine in sorted((peers or {}).items())}
@@ -198,6 +198,11 @@ class Node:
                 state = now["state"]
                 yield (await link.look("domain_members", domain=domain))["members"]
             await asyncio.sleep(every)
+
+
+def _secret(name: str | None, given: str | None) -> str | None:
+    """The environment gives the secret to the engines with a name that have none of their own."""
+    return (os.environ.get("HANSE_ENGINE_SECRET") or None) if given is None and name else given
 
 
 def _options(serves: Iterable[Domain | str], **others: Any) -> Line:

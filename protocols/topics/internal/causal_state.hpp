@@ -163,9 +163,9 @@ public:
     std::size_t bytes = 0;
     std::size_t unbroken = 0; ///< events that were delivered since the last one was skipped
   } store_;
-  std::set<chain_key> waiting_;             ///< chains with pending events
-  quota<> held_{config_.pending_bytes_max}; ///< their weight, by publisher
-  std::set<chain_key> needy_;               ///< chains with want_at set
+  std::set<chain_key> waiting_;                                                     ///< chains with pending events
+  quota<> held_{config_.books.held_event_bytes.resized(config_.pending_bytes_max)}; ///< their weight, by publisher
+  std::set<chain_key> needy_;                                                       ///< chains with want_at set
   std::map<identity, fork_proof> forked_;
   struct {
     std::map<identity, time_ms> since; ///< at most `rumours_max`

@@ -7,8 +7,7 @@
 
 namespace hanse::internal {
 
-inline constexpr std::size_t uncommitted_bytes_max = 8 * 1024 * 1024; ///< then turns wait for the disk
-inline constexpr std::size_t uncommitted_effects_max = 8192;          ///< likewise
+inline constexpr std::size_t uncommitted_effects_max = 8192; ///< then turns wait for the disk
 inline constexpr time_us batch_age_max_us = 2000; ///< finished turns wait this long for queued ones to share a commit
 inline constexpr time_ms lazy_write_ms = 1000;    ///< settled messages are erased by then; a crash before repeats them
 
@@ -17,6 +16,8 @@ class commit_queue {
 public:
   /// An effect, or the number of a message that the outbox releases.
   using item = std::variant<turn_effect, std::uint64_t>;
+
+  explicit commit_queue(limit uncommitted_bytes) : bytes_max_(std::move(uncommitted_bytes)) {}
 
   /// Something of `size` bytes has changed that later effects depend on.
   void require(time_us now, std::size_t size = 0) {
@@ -34,9 +35,7 @@ public:
   bool is_required() const noexcept { return began_us_.has_value(); }
   bool is_under_way() const noexcept { return under_way_ != 0; }
   bool is_empty() const noexcept { return !began_us_ && under_way_ == 0; }
-  bool is_full() const noexcept {
-    return next_bytes_ >= uncommitted_bytes_max || next_.size() >= uncommitted_effects_max;
-  }
+  bool is_full() const { return bytes_max_.is_reached_by(next_bytes_) || next_.size() >= uncommitted_effects_max; }
   bool is_old(time_us now) const noexcept { return began_us_ && now >= *began_us_ + batch_age_max_us; }
   bool may_submit(time_ms now) const noexcept { return under_way_ == 0 && (began_us_ || lazy_ms_ <= now); }
   time_ms next_timer() const noexcept { return under_way_ == 0 ? lazy_ms_ : UINT64_MAX; }
@@ -65,6 +64,7 @@ public:
   }
 
 private:
+  limit bytes_max_;
   std::vector<item> next_;
   std::vector<item> committing_;
   std::optional<time_us> began_us_; ///< since when the next commit is required

@@ -56,6 +56,9 @@ public:
   /// for them. Errors: `table_full`, those of the disk.
   expected<unit> check_share(const account& from, std::size_t size) const;
 
+  /// Returns the bytes that a node holds. None stands for all nodes.
+  expected<std::uint64_t> held_by(const identity& node) const;
+
   /// Adds to the bytes that a node holds, or subtracts from them. Errors: those of the disk.
   expected<unit> change_share(const identity& node, std::int64_t growth);
 
@@ -73,7 +76,6 @@ public:
 private:
   expected<unit> replace_timer(std::string_view name, bytes value);
   expected<unit> check_growth(std::string_view what, std::int64_t growth) const;
-  expected<std::uint64_t> held_by(const identity& node) const; ///< none: by all nodes
   error beyond_quota(const std::string& what) const;
 
   turn_rows& rows_;

@@ -18,7 +18,7 @@ namespace hanse::internal {
 /// Not thread-safe.
 class sender_marks {
 public:
-  sender_marks(turn_rows& rows, std::size_t senders_max) : rows_(rows), mark_shares_(senders_max) {}
+  sender_marks(turn_rows& rows, limit senders) : rows_(rows), mark_shares_(std::move(senders)) {}
 
   expected<unit> load();
 
@@ -32,7 +32,10 @@ public:
   void advance(const inbound& in, const outbox_position& position, errc result, time_ms now);
 
   /// Returns the sender's node. It is known only if the sender has a mark or was the last one screened.
-  account node_of(const identity& sender) const;
+  identity node_of(const identity& sender) const;
+
+  /// Erases the oldest marks of a node that no retransmission needs any more. Returns false if it has none.
+  bool forget_oldest(const identity& node, time_ms now);
 
   /// Writes the marks that have changed to `rows.next`, and erases those whose messages cannot come again.
   void write(time_ms now);
@@ -41,9 +44,7 @@ private:
   struct sender_mark {
     stream_record stream;
     std::uint64_t number = 0;
-    identity node;               ///< whose share it uses
-    bool is_charged = false;     ///< false if a stored mark exceeded that share
-    bool is_established = false; ///< the node was at the last message; this is not stored
+    identity node; ///< whose share it uses
   };
 
   bool make_room(const account& node, time_ms now);
@@ -53,7 +54,7 @@ private:
   std::map<identity, sender_mark> marks_;
   std::set<identity> changed_;
   quota<> mark_shares_;
-  std::pair<identity, account> screened_; ///< the last sender with its node, whose mark may not exist yet
+  std::pair<identity, identity> screened_; ///< the last sender with its node, whose mark may not exist yet
   time_ms sweep_ms_ = 0, make_room_ms_ = 0;
 };
 

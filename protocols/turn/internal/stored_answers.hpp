@@ -15,7 +15,7 @@ namespace hanse::internal {
 question_id question_id_of(const envelope& message);
 
 /// Returns the id of a question that has arrived. It is empty unless the sender's outbox has sent the question.
-question_id arrived_question_of(const envelope& message);
+question_id arrived_question_of(const envelope& message, const call_header& header);
 
 /// Converts the reply or the fault that a request gets. Returns none for an acceptance.
 std::optional<question_outcome> outcome_of_reply(byte_view body);

@@ -33,13 +33,19 @@ struct turn_input {
   bool is_counted = false;     ///< its next turn is among its stored tries
   bool is_scanned = false;     ///< a timer that `add_due_timers` has found
   bool lacks_pieces = false;   ///< a large message of a durable engine, whose pieces were lost in a restart
+  bool is_answer = false;      ///< to the question of an object; it reaches no handler
+  question_id question = {};   ///< set if its answer has to be stored
+
+  /// Takes from the header of `in` all that the machine needs.
+  void read_header();
 };
 
 /// Not thread-safe.
 class turn_inputs {
 public:
   /// It writes tries to `rows.next`, and subscriptions to `rows.turn`.
-  turn_inputs(turn_rows& rows, time_ms started_ms) : rows_(rows), started_ms_(started_ms) {}
+  turn_inputs(turn_rows& rows, time_ms started_ms, limit event_bytes)
+      : rows_(rows), started_ms_(started_ms), event_bytes_max_(std::move(event_bytes)) {}
 
   expected<unit> load();
 
@@ -92,6 +98,7 @@ private:
 
   turn_rows& rows_;
   const time_ms started_ms_;
+  const limit event_bytes_max_;
   std::deque<turn_input> queue_;
   std::uint64_t arrivals_ = 0;
   time_ms next_due_ms_ = 0;

@@ -105,6 +105,9 @@ public:
   void set_unreadable(const error& why);
   void spoil(error why);
 
+  /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
+  expected<unit> drop_holdings(const identity& holder);
+
   // --- between turns, or beside the open one ---
 
   void send_between_turns(post message);
@@ -164,13 +167,15 @@ private:
   bool is_cleared(turn_input& input);
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
-  expected<inbound> for_handlers(inbound in) const;
+  expected<inbound> for_handlers(inbound in, const admission&) const;
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input input);
   bool open_with(turn_input input);
-  bool is_still_admitted();
+  verdict judge_again();
   bool is_first_with_its_key();
   expected<unit> check_room();
+  void fit_promised_answers(std::vector<const post*> others);
+  bool is_promised_answer(const post& p) const;
   identity payer() const;
   account account_of_asker(const identity& asker) const;
   expected<unit> finish_handling();
@@ -208,16 +213,21 @@ private:
   turn_rows rows_;
   engine_header header_;
   engine_state state_{rows_, header_, config_.quota_bytes, config_.node};
-  turn_inputs inputs_{rows_, now()};
+  turn_inputs inputs_{rows_, now(), config_.limits.queued_event_bytes};
   turn_outbox outbox_{rows_, header_, now(), config_.limits,
                       [this](const identity& asker) { return account_of_asker(asker); }};
   turn_timers timers_{state_, inputs_, now_us_};
-  turn_objects objects_{
-      rows_, header_, state_, timers_, now_us_, config_.limits.postponed, [this](post p) { send(std::move(p)); }};
-  waiting_callers callers_{rows_};
+  turn_objects objects_{rows_,
+                        header_,
+                        state_,
+                        timers_,
+                        now_us_,
+                        config_.limits.postponed_messages,
+                        [this](post p) { send(std::move(p)); }};
+  waiting_callers callers_{rows_, config_.limits.waiting_callers};
   sender_marks marks_{rows_, config_.limits.durable_senders};
   idempotency_table keys_{config_.limits};
-  commit_queue commits_;
+  commit_queue commits_{config_.limits.uncommitted_bytes};
   turn_ready ready_;
   std::deque<std::pair<std::uint64_t, turn_action>> followers_; ///< of the inputs that have arrived before the number
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;

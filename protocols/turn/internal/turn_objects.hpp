@@ -14,9 +14,9 @@ class turn_objects {
 public:
   /// `send` takes what the turn sends.
   turn_objects(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, const time_us& now,
-               std::size_t postponed_limit, std::function<void(post)> send)
-      : rows_(rows), header_(header), state_(state), timers_(timers), now_us_(now), postponed_max_(postponed_limit),
-        send_(std::move(send)) {}
+               limit postponed, std::function<void(post)> send)
+      : rows_(rows), header_(header), state_(state), timers_(timers), now_us_(now),
+        postponed_max_(std::move(postponed)), send_(std::move(send)) {}
 
   // --- for handlers ---
 
@@ -68,6 +68,12 @@ public:
   /// Erases an object as `done` does, and refuses its postponed messages. Errors: `not_found`.
   expected<unit> erase(std::string_view key);
 
+  /// Refuses the messages of a node that any object has postponed. It reads the rows of all objects.
+  expected<unit> drop_postponed(const identity& node, const error& why);
+
+  /// Tells the sender of a dropped message once, if it waits for an answer.
+  void refuse(const envelope& kept, const error& why) const;
+
   /// Errors: `stale` if the object of a given-up message has ended.
   expected<unit> check_alive(byte_view message) const;
 
@@ -103,7 +109,7 @@ private:
   engine_state& state_;
   turn_timers& timers_;
   const time_us& now_us_;
-  const std::size_t postponed_max_;
+  const limit postponed_max_;
   const std::function<void(post)> send_;
   conversations waits_{rows_, state_, timers_};
   object_turn turn_;

@@ -8,6 +8,8 @@
 // Each destination has a lane with a window of its own. After a failure the window is one message, so a dead receiver
 // takes up next to nothing of what the router has for all.
 //
+// All outboxes of a node share a little memory for bodies. Further bodies stay on the disk until they are sent.
+//
 // The engine chooses where its calls go, so a call takes the share of its destination. An answer takes the share of
 // the asker's node, because a node can ask in the names of any number of engines.
 #pragma once
@@ -26,6 +28,9 @@ inline constexpr std::size_t outbox_position_size_max = 32; ///< bytes that numb
 
 bool is_answer_kind(const envelope& e);
 
+/// Whether the message is an answer of any form, also one to the question of an object.
+bool is_any_answer(const envelope& e);
+
 /// Whether a message that failed with this code is sent again.
 bool may_pass(errc code);
 
@@ -40,6 +45,8 @@ struct ended_message {
 struct outbox_effects {
   std::vector<post> posts; ///< their outcomes go to `settle`
   std::vector<ended_message> ended;
+  std::size_t read_bytes = 0; ///< of the bodies that were read from the disk for these
+  error failure = {};         ///< a stored body cannot be read, so the engine must stop
 };
 
 /// Not thread-safe.
@@ -48,11 +55,14 @@ public:
   /// Returns the party that is charged for the answers to an asker.
   using asker_lookup = std::function<account(const identity& asker)>;
 
-  /// It writes to `rows.next`.
+  /// It writes to `rows.next`. `limits` must outlive it.
   turn_outbox(turn_rows& rows, engine_header& header, time_ms started_ms, const capacity& limits,
               asker_lookup account_of)
-      : rows_(rows), header_(header), started_ms_(started_ms), account_of_(std::move(account_of)),
+      : rows_(rows), header_(header), started_ms_(started_ms), account_of_(std::move(account_of)), limits_(limits),
         outbox_shares_(limits.unsent_bytes), reserve_(limits.unsent_reserve_bytes) {}
+  turn_outbox(const turn_outbox&) = delete;
+  turn_outbox& operator=(const turn_outbox&) = delete;
+  ~turn_outbox() { clear(); }
 
   /// Loads what is stored. It is due at once.
   expected<unit> load();
@@ -64,7 +74,7 @@ public:
   std::uint64_t add(post message, const identity& payer, time_us now);
 
   /// Stores the answer that a request gets if its engine never gives one. `add` replaces it.
-  void expect_answer(const envelope& request, const identity& payer, time_us now);
+  void expect_answer(const envelope& request, const question_id& question, const identity& payer, time_us now);
   bool expects_answer(const identity& caller, message_id request) const;
 
   /// Erases the rows of a message that has ended.
@@ -80,6 +90,9 @@ public:
   void tick(time_ms now, outbox_effects& out);
   time_ms next_timer() const { return retries_.empty() ? UINT64_MAX : retries_.begin()->first; }
 
+  /// Gives up the committed messages that take the share of `holder`.
+  void drop(const identity& holder, time_ms now, outbox_effects& out);
+
   bool is_empty() const noexcept { return unsent_.empty(); }
 
   /// Forgets all messages, which stay stored, and returns them.
@@ -90,17 +103,20 @@ public:
 private:
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
   struct charge {
-    quota<>* to = nullptr; ///< null if a stored message exceeded all shares
+    quota<>* to = nullptr; ///< null if a message that must be stored has exceeded all shares
     identity user = {};
     std::size_t size = 0;
   };
   struct unsent {
     post message; ///< `sent_ms` is when its turn ended
     charge paid;
+    account holder;          ///< in the limits of all outboxes
+    bool is_on_disk = false; ///< `message` has only the header of its body
     bool is_numbered = true;
     stage at = stage::held;
     bool may_be_handled = false;  ///< an earlier copy may have reached its receiver
     std::size_t window_bytes = 0; ///< what it takes of its lane's window while it is under way
+    bool is_dropped = false;      ///< by an operator
   };
   struct open_answer {
     std::uint64_t number = 0; ///< of the answer that is stored in its place
@@ -117,7 +133,10 @@ private:
     std::optional<time_ms> retry_ms;
   };
 
+  account holder_of(const envelope& e) const;
   charge take_room(const post& p, const identity& payer, bool may_use_reserve);
+  void give_back(const unsent& gone);
+  post whole(const unsent& u, outbox_effects& out) const;
   void insert(post message, const identity& payer);
   void erase(std::uint64_t number);
   void wait(std::uint64_t number, time_ms until);
@@ -130,6 +149,7 @@ private:
   engine_header& header_;
   const time_ms started_ms_;
   const asker_lookup account_of_;
+  const capacity& limits_;
   std::map<std::uint64_t, unsent> unsent_;
   std::map<identity, lane> lanes_;
   std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`

@@ -8,13 +8,12 @@
 
 namespace hanse::internal {
 
-inline constexpr std::size_t waiting_callers_max = 16'384;       ///< further callers wait only for their time to live
 inline constexpr time_ms waiting_caller_patience_ms = 3'600'000; ///< then a caller is taken to have gone
 
 /// Not thread-safe. It writes to `rows.next`.
 class waiting_callers {
 public:
-  explicit waiting_callers(turn_rows& rows) : rows_(rows) {}
+  waiting_callers(turn_rows& rows, limit most) : rows_(rows), waiting_shares_(std::move(most)) {}
 
   expected<unit> load();
 
@@ -44,7 +43,7 @@ private:
 
   turn_rows& rows_;
   std::map<std::string, waiting> waiting_;
-  quota<> waiting_shares_{waiting_callers_max};
+  quota<> waiting_shares_;
   time_ms due_ms_ = UINT64_MAX;
 };
 

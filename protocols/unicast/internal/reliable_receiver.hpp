@@ -20,8 +20,9 @@ inline stream_key open_share(const in_stream& s) {
 class reliable_receiver {
 public:
   reliable_receiver(const reliable_config& config, engine_pasts& pasts, reliable_stats& stats)
-      : config_(config), pasts_(pasts), stats_(stats), places_(config.streams_max), held_(config.pending_bytes_max),
-        open_(config.open_max) {}
+      : config_(config), pasts_(pasts), stats_(stats), places_(config.books.streams.resized(config.streams_max)),
+        held_(config.books.held_stream_bytes.resized(config.pending_bytes_max)),
+        open_(config.books.open_stream_messages.resized(config.open_max)) {}
 
   expected<unit> restore(byte_view key, byte_view value);
 
@@ -64,6 +65,7 @@ private:
 
   in_stream* find(const stream_key& key);
   in_stream* open(const stream_key& key, std::uint64_t epoch, const account& from);
+  in_stream* insert(const stream_key& key, std::uint64_t epoch, const account& from);
   void forget(in_stream& s, time_ms now);
   void make_room_for_streams(time_ms now);
   void abandon(in_stream& s, time_ms now, unicast_effects& out);

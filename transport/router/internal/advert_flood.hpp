@@ -8,7 +8,7 @@
 // not used.
 //
 // Nodes tell each other in a *note* until when all must publish their adverts, because a node is large, and until when
-// the flood must stay on, because a node cannot look up. A false note costs traffic, and hides nothing.
+// the flood must stay on, because a node cannot look up. Only an established peer is believed about the flood.
 //   ["advert-flood", 1, publish until, flood until]     among the adverts of a frame
 //
 // A crowded node begins a link with nothing but its own advert, because most of its links serve one lookup. It *greets*
@@ -85,7 +85,7 @@ private:
 
   directory& directory_;
   std::map<identity, bool> greeted_; ///< connected peers; true: it was asked for the adverts of a common domain
-  std::set<identity> dependants_;    ///< connected peers that cannot look up
+  std::set<identity> dependants_;    ///< connected peers that are established and cannot look up
   std::set<identity> followed_;      ///< the nodes that had engines when this node became crowded
   std::unordered_map<identity, time_ms> passing_; ///< when each was last used
   note note_, told_;

@@ -21,11 +21,9 @@ namespace hanse::internal {
 inline constexpr place_search_config identity_search_config{
     .copies = 6, .paths = 4, .asks_max = 12, .refresh_ms = 0, .asked = {1200, 30'000, 60'000}, .late_ms = 12'000};
 
-inline constexpr std::size_t sought_identities_max = 4096; ///< that messages wait for; an engine has a share
-inline constexpr std::size_t lookup_rounds_max = 64;       ///< under way; an engine has a share
-inline constexpr std::size_t publications_max = 8;         ///< under way; larger: more links at once
-inline constexpr std::size_t kept_adverts_max = 32'768;    ///< for other nodes, each of which has a share
-inline constexpr std::uint32_t republish_ms = 3'600'000;   ///< shorter: more traffic, and fewer keepers have gone
+inline constexpr std::size_t lookup_rounds_max = 64;     ///< under way; an engine has a share
+inline constexpr std::size_t publications_max = 8;       ///< under way; larger: more links at once
+inline constexpr std::uint32_t republish_ms = 3'600'000; ///< shorter: more traffic, and fewer keepers have gone
 inline constexpr std::uint32_t kept_advert_ms = 3 * republish_ms;
 
 /// Limits the rounds that find nothing. If an engine exceeds the limit, its searches pause until the minute ends. With
@@ -133,7 +131,7 @@ private:
   std::vector<post> posts_;
 
   std::map<identity, sought> sought_;
-  quota<> sources_{sought_identities_max}, rounds_{lookup_rounds_max};
+  quota<> sources_, rounds_{lookup_rounds_max};
   rate_limiter fruitless_{fruitless_rounds};
   std::map<identity, time_ms> paused_;   ///< until when sources with too many fruitless rounds begin no others
   std::map<identity, time_ms> expected_; ///< until when
@@ -154,7 +152,7 @@ private:
   std::set<identity> announcing_;
 
   std::map<identity, kept_advert> kept_;
-  quota<> tellers_{kept_adverts_max};
+  quota<> tellers_;
   time_ms expire_ms_ = 0;
   std::unordered_map<search_place, identity> by_alias_; ///< of the directory's adverts; empty until somebody asks
   rate_limiter hand_overs_{{1, 600, 600'000}}, redirects_{{60, 1200, 60'000}};

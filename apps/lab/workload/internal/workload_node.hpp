@@ -73,6 +73,7 @@ private:
   node_options options();
   void expect_to_last(const caf::strong_actor_ptr& actor, std::string_view what);
   void drop(std::uint64_t message, errc why);
+  bool probe_again(testimony refused);
   void check_mailbox(const message_info& delivered);
   const key_pair& idle_key() const { return run_.world.key("idle engine of " + host_); }
 

@@ -1,0 +1,16 @@
+// Draws limits of a handful of entries for a simulated node, so that its tables overflow all the time.
+#pragma once
+
+#include "hanse/crypto/random.hpp"
+#include "hanse/protocols/wire/capacity.hpp"
+
+namespace hanse::test {
+
+/// Makes about half of the limits tiny, because a limit that is always reached first would hide the others. Tables that
+/// have an entry for each node leave room for a network of `nodes`.
+hanse::internal::capacity draw_tiny_limits(random_source& random, std::size_t nodes);
+
+/// Whether `draw_tiny_limits` ever shrinks this limit.
+bool may_be_tiny(const hanse::internal::limit_traits& traits);
+
+} // namespace hanse::test

@@ -1,0 +1,128 @@
+"""An operator sees who holds a node's room, frees it, and bounds the node's memory."""
+
+import asyncio
+import json
+import os
+import pathlib
+import resource
+import unittest
+
+import hanse
+from kit import NodeTest, has_ended, wait_for
+
+MIB = 1 << 20
+
+
+def memory_of(pid, kind):
+    lines = pathlib.Path(f"/proc/{pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) << 10 for line in lines if line.startswith(kind + ":"))
+
+
+class Camera:
+    def __init__(self, context):
+        self.context = context
+
+    def shoot(self, caller, number):
+        self.context.send(self.context.peers["album"], "album/1.0", "keep", number, bytes([number]) * 800_000)
+
+
+class Door:
+    def __init__(self, context):
+        pass
+
+    def lock(self, caller, locked: hanse.Object[bool], is_locked):
+        locked.state = is_locked
+
+    def enter(self, caller, locked: hanse.Object[bool]):
+        if locked.state:
+            locked.postpone()
+
+
+class RoomTest(NodeTest):
+    async def holdings(self, *options):
+        listed = json.loads(await self.shell("--json", "node", "holders", *options))["holdings"]
+        return {(held["name"], held["what"]): held["amount"] for held in listed}
+
+    async def cameras_without_album(self, **settings):
+        """Returns the node a with two cameras, and the pictures that their album gets once `start_album` has run."""
+        pictures = []
+
+        class Album:
+            def __init__(self, context):
+                pass
+
+            def keep(self, caller, number, picture):
+                pictures.append(picture == bytes([number]) * 800_000 and number)
+
+        async def start_album():
+            b = await self.start("b", peers=[ticket])
+            return b, await b.durable_engine("album/1.0", name="album")(Album)
+
+        self.start_album = start_album
+        a = await self.start(**settings)
+        ticket = (await a.status())["ticket"]
+        b, album = await start_album()
+        cameras = [a.remote(await a.durable_engine("camera/1.0", name=name, peers={"album": album.identity})(Camera))
+                   for name in ("left", "right")]
+        await cameras[0].shoot(0)
+        await wait_for(lambda: pictures)
+        await b.stop()
+        return a, cameras, pictures
+
+    async def test_a_backlog_beyond_the_bound_stays_on_the_disk_and_arrives_whole(self):
+        a, cameras, pictures = await self.cameras_without_album(limits={"memory_bytes": 64 * MIB})
+        for number in range(1, 121):
+            await cameras[number % 2].shoot(number)
+        self.assertGreater((await self.holdings())["album", "unsent_bytes"], 90 * MIB)
+        self.assertLess(memory_of((await a.status())["pid"], "RssAnon"), 64 * MIB)
+        await self.start_album()
+        await wait_for(lambda: len(pictures) == 121)
+        self.assertEqual(sorted(pictures), list(range(121)))
+
+    async def test_messages_for_a_dropped_receiver_are_given_up(self):
+        _, cameras, _ = await self.cameras_without_album()
+        await cameras[0].shoot(1)
+        await self.holdings("--drop", "album")
+        self.assertNotIn(("album", "unsent_bytes"), await self.holdings())
+        self.assertIn("an operator has dropped it", await self.shell("engine", "failed", "left"))
+
+    async def test_the_postponed_requests_of_a_dropped_node_are_refused_and_those_of_others_stay(self):
+        a = await self.start()
+        door = (await a.durable_engine("door/1.0", name="door")(Door)).identity
+        await a.remote(door).lock("front", True)
+        ticket = (await a.status())["ticket"]
+        b, c = [await self.start(name, peers=[ticket]) for name in "bc"]
+        of_b, of_c = [asyncio.ensure_future(node.remote(door, reliable=True, timeout=50).enter("front")) for node in (b, c)]
+        async with asyncio.timeout(30):
+            while not {("b", "kept_bytes"), ("c", "kept_bytes")} <= set(await self.holdings()):
+                await asyncio.sleep(0.05)
+        self.assertNotIn(("b", "kept_bytes"), await self.holdings("--drop", "b"))
+        self.assertEqual((await self.error_of(of_b)).code, "cancelled")
+        await a.remote(door).lock("front", False)
+        await of_c
+        self.assertIn("holds nothing", await self.shell("node", "holders", "--drop", "nobody", fails=True))
+
+    async def test_a_node_that_the_system_refuses_memory_says_so_and_ends(self):
+        log = self.folder / "log"
+        a, cameras, _ = await self.cameras_without_album(log={"file": str(log)})
+        pid = (await a.status())["pid"]
+        resource.prlimit(pid, resource.RLIMIT_DATA, (MIB, MIB))
+        with self.assertRaises(hanse.Error):
+            for number in range(100):
+                await cameras[0].shoot(number)
+        await wait_for(lambda: has_ended(pid))
+        self.assertIn("memory", log.read_text())
+
+    async def test_a_node_that_requires_secrets_gives_no_program_the_engine_of_another(self):
+        a = await self.start(require_secrets=True)
+        host = lambda **options: a.durable_engine("door/1.0", name="door", **options)(Door)
+        self.assertIn("requires one", str(await self.error_of(host())))
+        os.environ["HANSE_ENGINE_SECRET"] = "the secret of the owner"
+        self.addCleanup(os.environ.pop, "HANSE_ENGINE_SECRET")
+        await (await host()).stop()
+        self.assertEqual((await self.error_of(host(secret="the secret of a thief"))).code, "permission_denied")
+        await host()
+
+
+if __name__ == "__main__":
+    unittest.main()
