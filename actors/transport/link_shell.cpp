@@ -2,6 +2,7 @@
 
 #include "hanse/actors/base/internal/adverts.hpp"
 #include "hanse/actors/base/internal/lone_steps.hpp"
+#include "hanse/actors/transport/internal/link_filter.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
@@ -59,7 +60,12 @@ link_shell::link_shell(pointer self, services_ptr services, link_role role, cons
     else
       compat::anon_send(me, resume_atom_v);
   };
-  socket_.emplace(std::move(wire.poller), socket_fd{wire.fd}, on_ready);
+  socket_fd socket{wire.fd};
+  if (auto* filter = internal::link_filter_of(*services_)) {
+    socket = filter->carry(id_, std::move(socket));
+    if (config.expected_peer && !marks_.is_relayed) filter->identify(id_, *config.expected_peer);
+  }
+  socket_.emplace(std::move(wire.poller), std::move(socket), on_ready);
 }
 
 link_actor::behavior_type link_shell::make_behavior() {
@@ -265,6 +271,7 @@ void link_shell::perform(link_effects& effects) {
     link_peer far{peer_, effects.up->theirs.id_floor, effects.up->theirs.life};
     far.gauge = gauge_;
     note_marks(effects.up->theirs);
+    if (auto* filter = internal::link_filter_of(*services_); filter && !marks_.is_relayed) filter->identify(id_, peer_);
     marks_.may_hand_over = negotiate(effects.up->theirs.protocols, internal::handover_protocol).has_value();
     far.marks = marks_;
     if (auto channel = channel_binding(link_.session())) far.channel = std::make_shared<const join_channel>(*channel);

@@ -3,6 +3,7 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/sockets/sockets.hpp"
+#include "hanse/actors/transport/internal/link_filter.hpp"
 #include "hanse/actors/transport/internal/owner_watch.hpp"
 
 #include <caf/blocking_actor.hpp>
@@ -25,7 +26,11 @@ void dial_in_background(caf::blocking_actor* self, transport_actor transport,
                         int timeout_ms, const services_ptr& services) {
   const dial_options options{request.peer,   timeout_ms,  watch_owner(self, transport), request.private_allowed,
                              services->self, request.link};
-  auto fd = internal::call_part(*services, "a transport's dial", [&] { return by->dial(request.address, options); });
+  auto fd = internal::call_part(*services, "a transport's dial", [&]() -> expected<socket_fd> {
+    auto* filter = internal::link_filter_of(*services);
+    if (filter && request.address.form != address_form::relayed) HANSE_CHECK(filter->await_path(options));
+    return by->dial(request.address, options);
+  });
   self->demonitor(transport);
   if (fd)
     compat::anon_send(transport, dialled_atom_v, request.link, fd->release(), error{});

@@ -25,8 +25,7 @@ set_tests_properties(cluster_demo PROPERTIES LABELS cluster TIMEOUT 240)
 add_test(NAME sim_steps COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/simulated_steps.sh $<TARGET_FILE:hanse_program>)
 set_tests_properties(sim_steps PROPERTIES LABELS sim TIMEOUT 120)
 
-add_test(NAME cluster_outage_steps COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/outages.json
-  --allow-incomplete)
+add_test(NAME cluster_outage_steps COMMAND hanse_program cluster run ${PROJECT_SOURCE_DIR}/apps/scenarios/outages.json)
 set_tests_properties(cluster_outage_steps PROPERTIES LABELS cluster TIMEOUT 120)
 
 add_test(NAME cluster_clean_restarts COMMAND hanse_program cluster run ${CMAKE_CURRENT_SOURCE_DIR}/clean_restarts.json)
@@ -66,7 +65,7 @@ add_test(NAME cluster_namespaces COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/namespaces.
 set_tests_properties(cluster_namespaces PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
 
 # As root, with iproute2 and openssh-server; skipped elsewhere.
-add_test(NAME cluster_hosts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hosts.sh $<TARGET_FILE:hanse_program>)
+add_test(NAME cluster_hosts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hosts.sh $<TARGET_FILE:hanse_program> $<TARGET_FILE:raft_plugin>)
 set_tests_properties(cluster_hosts PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
 
 # As root, with iproute2 and python3; skipped elsewhere.
@@ -75,7 +74,7 @@ set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 
 
 # With python3. Each says what else it needs, and is skipped without that.
 find_program(HANSE_PYTHON3 python3)
-foreach(name agents experiments figures guards histories large_domains names_as_text nat networks private_domains processors programs readers recipes slurm)
+foreach(name agents experiments figures guards histories large_domains links names_as_text nat networks private_domains processors programs readers recipes slurm)
   set(more)
   if(name STREQUAL networks)
     set(more $<TARGET_FILE:other_clock>)

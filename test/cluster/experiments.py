@@ -239,8 +239,6 @@ class Partitions(Case):
                               {"do": "background", "name": "calls", "steps": [unheard]},
                               {"do": "background", "name": "reliable", "steps": [count(2, reliable=True)]},
                               {"do": "wait", "duration_ms": 1000}, {"do": "heal"}, {"do": "join"}, count(3)]}, status=None)
-                if report["network"]["kind"] == "loopback":
-                    self.skipTest("network namespaces cannot be made here")
                 self.assertTrue(report["ok"], report["said"])
 
     def test_a_shape_needs_enough_nodes(self):

@@ -17,6 +17,7 @@ from scenario_kit import ECHO, HANSE, ROOT, Case, enter_namespaces, main
 enter_namespaces()
 PLUGIN = os.path.abspath(sys.argv.pop(2))
 TWO = [{"name": "a"}, {"name": "b", "engines": ECHO}]
+DATAGRAMS = [{"name": "a", "config": {"listen": ["tls://0.0.0.0:0", "dtls://0.0.0.0:0"]}}, TWO[1]]  # which nodes cannot shape
 ADD = {"do": "add"}
 FOR_EVER = {"do": "wait", "duration_ms": 600_000, "timeout_s": 700}
 
@@ -170,7 +171,7 @@ class Hosts(Scripts):
         self.assertIn("project/missing", said)
 
     def test_an_experiment_that_leaves_something_out_says_so_in_every_result(self):
-        Path("s.json").write_text(json.dumps({"network": "auto", "links": [{"latency_ms": 200}], "nodes": TWO, "steps": [ADD]}))
+        Path("s.json").write_text(json.dumps({"network": "auto", "links": [{"latency_ms": 200}], "nodes": DATAGRAMS, "steps": [ADD]}))
         compare = HANSE, "sim", "compare", "s.json", "--hosts", "hosts", "--repeat", "1"
         self.assertIn("--allow-incomplete", self.call(*compare, status=1))
         self.assertEqual(list(Path().glob("*.csv")), [])
@@ -185,17 +186,20 @@ class LeftOut(Case):
         Path("hosts").write_text("lab -oProxyCommand=false\n")
         cut, at = {"do": "partition", "node": "a"}, {"at_ms": [5], "length_ms": 100}
         for part, keys in [("the latency", {"links": [{"latency_ms": 5}]}), ("the latency", {"steps": [{"do": "shape_link"}]}),
-                           ("the latency", {"nodes": [{"name": "a", "region": "london"}, {"name": "b", "region": "tokyo"}]}),
+                           ("the latency", {"nodes": [{**DATAGRAMS[0], "region": "london"}, {"name": "b", "region": "tokyo"}]}),
                            ("partitions", {"steps": [{"do": "parallel", "steps": [cut]}]}),
                            ("partitions", {"faults": [{"do": "partition", "per_minute": 1}], "duration_ms": 10}),
                            ("partitions", {"faults": [{"do": "partition", "on": "voted"}]}),
                            ("clogs", {"faults": [{"do": "clog", **at}]}),
                            ("partitions", {"schedule": [{"do": "block", "node": "a", "to": "b", "until_ms": 5}]}),
                            ("spikes", {"links": [{"spike_permille": 5, "spike_ms": 5}]}),
+                           ("spikes", {"steps": [{"do": "shape_link", "spike_permille": 5, "spike_ms": 5}]}),
+                           ("partitions, because the key of a", {"steps": [cut], "nodes": [
+                               {"name": name, "config": {"key_file": "${dir}/same.key"}} for name in "ab"]}),
                            ('the fault "asynchrony"', {"faults": [{"do": "asynchrony"}]}),
                            *((f'the fault "{kind}"', {"faults": [{"do": kind, **at}]}) for kind in ("sleep", "slow", "stuck", "failing"))]:
             with self.subTest(keys):
-                report = self.run_scenario("cluster", {"network": "auto", "nodes": TWO, "steps": [ADD], **keys}, "--hosts", "hosts", status=1)
+                report = self.run_scenario("cluster", {"network": "auto", "nodes": DATAGRAMS, "steps": [ADD], **keys}, "--hosts", "hosts", status=1)
                 self.assertIn(f"cannot apply {part}", report["said"])
                 self.assertEqual((report["complete"], [node["starts"] for node in report["nodes"]]), (False, [0, 0]))
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# The demo on two hosts: network namespaces with an sshd and a /tmp of their own. Then what is left after Ctrl-C and after
-# kill -9, and the commands of an exported manifest, run in the places of two containers. Usage: hosts.sh HANSE
+# The demo on three hosts: network namespaces with an sshd, a /tmp, a user and a home of their own, which see nothing of Hanse.
+# Then what is left after Ctrl-C and after kill -9, the commands of an exported manifest, run in the places of two containers,
+# and Raft under faults. Usage: hosts.sh HANSE RAFT_PLUGIN
 # Skipped (77) where there is no sshd or namespaces cannot be made.
 set -euo pipefail
-hanse=$1
+hanse=$1 raft=$2
 root=$(cd "$(dirname "$0")/../.." && pwd)
 PATH=$PATH:/usr/sbin:/sbin
 skip() { echo "skipped: $*" >&2; exit 77; }
@@ -17,33 +18,38 @@ work=$(mktemp -d) started=()
 clean() {
   for process in "${started[@]}"; do kill "$process" 2>/dev/null || true; done
   wait
-  for network in $here $here-1 $here-2; do ip netns del $network 2>/dev/null || true; done
+  for network in $here $here-1 $here-2 $here-3; do ip netns del $network 2>/dev/null || true; done
   rm -rf "$work"
 }
 trap clean EXIT
 cd "$work"
-mkdir tmp && mkdir -p /run/sshd
+chmod 755 . && mkdir tmp && mkdir -p /run/sshd
 ssh-keygen -q -t ed25519 -N '' -f key
 ip -n $here link add br0 type bridge
 ip -n $here address add 10.0.0.100/24 dev br0
 ip -n $here link set br0 up
-for i in 1 2; do
+for i in 1 2 3; do
   ip netns add $here-$i
   ip -n $here link add port$i type veth peer name eth0 netns $here-$i
   ip -n $here link set port$i master br0 up
   ip -n $here-$i address add 10.0.0.$i/24 dev eth0
   for device in lo eth0; do ip -n $here-$i link set $device up; done
   printf '%s\n' "ListenAddress 10.0.0.$i" "HostKey $work/key" "AuthorizedKeysFile $work/key.pub" \
-    "StrictModes no" "PermitRootLogin yes" "PidFile none" "SetEnv HOME=$work" >sshd$i
-  printf '%s\n' "Host host$i" "HostName 10.0.0.$i" "IdentityFile $work/key" "UserKnownHostsFile $work/known" \
+    "StrictModes no" "PidFile none" >sshd$i
+  install -d -o 424$i home$i
+  { grep -E '^(root|sshd):' /etc/passwd; echo "user$i:*:424$i:424$i::$work/home$i:/bin/sh"; } >passwd$i
+  chmod 644 key.pub passwd$i
+  printf '%s\n' "Host host$i" "HostName 10.0.0.$i" "User user$i" "IdentityFile $work/key" "UserKnownHostsFile $work/known" \
     "StrictHostKeyChecking accept-new" >>ssh_config
   echo "host$i -F $work/ssh_config # a comment" >>hosts.txt
-  ip netns exec $here-$i sh -c "mount -t tmpfs tmpfs $work/tmp && exec $(command -v sshd) -D -e -f $work/sshd$i" 2>>sshd.log &
+  ip netns exec $here-$i sh -c "for folder; do [ ! -d \"\$folder\" ] || mount -t tmpfs tmpfs \"\$folder\" || exit; done
+    mount --bind passwd$i /etc/passwd && exec $(command -v sshd) -D -e -f $work/sshd$i" \
+    sh "$work/tmp" "$(dirname "$hanse")" "$root" /usr/lib/python3/dist-packages 2>>sshd.log &
   started+=($!)
 done
-for _ in $(seq 600); do [ "$(grep -c 'Server listening' sshd.log)" = 2 ] && break; sleep 0.1; done
+for _ in $(seq 600); do [ "$(grep -c 'Server listening' sshd.log)" = 3 ] && break; sleep 0.1; done
 run() { exec ip netns exec $here env TMPDIR="$work/tmp" "$hanse" cluster run "$@"; } # in a subshell, which it becomes
-listed() { for i in 1 2; do ip netns exec $here ssh -F ssh_config host$i ls "$work/tmp"; done; }
+listed() { for i in 1 2 3; do ip netns exec $here ssh -F ssh_config host$i ls "$work/tmp"; done; }
 nothing_left() { # of processes and files on the hosts, within some 10 s
   for _ in $(seq 100); do
     if ! pgrep -f "$work/tmp/hanse-cluster" >/dev/null && [ -z "$(listed)" ]; then return; fi
@@ -90,8 +96,8 @@ for signal in INT KILL; do
 done
 grep -q '"interrupted": true' report.json || fail "Ctrl-C did not end it"
 
-echo nowhere.invalid >>hosts.txt
-if (run waits.json --hosts hosts.txt) >said 2>&1; then fail "a host that is not there: it went well"; fi
+echo nowhere.invalid | cat hosts.txt - >more_hosts.txt
+if (run waits.json --hosts more_hosts.txt) >said 2>&1; then fail "a host that is not there: it went well"; fi
 grep -q 'cannot log in to nowhere.invalid by ssh: .*resolve' said || fail "it does not say why: $(cat said)"
 nothing_left
 
@@ -116,4 +122,10 @@ for i in 1 2; do
 done
 for _ in $(seq 100); do grep -q link_up container1.log && grep -q link_up container2.log && break; sleep 0.1; done
 grep -q link_up container2.log || fail "exported nodes do not find each other: $(cat container?.log)"
-echo "the demo on two hosts, nothing left after Ctrl-C and kill -9, and an exported cluster: right"
+
+# shellcheck source=test/cluster/python/python.bash
+. "$root/test/cluster/python/python.bash"
+PATH=$(dirname "$(command -v "$python")"):$PATH TMPDIR=$work/tmp ip netns exec $here \
+  "$python" "$root/test/cluster/raft_on_hosts.py" "$hanse" "$raft" "$work/hosts.txt"
+nothing_left
+echo "the demo on three hosts, nothing left after Ctrl-C and kill -9, an exported cluster, and Raft under faults: right"

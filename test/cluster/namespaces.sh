@@ -146,18 +146,10 @@ done
 gone $runner
 rm -rf "$(sed -n 's/^Their files are in //p' said)"
 
-# Without root (as who owns the files, but in a user namespace): an error that says what to do, or loopback, and it says so.
+# Without root (as who owns the files, but in a user namespace): an error that says what to do. links.py has "auto".
 if unshare --user true 2>/dev/null; then
   if unshare --user "$hanse" cluster run works.json >said 2>&1; then fail "without root: it went well"; fi
   for text in root '"network": "auto"'; do grep -q "$text" said || fail "without root it does not say $text: $(cat said)"; done
-  scenario auto "$add" '{"do": "partition", "node": "a"}, {"do": "ping", "from": "b", "to": "a"}, {"do": "heal"}' >auto.json
-  if unshare --user "$hanse" cluster run auto.json >said 2>&1; then fail "it ran without its partition"; fi
-  grep -q 'cannot apply partitions' said || fail "it does not say what is left out: $(cat said)"
-  unshare --user "$hanse" cluster run auto.json --allow-incomplete --report report.json --junit report.xml >said 2>&1 || fail "$(cat said)"
-  grep -q '"kind": "loopback"' report.json || fail "not on loopback: $(cat report.json)"
-  [ "$(grep -c '"result": "skipped"' report.json)" = 2 ] || fail "not two steps skipped: $(cat report.json)"
-  grep -q '<skipped message="loopback' report.xml || fail "not skipped in JUnit: $(cat report.xml)"
-  grep -q 'network: loopback; loopback, as no network namespaces can be made' said || fail "it does not say so: $(cat said)"
 else
   echo "not tried: without root, as there are no user namespaces" >&2
 fi

@@ -89,6 +89,7 @@ struct scenario_file {
   bool is_judged = false;        ///< a simulation performs work and judges it; processes have agents and steps for that
   bool is_plain = false;         ///< a simulation without steps, engines or plug-ins; its output is about the work
   bool shapes_links = false;     ///< a step or the start shapes them
+  bool has_spikes = false;       ///< of latency, on some of those links
   bool stores_content = false;   ///< a step does
   bool has_own_echo = false;     ///< the sends of processes also call this engine, which released files rely on
   bool runs_commands = false;    ///< a step does

@@ -24,7 +24,8 @@ struct agent_orders {
   std::map<std::string, std::uint32_t> engines; ///< the nodes of the engines that a configuration names, by identity
   std::uint64_t key_seed = 0;                   ///< of the engines of the work
   bool has_engine = false, has_domain = false, gossip = true;
-  time_ms heal_ms = 0; ///< when the work and all misbehaviour end
+  bool shapes_links = false; ///< the node shapes and blocks its links as the runner tells it
+  time_ms heal_ms = 0;       ///< when the work and all misbehaviour end
   time_ms converge_ms = 0;
   std::map<std::uint64_t, sim::action> sends; ///< by number: those of this node, and all that may cause replies
   std::vector<sim::action> misbehaviour;      ///< of all byzantine and faulty nodes

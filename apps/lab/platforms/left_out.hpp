@@ -7,7 +7,7 @@ namespace hanse::app {
 
 /// What a platform can do to the links between its nodes.
 struct link_powers {
-  bool shapes = false, cuts = false;
+  bool shapes = false, cuts = false, spikes = false;
 };
 
 /// Returns each part in a few words, such as "partitions". The result does not depend on the seed.

@@ -20,7 +20,7 @@ using node_configs = std::map<std::string, nlohmann::json>;
 /// The network of the nodes, for the output and the report.
 struct network_summary {
   std::string kind = "loopback"; ///< or "namespaces", "hosts", "simulated"
-  std::string links;             ///< of namespaces: "veth" (plain or with netem), "emulated"
+  std::string links;             ///< "veth" (plain or with netem) or "emulated" in namespaces, or "in-node"
   std::string note;              ///< where the network differs from the scenario, and why
   std::string removal;           ///< how to remove it, if it is kept
 };

@@ -3,6 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/control_client.hpp"
+#include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/platforms/process_guard.hpp"
 #include "hanse/lab/platforms/socket_relay.hpp"
 
@@ -26,15 +27,7 @@ constexpr std::size_t logins_at_once = 8; // sshd refuses logins when ten are un
 /// Runs the arguments after $2 in the directory $1, or in $2 on a host that lacks $1. All output goes to the log.
 constexpr const char* engine_script = R"(cd "$1" 2>/dev/null || cd "$2"; shift 2; exec "$@" >&2)";
 
-/// Returns whether all engines are programs for Maelstrom, whose partitions need no network of their own.
-bool has_only_maelstrom(const scenario_file& plan) {
-  const auto has_only_programs = [](const scenario_node& n) {
-    const auto engines = n.config.value("engines", json::array());
-    return !engines.empty() && std::ranges::all_of(engines, [](const json& e) { return e.contains("maelstrom"); });
-  };
-  return std::ranges::all_of(plan.nodes, has_only_programs) &&
-         std::ranges::count(plan.scenario.faults, sim::fault_kind::clog, &sim::fault_rule::what) == 0;
-}
+constexpr link_powers powers_of_nodes{.shapes = true, .cuts = true, .spikes = true};
 
 } // namespace
 
@@ -45,40 +38,53 @@ local_processes::local_processes(const scenario_file& plan, fs::path program, fs
   for (const auto& n : plan.nodes) nodes_.try_emplace(n.name);
 }
 
-expected<unit> local_processes::make_network() {
-  if (plan_.network == network_kind::loopback) return ok();
+/// Returns why the network cannot shape links, or an empty text.
+expected<std::string> local_processes::make_network() {
+  if (plan_.network == network_kind::loopback) return std::string{};
   auto made = cluster_network::make(plan_, keep_);
-  if (!made && plan_.network == network_kind::automatic) {
-    network.note = "loopback, as no network namespaces can be made: " + made.error().detail;
-    return ok();
-  }
+  if (!made && plan_.network == network_kind::automatic)
+    return "no network namespaces can be made: " + made.error().detail;
   if (!made)
-    return error{made.error().code,
-                 "the scenario's network namespaces cannot be made: " + made.error().detail +
-                     "; with \"network\": \"auto\" and --allow-incomplete it runs on loopback instead, "
-                     "without shaping or cutting links"};
+    return error{made.error().code, "the scenario's network namespaces cannot be made: " + made.error().detail +
+                                        R"(; with "network": "auto" the nodes shape and cut their links themselves)"};
   namespaces_ = *std::move(made);
   network.kind = "namespaces";
   network.links = namespaces_->links();
-  if (!namespaces_->unshaped_because().empty()) {
-    network.note = "links are not shaped: " + namespaces_->unshaped_because();
-    return ok();
-  }
-  return plan_.shapes_links ? namespaces_->shape_links(plan_.scenario) : ok();
+  return namespaces_->unshaped_because();
 }
 
-expected<unit> local_processes::check_left_out() {
-  cuts_only_programs_ = !namespaces_ && !network.note.empty() && has_only_maelstrom(plan_);
-  if (cuts_only_programs_) network.note += "; partitions lose the messages between the programs all the same";
-  left_out = left_out_by_processes(plan_, {namespaces_ && network.note.empty(), controls_network()});
-  if (left_out.empty() || allows_incomplete_) return ok();
-  return error{errc::bad_config, "these processes cannot apply " + joined(left_out, " or ") +
-                                     "; use the simulator, or pass --allow-incomplete to run the rest"};
+/// Returns what prevents it, or an empty text.
+expected<std::string> local_processes::let_nodes_shape_links() {
+  HANSE_TRY(const auto first, read_orders(directory_ / plan_.nodes.front().name));
+  if (auto obstacle = obstacle_to_shaping(plan_, first.identities); !obstacle.empty()) return obstacle;
+  for (const auto& n : plan_.nodes) {
+    HANSE_TRY(auto orders, read_orders(directory_ / n.name));
+    orders.shapes_links = true;
+    HANSE_CHECK(write_orders(directory_ / n.name, orders));
+  }
+  links_ = std::make_unique<link_plan>(plan_.scenario, first.identities);
+  network.links = "in-node";
+  return std::string{};
+}
+
+expected<unit> local_processes::choose_links(const std::string& lack) {
+  const bool network_shapes = namespaces_ && lack.empty();
+  left_out = left_out_by_processes(plan_, {network_shapes, namespaces_ != nullptr});
+  const auto left_by_nodes = left_out_by_processes(plan_, powers_of_nodes);
+  const bool needs_nodes = plan_.network == network_kind::automatic && left_by_nodes != left_out;
+  HANSE_TRY(const auto obstacle, needs_nodes ? let_nodes_shape_links() : std::string{});
+  if (!obstacle.empty() && !network_shapes) network.note = "links are not shaped: " + lack + "; " + obstacle;
+  if (links_) left_out = left_by_nodes;
+  if (!left_out.empty() && !allows_incomplete_)
+    return error{errc::bad_config, "these processes cannot apply " + joined(left_out, " or ") +
+                                       (obstacle.empty() ? "" : ", because " + obstacle) +
+                                       "; use the simulator, or pass --allow-incomplete to run the rest"};
+  return network_shapes && plan_.shapes_links && !links_ ? namespaces_->shape_links(plan_.scenario) : ok();
 }
 
 expected<unit> local_processes::prepare(node_configs configs, step_scope&) {
-  HANSE_CHECK(make_network());
-  HANSE_CHECK(check_left_out());
+  HANSE_TRY(const auto lack, make_network());
+  HANSE_CHECK(choose_links(lack));
   for (auto& [name, config] : configs)
     HANSE_CHECK(write_config(name, std::move(config), namespaces_ ? namespaces_->address_of(name) : ""));
   return ok();
@@ -128,6 +134,7 @@ control_result local_processes::start(const std::string& name, const std::vector
     n.process.emplace(std::move(process));
     n.programs.clear(); // of a node that ended by itself
     n.wanted = true;
+    n.is_ready = false;
     n.paused = false;
     n.disk = disk_state::good;
     ++n.starts;
@@ -138,6 +145,11 @@ control_result local_processes::start(const std::string& name, const std::vector
     identities_[name] = ready.at("identity");
   }
   tell_cut(name);
+  {
+    std::lock_guard lock{n.mutex};
+    n.is_ready = true;
+  }
+  if (links_) HANSE_CHECK(tell_links(links_->identify(name, ready.at("identity"))));
   HANSE_CHECK(tell_commit_time(name));
   for (const auto& program : programs) HANSE_CHECK(start_program(name, program, scope));
   return ready;
@@ -245,6 +257,9 @@ void local_processes::pause(const std::string& name, bool paused) {
   }
   tell_cut(name);
   (void)tell_commit_time(name); // a node that refuses this does so at each start, too
+  const auto told = links_ ? tell_links(name) : ok();
+  std::lock_guard lock{n.mutex};
+  if (!told) n.untold = told.error();
 }
 
 control_result local_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
@@ -259,16 +274,42 @@ node_state local_processes::state_of(const std::string& name) {
 }
 
 expected<unit> local_processes::shape(const std::string& name, const sim_path& path) {
-  return namespaces_->shape(name, path);
+  return links_ ? tell_links(links_->shape(name, path)) : namespaces_->shape(name, path);
 }
 
 expected<unit> local_processes::undo_shapes() {
-  const bool are_shaped = namespaces_ && plan_.shapes_links && namespaces_->unshaped_because().empty();
+  const bool are_shaped = !links_ && namespaces_ && plan_.shapes_links && namespaces_->unshaped_because().empty();
   for (const auto& [name, n] : nodes_) {
     if (n.commit_ms) HANSE_CHECK(set_commit_time(name, 0));
     if (are_shaped) HANSE_CHECK(shape(name, {0, 0}));
   }
+  if (links_) return tell_links(links_->undo_shapes());
   return are_shaped ? namespaces_->shape_links(plan_.scenario) : ok();
+}
+
+/// Tells all nodes at once, so that a partition begins everywhere at nearly the same time.
+expected<unit> local_processes::tell_links(const link_plan::node_set& names) {
+  const std::vector<std::string> all{names.begin(), names.end()};
+  std::vector<expected<unit>> results(all.size(), ok());
+  run_tasks(all.size(), [&](std::size_t i) { results[i] = tell_links(all[i]); });
+  for (const auto& result : results) HANSE_CHECK(result);
+  return ok();
+}
+
+/// A node that is down or paused is told when it runs again.
+expected<unit> local_processes::tell_links(const std::string& name) {
+  auto& n = nodes_.at(name);
+  const auto deadline = steady_now() + plan_.ready_timeout;
+  for (auto told = ok();; std::this_thread::sleep_for(step_poll_interval)) {
+    {
+      std::lock_guard lock{n.mutex};
+      if (!n.wanted || !n.is_ready || n.paused || n.process->ended()) return ok();
+    }
+    if (steady_now() >= deadline && !told) return told;
+    const auto answer = ask_node(socket_of(name), links_->request_for(name), fault_answer_max);
+    if (answer) return ok();
+    told = error{answer.code(), name + " has not shaped its links: " + answer.error().detail};
+  }
 }
 
 /// TCP would deliver everything afterwards, so the senders drop their unreliable messages. They begin before the
@@ -278,6 +319,7 @@ expected<unit> local_processes::block(const node_paths& paths, const node_paths&
   both.insert(losing_.begin(), losing_.end());
   cut(std::move(both));
   if (namespaces_) HANSE_CHECK(namespaces_->block(paths));
+  if (links_) HANSE_CHECK(tell_links(links_->block(paths)));
   cut(losing);
   return ok();
 }
@@ -372,6 +414,7 @@ expected<unit> local_processes::check_alive(milliseconds grace, step_scope& scop
   do {
     for (auto& [name, n] : nodes_) {
       std::lock_guard lock{n.mutex};
+      if (n.untold) return *n.untold;
       if (!n.wanted || n.disk != disk_state::good) continue;
       if (n.process->ended()) {
         n.wanted = false;
@@ -439,11 +482,11 @@ remote_processes::remote_processes(const scenario_file& plan, fs::path program, 
 
 expected<unit> remote_processes::prepare(node_configs configs, step_scope& scope) {
   if (plan_.network == network_kind::namespaces)
-    return error{errc::bad_config, "hosts have their own network; with \"network\": \"auto\" and --allow-incomplete "
-                                   "the scenario runs there without shaping or cutting links"};
+    return error{
+        errc::bad_config,
+        R"(hosts have their own network; with "network": "auto" the nodes shape and cut their links themselves)"};
   network.kind = "hosts";
-  network.note = std::to_string(options_.machines.size()) + " hosts, whose links are not shaped or cut";
-  HANSE_CHECK(check_left_out());
+  HANSE_CHECK(choose_links("hosts have their own network"));
   HANSE_TRY(auto used, find_used_files(plan_, options_.copies));
   HANSE_TRY(hosts_, remote_hosts::connect(options_, sim::node_names(plan_.scenario), std::move(used), directory_,
                                           starter_, scope.limit()));

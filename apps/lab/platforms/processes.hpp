@@ -3,6 +3,7 @@
 
 #include "hanse/lab/platforms/cluster_network.hpp"
 #include "hanse/lab/platforms/left_out.hpp"
+#include "hanse/lab/platforms/link_plan.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 
 namespace hanse::app {
@@ -21,7 +22,7 @@ public:
   control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
                      step_scope& scope) override;
   node_state state_of(const std::string& name) override;
-  bool controls_network() const override { return namespaces_ || cuts_only_programs_; }
+  bool controls_network() const override { return namespaces_ || links_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
   expected<unit> undo_shapes() override;
   expected<unit> block(const node_paths& paths, const node_paths& losing) override;
@@ -36,8 +37,9 @@ protected:
   /// Writes the configuration of a node. It listens at `address` unless that is empty, or it names another place.
   expected<unit> write_config(const std::string& name, nlohmann::json config, const std::string& address) const;
 
-  /// Notes what is left out, now that the network is known, and fails unless the user has accepted that.
-  expected<unit> check_left_out();
+  /// Lets the nodes shape their links if the network cannot, for the reason `lack`. Notes what is still left out, and
+  /// fails unless the user has accepted that.
+  expected<unit> choose_links(const std::string& lack);
 
   /// These return what the machine of a node has in place of the paths in `value`, and of the current folder.
   virtual nlohmann::json translated(nlohmann::json value, const std::string& /*name*/) const { return value; }
@@ -63,25 +65,30 @@ private:
     std::optional<child_process> process;
     std::map<std::string, child_process> programs; ///< by the name of their engine
     bool wanted = false;                           ///< it should be running
+    bool is_ready = false;                         ///< in this life
     bool paused = false;
+    std::optional<error> untold;        ///< why it has not learned of its links after a pause
     disk_state disk = disk_state::good; ///< otherwise the node may end by itself
     std::uint32_t starts = 0;
     std::optional<time_ms> commit_ms;
     std::int64_t clock_ahead_ms = 0;
   };
 
-  expected<unit> make_network();
+  expected<std::string> make_network();
+  expected<std::string> let_nodes_shape_links();
   expected<child_process> launch(const std::string& name, process_spec spec);
   control_result read_ready_line(const std::string& name, step_scope& scope);
   expected<unit> start_program(const std::string& name, const program_launch& program, step_scope& scope);
   void cut(node_paths losing);
   void tell_cut(const std::string& name);
+  expected<unit> tell_links(const link_plan::node_set& names);
+  expected<unit> tell_links(const std::string& name);
   expected<unit> tell_commit_time(const std::string& name);
 
   const bool keep_, allows_incomplete_;
   std::unique_ptr<cluster_network> namespaces_;   ///< fixed after `prepare`
   std::map<std::string, node> nodes_;             ///< has all from the start
-  bool cuts_only_programs_ = false;               ///< there are no namespaces, but partitions work
+  std::unique_ptr<link_plan> links_;              ///< null unless the nodes shape their links; fixed after `prepare`
   std::atomic<bool> only_delays_ = false;         ///< a node has refused to lose messages
   std::mutex cut_mutex_;                          ///< guards the members below
   std::map<std::string, std::string> identities_; ///< by node

@@ -517,6 +517,8 @@ void read_cluster(object_reader& in, scenario_file& f, scenario_names& names, bo
   }
   f.used_engines = names.used_engines;
   f.shapes_links = names.shapes_links;
+  f.has_spikes = names.has_spikes;
+  for (const auto& link : f.scenario.links) f.has_spikes |= link.path.spike_permille > 0;
   f.runs_commands = names.runs_commands;
   f.stores_content = !names.contents.empty();
 }

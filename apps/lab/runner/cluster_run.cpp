@@ -308,7 +308,7 @@ expected<unit> cluster_run::bring_up() {
   step_scope scope{deadline_, abort_}; // each node has a limit of its own to be ready
   auto up = cluster_.prepare(scope);
   const auto& network = cluster_.platform().network;
-  if (up && (network.kind != "loopback" || !network.note.empty()))
+  if (up && (network.kind != "loopback" || !network.links.empty() || !network.note.empty()))
     shown_.note("network: " + network.kind + (network.links.empty() ? "" : ", " + network.links + " links") +
                 (network.note.empty() ? "" : "; " + network.note));
   if (up) up = cluster_.start_all(scope);

@@ -1,5 +1,5 @@
 // The steps that shape links, partition the network, and put nodes behind NATs. The first two kinds are skipped if the
-// nodes use this machine's loopback. Only the simulator has NATs.
+// run leaves them out. Only the simulator has NATs.
 #include "hanse/lab/steps/steps.hpp"
 
 #include "hanse/common/base/text_table.hpp"
@@ -38,6 +38,7 @@ step_action shape_link(step_reader& r) {
   auto nodes = r.nodes();
   if (nodes.empty()) nodes = r.names.nodes;
   const auto path = read_path(r.in);
+  r.names.has_spikes |= path.spike_permille > 0;
   return on_network([=](step_work& w) -> step_result {
     if (!w.nodes.platform().network.note.empty()) return step_outcome{0, w.nodes.platform().network.note, true};
     for (const auto& node : nodes) {

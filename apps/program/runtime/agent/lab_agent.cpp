@@ -58,6 +58,10 @@ expected<unit> lab_agent::equip(node_options& options) {
   }
   tuning->environment.observers.push_back(this);
   for (const auto& [kind, part] : parts_) tuning->environment.observers.push_back(part.get());
+  if (orders.shapes_links) {
+    HANSE_TRY(shaper_, link_shaper::make());
+    tuning->environment.observers.push_back(shaper_.get());
+  }
   options.tuning = std::move(tuning);
   options.on_start = [this, start_others = std::move(options.on_start)](node& n) -> expected<unit> {
     for (const auto& [kind, part] : parts_) part->starting(n);
@@ -92,6 +96,7 @@ void lab_agent::stop() {
 }
 
 control_result lab_agent::answer(control_request& r) {
+  if (shaper_ && r.in.has("links")) return shaper_->set_paths(r);
   const auto elapsed = r.in.number("elapsed_ms", 0, wire_number_max, 0);
   const auto settles = r.in.flag("settle");
   HANSE_CHECK(r.check());

@@ -8,6 +8,7 @@
 #include "hanse/lab/platforms/agent_files.hpp"
 #include "hanse/lab/workload/internal/work_site.hpp"
 #include "hanse/program/runtime/agent/disk_rewind.hpp"
+#include "hanse/program/runtime/agent/link_shaper.hpp"
 
 #include <condition_variable>
 #include <thread>
@@ -38,7 +39,7 @@ public:
   expected<unit> start(node& n);
   void stop(); ///< must be called before the node stops
 
-  /// The command `agent`. The first `elapsed_ms` starts the schedule, and `settle` ends it.
+  /// The command `agent`. The first `elapsed_ms` starts the schedule, and `settle` ends it. `links` sets paths.
   control_result answer(control_request& r);
 
   // --- for its parts ---
@@ -91,6 +92,7 @@ private:
   std::vector<key_pair> engine_keys_; ///< empty unless the nodes have the engine of the work
   std::map<identity, std::uint32_t> owners_;
   std::map<sim::action_kind, std::unique_ptr<misbehaviour>> parts_;
+  std::unique_ptr<link_shaper> shaper_; ///< null unless the orders ask for it
   std::function<void(const error&)> end_node_;
   std::atomic<node*> node_ = nullptr;
   std::atomic<bool> has_healed_ = false;

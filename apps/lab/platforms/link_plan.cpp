@@ -1,0 +1,94 @@
+#include "hanse/lab/platforms/link_plan.hpp"
+
+#include "hanse/lab/plan/links.hpp"
+#include "hanse/lab/plan/plan.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+namespace hanse::app {
+
+/// Datagrams pass no link, and the runner cannot know what the transport of a plug-in sends. A spool needs no network.
+std::string obstacle_to_shaping(const scenario_file& plan, const std::vector<std::string>& identities) {
+  for (std::size_t i = 0; i < plan.nodes.size(); ++i) {
+    const auto& n = plan.nodes[i];
+    if (identities[i].empty()) return "the key of " + n.name + " has a passphrase, or another node has the same key";
+    for (const auto& address : n.config.value("listen", nlohmann::json::array())) {
+      const auto text = address.get<std::string>();
+      if (!text.starts_with("tls:") && !text.starts_with("unix:") && !text.starts_with("spool:"))
+        return n.name + " listens at " + text + ", and nodes shape only tls:// and unix://";
+    }
+  }
+  return {};
+}
+
+link_plan::link_plan(const sim::scenario& s, std::vector<std::string> identities)
+    : scenario_(s), names_(sim::node_names(s)), identities_(std::move(identities)) {
+  undo_shapes();
+}
+
+std::size_t link_plan::index_of(const std::string& node) const {
+  return static_cast<std::size_t>(std::ranges::find(names_, node) - names_.begin());
+}
+
+link_plan::node_set link_plan::change_all() {
+  ++version_;
+  return {names_.begin(), names_.end()};
+}
+
+link_plan::node_set link_plan::shape(const std::string& node, const sim_path& path) {
+  const std::lock_guard lock{mutex_};
+  std::ranges::fill(paths_[index_of(node)], path);
+  return change_all();
+}
+
+link_plan::node_set link_plan::undo_shapes() {
+  const std::lock_guard lock{mutex_};
+  paths_.assign(names_.size(), std::vector(names_.size(), sim::path_for_all(scenario_, {0, 0})));
+  for (const auto& rule : sim::special_links(scenario_)) {
+    const auto senders = sim::nodes_of(scenario_, rule.from);
+    for (const auto to : sim::nodes_of(scenario_, rule.to))
+      for (const auto from : senders) paths_[to][from] = rule.path;
+  }
+  return change_all();
+}
+
+link_plan::node_set link_plan::block(const node_paths& paths) {
+  const std::lock_guard lock{mutex_};
+  node_paths changed;
+  std::ranges::set_symmetric_difference(blocked_, paths, std::inserter(changed, changed.end()));
+  blocked_ = paths;
+  ++version_;
+  node_set ends;
+  for (const auto& [from, to] : changed) ends.insert({from, to});
+  return ends;
+}
+
+link_plan::node_set link_plan::identify(const std::string& node, const std::string& identity) {
+  const std::lock_guard lock{mutex_};
+  return std::exchange(identities_[index_of(node)], identity) == identity ? node_set{node} : change_all();
+}
+
+nlohmann::json link_plan::way(std::size_t from, std::size_t to) const {
+  const auto& p = paths_[to][from];
+  return {{"latency_ms", {p.latency_min, p.latency_max}},
+          {"loss_permille", p.loss_permille},
+          {"bytes_per_second", p.bytes_per_second},
+          {"spike_permille", p.spike_permille},
+          {"spike_ms", p.spike_ms},
+          {"blocked", blocked_.contains({names_[from], names_[to]})}};
+}
+
+nlohmann::json link_plan::request_for(const std::string& node) {
+  const std::lock_guard lock{mutex_};
+  const auto own = index_of(node);
+  std::map<std::pair<nlohmann::json, nlohmann::json>, std::vector<std::string>> peers; // by their ways in and out
+  for (std::size_t other = 0; other < names_.size(); ++other)
+    if (other != own) peers[{way(other, own), way(own, other)}].push_back(identities_[other]);
+  auto links = nlohmann::json::array();
+  for (const auto& [ways, identities] : peers)
+    links.push_back({{"peers", identities}, {"in", ways.first}, {"out", ways.second}});
+  return {{"command", "agent"}, {"version", version_}, {"links", std::move(links)}};
+}
+
+} // namespace hanse::app
