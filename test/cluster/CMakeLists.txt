@@ -66,7 +66,7 @@ set_tests_properties(cluster_namespaces PROPERTIES LABELS cluster TIMEOUT 240 SK
 
 # As root, with iproute2 and openssh-server; skipped elsewhere.
 add_test(NAME cluster_hosts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/hosts.sh $<TARGET_FILE:hanse_program> $<TARGET_FILE:raft_plugin>)
-set_tests_properties(cluster_hosts PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
+set_tests_properties(cluster_hosts PROPERTIES LABELS cluster TIMEOUT 360 SKIP_RETURN_CODE 77)
 
 # As root, with iproute2 and python3; skipped elsewhere.
 add_test(NAME cluster_fault_report COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fault_report.sh $<TARGET_FILE:hanse_program>)

@@ -17,7 +17,8 @@ from scenario_kit import ECHO, HANSE, ROOT, Case, enter_namespaces, main
 enter_namespaces()
 PLUGIN = os.path.abspath(sys.argv.pop(2))
 TWO = [{"name": "a"}, {"name": "b", "engines": ECHO}]
-DATAGRAMS = [{"name": "a", "config": {"listen": ["tls://0.0.0.0:0", "dtls://0.0.0.0:0"]}}, TWO[1]]  # which nodes cannot shape
+DATAGRAMS = [  # which nodes cannot shape
+    {"name": "a", "config": {"schemes": ["tls", "dtls"], "listen": ["tls://10.9.0.1:0", "dtls://10.9.0.1:0"]}}, TWO[1]]
 ADD = {"do": "add"}
 FOR_EVER = {"do": "wait", "duration_ms": 600_000, "timeout_s": 700}
 

@@ -18,7 +18,7 @@ work=$(mktemp -d) started=()
 clean() {
   for process in "${started[@]}"; do kill "$process" 2>/dev/null || true; done
   wait
-  for network in $here $here-1 $here-2 $here-3; do ip netns del $network 2>/dev/null || true; done
+  for network in $here $here-1 $here-2 $here-3; do ip netns del "$network" 2>/dev/null || true; done
   rm -rf "$work"
 }
 trap clean EXIT

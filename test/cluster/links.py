@@ -38,11 +38,11 @@ def at_once(*steps, **more):
 
 
 class Links(Case):
-    def run_steps(self, *steps, nodes="abc", **keys):
+    def run_steps(self, *steps, nodes="abc", first=(ADD,), **keys):
         """Returns the records of all steps by their names."""
         nodes = [{"name": node} if isinstance(node, str) else node for node in nodes]
         report = self.run_scenario("cluster", {"network": "auto", "defaults": {"engines": ECHO + FILES}, "nodes": nodes,
-                                               "steps": [ADD, *steps], **keys})
+                                               "steps": [*first, *steps], **keys})
         self.assertEqual((report["complete"], report["network"]["kind"], report["network"]["links"]), (True, "loopback", "in-node"))
         return {step["name"]: step for step in report["steps"]}
 
@@ -54,6 +54,15 @@ class Links(Case):
         for path, least_ms in ("ab", 246), ("ac", 400), ("bd", 300):
             self.assertGreaterEqual(steps[path]["figures"]["p50_us"], 1000 * least_ms, path)
         self.assertLess(steps["bc"]["figures"]["p50_us"], 246_000)
+
+    def test_a_link_through_a_relay_has_the_latency_of_its_two_hops_only(self):
+        hidden = {"schemes": ["tls", "circuit"], "listen": [], "relay": {"through": ["${identity:c}"]}}
+        steps = self.run_steps(
+            ping("a", "b", True), load("a", "b"), first=[{**ADD, "nodes": [node, "c"]} for node in "ab"],
+            nodes=[{"name": "a", "config": hidden}, {"name": "b", "config": hidden},
+                   {"name": "c", "config": {"schemes": ["tls", "circuit"], "relay": {"forwards": True}}}],
+            links=[{"latency_ms": 20}, {"from": "a", "to": "b", "latency_ms": 1000}, {"from": "b", "to": "a", "latency_ms": 1000}])
+        self.assertTrue(80_000 <= steps["ab"]["figures"]["p50_us"] < 1_000_000, steps["ab"])
 
     def test_a_rate_limits_all_that_a_node_receives_and_all_that_it_sends(self):
         steps = self.run_steps({"do": "shape_link", "bytes_per_second": 2 * FILE_BYTES},

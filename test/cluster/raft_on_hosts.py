@@ -54,13 +54,13 @@ class Hosts(Case):
     def test_a_latency_shows_within_a_tenth_and_a_rate_holds(self):
         files = [{"name": "s", "type": "file_sender"}, {"name": "r", "type": "file_receiver"}]
         *_, calls, _, transfer = self.run_on_hosts({
-            "network": "auto", "links": [{"latency_ms": 200}], "nodes": [{"name": "n", "count": 3, "engines": ECHO + files}],
+            "network": "auto", "links": [{"latency_ms": 300}], "nodes": [{"name": "n", "count": 3, "engines": ECHO + files}],
             "steps": [{"do": "add"},
-                      {"do": "load", "from": ["n1", "n2"], "to": "n3/e", "protocol": "echo/1.0", "body": ["hi"], "per_second": 10, "seconds": 2},
+                      {"do": "load", "from": ["n1", "n2"], "to": "n3/e", "protocol": "echo/1.0", "body": ["hi"], "per_second": 10, "seconds": 3},
                       {"do": "shape_link", "node": "n2", "bytes_per_second": 256 << 10},
                       {"do": "send_file", "from": "n1/s", "to": "n2/r"}]})["steps"]
         print(calls["detail"], transfer["detail"], flush=True)
-        self.assertAlmostEqual(calls["figures"]["p50_us"], 400_000, delta=40_000)
+        self.assertAlmostEqual(calls["figures"]["p50_us"], 600_000, delta=60_000)
         self.assertGreater(transfer["elapsed_us"], 1_000_000)
 
 
