@@ -79,7 +79,7 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
         if (needs_outcome) --s->of_engine->outcomes[k];
         s->of_engine->finished += count;
       });
-  if (e.arrived - e.seen_finished >= watched_messages_min || e.all->total() >= busy_backlog_bytes) watched_.insert(to);
+  if (e.arrived - e.seen_finished > 1 || e.all->total() >= busy_backlog_bytes) watched_.insert(to);
   return ok();
 }
 
@@ -152,7 +152,7 @@ void backlog_table::tick(time_ms now, std::vector<std::pair<identity, engine_bac
     // One look may just have met a burst.
     if (e.times_behind >= (b.is_behind ? 1U : 2U) && !address.ref) reports.emplace_back(address.at, b);
     e.times_behind = b.is_behind ? std::min(e.times_behind + 1, 2U) : 0;
-    return !b.is_behind && b.messages < watched_messages_min;
+    return !b.is_behind && b.messages <= 1; // the progress of a single message needs no date
   });
 }
 

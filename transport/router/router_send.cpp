@@ -188,7 +188,9 @@ void router::admit(post&& p) {
   instead->kind = message_kind::fault; // or else the caller would wait for its timeout
   instead->body = shared_bytes{encode(
       fault_of({errc::in_doubt, "the request was handled, but its answer cannot be sent: " + taken.error().detail}))};
-  accept(post{*std::move(instead)});
+  post doubt;
+  doubt.message = *std::move(instead);
+  accept(std::move(doubt));
 }
 
 /// Returns the other node that a reliable answer is for. It is charged, because it has caused the answer.

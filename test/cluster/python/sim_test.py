@@ -89,7 +89,8 @@ class Programs(Test):
 
     def test_a_program_sees_the_same_machine_everywhere(self):
         here = sim.run(scenario(call("machine"))).calls()[0].result
-        os.environ.update(TZ="JST-9", LC_ALL="C", GLIBC_TUNABLES="glibc.cpu.hwcaps=-AVX2,-FMA")
+        os.environ.update(TZ="JST-9", LC_ALL="C", GLIBC_TUNABLES="glibc.cpu.hwcaps=-AVX2,-FMA",
+                          NPY_DISABLE_CPU_FEATURES="AVX2 FMA3 AVX512F AVX512_SKX")
         self.assertEqual(sim.run(scenario(call("machine"))).calls()[0].result, here)
         self.assertEqual((here["encoding"], here["cores"]), ("UTF-8", 1))
 

@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
+import importlib
 import locale
 import logging
 import os
@@ -117,6 +118,8 @@ class Plain:
 
     def machine(self, caller):
         rounded = [random.gauss(0, 1) + random.expovariate(1) for _ in range(20_000)]
+        with contextlib.suppress(ImportError):
+            rounded += importlib.import_module("numpy").exp(rounded).tolist()
         return {"time": time.asctime(), "encoding": locale.getencoding(), "cores": len(os.sched_getaffinity(0)) * os.cpu_count(),
                 "rounded": hash(tuple(rounded))}
 

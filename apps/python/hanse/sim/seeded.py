@@ -6,6 +6,7 @@ import operator
 import os
 import random
 import sys
+import warnings
 from typing import Any
 
 from . import clocks, hashes
@@ -20,6 +21,7 @@ def install() -> None:
     _replace_randomness()
     hashes.install()
     replace_functions(os, cpu_count=lambda: 1, sched_getaffinity=lambda pid: {0})
+    _choose_instructions()
 
 
 def seed(number: int) -> None:
@@ -29,6 +31,16 @@ def seed(number: int) -> None:
     clocks.start()
     if numpy := sys.modules.get("numpy.random"):
         numpy.seed(_entropy.getrandbits(32))
+
+
+def _choose_instructions() -> None:
+    """NumPy and its OpenBLAS round differently with the instructions that only some processors have."""
+    if os.uname().machine != "x86_64":
+        return
+    optional = "AVX F16C FMA3 AVX2 AVX512F AVX512CD AVX512_SKX AVX512_CLX AVX512_CNL AVX512_ICL AVX512_SPR X86_V3 X86_V4"
+    os.environ.pop("NPY_ENABLE_CPU_FEATURES", None)
+    os.environ.update(NPY_DISABLE_CPU_FEATURES=optional, OPENBLAS_CORETYPE="Nehalem", OPENBLAS_NUM_THREADS="1")
+    warnings.filterwarnings("ignore", "During parsing environment variable.*NPY_DISABLE_CPU_FEATURES")  # it names those it lacks
 
 
 def _random_bytes(size: int, flags: int = 0) -> bytes:
