@@ -38,6 +38,7 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/templates ${PROJECT_SOURCE_DIR}/app
   DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT development PATTERN README.md EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/apps/scenarios DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT runtime
   FILES_MATCHING PATTERN "*.json")
+install(FILES ${PROJECT_SOURCE_DIR}/apps/deploy/alerts.yml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/hanse COMPONENT runtime)
 # Debian requires the licence there, under this name. Both packages may be installed at once.
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE RENAME copyright DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/hanse
   COMPONENT runtime)

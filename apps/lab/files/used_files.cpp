@@ -39,6 +39,13 @@ public:
     }
   }
 
+  void add_judges(const std::vector<scenario_step>& steps) {
+    for (const auto& step : steps) {
+      if (step.kind == "check_python") add_word(step.names.front().substr(0, step.names.front().rfind(':')));
+      add_judges(step.steps);
+    }
+  }
+
 private:
   static bool is_file(const fs::path& path) {
     std::error_code missing;
@@ -98,6 +105,7 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
     for (const auto& plugin : config.value("plugins", nlohmann::json::array()))
       if (plugin.is_string()) finder.add_plugin(plugin.get<std::string>());
   }
+  finder.add_judges(plan.steps);
   for (const auto& name : more) HANSE_CHECK(finder.add_named(name));
   return std::move(finder.found);
 }

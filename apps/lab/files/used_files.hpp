@@ -13,9 +13,9 @@ struct used_files {
   std::string python;                      ///< the interpreter of the programs in Python, if there are any
 };
 
-/// Returns the plug-ins, the files that the commands of engines name, and the files and folders in `more`. A Python
-/// program brings the modules and packages beside it. A file outside of the current folder counts as installed if a
-/// command has its absolute path, unless it is a script. Errors, only for `more`: `not_found`, `io_error`.
+/// Returns the plug-ins, the judges, the files that the commands of engines name, and the files and folders in `more`.
+/// A Python program brings the modules and packages beside it. A file outside of the current folder counts as installed
+/// if a command has its absolute path, unless it is a script. Errors, only for `more`: `not_found`, `io_error`.
 expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more);
 
 } // namespace hanse::app

@@ -115,6 +115,10 @@ void cluster_host_command(command_context& c, const host_command_options& o) {
 void add_process_options(CLI::App& command, cluster_arguments& a) {
   command.add_flag("--allow-incomplete", a.allows_incomplete,
                    "Run although processes cannot apply some faults or links here; the results then say so");
+  add_host_options(command, a);
+}
+
+void add_host_options(CLI::App& command, cluster_arguments& a) {
   command.add_option("--copy", a.copies, "One more file or folder that the hosts need")
       ->type_name("PATH")
       ->allow_extra_args(false)

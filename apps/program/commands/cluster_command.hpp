@@ -26,6 +26,9 @@ void exit_by(command_context& c, verdict_kind kind);
 /// Returns whether a long command says how far it is. It does so on standard error, if that is a terminal.
 bool shows_progress();
 
+/// Adds the options that go with the command's own option `--hosts`.
+void add_host_options(CLI::App& command, cluster_arguments& a);
+
 /// Adds the options that all runs of processes have, beside the command's own option `--hosts`.
 void add_process_options(CLI::App& command, cluster_arguments& a);
 

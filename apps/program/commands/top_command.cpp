@@ -95,6 +95,7 @@ struct top_options {
 };
 
 void print_once(command_context& c, observer& nodes, const top_options& o, const stop_event& abort) {
+  nodes.await_findings(&abort);
   auto view = nodes.look(answer_wait, &abort);
   if (abort.wait_until(steady_now() + milliseconds{static_cast<int>(1000 * o.interval_s)})) return;
   view = nodes.look(answer_wait, &abort);
@@ -116,7 +117,7 @@ void print_once(command_context& c, observer& nodes, const top_options& o, const
 void watch(observer& nodes, const stop_event& abort) {
   terminal screen;
   auto shown = top_section::all;
-  constexpr const char* names[top_sections] = {"all", "nodes", "links", "domains", "topics", "drops"};
+  constexpr const char* names[top_sections] = {"all", "nodes", "links", "domains", "topics", "drops", "findings"};
   while (!abort.is_set()) {
     const auto view = nodes.look(answer_wait, &abort);
     const auto next = steady_now() + redraw;
@@ -146,7 +147,7 @@ void show_top(command_context& c, const top_options& o) {
 
 void add_top_command(CLI::App& program, command_context& context) {
   auto [t, o] = add_command(program, context, "top",
-                            "Watch nodes in the terminal: links, rates, drops, domains, topics", show_top,
+                            "Watch nodes in the terminal: faults, links, rates, drops, domains, topics", show_top,
                             "On a terminal: Tab shows one section alone, q or Ctrl-C ends.\n\n"
                             "Example:\n  hanse top --socket a/data/control.sock --socket b/data/control.sock");
   t.add_option("--cluster", o.cluster, "A directory with a directory for each node, as `cluster run --keep` leaves it")

@@ -73,6 +73,7 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
 
 void runtime_backend::add_commands() {
   const command_table others{{"dial_engine", command_of(dial_engine, parts_)},
+                             {"findings", command_of(&recent_findings::answer, findings_)},
                              {"host_engine", command_of(&program_engines::host, program_engines_)},
                              {"reload", command_of(&runtime_backend::reload, *this)},
                              {"remote", command_of(ask_remote, parts_, life_)},
@@ -90,7 +91,7 @@ void runtime_backend::add_commands() {
 expected<unit> runtime_backend::start(const std::function<void(node_options&)>& simulate) {
   HANSE_CHECK(engines_.lock()->add_plugins());
   HANSE_CHECK(reloader_.start(config_));
-  HANSE_TRY(health_, config_.metrics.port == 0 ? health_ : serve_health(config_.metrics, system_, life_));
+  HANSE_TRY(health_, config_.metrics.port == 0 ? health_ : serve_health(config_, system_, life_, findings_));
   HANSE_TRY(auto options, configured_options(config_, key_, config_.control.testing && !simulate));
   options.on_fatal = [this](const error& why) { life_.request_end(why); };
   options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };

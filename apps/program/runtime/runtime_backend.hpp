@@ -7,6 +7,7 @@
 #include "hanse/program/runtime/log_file.hpp"
 #include "hanse/program/runtime/memory_guard.hpp"
 #include "hanse/program/runtime/program_subscriptions.hpp"
+#include "hanse/program/runtime/recent_findings.hpp"
 #include "hanse/program/runtime/runtime_clients.hpp"
 
 namespace hanse::app {
@@ -55,6 +56,7 @@ private:
   caf::actor_system& system_;
   const engine_key_files engine_keys_;
   guarded_engines engines_;
+  recent_findings findings_{*this};
   std::shared_ptr<void> health_; ///< null without metrics
   std::unique_ptr<node> node_;
   node_parts parts_; ///< of `node_`

@@ -1,6 +1,8 @@
 #include "hanse/program/runtime/runtime_health.hpp"
 
+#include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/http_server.hpp"
+#include "hanse/common/json/json_field.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/telemetry/collector/prometheus.hpp>
@@ -13,6 +15,8 @@
 namespace hanse::app {
 
 namespace {
+
+constexpr std::chrono::seconds scrape_wait{3}; // for findings; less: a slow examination shows one scrape later
 
 /// Processor time and memory of this process, under the names that Prometheus' own clients use.
 std::string process_metrics() {
@@ -37,17 +41,47 @@ std::string with_valid_names(std::string text) {
   return text;
 }
 
+std::string metric_label(const char* name, const std::string& value) {
+  std::string text = std::string{name} + "=\"";
+  for (const char c : printable(value)) text += c == '"' || c == '\\' ? std::string{'\\', c} : std::string{c};
+  return text + '"';
+}
+
+/// Returns a sample for each finding that is not ok, and one for each number of a finding.
+std::string finding_metrics(const std::string& node, const nlohmann::json& findings) {
+  std::map<std::string, std::map<std::string, std::string>> gauges; // values by name and labels
+  for (const auto& f : findings) {
+    auto labels = metric_label("node", node);
+    const auto add_label = [&](const char* key) {
+      if (!field(f, key).empty()) labels += ',' + metric_label(key, f.at(key).get<std::string>());
+    };
+    add_label("subject");
+    const auto numbers = f.value("gauges", nlohmann::json::object());
+    for (const auto& [name, value] : numbers.items()) gauges["hanse_" + name][labels] = value.dump();
+    for (const auto* key : {"about", "level", "advice"}) add_label(key);
+    if (f.at("ok") != true) gauges["hanse_finding"][labels] = "1";
+  }
+  std::string text;
+  for (const auto& [name, samples] : gauges) {
+    text += "# HELP " + name + " From hanse node doctor; see docs/reference/watching.md.\n# TYPE " + name + " gauge\n";
+    for (const auto& [labels, value] : samples) text += name + '{' + labels + "} " + value + '\n';
+  }
+  return text;
+}
+
 } // namespace
 
-expected<std::shared_ptr<void>> serve_health(const metrics_config& config, caf::actor_system& system,
-                                             const node_life& life) {
+expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::actor_system& system,
+                                             const node_life& life, recent_findings& findings) {
   auto server = std::make_shared<http_server>(4);
   auto& http = server->http;
   http.set_keep_alive_max_count(1); // an idle connection would keep its worker from the next health check
-  http.Get("/metrics", [&system](const httplib::Request&, httplib::Response& res) {
+  http.Get("/metrics", [&](const httplib::Request&, httplib::Response& res) {
     caf::telemetry::collector::prometheus collector;
     const auto text = collector.collect_from(system.metrics());
-    res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics(), "text/plain; version=0.0.4");
+    const auto found = life.is_ready() ? finding_metrics(config.name, findings.get(scrape_wait).at("findings")) : "";
+    res.set_content(with_valid_names({text.begin(), text.end()}) + process_metrics() + found,
+                    "text/plain; version=0.0.4");
   });
   http.Get("/healthz", [&life](const httplib::Request&, httplib::Response& res) {
     const bool has_failed = life.has_failed();
@@ -59,7 +93,9 @@ expected<std::shared_ptr<void>> serve_health(const metrics_config& config, caf::
     res.status = ready ? 200 : 503;
     res.set_content(ready ? "ready\n" : "the node is starting or stopping\n", "text/plain");
   });
-  if (const auto port = server->start(config.address, config.port, "choose another one in the configuration"); !port)
+  if (const auto port =
+          server->start(config.metrics.address, config.metrics.port, "choose another one in the configuration");
+      !port)
     return error{port.code(), "metrics: " + port.error().detail};
   return std::shared_ptr<void>{std::move(server)};
 }

@@ -1,7 +1,8 @@
-// Serves metrics, from CAF's registry, and health checks over HTTP.
+// Serves metrics, from CAF's registry and the node's findings, and health checks over HTTP.
 #pragma once
 
 #include "hanse/program/runtime/node_life.hpp"
+#include "hanse/program/runtime/recent_findings.hpp"
 
 #include <caf/fwd.hpp>
 
@@ -9,7 +10,7 @@ namespace hanse::app {
 
 /// Serves /metrics (Prometheus), /healthz (200 unless the node has failed) and /readyz (200 while `life` is ready)
 /// until the result is destroyed. Errors: `already_exists` (the port is in use), `io_error`.
-expected<std::shared_ptr<void>> serve_health(const metrics_config& config, caf::actor_system& system,
-                                             const node_life& life);
+expected<std::shared_ptr<void>> serve_health(const node_config& config, caf::actor_system& system,
+                                             const node_life& life, recent_findings& findings);
 
 } // namespace hanse::app

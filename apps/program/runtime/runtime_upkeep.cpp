@@ -23,6 +23,9 @@ namespace {
 
 constexpr std::int64_t clock_difference_max_ms = 5000; ///< a larger difference is reported
 constexpr std::uintmax_t disk_free_min = 1 << 30;      ///< bytes; less is reported
+constexpr time_ms stuck_after_ms = 20'000;             ///< less: a handler that is only slow is reported
+constexpr int topic_looks = 10;                        ///< a topic lags if events wait at each of these looks
+constexpr std::chrono::milliseconds topic_look_every{200};
 
 expected<std::size_t> count_open_requests(const node_parts& n) {
   std::size_t count = 0;
@@ -98,33 +101,59 @@ control_result backup(const node_parts& n, const node_config& config, const node
   return json{{"directory", directory.string()}};
 }
 
-json finding(const char* about, bool is_good, std::string says, const char* advice) {
-  return {{"about", about}, {"ok", is_good}, {"says", std::move(says)}, {"advice", is_good ? "" : advice}};
+/// `subject` is the name of the engine, topic or peer, if a node can have several findings `about` the same.
+json finding(const char* about, bool is_good, std::string says, const char* advice, const std::string& subject = {}) {
+  return {{"about", about},     {"ok", is_good},           {"level", is_good ? "ok" : "fault"},
+          {"subject", subject}, {"says", std::move(says)}, {"advice", is_good ? "" : advice}};
 }
 
-json examine_clock(const node_parts& n, const std::vector<peer_info>& peers) {
+/// Marks a finding that a working node may have for good, so that it raises no alert.
+json as_hint(json found) {
+  if (found.at("ok") != true) found["level"] = "hint";
+  return found;
+}
+
+/// Adds the number that a finding rests on. It becomes the metric hanse_NAME.
+json with_gauge(json found, const char* name, json value) {
+  found["gauges"][name] = std::move(value);
+  return found;
+}
+
+/// Returns the name of a peer or an engine, or else its short identity.
+std::string shown_name(const auto& named) {
+  return named.name.empty() ? to_short_string(named.id) : named.name;
+}
+
+/// Compares the clock with the median peer, so that one peer with a wrong clock does not count against this node.
+json examine_clock(const node_parts& n, std::vector<peer_info> peers) {
+  const auto with_offset = [](json found, std::int64_t own_ahead_ms) {
+    return with_gauge(std::move(found), "clock_offset_seconds", static_cast<double>(own_ahead_ms) / 1000);
+  };
   const auto since_set = static_cast<std::int64_t>(wall_clock_ms() - n.node->services().now_ms());
   if (std::abs(since_set) > clock_difference_max_ms)
-    return finding("clock", false, "the system's clock was set while the node ran", "Restart the node.");
-  std::vector<std::int64_t> ahead_ms;
-  for (const auto& p : peers)
-    if (p.load.clock_ahead_ms) ahead_ms.push_back(*p.load.clock_ahead_ms);
-  if (ahead_ms.empty()) return finding("clock", true, "no peer to compare it with", "");
-  const auto middle = ahead_ms.begin() + static_cast<std::ptrdiff_t>(ahead_ms.size() / 2);
-  std::ranges::nth_element(ahead_ms, middle);
-  return finding("clock", std::abs(*middle) <= clock_difference_max_ms,
-                 "the clocks of " + std::to_string(ahead_ms.size()) + " peers are " +
-                     duration_text(static_cast<std::uint64_t>(std::abs(*middle)) * 1000) +
-                     (*middle < 0 ? " behind" : " ahead"),
-                 "Let this machine set its clock by NTP, then restart the node.");
+    return with_offset(finding("clock", false, "the system's clock was set while the node ran", "Restart the node."),
+                       -since_set);
+  std::erase_if(peers, [](const peer_info& p) { return !p.load.clock_ahead_ms; });
+  if (peers.empty()) return finding("clock", true, "no peer to compare it with", "");
+  const auto middle = peers.begin() + static_cast<std::ptrdiff_t>((peers.size() - 1) / 2);
+  std::ranges::nth_element(peers, middle, {}, [](const peer_info& p) { return std::abs(*p.load.clock_ahead_ms); });
+  const auto ahead_ms = *middle->load.clock_ahead_ms;
+  const bool is_good = std::abs(ahead_ms) <= clock_difference_max_ms, has_one = peers.size() == 1;
+  const auto says = (has_one ? "the clock of " + shown_name(*middle) + ", its only peer, is "
+                             : "the clocks of " + std::to_string(peers.size()) + " peers are ") +
+                    duration_text(static_cast<std::uint64_t>(std::abs(ahead_ms)) * 1000) +
+                    (ahead_ms < 0 ? " behind" : " ahead");
+  return with_offset(finding("clock", is_good, says, "Let this machine set its clock by NTP, then restart the node."),
+                     -ahead_ms);
 }
 
 json examine_disk(const node_config& config) {
   std::error_code failed;
   const auto space = fs::space(config.data_dir, failed);
-  return finding("disk", !failed && space.available >= disk_free_min,
-                 failed ? failed.message() : size_text(space.available) + " free in " + config.data_dir,
-                 "Make room on that disk: a node stops when it is full.");
+  auto found = finding("disk", !failed && space.available >= disk_free_min,
+                       failed ? failed.message() : size_text(space.available) + " free in " + config.data_dir,
+                       "Make room on that disk: a node stops when it is full.");
+  return failed ? found : with_gauge(std::move(found), "disk_free_bytes", space.available);
 }
 
 void examine_given_up_messages(const node_parts& n, json& findings) {
@@ -133,7 +162,7 @@ void examine_given_up_messages(const node_parts& n, json& findings) {
     return findings.push_back(finding("messages", false, to_string(engines.error()), "See the node's log."));
   for (const auto& name : *engines)
     findings.push_back(finding("messages", false, name + " has given up messages",
-                               "See `hanse engine failed`, then retry or drop each of them."));
+                               "See `hanse engine failed`, then retry or drop each of them.", name));
 }
 
 json examine_descriptors(const node_config& config) {
@@ -170,7 +199,7 @@ bool examine_relays(const node_parts& n, const std::vector<peer_info>& peers, js
     const auto name = p == peers.end() || p->name.empty() ? relay : p->name;
     findings.push_back(finding("relay", is_linked,
                                (is_linked ? "others reach this node through " : "no link to the relay ") + name,
-                               "Is it running, and is its port open? Others cannot reach this node through it."));
+                               "Is it running, and is its port open? Others cannot reach this node through it.", name));
   }
   if (const auto relayed = std::ranges::count_if(peers, [](const auto& p) { return p.load.is_relayed; }))
     findings.push_back(finding(
@@ -182,23 +211,25 @@ bool examine_relays(const node_parts& n, const std::vector<peer_info>& peers, js
 void examine_peers(const std::vector<peer_info>& peers, json& findings) {
   std::string older;
   for (const auto& p : peers) {
-    const auto name = p.name.empty() ? to_short_string(p.id) : p.name;
+    const auto name = shown_name(p);
     if (p.trouble == errc::already_exists)
       findings.push_back(finding("key", false, "another node runs with this node's key, says " + name,
-                                 "Stop the one that should not run, and give it a key of its own."));
+                                 "Stop the one that should not run, and give it a key of its own.", name));
     else if (p.pinned && !p.connected)
-      findings.push_back(finding("peer", false, name + ": " + to_string(p.trouble), "Is it running? See its log."));
+      findings.push_back(
+          finding("peer", false, name + ": " + to_string(p.trouble), "Is it running? See its log.", name));
     if (p.load.measured_ms != 0 && !p.load.clock_ahead_ms) older += " " + name;
   }
-  findings.push_back(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "older peers:" + older,
-                             "Upgrade them; they work together with this node, but don't tell it the time."));
+  findings.push_back(as_hint(finding("version", older.empty(), older.empty() ? HANSE_VERSION : "older peers:" + older,
+                                     "Upgrade them; they work together with this node, but don't tell it the time.")));
 }
 
 void examine_copies(engine_host& h, json& findings) {
   for (const auto& [id, e] : h.records().all())
     if (e.place == engine_place::here && !h.is_running(id))
       if (const auto copy = copy_of(h.node(), id); copy && copy->stopped != errc::none)
-        findings.push_back(finding("engine", false, copy->stopped.detail, "See docs/guide/copies.md."));
+        findings.push_back(
+            finding("engine", false, copy->stopped.detail, "See docs/guide/copies.md.", to_short_string(id)));
 }
 
 /// Names the engines that anybody may call without having said so, if the node is in a private domain.
@@ -209,12 +240,12 @@ expected<unit> examine_callers(const node_parts& n, json& findings) {
   HANSE_TRY(const auto engines, n.node->local_engines());
   std::string open;
   for (const auto& e : engines)
-    if (!e.access && !e.protocols.empty() && !e.is_leased)
-      open += (open.empty() ? "" : ", ") + (e.name.empty() ? to_short_string(e.id) : e.name);
-  findings.push_back(finding("callers", open.empty(),
-                             open.empty() ? "each engine says who may call it"
-                                          : "the node is in a private domain, but anybody may call " + open,
-                             "Give each engine \"callers\", such as {\"members_of\": DOMAIN} or {\"anybody\": true}."));
+    if (!e.access && !e.protocols.empty() && !e.is_leased) open += (open.empty() ? "" : ", ") + shown_name(e);
+  findings.push_back(
+      as_hint(finding("callers", open.empty(),
+                      open.empty() ? "each engine says who may call it"
+                                   : "the node is in a private domain, but anybody may call " + open,
+                      "Give each engine \"callers\", such as {\"members_of\": DOMAIN} or {\"anybody\": true}.")));
   return ok();
 }
 
@@ -222,23 +253,49 @@ expected<unit> examine_backlogs(const node_parts& n, json& findings) {
   HANSE_TRY(const auto engines, n.node->local_engines());
   for (const auto& e : engines) {
     const auto& b = e.backlog;
-    if (!b.is_behind) continue;
-    auto says = (e.name.empty() ? to_short_string(e.id) : e.name) + " is behind: " + std::to_string(b.messages) +
+    const bool is_stuck = b.messages > 0 && b.silent_ms >= stuck_after_ms;
+    if (!b.is_behind && !is_stuck) continue;
+    auto says = shown_name(e) + (is_stuck ? " is stuck: " : " is behind: ") + std::to_string(b.messages) +
                 " messages of " + size_text(b.size_bytes) + " wait, and " + std::to_string(b.refused) + " were refused";
     if (b.silent_ms >= 1000) says += "; it has finished none for " + duration_text(b.silent_ms * 1000);
     findings.push_back(finding("load", false, std::move(says),
-                               "Find out what its handlers wait for, or let more members serve its domain."));
+                               "Find out what its handlers wait for, or let more members serve its domain.",
+                               shown_name(e)));
+  }
+  return ok();
+}
+
+/// Reports the topics whose events keep waiting for earlier ones. A short wait is usual, so it looks several times.
+expected<unit> examine_topics(const node_parts& n, json& findings) {
+  std::map<identity, topic_report> lagging;
+  for (int look = 0; look < topic_looks && (look == 0 || !lagging.empty()); ++look) {
+    if (look > 0) std::this_thread::sleep_for(topic_look_every);
+    HANSE_TRY(const auto reports, n.topics->reports());
+    const auto before = std::exchange(lagging, {});
+    for (const auto& r : reports)
+      if (const auto& id = r.info.advert.value.topic;
+          r.info.multicast.pending > 0 && (look == 0 || before.contains(id)))
+        lagging.emplace(id, r);
+  }
+  for (const auto& [id, r] : lagging) {
+    const auto name = r.info.advert.value.name.empty() ? to_short_string(id) : r.info.advert.value.name;
+    const auto waiting = r.info.multicast.pending;
+    findings.push_back(with_gauge(
+        finding("topic", false, name + " lags: " + std::to_string(waiting) + " events wait for earlier ones",
+                "See `hanse peers` for links that are lossy or down, and start the members that are away.", name),
+        "topic_waiting_events", waiting));
   }
   return ok();
 }
 
 control_result doctor(const node_parts& n, const node_config& config, guarded_engines& engines) {
   HANSE_TRY(const auto peers, n.node->peers());
-  json findings{examine_clock(n, peers), examine_disk(config), examine_descriptors(config)};
-  if (!examine_relays(n, peers, findings)) findings.push_back(examine_reachability(n, peers));
+  json findings{examine_clock(n, peers), examine_disk(config), as_hint(examine_descriptors(config))};
+  if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
+  HANSE_CHECK(examine_topics(n, findings));
   examine_copies(*engines.lock(), findings);
   examine_given_up_messages(n, findings);
   return json{{"findings", findings}};

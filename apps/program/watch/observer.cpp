@@ -17,6 +17,7 @@ using nlohmann::json;
 using std::chrono::milliseconds;
 
 constexpr std::uint64_t watched_engines_max = 256; ///< listed for each node; more take too long for one refresh
+constexpr milliseconds examination_wait{5000};     ///< less: a snapshot may lack the findings of a busy node
 
 /// A request to a node, where its answer goes, and the list in the answer that is wanted; "": all of it.
 struct question {
@@ -26,7 +27,7 @@ constexpr question questions[] = { // a node may not know the later ones
     {"status", "status", ""},           {"peers", "links", "peers"},
     {"counters", "counters", ""},       {"domain_status", "domains", "domains"},
     {"topic_list", "topics", "topics"}, {"engines", "engines", "engines"},
-    {"block_stat", "blocks", ""}};
+    {"block_stat", "blocks", ""},       {"findings", "findings", "findings"}};
 
 json list_at(const json& object, const char* key) {
   const auto i = object.find(key);
@@ -63,8 +64,11 @@ control_result query_node(const fs::path& socket, milliseconds wait, const stop_
     json request{{"command", command}};
     if (request["command"] == "engines" && number_at(answers["status"], "engines") > watched_engines_max)
       request["count"] = watched_engines_max;
+    if (request["command"] == "findings") request["timeout_ms"] = left().count() / 4;
     auto answer = session.ask(request, left());
     if (answer.code() == errc::bad_value && request.erase("count") > 0) answer = session.ask(request, left()); // 0.2
+    if (answer.code() == errc::bad_value && request["command"] == "findings") // before 0.6
+      answer = session.ask({{"command", "doctor"}}, left());
     const auto fatal = !answer && (answer.error() == errc::timed_out || answer.error() == errc::link_closed ||
                                    answer.error() == errc::cancelled || answers.empty());
     if (fatal) return answer.error();
@@ -139,7 +143,7 @@ json describe(node_memory& memory, json answers, double at_s) {
       topic[key] = count(memory, topic.value("topic", "") + "/" + key, topic.value(key, json()), at_s);
   std::erase_if(answers["engines"].get_ref<json::array_t&>(), [](const json& e) { return !e.value("local", false); });
   node["engine_count"] = std::max<std::uint64_t>(answers["engines"].size(), number_at(answers["status"], "engines"));
-  for (const auto* key : {"links", "engines", "domains", "topics", "blocks"})
+  for (const auto* key : {"links", "engines", "domains", "topics", "blocks", "findings"})
     if (answers.contains(key)) node[key] = answers[key];
   memory.at_s = at_s;
   return node;
@@ -148,6 +152,14 @@ json describe(node_memory& memory, json answers, double at_s) {
 } // namespace
 
 observer::observer(std::vector<fs::path> sockets) : sockets_(std::move(sockets)), memories_(sockets_.size()) {}
+
+void observer::await_findings(const stop_event* cancel) const {
+  ask_all(sockets_, [&](const fs::path& socket) -> control_result {
+    HANSE_CHECK(ask_node(socket, {{"command", "status"}}, answer_wait, cancel)); // the look reports a node that hangs
+    return ask_node(socket, {{"command", "findings"}, {"timeout_ms", examination_wait.count()}},
+                    examination_wait + answer_wait, cancel);
+  });
+}
 
 json observer::look(milliseconds wait, const stop_event* cancel) {
   const auto answers = ask_all(sockets_, [&](const fs::path& socket) { return query_node(socket, wait, cancel); });

@@ -37,6 +37,9 @@ public:
   /// See docs/reference/watching.md.
   nlohmann::json look(std::chrono::milliseconds wait, const stop_event* cancel = nullptr);
 
+  /// Lets the nodes examine themselves, and waits for that. Otherwise a first look lacks findings that take long.
+  void await_findings(const stop_event* cancel) const;
+
   const std::vector<std::filesystem::path>& sockets() const noexcept { return sockets_; }
 
 private:

@@ -22,6 +22,7 @@ constexpr std::size_t rows_least = 2; ///< rows of each section before another o
 struct section {
   top_section which;
   std::vector<screen_line> lines; ///< the first is the heading
+  std::size_t urgent = 0;         ///< so many of them come before those of other sections, up to half of the screen
 };
 
 std::string number_text(double value) {
@@ -94,6 +95,41 @@ section made_of(top_section which, const text_table& table, const std::set<std::
   return s;
 }
 
+/// Returns what is wrong at a node, either its faults or its hints.
+std::vector<json> findings_at(const json& node, bool wants_hints) {
+  std::vector<json> found;
+  for (const auto& f : node.value("findings", json::array()))
+    if (!f.value("ok", true) && (field(f, "level") == "hint") == wants_hints) found.push_back(f);
+  return found;
+}
+
+/// Breaks a text at spaces, and indents its further lines.
+void add_wrapped(section& s, std::string text, line_kind kind, std::size_t width) {
+  for (auto end = text.rfind(' ', width); width_of(text) > width && end != text.npos && end > 1;
+       end = text.rfind(' ', width)) {
+    s.lines.push_back({text.substr(0, end), kind});
+    text = ' ' + text.substr(end);
+  }
+  s.lines.push_back({width_of(text) > width ? printable(text, width - 1) : text, kind});
+}
+
+/// Lists the faults, and then the hints. Each has its node and its remedy, so its lines are wrapped and not cut.
+section findings_of(const json& view, std::size_t width) {
+  section s{top_section::findings, {{"FINDINGS", line_kind::heading}}};
+  const auto nodes = answering(view);
+  for (const bool is_hint : {false, true}) {
+    for (const auto& n : nodes)
+      for (const auto& f : findings_at(n, is_hint)) {
+        add_wrapped(s, name_of(n) + ": " + field(f, "about") + (is_hint ? " (hint): " : ": ") + field(f, "says"),
+                    is_hint ? line_kind::plain : line_kind::alarm, width);
+        add_wrapped(s, "  " + field(f, "advice"), line_kind::plain, width);
+      }
+    if (!is_hint) s.urgent = s.lines.size() + 1; // the last line may have to count the rest
+  }
+  if (s.lines.size() == 1) s.lines.clear();
+  return s;
+}
+
 section nodes_of(const json& view, std::size_t width) {
   text_table table{
       {"NODE", "up", ">links", ">engines", ">msg/s in", ">out", ">bytes/s in", ">out", ">drops/s", "note"}};
@@ -108,10 +144,13 @@ section nodes_of(const json& view, std::size_t width) {
     sum drops;
     for (const auto& [reason, counter] : n.at("drops").items()) drops.add(counter);
     if (n.at("drops").empty() && !view.at("interval_ms").is_null()) drops.per_s = 0;
+    std::set<std::string> faults;
+    for (const auto& f : findings_at(n, false)) faults.insert(field(f, "about"));
+    if (!faults.empty()) alarms.insert(table.size());
     table.add({name_of(n), duration_text(n.value("uptime_ms", std::uint64_t{0}) * 1000), std::to_string(links),
                std::to_string(n.value("engine_count", n.at("engines").size())), rate(n.at("messages").at("received")),
                rate(n.at("messages").at("sent")), byte_rate(n.at("bytes").at("received")),
-               byte_rate(n.at("bytes").at("sent")), drops.rate_text()});
+               byte_rate(n.at("bytes").at("sent")), drops.rate_text(), joined({faults.begin(), faults.end()})});
   }
   return made_of(top_section::nodes, table, alarms, width);
 }
@@ -233,12 +272,12 @@ section drops_of(const json& view, std::size_t width) {
   return made_of(top_section::drops, table, {}, width);
 }
 
-/// Returns how many lines each section gets: first up to `rows_least` rows each, then one more in turn.
+/// Returns how many lines each section gets: first its urgent ones or `rows_least` rows, then one more in turn.
 std::vector<std::size_t> shares(const std::vector<section>& sections, std::size_t height) {
   std::vector<std::size_t> given;
   std::size_t used = 0;
   for (const auto& s : sections) {
-    const auto least = std::min(s.lines.size(), 1 + rows_least);
+    const auto least = std::min(s.lines.size(), std::max(1 + rows_least, std::min(s.urgent, height / 2)));
     given.push_back(used + least <= height ? least : 0);
     used += given.back();
   }
@@ -256,6 +295,8 @@ std::string title(const json& view, std::size_t width, const std::string& hint) 
   std::string text = "hanse top: ";
   text += nodes.size() == 1 ? "1 node" : std::to_string(nodes.size()) + " nodes";
   if (up < nodes.size()) text += ", " + std::to_string(nodes.size() - up) + " without an answer";
+  const auto faulty = std::ranges::count_if(nodes, [](const json& n) { return !findings_at(n, false).empty(); });
+  if (faulty > 0) text += ", " + std::to_string(faulty) + " with faults";
   if (view.at("interval_ms").is_null())
     text += "; no rates yet";
   else
@@ -270,7 +311,7 @@ std::vector<screen_line> draw_top(const json& view, std::size_t width, std::size
                                   const std::string& hint) {
   width = std::max<std::size_t>(width, 20);
   std::vector<section> sections;
-  for (auto* draw : {nodes_of, links_of, domains_of, topics_of, drops_of}) {
+  for (auto* draw : {findings_of, nodes_of, links_of, domains_of, topics_of, drops_of}) {
     auto s = draw(view, width);
     if (!s.lines.empty() && (shown == top_section::all || shown == s.which)) sections.push_back(std::move(s));
   }

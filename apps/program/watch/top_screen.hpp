@@ -1,4 +1,4 @@
-// Formats the observer's data as lines of text of a given size: nodes, links, domains, topics, drops.
+// Formats the observer's data as lines of text of a given size: findings, nodes, links, domains, topics, drops.
 #pragma once
 
 #include <cstddef>
@@ -16,9 +16,9 @@ struct screen_line {
 };
 
 /// What is shown. `all` divides the height among all sections that have rows.
-enum class top_section : std::uint8_t { all, nodes, links, domains, topics, drops };
+enum class top_section : std::uint8_t { all, nodes, links, domains, topics, drops, findings };
 
-inline constexpr std::size_t top_sections = 6;
+inline constexpr std::size_t top_sections = 7;
 
 /// Returns at most `height` lines and counts the rest in "… 12 more". 0 means no limit.
 std::vector<screen_line> draw_top(const nlohmann::json& view, std::size_t width, std::size_t height,

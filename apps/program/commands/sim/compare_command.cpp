@@ -3,10 +3,10 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/common/json/json_field.hpp"
-#include "hanse/lab/figures/finished_runs.hpp"
-#include "hanse/lab/files/used_files.hpp"
-#include "hanse/program/commands/cluster_command.hpp"
+#include "hanse/program/commands/sim/compare_summary.hpp"
 #include "hanse/program/commands/sim/exit_guard.hpp"
+#include "hanse/program/commands/sim/shards.hpp"
+#include "hanse/program/commands/sim/summary_report.hpp"
 
 #include <CLI/CLI.hpp>
 #include <sstream>
@@ -18,18 +18,19 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr std::size_t variants_max = 64;
-constexpr const char* progress_file = "compare-progress.jsonl";
 
-struct compare_arguments : cluster_arguments {
+struct compare_arguments : shard_arguments {
   std::vector<std::string> variants, vary;
   std::uint32_t seeds = 10;
   std::uint64_t from_seed = 1;
   std::uint32_t interval_ms = 500;
   bool processes = false;
-  std::string out = ".";
+
+  /// With shards, the hosts do a shard each. Otherwise they share the nodes of each run.
+  bool spreads_nodes() const { return !hosts.empty() && shards == 0; }
 
   scenario_runner runner() const {
-    return processes || !hosts.empty() ? scenario_runner::processes : scenario_runner::simulator;
+    return processes || spreads_nodes() ? scenario_runner::processes : scenario_runner::simulator;
   }
 };
 
@@ -38,7 +39,6 @@ struct scenario_variant {
   std::string name;
   std::string text; ///< on one line, which takes much less memory than its JSON values and their lines
   scenario_variables variables;
-  std::string setup = {}; ///< see finished_runs
 };
 
 /// Applies a change to the scenario. "a.b=1,c=2" sets values, "plumtree/1" selects a dissemination protocol with its
@@ -200,9 +200,9 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
 /// Returns what somebody else needs to repeat the comparison.
 json record_of(const compare_arguments& a, const std::vector<scenario_variant>& variants) {
   json record{{"version", HANSE_VERSION},
-              {"runner", !a.hosts.empty() ? "hosts"
-                         : a.processes    ? "processes"
-                                          : "simulator"},
+              {"runner", a.spreads_nodes() ? "hosts"
+                         : a.processes     ? "processes"
+                                           : "simulator"},
               {"from_seed", a.from_seed},
               {"seeds", a.seeds},
               {"interval_ms", a.interval_ms}};
@@ -211,66 +211,104 @@ json record_of(const compare_arguments& a, const std::vector<scenario_variant>& 
   return record;
 }
 
-/// Hashes the inputs of a variant's runs, except the seed.
-expected<std::string> setup_of(const compare_arguments& a, const scenario_variant& v, const scenario_file& plan) {
-  std::error_code unknown; // then the version stands for the program
-  json setup{HANSE_VERSION,
-             fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count(),
-             v.name,
-             v.text,
-             v.variables,
-             a.processes,
-             a.hosts,
-             a.interval_ms,
-             a.allows_incomplete};
-  HANSE_TRY(const auto used, find_used_files(plan, a.copies));
-  for (const auto& file : used.all) {
-    HANSE_TRY(const auto content, hash_file(file));
-    setup.push_back(to_hex(content.hash.view()));
+/// Checks each variant, so that mistakes are found before the first run. Returns nothing after it has reported one.
+std::optional<shared_work> work_of(command_context& c, const compare_arguments& a,
+                                   const std::vector<scenario_variant>& variants, const json& record) {
+  shared_work work{"compare", {record, a.spreads_nodes() ? a.hosts : "", a.allows_incomplete}, {}, {a.scenario}};
+  std::ranges::copy_if(a.variants, std::back_inserter(work.inputs), [](const auto& v) { return v.ends_with(".json"); });
+  std::set<std::string> notes;
+  for (const auto& v : variants) {
+    const auto plan = plan_of_variant(a, v, a.from_seed);
+    auto used = plan ? find_used_files(*plan, a.copies) : plan.error();
+    if (!used) {
+      c.fail(plan ? "read the files of the experiment" : "change the scenario", used.error());
+      return std::nullopt;
+    }
+    notes.insert(plan->notes.begin(), plan->notes.end());
+    work.used.all.merge(used->all);
+    work.used.named.merge(used->named);
+    work.used.plugins.merge(used->plugins);
+    if (!used->python.empty()) work.used.python = used->python;
   }
-  return to_hex(blake2b_256(as_byte_view(to_line(setup))).view());
+  for (const auto& note : notes) c.err << "Note: " << note << '\n';
+  return work;
 }
 
-/// Adds the runs of all seeds to `all`, and performs those that are not `finished`. Returns false after it has reported
-/// why the comparison cannot go on.
-bool run_variants(command_context& c, const compare_arguments& a, const std::vector<scenario_variant>& variants,
-                  finished_runs& finished, comparison& all) {
+/// Returns the runs of the shard, or all runs, and performs those that the store lacks. Returns nothing after it has
+/// reported why the comparison cannot go on.
+std::optional<compared_runs> run_variants(command_context& c, const compare_arguments& a,
+                                          const std::vector<scenario_variant>& variants, const json& record,
+                                          shard_store& store) {
   const auto fail = [&](std::string_view doing, const error& why) {
     c.fail(doing, why);
-    return false;
+    return std::nullopt;
   };
+  compared_runs runs;
+  store.read_runs([&](const json& line) { add_stored_run(runs, line); });
   const exit_guard guard;
   interrupt_watch interrupts;
-  for (auto seed = a.from_seed; seed - a.from_seed < a.seeds; ++seed) // so a slow minute hits all variants alike
-    for (std::size_t i = 0; i < variants.size(); ++i) {
-      const auto& v = variants[i];
-      const auto say = [&](const std::string& what) {
-        c.err << v.name << ", seed " << seed << ": " << what << std::endl;
-      };
-      auto run = finished.find(v.setup, seed);
-      if (run) {
-        say((run->problem.empty() ? "ok" : printable(run->problem)) + " (from " + progress_file + ")");
-      } else {
-        const auto plan = plan_of_variant(a, v, seed);
-        if (!plan) return fail("change the scenario", plan.error());
-        run = measure(c, a, *plan, interrupts.abort);
-        if (!run) return false;
-        if (interrupts.abort.is_set())
-          return fail("finish the comparison",
-                      {errc::cancelled, "it was interrupted; the same command goes on after the finished runs"});
-        run->seed = seed;
-        if (const auto kept = finished.add(v.setup, v.name, *run); !kept)
-          return fail("write the results", kept.error());
-        if (!run->problem.empty() || (!plan->is_plain && shows_progress()))
-          say(run->problem.empty() ? "ok" : printable(run->problem));
-      }
-      if (!run->problem.empty()) c.exit_code = exit_failed;
-      all.variants[i].runs.push_back(*std::move(run));
+  // The variants of a seed follow each other, so that a slow minute or a slow machine hits them alike.
+  const auto first_of = [&](std::uint64_t shard) { return shard * a.seeds * variants.size() / std::max(a.shards, 1U); };
+  for (auto number = first_of(a.shard.value_or(0)); number < first_of(a.shard.value_or(0) + 1); ++number) {
+    const compared_runs::key_type key{a.from_seed + number / variants.size(), number % variants.size()};
+    const auto& v = variants[key.second];
+    const auto say = [&](const std::string& problem, const std::string& more) {
+      c.err << v.name << ", seed " << key.first << ": " << (problem.empty() ? "ok" : printable(problem)) << more
+            << std::endl;
+    };
+    if (const auto stored = runs.find(key); stored != runs.end()) {
+      say(stored->second.problem, " (from " + store.runs_file().filename().string() + ")");
+      continue;
     }
-  return true;
+    const auto plan = plan_of_variant(a, v, key.first);
+    if (!plan) return fail("change the scenario", plan.error());
+    auto run = measure(c, a, *plan, interrupts.abort);
+    if (!run) return std::nullopt;
+    if (interrupts.abort.is_set())
+      return fail("finish the comparison",
+                  {errc::cancelled, "it was interrupted; the same command goes on after the finished runs"});
+    run->seed = key.first;
+    if (const auto kept = store.add(stored_form_of(*run, key.second, record)); !kept)
+      return fail("write the results", kept.error());
+    if (!run->problem.empty() || (!plan->is_plain && shows_progress())) say(run->problem, "");
+    runs[key] = *std::move(run);
+  }
+  return runs;
 }
 
-void compare_variants(command_context& c, compare_arguments a) {
+std::optional<json> compare_shard(command_context& c, const compare_arguments& a,
+                                  const std::vector<scenario_variant>& variants, const json& record,
+                                  shard_store& store) {
+  const auto runs = run_variants(c, a, variants, record, store);
+  if (!runs) return std::nullopt;
+  const auto summary = judge_runs(a.scenario, record, *runs);
+  json result{{"verdict", summary.at("verdict")},
+              {"summary", summary},
+              {"text", a.scenario + ": " + std::to_string(runs->size()) + " runs\n" + verdict_line(summary)},
+              {"record", record},
+              {"runs", json::array()}};
+  for (const auto& [key, run] : *runs) result["runs"].push_back(stored_form_of(run, key.second, record));
+  return std::make_optional(std::move(result));
+}
+
+void compare_whole(command_context& c, const compare_arguments& a, const std::vector<scenario_variant>& variants,
+                   const json& record, const shared_work& work) {
+  const auto hash = hash_work(work);
+  if (!hash) return c.fail("read the files of the experiment", hash.error());
+  auto store = shard_store::open(a, work.command, *hash);
+  if (!store) return c.fail("write the results", store.error());
+  auto runs = run_variants(c, a, variants, record, *store);
+  if (!runs) return;
+  auto summary = write_comparison(a.scenario, record, *std::move(runs), a.out);
+  if (!summary) return c.fail("write the results", summary.error());
+  if (const auto ended = store->end({}); !ended) return c.fail("write the results", ended.error());
+  const auto text = summary->value("table", "");
+  summary->erase("table");
+  report_verdict(c, *summary, text, "");
+}
+
+void compare_variants(command_context& c, const CLI::App& command, compare_arguments a) {
+  if (!choose_shard(c, a)) return;
   if (a.scenario.empty() && a.variants.empty()) return c.usage_error("expected the file of a scenario");
   a.quiet = true;
   if (a.scenario.empty()) {
@@ -280,44 +318,13 @@ void compare_variants(command_context& c, compare_arguments a) {
   for (const auto& values : a.vary)
     if (values.find('=') == values.npos || values.starts_with('=') || values.ends_with('='))
       return c.usage_error("--vary takes NAME=VALUE,VALUE…, such as n=3,5,9");
-  auto variants = variants_of(a);
+  const auto variants = variants_of(a);
   if (!variants) return c.fail("change the scenario", variants.error());
-  std::set<std::string> notes;
-  for (auto& v : *variants) { // finds mistakes before the first run
-    const auto plan = plan_of_variant(a, v, a.from_seed);
-    if (!plan) return c.fail("change the scenario", plan.error());
-    notes.insert(plan->notes.begin(), plan->notes.end());
-    const auto setup = setup_of(a, v, *plan);
-    if (!setup) return c.fail("read the files of the experiment", setup.error());
-    v.setup = *setup;
-  }
-  for (const auto& note : notes) c.err << "Note: " << note << '\n';
-  std::error_code failed;
-  fs::create_directories(a.out, failed);
-  if (failed) return c.fail("write the results", io_failure(a.out, failed.value()));
-
   const auto record = record_of(a, *variants);
-  comparison all{a.scenario, field(record, "runner") + "; Hanse " HANSE_VERSION, a.interval_ms};
-  for (const auto& v : *variants) all.variants.push_back({v.name});
-  auto finished = finished_runs::open(fs::path{a.out} / progress_file);
-  if (!finished) return c.fail("write the results", finished.error());
-  if (!run_variants(c, a, *variants, *finished, all)) return;
-
-  auto files = all.files();
-  files["compare-record.json"] = to_line(record, 2) + '\n';
-  std::vector<std::string> names;
-  for (const auto& [name, text] : files) {
-    names.push_back(name);
-    if (const auto written = replace_file(fs::path{a.out} / name, text); !written)
-      return c.fail("write the results", written.error());
-  }
-  if (const auto removed = finished->remove(); !removed) return c.fail("write the results", removed.error());
-  c.print({{"scenario", a.scenario}, {"from_seed", a.from_seed}, {"seeds", a.seeds}, {"figures", all.means()}}, [&] {
-    all.table().print(c.out);
-    c.out << (a.seeds > 1 ? "± is the 95 % confidence interval; * marks a significant difference\n"
-                          : "One seed gives no confidence interval; use more with --repeat\n")
-          << "Written to " << a.out << ": " << joined(names) << '\n';
-  });
+  const auto work = work_of(c, a, *variants, record);
+  if (!work) return;
+  if (a.shards == 0) return compare_whole(c, a, *variants, record, *work);
+  run_shards(c, command, a, *work, [&](shard_store& store) { return compare_shard(c, a, *variants, record, store); });
 }
 
 } // namespace
@@ -338,18 +345,20 @@ void add_compare_command(CLI::App& sim, command_context& context) {
       ->capture_default_str();
   s->add_option("--from-seed", a->from_seed, "The first seed")->capture_default_str();
   s->add_flag("--processes", a->processes, "Run real processes on this machine, as `hanse cluster run` does");
-  s->add_option("--hosts", a->hosts, "Run real processes on the machines in this file, or in this job with \"slurm\"")
+  s->add_option("--hosts", a->hosts,
+                "Run real processes, or else the --shards, on the machines in this file, or in this job with \"slurm\"")
       ->type_name("FILE");
   add_process_options(*s, *a);
+  add_shard_options(*s, *a);
   s->add_option("--interval-ms", a->interval_ms, "The time between two values of a series")
       ->check(CLI::Range(10U, 3'600'000U))
       ->capture_default_str();
-  s->add_option("--out", a->out, "The directory for the tables and plots")->capture_default_str();
+  s->add_option("--out", a->out, "The directory for the tables and plots, and for shards")->capture_default_str();
   s->footer("Exit status 1 if a run fails or is incomplete. After an interruption, the same command skips the\n"
             "runs that have finished.\n\n"
             "Example:\n  hanse sim compare raft.json --vary n=3,5,9 --repeat 5\n"
             "  hanse sim compare full-mesh/1 plumtree/1 --scenario topic_faults.json --seeds 20");
-  s->callback([&context, a] { compare_variants(context, *a); });
+  s->callback([&context, s, a] { compare_variants(context, *s, *a); });
 }
 
 } // namespace hanse::app

@@ -1,6 +1,5 @@
 // hanse sim search: runs a scenario again and again, with faults that follow from what the runs so far have reached. It
 // repeats and shrinks the first failure. Then it writes a scenario that repeats the failure, and a picture.
-#include "hanse/common/base/quoting.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
@@ -9,8 +8,12 @@
 #include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/platforms/interpreters.hpp"
+#include "hanse/lab/platforms/remote_hosts.hpp"
 #include "hanse/lab/record/run_record.hpp"
 #include "hanse/program/commands/sim/failing_run.hpp"
+#include "hanse/program/commands/sim/search_summary.hpp"
+#include "hanse/program/commands/sim/shards.hpp"
+#include "hanse/program/commands/sim/summary_report.hpp"
 
 #include <CLI/CLI.hpp>
 
@@ -20,16 +23,16 @@ namespace {
 using nlohmann::json;
 
 constexpr auto search_progress_every = std::chrono::seconds{5};
-constexpr std::size_t faults_shown_max = 40;     ///< the file has all of them
+constexpr std::size_t undone_reasons_max = 40;
+constexpr std::uint64_t seeds_of_a_shard = 1'000'000'000;
 constexpr std::size_t difference_size_max = 300; ///< characters of each side
 
-struct search_arguments : cluster_arguments {
+struct search_arguments : shard_arguments {
   std::uint64_t from_seed = 1;
   std::optional<std::uint64_t> seeds;
   std::optional<std::uint32_t> minutes;
   std::size_t jobs = 0;
   bool listed_faults = false;
-  std::string failures = ".";
 };
 
 bool is_counted(const sim::counts::value_type& kind) {
@@ -53,11 +56,13 @@ json difference_between(const trial& first, const trial& again) {
 
 class fault_search {
 public:
-  fault_search(command_context& c, search_arguments a, scenario_file plan, json document)
-      : c_(c), a_(std::move(a)), plan_(std::move(plan)), document_(std::move(document)),
+  /// `store` is that of a shard, or null.
+  fault_search(command_context& c, search_arguments a, scenario_file plan, json document, shard_store* store)
+      : c_(c), a_(std::move(a)), plan_(std::move(plan)), document_(std::move(document)), store_(store),
         runs_(c, a_, a_.jobs, interrupts_.abort, [this] { show_progress(); }) {}
 
-  void run() {
+  /// Returns the summary, or nothing after it has reported an error.
+  std::optional<json> run() {
     const auto has_programs = [](scenario_node n) { return !take_programs(n.config).empty(); };
     runs_.waits_for_python = has_step(plan_.steps, "check_python") || std::ranges::any_of(plan_.nodes, has_programs);
     runs_.set_patience(patience::confirming);
@@ -69,8 +74,12 @@ public:
       want_messages(a.handler == sim::reply_handler ? "" : a.handler, "");
       if (names_messages(a) && !plan_.attacks_may_miss) idle_attacks_.insert(describe(a, plan_.scenario));
     }
-    if (a_.listed_faults || run_without_faults()) find_failure();
-    if (c_.exit_code != exit_failed) report();
+    if (a_.listed_faults || run_without_faults()) {
+      if (store_ && !failure_) take_stored_runs();
+      find_failure();
+    }
+    if (c_.exit_code == exit_failed) return std::nullopt;
+    return std::make_optional(summarise());
   }
 
 private:
@@ -152,7 +161,8 @@ private:
     find_failure();
   }
 
-  double seconds() const { return std::chrono::duration<double>(steady_now() - began_).count(); }
+  double own_seconds() const { return std::chrono::duration<double>(steady_now() - began_).count(); }
+  double seconds() const { return earlier_seconds_ + own_seconds(); }
   std::size_t features() const { return explorer_ ? explorer_->features() : 0; }
 
   bool gives_up_after(std::uint64_t runs) const {
@@ -199,7 +209,7 @@ private:
     // An engine that throws even without faults may do so on purpose.
     if (std::ranges::none_of(t->undone_turns, [](const auto& entry) { return is_exception(entry.first); }))
       document_.emplace("undone_turns", "fail");
-    if (!t->has_hung) runs_.expect_time(seconds());
+    if (!t->has_hung) runs_.expect_time(own_seconds());
     const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
     explorer_.emplace(
         plan_.scenario, a_.from_seed,
@@ -217,6 +227,23 @@ private:
     return {seed, std::move(faults)};
   }
 
+  /// Returns nothing if the attempt depends on a result that is still missing.
+  std::optional<sim::attempt> next_attempt(std::uint64_t number) {
+    return explorer_ ? explorer_->next() : listed_attempt(a_.from_seed + number);
+  }
+
+  /// Brings the search to where it was when it stopped. The same results lead to the same attempts.
+  void take_stored_runs() {
+    store_->read_runs([this](const json& line) {
+      if (line.at("number") != runs_done_) return; // an earlier line is damaged
+      auto t = trial_from_json(line.at("trial"));
+      earlier_seconds_ = line.at("seconds").get<double>();
+      take(next_attempt(runs_done_).value(), std::move(t));
+    });
+    runs_stored_ = runs_done_;
+    if (runs_done_ > 0) c_.err << "It goes on after " << runs_done_ << " finished runs.\n" << std::flush;
+  }
+
   void explore() {
     document_["duration_ms"] = plan_.scenario.duration_ms;
     if (!plan_.nodes.empty() && (!a_.listed_faults || plan_.steps_begin_with_faults))
@@ -225,25 +252,30 @@ private:
     const auto next = [&]() -> std::optional<json> {
       if (started == runs_done_ + under_way_.size()) {
         if (gives_up_after(started)) return std::nullopt;
-        auto attempt = explorer_ ? explorer_->next() : listed_attempt(a_.from_seed + started);
+        auto attempt = next_attempt(started);
         if (!attempt) return std::nullopt;
         under_way_.push_back(*std::move(attempt));
       }
       return std::make_optional(with_attempt(document_, plan_.scenario, under_way_[started++ - runs_done_]));
     };
     runs_.run(next, [&](trial t) {
+      if (runs_done_ == runs_stored_ && !explorer_ && !t.has_hung && !is_generous_) runs_.expect_time(own_seconds());
+      auto line = store_ ? json{{"number", runs_done_}, {"seconds", seconds()}, {"trial", trial_as_json(t)}} : json{};
       take(std::move(under_way_.front()), std::move(t));
       under_way_.pop_front();
-      return !failure_ && early_check_.empty() && obstacle_.empty() && c_.exit_code != exit_failed;
+      if (failure_ || !early_check_.empty() || !obstacle_.empty() || c_.exit_code == exit_failed) return false;
+      const auto stored = store_ ? store_->add(std::move(line)) : ok();
+      if (!stored) c_.fail("write the results", stored.error());
+      return stored.has_value();
     });
   }
 
   void take(sim::attempt attempt, trial t) {
     if (!has_run(t)) return;
-    if (++runs_done_ == 1 && !explorer_ && !t.has_hung && !is_generous_) runs_.expect_time(seconds());
+    ++runs_done_;
     note_messages(t);
     for (const auto& [reason, n] : t.undone_turns)
-      if (undone_turns_.size() < faults_shown_max || is_exception(reason)) undone_turns_[reason] += n;
+      if (undone_turns_.size() < undone_reasons_max || is_exception(reason)) undone_turns_[reason] += n;
     std::erase_if(idle_attacks_, [&](const auto& attack) { return !t.idle_attacks.contains(attack); });
     hit_aims_.merge(t.hit_aims);
     for (const auto& text : t.unjudged) ++unjudged_[text];
@@ -319,17 +351,7 @@ private:
     return std::nullopt;
   }
 
-  /// Returns the verdict of a search that has made all its runs.
-  check_verdict final_verdict(bool lacks_evidence, const std::vector<std::string>& never) const {
-    std::string why;
-    if (lacks_evidence)
-      why = std::ranges::any_of(checked_, is_counted) ? "no run has checked anything under faults"
-                                                      : "no run has checked anything; add steps that check";
-    if (!never.empty()) why = "no seed has reached " + joined(never) + (why.empty() ? "" : ", and " + why);
-    return check_verdict{{errc::none, why}, why.empty() ? verdict_kind::passed : verdict_kind::no_evidence};
-  }
-
-  void report() {
+  json summarise() {
     const auto early = early_verdict();
     const bool has_ended_early = early.has_value();
     const auto never = has_ended_early ? std::vector<std::string>{} : never_reached();
@@ -339,11 +361,9 @@ private:
     const bool has_checked = std::ranges::any_of(checked_, is_counted);
     const bool lacks_evidence =
         !has_ended_early && (!has_checked || inconclusive_ == runs_done_ || (inconclusive_ > 0 && !has_judged_faults_));
-    const auto found = early.value_or(final_verdict(lacks_evidence, never));
     const auto notes = failure_ ? failure_->outcome.notes : runs_done_ > 0 ? doubts() : plan_.notes;
     json summary{{"scenario", plan_.scenario.name},
-                 {"verdict", verdict_form_of(found.kind).name},
-                 {"reason", found.detail},
+                 {"has_whole_nodes", !plan_.nodes.empty()},
                  {"from_seed", a_.from_seed},
                  {"seeds", runs_done_},
                  {"inconclusive", inconclusive_},
@@ -360,39 +380,24 @@ private:
     if (inconclusive_ > 0) summary["inconclusive_example"] = inconclusive_example_;
     if (failure_) summary["failure"] = write_failure();
     if (!early_check_.empty()) summary["early_check"] = early_check_;
-    exit_by(c_, found.kind);
-    c_.print(summary, [&] {
-      c_.out << printable(plan_.scenario.name) << ": " << runs_done_ << " seeds in " << static_cast<int>(found_after_)
-             << " s, "
-             << (!has_ended_early                     ? "no failure"
-                 : found.kind == verdict_kind::failed ? "then a failure"
-                                                      : "then it stopped");
-      if (inconclusive_ > 0)
-        c_.out << "; in " << inconclusive_ << ", the faults left nothing to check, as in "
-               << printable(inconclusive_example_);
-      c_.out << "\nFaults: " << sim::counts_text(faults_) << ". Checked: " << sim::counts_text(checked_) << ".\n";
-      if (!events_.empty()) c_.out << "Events: " << printable(sim::counts_text(events_)) << ".\n";
-      if (!has_ended_early && !idle_handlers.empty())
-        c_.out << "Handlers that no run has reached: " << printable(joined(idle_handlers)) << ".\n";
-      if (!plan_.nodes.empty() && faults_["duplicate"] + faults_["replay"] > 0)
-        c_.out << "Note: no engine sees a duplicate or a replay, because its node drops them.\n";
-      for (const auto& note : notes) c_.out << "Note: " << note << '\n';
-      if (found.kind != verdict_kind::passed)
-        c_.out << verdict_form_of(found.kind).word << ": " << problem_in_lines(found.detail) << '\n';
-      if (failure_) print_failure(summary["failure"]);
-    });
+    if (early)
+      set_verdict(summary, early->kind, early->detail);
+    else
+      judge_evidence(summary);
+    return summary;
   }
 
   json write_failure() {
     const auto& attempt = failure_->attempt;
     const auto& outcome = failure_->outcome;
     const auto document = failing_document();
-    const auto stem = (std::filesystem::path{a_.failures} / ("sim-failure-" + std::to_string(attempt.seed))).string();
+    const auto stem = (std::filesystem::path{a_.out} / ("sim-failure-" + std::to_string(attempt.seed))).string();
     json written{{"seed", attempt.seed},
                  {"problem", outcome.problem},
                  {"shrinking_runs", shrinking_runs_},
                  {"has_died", outcome.has_died},
                  {"has_hung", outcome.has_hung},
+                 {"follows_events", !attempt.faults.event_rules.empty()},
                  {"schedule", document.value("schedule", json::array())}};
     if (!difference_.is_null()) written["difference"] = difference_;
     // A run that has died has left no record, so the times of its actions are those of the file.
@@ -412,31 +417,11 @@ private:
     return written;
   }
 
-  void print_failure(const json& written) const {
-    const auto& rules = failure_->attempt.faults.event_rules;
-    const auto schedule = written.at("actions").get<std::vector<std::string>>();
-    c_.out << (schedule.empty() ? "It needs no planned fault" : "It needs these actions, with their times in ms")
-           << (!schedule.empty() && failure_->outcome.has_died ? " since the faults began" : "")
-           << (rules.empty() ? "" : ", and faults that follow events") << (schedule.empty() ? ".\n" : ":\n");
-    for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i) c_.out << "  " << schedule[i] << '\n';
-    if (schedule.size() > faults_shown_max) c_.out << "  … and " << schedule.size() - faults_shown_max << " more\n";
-    if (written.contains("difference"))
-      c_.out
-          << "This run differed when it was repeated, so an engine or a judge is not deterministic, and the file may "
-             "pass.\nTake time and randomness from the engine's context. The first difference is:\n  first: "
-          << written["difference"].value("first", "") << "\n  again: " << written["difference"].value("again", "")
-          << '\n';
-    if (written.contains("picture")) c_.out << "See it:    " << shell_word(written.value("picture", "")) << '\n';
-    if (written.contains("file") && !written.contains("picture"))
-      c_.out << "There is no picture, because the run that draws it has not come to its end.\n";
-    if (written.contains("file"))
-      c_.out << "Repeat it: hanse sim run " << shell_word(written.value("file", "")) << '\n';
-  }
-
   command_context& c_;
   const search_arguments a_;
   scenario_file plan_;
   json document_;
+  shard_store* const store_;
   interrupt_watch interrupts_;
   trial_runs runs_;
   std::optional<sim::explorer> explorer_; ///< empty with --listed-faults
@@ -444,6 +429,8 @@ private:
   const steady_time began_ = steady_now();
   steady_time shown_ = began_;
   double found_after_ = 0;
+  double earlier_seconds_ = 0;    ///< before the shard started again
+  std::uint64_t runs_stored_ = 0; ///< the same
   sim::counts events_, handlers_, round_fields_, faults_, checked_, undone_turns_, unjudged_;
   std::set<std::string> hit_aims_;
   std::set<std::string> idle_attacks_; ///< of the file, in words: those that have hit nothing in any run
@@ -470,13 +457,50 @@ expected<json> document_with_variables(const search_arguments& a) {
   return document;
 }
 
-void search_scenario(command_context& c, const search_arguments& a) {
+/// Returns the result of a shard. Each shard is a search of its own, and the first one has the seeds of the user.
+std::optional<json> search_shard(command_context& c, search_arguments a, const scenario_file& plan,
+                                 const json& document, shard_store& store) {
+  a.from_seed += *a.shard * seeds_of_a_shard;
+  share_interpreters(plan);
+  const auto summary = fault_search{c, a, plan, document, &store}.run();
+  if (!summary || c.exit_code == exit_failed) return std::nullopt;
+  if (summary->at("interrupted") == true) {
+    report_verdict(c, *summary, search_text(*summary) + "The same command goes on after the finished runs.\n", a.junit);
+    return std::nullopt;
+  }
+  auto result = search_result(*summary);
+  if (result) return std::make_optional(*std::move(result));
+  c.fail("write the results", result.error());
+  return std::nullopt;
+}
+
+void search_in_shards(command_context& c, const CLI::App& command, const search_arguments& a, const scenario_file& plan,
+                      const json& document) {
+  const auto used = find_used_files(plan, a.copies);
+  if (!used) return c.fail("read the files of the scenario", used.error());
+  const json settings{document, a.from_seed, a.seeds.value_or(0), a.minutes.value_or(0), a.listed_faults};
+  run_shards(c, command, a, {"search", settings, *used, {a.scenario}},
+             [&](shard_store& store) { return search_shard(c, a, plan, document, store); });
+}
+
+void search_scenario(command_context& c, const CLI::App& command, search_arguments a) {
+  if (!choose_shard(c, a)) return;
   auto plan = read_scenario(c, a, scenario_runner::simulator);
   if (!plan) return;
   auto document = document_with_variables(a);
   if (!document) return c.fail("read the scenario", document.error());
+  if (!a.hosts.empty() && a.shards == 0) {
+    const auto hosts = read_hosts(a.hosts);
+    if (!hosts) return c.fail("read the hosts", hosts.error());
+    a.shards = static_cast<std::uint32_t>(hosts->size());
+  }
+  if (a.shards > 0) return search_in_shards(c, command, a, *plan, *document);
+  std::error_code failed;
+  std::filesystem::create_directories(a.out, failed);
+  if (failed) return c.fail("write the results", io_failure(a.out, failed.value()));
   share_interpreters(*plan);
-  fault_search{c, a, *std::move(plan), *std::move(document)}.run();
+  if (const auto summary = fault_search{c, a, *std::move(plan), *std::move(document), nullptr}.run())
+    report_verdict(c, *summary, search_text(*summary), a.junit);
 }
 
 } // namespace
@@ -486,8 +510,9 @@ void add_search_command(CLI::App& sim, command_context& context) {
   auto a = std::make_shared<search_arguments>();
   s->add_option("SCENARIO.json", a->scenario, "The scenario; docs/reference/scenarios.md describes it")->required();
   s->add_option("--set", a->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
-  s->add_option("--seeds", a->seeds, "How many runs at most; without any limit, 1000 and at least two minutes")
-      ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1'000'000'000}));
+  s->add_option("--seeds", a->seeds,
+                "How many runs at most, in each shard; without any limit, 1000 and at least two minutes")
+      ->check(CLI::Range(std::uint64_t{1}, seeds_of_a_shard));
   s->add_option("--minutes", a->minutes, "How long at most")->check(CLI::Range(1U, 100'000U));
   s->add_option("--from-seed", a->from_seed, "The seed of the search, and of its first run")
       ->check(CLI::Range(std::uint64_t{0}, wire_number_max / 2))
@@ -495,12 +520,17 @@ void add_search_command(CLI::App& sim, command_context& context) {
   s->add_option("--jobs", a->jobs, "How many runs at once; by default one for each core that it may use")
       ->check(CLI::Range(1, 1024));
   s->add_flag("--listed-faults", a->listed_faults, "Add no faults to those that the scenario lists");
-  s->add_option("--failures", a->failures, "An existing directory for sim-failure-SEED.json and .html")
-      ->check(CLI::ExistingDirectory)
+  s->add_option("--out,--failures", a->out, "The directory for sim-failure-SEED.json and .html, and for shards")
       ->capture_default_str();
+  s->add_option("--junit", a->junit, "Write the verdict to this file, as JUnit")->type_name("FILE.xml");
+  s->add_option("--hosts", a->hosts, "Run a shard on each machine in this file, or in this job with \"slurm\"")
+      ->type_name("FILE");
+  add_host_options(*s, *a);
+  add_shard_options(*s, *a);
   s->footer("Exit status 1 if a run fails, if none checked anything, if a check cannot run, and after "
-            "Ctrl-C.\n\nExample:\n  hanse sim search raft.json");
-  s->callback([&context, a] { search_scenario(context, *a); });
+            "Ctrl-C.\n\nExample:\n  hanse sim search raft.json\n  hanse sim search raft.json --minutes 60 --shards 4 "
+            "--shard 0 --out results");
+  s->callback([&context, s, a] { search_scenario(context, *s, *a); });
 }
 
 } // namespace hanse::app

@@ -10,6 +10,7 @@
 #include "hanse/program/commands/sim/exit_guard.hpp"
 #include "hanse/program/commands/sim/failing_run.hpp"
 #include "hanse/program/commands/sim/measure_command.hpp"
+#include "hanse/program/commands/sim/merge_command.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fstream>
@@ -264,6 +265,7 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   add_search_command(*sim, context);
   add_check_command(*sim, context);
   add_compare_command(*sim, context);
+  add_merge_command(*sim, context);
   add_measure_command(*sim, context);
   add_reproduce_command(*sim, context);
 }

@@ -13,7 +13,7 @@ void to_json(nlohmann::json& out, const landmark& l) {
 }
 
 void from_json(const nlohmann::json& in, landmark& l) {
-  l = {in[0], in[1], in[2], in[3], in[4], in[5], in[6]};
+  l = {in.at(0), in.at(1), in.at(2), in.at(3), in.at(4), in.at(5), in.at(6)};
 }
 
 } // namespace hanse::sim
@@ -127,6 +127,14 @@ trial trial_of(const forked_runs::result& ended) {
 }
 
 } // namespace
+
+nlohmann::json trial_as_json(const trial& t) {
+  return t;
+}
+
+trial trial_from_json(const nlohmann::json& stored) {
+  return stored.get<trial>();
+}
 
 trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs, const stop_event& abort,
                        std::function<void()> idle)

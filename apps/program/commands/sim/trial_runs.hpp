@@ -33,6 +33,11 @@ struct trial {
   bool fails_like(const trial& other) const { return has_failed() && other.has_failed() && place == other.place; }
 };
 
+nlohmann::json trial_as_json(const trial& t);
+
+/// Throws a json::exception unless `trial_as_json` has returned the value.
+trial trial_from_json(const nlohmann::json& stored);
+
 class trial_runs {
 public:
   /// `jobs`, `abort` and `idle` are those of forked_runs.

@@ -3,11 +3,27 @@
 const place = id => document.getElementById(id);
 const answering = view => view.nodes.filter(n => n.ok);
 
+// Returns what is wrong at a node, either its faults or its hints.
+const findings_at = (n, wants_hints) => (n.findings || []).filter(f => !f.ok && (f.level === "hint") === wants_hints);
+
+function show_findings(view) {
+  const columns = [{title: "node"}, {title: "about"}, {title: "finding"}, {title: "what to do"}];
+  const rows = (are_hints, tone) => answering(view).flatMap(n => findings_at(n, are_hints).map((f, i) =>
+    ({key: `${n.socket} ${i}`, tone, cells: [n.name, f.about, f.says, f.advice]})));
+  const silent = view.nodes.filter(n => !n.ok).map(n => ({key: n.socket, tone: "bad",
+    cells: [n.name || n.socket, "node", `no answer: ${n.error.code}`, "Is it running? See its log."]}));
+  show_table(place("faults"), columns, [...silent, ...rows(false, "bad")], "no node reports a fault");
+  const hints = rows(true, "");
+  place("hints-box").hidden = hints.length === 0;
+  set_text(place("hints-count"), `${hints.length} ${hints.length === 1 ? "hint" : "hints"}`);
+  show_table(place("hints"), columns, hints, "");
+}
+
 function show_nodes(view) {
   show_table(place("nodes"), [{title: "node"}, {title: "up", number: true}, {title: "links", number: true},
     {title: "msg/s in", number: true}, {title: "out", number: true}, {title: "bytes/s in", number: true}, {title: "out", number: true},
     {title: "engines"}],
-    view.nodes.map(n => ({key: n.socket, tone: n.ok ? "" : "bad", cells: n.ok ? [n.name, duration_text(n.uptime_ms * 1000),
+    view.nodes.map(n => ({key: n.socket, tone: n.ok && findings_at(n, false).length === 0 ? "" : "bad", cells: n.ok ? [n.name, duration_text(n.uptime_ms * 1000),
       String(n.links.filter(l => l.connected).length), rate(n.messages.received), rate(n.messages.sent),
       byte_rate(n.bytes.received), byte_rate(n.bytes.sent), n.engines.map(e => e.name).join(", ")]
       : [n.name || n.socket, "no answer", "", "", "", "", "", n.error.code]})), "no nodes");

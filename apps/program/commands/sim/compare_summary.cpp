@@ -1,0 +1,103 @@
+#include "hanse/program/commands/sim/compare_summary.hpp"
+
+#include "hanse/common/base/text_file.hpp"
+#include "hanse/common/json/json_document.hpp"
+#include "hanse/program/commands/sim/summary_report.hpp"
+
+#include <cmath>
+
+namespace hanse::app {
+namespace {
+
+using nlohmann::json;
+
+/// JSON writes a value that is not a number as null.
+double stored_figure(const json& value) {
+  return value.is_null() ? NAN : value.get<double>();
+}
+
+std::string variant_name(const json& record, std::size_t index) {
+  return record.at("variants").at(index).at("variant").get<std::string>();
+}
+
+} // namespace
+
+json stored_form_of(const measured_run& run, std::size_t variant, const json& record) {
+  json line{{"index", variant},       {"variant", variant_name(record, variant)},
+            {"seed", run.seed},       {"problem", run.problem},
+            {"figures", run.figures}, {"series", run.series},
+            {"faults", json::array()}};
+  for (const auto& f : run.faults)
+    line["faults"].push_back(
+        {{"kind", f.kind}, {"place", f.place}, {"from_us", f.from_us}, {"to_us", *f.to_us}, {"detail", f.detail}});
+  return line;
+}
+
+void add_stored_run(compared_runs& runs, const json& stored) {
+  measured_run run{stored.at("seed").get<std::uint64_t>(), stored.at("problem").get<std::string>()};
+  for (const auto& [name, value] : stored.at("figures").items()) run.figures[name] = stored_figure(value);
+  for (const auto& [name, values] : stored.at("series").items()) {
+    auto& series = run.series[name];
+    for (const auto& value : values) series.push_back(stored_figure(value));
+  }
+  for (const auto& f : stored.at("faults"))
+    run.faults.push_back({f.at("kind").get<std::string>(), f.at("place").get<std::string>(),
+                          f.at("from_us").get<std::int64_t>(), f.at("to_us").get<std::int64_t>(),
+                          f.at("detail").get<std::string>()});
+  const std::pair key{run.seed, stored.at("index").get<std::size_t>()};
+  runs[key] = std::move(run);
+}
+
+json judge_runs(const std::string& scenario, const json& record, const compared_runs& runs) {
+  json summary{{"scenario", scenario}, {"runs", runs.size()}};
+  const auto failed = std::ranges::find_if(runs, [](const auto& entry) { return !entry.second.problem.empty(); });
+  if (failed == runs.end())
+    set_verdict(summary, verdict_kind::passed, "");
+  else
+    set_verdict(summary, verdict_kind::failed,
+                variant_name(record, failed->first.second) + ", seed " + std::to_string(failed->second.seed) + ": " +
+                    failed->second.problem);
+  return summary;
+}
+
+expected<json> write_comparison(const std::string& scenario, const json& record, compared_runs runs,
+                                const std::string& out, const std::string& lacks) {
+  auto summary = judge_runs(scenario, record, runs);
+  const auto origin = field(record, "runner") + "; Hanse " + field(record, "version");
+  comparison all{scenario, lacks.empty() ? origin : origin + "; INCOMPLETE, " + lacks,
+                 record.at("interval_ms").get<std::uint32_t>()};
+  for (std::size_t i = 0; i < record.at("variants").size(); ++i) all.variants.push_back({variant_name(record, i)});
+  std::map<std::uint64_t, std::size_t> variants_by_seed;
+  for (const auto& [key, run] : runs) ++variants_by_seed[key.first];
+  for (auto& [key, run] : runs)
+    if (key.second < all.variants.size() && variants_by_seed[key.first] == all.variants.size())
+      all.variants[key.second].runs.push_back(std::move(run));
+  const auto seeds = all.variants.empty() ? 0 : all.variants.front().runs.size();
+  summary.update({{"from_seed", record.at("from_seed")}, {"seeds", seeds}, {"figures", json::array()}});
+  if (seeds == 0) return summary;
+
+  auto files = all.files();
+  auto whole_record = record;
+  if (!lacks.empty()) whole_record["incomplete"] = lacks;
+  files["compare-record.json"] = to_line(whole_record, 2) + '\n';
+  std::vector<std::string> names;
+  for (const auto& [name, text] : files)
+    HANSE_CHECK(replace_file(std::filesystem::path{out} / names.emplace_back(name), text));
+  summary["figures"] = all.means();
+  summary["table"] = joined(all.table().lines(), "\n") +
+                     (seeds > 1 ? "\n± is the 95 % confidence interval; * marks a significant difference\n"
+                                : "\nOne seed gives no confidence interval; use more with --repeat\n") +
+                     "Written to " + out + ": " + joined(names) + '\n';
+  return summary;
+}
+
+expected<json> merge_comparisons(const shard_results& results, const std::string& out, const std::string& lacks) {
+  compared_runs runs;
+  for (const auto& [number, result] : results)
+    for (const auto& run : result.at("runs")) add_stored_run(runs, run);
+  const auto& first = results.begin()->second;
+  return write_comparison(first.at("summary").at("scenario").get<std::string>(), first.at("record"), std::move(runs),
+                          out, lacks);
+}
+
+} // namespace hanse::app

@@ -1,0 +1,117 @@
+#include "hanse/program/commands/sim/shard_store.hpp"
+
+#include "hanse/common/base/text_file.hpp"
+#include "hanse/common/json/json_document.hpp"
+
+#include <cerrno>
+#include <fnmatch.h>
+#include <fstream>
+
+namespace hanse::app {
+namespace {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+
+std::string hash_of_json(const json& value) {
+  return to_hex(blake2b_256(as_byte_view(to_line(value))).view());
+}
+
+expected<unit> remove_if_there(const fs::path& file) {
+  return ::unlink(file.c_str()) == 0 || errno == ENOENT ? ok() : io_failure(file, errno);
+}
+
+/// Returns standard output for the caller alone. What engines print goes to standard error from now on.
+expected<unique_fd> take_standard_output() {
+  unique_fd taken{::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0)};
+  if (!taken || ::dup2(STDERR_FILENO, STDOUT_FILENO) < 0) return io_failure("standard output", errno);
+  return taken;
+}
+
+} // namespace
+
+expected<std::string> hash_work(const shared_work& work) {
+  std::multiset<std::string> contents; // their paths may differ between machines
+  for (const auto& file : work.used.all) {
+    HANSE_TRY(const auto content, hash_file(file));
+    contents.insert(to_hex(content.hash.view()));
+  }
+  return hash_of_json({HANSE_VERSION, work.command, work.settings, contents});
+}
+
+expected<shard_store> shard_store::open(const shard_arguments& a, const std::string& command, const std::string& work) {
+  std::error_code failed, unknown; // if the program's time is unknown, its version stands for it
+  fs::create_directories(a.out, failed);
+  if (failed) return io_failure(a.out, failed.value());
+  shard_store s;
+  s.setup_ = hash_of_json({work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count()});
+  s.runs_file_ = fs::path{a.out} / (command + "-progress.jsonl");
+  if (a.shard) {
+    s.heading_ = {{"command", command}, {"work", work}, {"setup", s.setup_}, {"shard", *a.shard}, {"shards", a.shards}};
+    s.result_file_ =
+        fs::path{a.out} / ("shard-" + std::to_string(*a.shard) + "-of-" + std::to_string(a.shards) + ".json");
+    s.runs_file_ = s.result_file_.string() + 'l';
+    if (auto earlier = read_shard_result(s.result_file_);
+        earlier && field(*earlier, "setup") == s.setup_ &&
+        field(*earlier, "verdict") != verdict_form_of(verdict_kind::could_not_run).name) {
+      s.result_ = *std::move(earlier);
+      return s;
+    }
+    HANSE_CHECK(remove_if_there(s.result_file_)); // or a merge would take it for the new one
+  }
+  if (a.is_relayed) {
+    HANSE_TRY(s.runner_, take_standard_output());
+    return s;
+  }
+  HANSE_TRY(s.runs_, open_file(s.runs_file_, O_WRONLY | O_CREAT | O_APPEND, 0644));
+  if (const auto last = read_text_tail(s.runs_file_, 1); last && !last->empty() && *last != "\n")
+    HANSE_CHECK(write_all(s.runs_.get(), as_byte_view("\n"), s.runs_file_)); // the line was cut off
+  return s;
+}
+
+void shard_store::read_runs(const std::function<void(const json&)>& take) const {
+  std::ifstream lines{runs_file_};
+  for (std::string text; std::getline(lines, text);) {
+    const auto run = parse_json(text);
+    try {
+      if (run && (runner_ || run->at("setup") == setup_)) take(*run); // a runner sends only the runs of its setup
+    } catch (const json::exception&) {                                // it is no run, so none is skipped for it
+    }
+  }
+}
+
+expected<unit> shard_store::relay(const json& line) const {
+  return write_all(runner_.get(), as_byte_view(std::string{relayed_shard_mark} + to_line(line) + '\n'), "the runner");
+}
+
+expected<unit> shard_store::add(json run) {
+  if (runner_) return relay({{"run", std::move(run)}});
+  run["setup"] = setup_;
+  return write_all(runs_.get(), as_byte_view(to_line(run) + '\n'), runs_file_);
+}
+
+expected<unit> shard_store::end(json result) {
+  if (!result_file_.empty()) {
+    result.update(heading_);
+    HANSE_CHECK(runner_ ? relay({{"result", result}}) : replace_file(result_file_, to_line(result) + '\n'));
+    result_ = std::move(result);
+  }
+  return remove_if_there(runs_file_);
+}
+
+bool is_shard_result(const fs::path& file) {
+  return ::fnmatch("shard-[0-9]*-of-*[0-9].json", file.filename().c_str(), 0) == 0;
+}
+
+expected<json> read_shard_result(const fs::path& file) {
+  HANSE_TRY(const auto opened, open_file(file));
+  HANSE_TRY(const auto text, read_rest(opened.get(), shard_result_size_max, file));
+  auto result = parse_json(text, shard_depth_max);
+  const auto has_number = [&](const char* key) { return result->value(key, json{}).is_number_unsigned(); };
+  if (result && result->is_object() && has_number("shard") && has_number("shards") &&
+      result->at("shard") < result->at("shards") && result->at("shards") <= shards_max)
+    return result;
+  return error{errc::bad_value, file.string() + " is damaged; run that shard again"};
+}
+
+} // namespace hanse::app

@@ -1,0 +1,54 @@
+#include "hanse/program/commands/sim/summary_report.hpp"
+
+#include "hanse/common/base/text_file.hpp"
+#include "hanse/lab/record/run_record.hpp"
+#include "hanse/program/commands/cluster_command.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace hanse::app {
+namespace {
+
+/// Returns a suite with one case. If that has not passed, its message is the reason, and then the whole text.
+std::string junit_of_summary(const nlohmann::json& summary, const std::string& text) {
+  step_record only{.name = "all runs", .kind = field(summary, "verdict"), .outcome = {0, text}};
+  only.why.kind = verdict_in(summary);
+  only.status = only.why.kind == verdict_kind::passed ? step_record::state::done : step_record::state::failed;
+  only.problem = summary.value("reason", "") + "\n\n" + text;
+  only.elapsed_us = static_cast<std::uint64_t>(1e6 * summary.value("seconds", 0.0));
+  run_report report;
+  report.scenario = summary.value("scenario", "");
+  report.elapsed_us = only.elapsed_us;
+  report.steps.push_back(std::move(only));
+  return to_junit(report, wall_clock_ms());
+}
+
+} // namespace
+
+verdict_kind verdict_in(const nlohmann::json& summary) {
+  for (const auto kind :
+       {verdict_kind::passed, verdict_kind::no_evidence, verdict_kind::failed, verdict_kind::interrupted})
+    if (field(summary, "verdict") == verdict_form_of(kind).name) return kind;
+  return verdict_kind::could_not_run;
+}
+
+void set_verdict(nlohmann::json& summary, verdict_kind kind, const std::string& reason) {
+  summary.update({{"verdict", verdict_form_of(kind).name}, {"reason", reason}});
+}
+
+std::string verdict_line(const nlohmann::json& summary) {
+  const auto kind = verdict_in(summary);
+  if (kind == verdict_kind::passed) return {};
+  return verdict_form_of(kind).word + (": " + problem_in_lines(summary.value("reason", ""))) + '\n';
+}
+
+void report_verdict(command_context& c, const nlohmann::json& summary, const std::string& text,
+                    const std::string& junit) {
+  exit_by(c, verdict_in(summary));
+  c.print(summary, [&] { c.out << text << std::flush; });
+  if (junit.empty()) return;
+  if (const auto written = replace_file(junit, junit_of_summary(summary, text)); !written)
+    c.fail("write the report", written.error());
+}
+
+} // namespace hanse::app
