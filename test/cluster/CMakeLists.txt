@@ -91,6 +91,16 @@ foreach(name agents experiments figures guards histories large_domains links nam
   endif()
 endforeach()
 
+if(HANSE_PYTHON3)
+  add_test(NAME sim_shards COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards.py $<TARGET_FILE:hanse_program>)
+  set_tests_properties(sim_shards PROPERTIES LABELS sim TIMEOUT 240)
+endif()
+foreach(name findings shards_on_hosts)
+  add_test(NAME cluster_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python/run.sh $<TARGET_FILE:hanse_program> ../${name}.py
+    $<TARGET_FILE:hanse_program>)
+  set_tests_properties(cluster_${name} PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
+endforeach()
+
 add_library(odd_disk MODULE odd_disk.cpp)
 if(HANSE_PYTHON3)
   set(disks ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/disks.py $<TARGET_FILE:hanse_program> $<TARGET_FILE:odd_disk>)

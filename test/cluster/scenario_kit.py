@@ -20,7 +20,7 @@ HANSE = os.path.abspath(sys.argv[1])
 ROOT = Path(__file__).resolve().parents[2]
 ECHO = [{"name": "e", "type": "echo"}]
 os.environ["PATH"] += ":/usr/sbin:/sbin"
-for name in ("HANSE_SOCKET", "HANSE_PASSPHRASE", "SLURM_JOB_ID"):
+for name in ("HANSE_SOCKET", "HANSE_PASSPHRASE", "SLURM_JOB_ID", "SLURM_ARRAY_TASK_ID", "JOB_COMPLETION_INDEX"):
     os.environ.pop(name, None)
 
 

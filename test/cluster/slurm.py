@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A scenario in a job of a real Slurm with two compute nodes, where ssh does not work. Usage: slurm.py HANSE.
+"""A scenario and the shards of a search in jobs of a real Slurm with two compute nodes, where ssh does not work. Usage: slurm.py HANSE.
 Skipped (77) without Slurm (apt: slurmctld slurmd slurm-client munge), or unless it can make namespaces."""
 import json
 import os
@@ -7,7 +7,8 @@ import socket
 import subprocess
 from pathlib import Path
 
-from scenario_kit import ECHO, HANSE, Case, enter_namespaces, main, need
+from scenario_kit import ECHO, HANSE, enter_namespaces, main, need, snippets
+from shard_kit import ShardCase, calls, finding, runs_in
 
 need("munged", "slurmctld", "slurmd", "salloc")
 enter_namespaces()
@@ -22,6 +23,7 @@ SlurmctldPidFile={work}/slurmctld.pid
 SlurmdPidFile={work}/%n.pid
 ProctrackType=proctrack/linuxproc
 SelectType=select/cons_tres
+SchedulerParameters=batch_sched_delay=0
 SlurmdParameters=config_overrides
 NodeName=c1 NodeAddr=10.9.0.1 Port=7001 CPUs=1
 NodeName=c2 NodeAddr=10.9.0.2 Port=7002 CPUs=1
@@ -29,7 +31,7 @@ PartitionName=all Nodes=c1,c2 Default=YES
 """
 
 
-class Slurm(Case):
+class Slurm(ShardCase):
     def setUp(self):
         super().setUp()
         self.work.chmod(0o755)
@@ -43,7 +45,7 @@ class Slurm(Case):
             Path(folder).mkdir()
         self.env.update(SLURM_CONF=f"{self.work}/slurm.conf", TMPDIR=f"{self.work}/tmp")
         for i in (1, 2):
-            self.call("ip", "address", "add", f"10.9.0.{i}/32", "dev", "lo")
+            self.call("ip", "address", "replace", f"10.9.0.{i}/32", "dev", "lo")
         log = {"stdout": self.enterContext(open("slurm.log", "w", encoding="utf-8")), "stderr": subprocess.STDOUT}
         self.start("munged", "--foreground", *(f"--{option}={self.work}/munge.{ending}" for option, ending in (
             ("socket", "sock"), ("key-file", "key"), ("pid-file", "pid"), ("seed-file", "seed"))), **log)
@@ -78,6 +80,28 @@ class Slurm(Case):
         self.assertEqual(report["faults"], {"crash": 1})
         for daemon in self.daemons:
             self.assertEqual(os.listdir(f"/proc/{daemon.pid}/root/{self.work}/tmp"), [])
+
+    def test_a_job_array_finds_what_the_search_finds_alone_although_a_shard_is_killed(self):
+        Path("servers.json").write_text(json.dumps(calls(failed_max=6)))
+        alone = self.summary("search", "servers.json", "--seeds", "200", "--out", "alone", status=1)
+        script, commands, again = snippets("shards", "bash")[:3]
+        Path("search.sbatch").write_text(script.replace("--minutes 60", "--seeds 200"))
+        submit = self.start("sh", "-c", commands.splitlines()[0].replace("--wait", "--parsable"), stdout=subprocess.PIPE)
+        job = submit.communicate()[0].strip()
+        self.hold_back("results/shard-0-of-4.json")
+        self.call("scancel", "--signal=KILL", f"{job}_0")
+        self.until(lambda: self.call("squeue", "-h") == "")
+        Path("results/shard-0-of-4.json").unlink()
+        self.assertIn("missing shards: 0", self.call("sh", "-c", commands.splitlines()[1], status=1))
+        finished = runs_in("results/shard-0-of-4.jsonl")
+        self.call("sh", "-c", again.replace("=2", "=0"), status=1)
+        self.assertIn(f"after {finished} finished runs", "".join(log.read_text() for log in Path().glob("slurm-*_0.out")))
+        merged = self.summary("merge", "results", status=1)
+        self.assertEqual((merged["missing_shards"], finding(merged)), ([], finding(alone)))
+
+    def test_the_shards_of_a_search_start_by_srun(self):
+        Path("s.json").write_text(json.dumps(calls()))
+        self.assertIn("s: 4 seeds", self.call("salloc", "-N2", HANSE, "sim", "search", "s.json", "--seeds", "2", "--hosts", "slurm"))
 
 
 main()

@@ -27,7 +27,7 @@ void write_case(std::ostream& out, const run_report& report, const step_record& 
   if (r.status == state::failed) {
     const auto* element = verdict_form_of(r.why.kind).junit;
     out << "\n      <" << element << attribute("message", r.problem) << attribute("type", r.kind) << '>'
-        << markup_text(r.problem) << '\n';
+        << markup_text(r.outcome.detail.empty() ? r.problem : r.outcome.detail) << '\n';
     for (const auto& log : report.logs)
       if (std::ranges::find(r.involved, log.node) != r.involved.end())
         out << "\nThe end of " << markup_text(log.file.string()) << ":\n" << markup_text(log.text) << '\n';

@@ -125,11 +125,12 @@ std::string shown_name(const auto& named) {
 }
 
 /// Compares the clock with the median peer, so that one peer with a wrong clock does not count against this node.
-json examine_clock(const node_parts& n, std::vector<peer_info> peers) {
+json examine_clock(const node_parts& n, const node_config& config, std::vector<peer_info> peers) {
   const auto with_offset = [](json found, std::int64_t own_ahead_ms) {
     return with_gauge(std::move(found), "clock_offset_seconds", static_cast<double>(own_ahead_ms) / 1000);
   };
-  const auto since_set = static_cast<std::int64_t>(wall_clock_ms() - n.node->services().now_ms());
+  const auto since_set =
+      static_cast<std::int64_t>(wall_clock_ms() - n.node->services().now_ms()) + config.control.clock_ahead_ms;
   if (std::abs(since_set) > clock_difference_max_ms)
     return with_offset(finding("clock", false, "the system's clock was set while the node ran", "Restart the node."),
                        -since_set);
@@ -290,7 +291,7 @@ expected<unit> examine_topics(const node_parts& n, json& findings) {
 
 control_result doctor(const node_parts& n, const node_config& config, guarded_engines& engines) {
   HANSE_TRY(const auto peers, n.node->peers());
-  json findings{examine_clock(n, peers), examine_disk(config), as_hint(examine_descriptors(config))};
+  json findings{examine_clock(n, config, peers), examine_disk(config), as_hint(examine_descriptors(config))};
   if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));

@@ -108,6 +108,17 @@ used_files with_inputs(const shared_work& work) {
   return used;
 }
 
+/// The simulator finds the Python package that was installed with the program, in a prefix or in a wheel. This lets
+/// remote_hosts find it, too, and copy it.
+void offer_own_package(const fs::path& program) {
+  const auto above = program.parent_path().parent_path();
+  for (const auto& folder : {above / "lib/python3/dist-packages", above.parent_path()}) {
+    if (std::error_code is_missing; !fs::exists(folder / "hanse/sim/interpreter.py", is_missing)) continue;
+    const auto* path = std::getenv("PYTHONPATH");
+    ::setenv("PYTHONPATH", ((path && *path ? std::string{path} + ':' : "") + folder.string()).c_str(), 1);
+  }
+}
+
 /// `waiting` has the numbers of the shards that have not ended.
 expected<unit> run_waiting(command_context& c, const shard_arguments& a, const shared_work& work,
                            const std::vector<std::string>& words, const std::map<std::size_t, shard_store*>& waiting,
@@ -119,6 +130,7 @@ expected<unit> run_waiting(command_context& c, const shard_arguments& a, const s
     if (!failed) fs::create_directory(directory / names.emplace_back("shard" + std::to_string(number)), failed);
   if (failed) return io_failure(directory, failed.value());
   HANSE_TRY(const auto machines, read_hosts(a.hosts));
+  offer_own_package(program);
   interrupt_watch interrupts;
   process_starter starter;
   // The sessions of a lost host end by themselves with ssh, but not with srun.

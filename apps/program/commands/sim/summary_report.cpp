@@ -9,12 +9,12 @@
 namespace hanse::app {
 namespace {
 
-/// Returns a suite with one case. If that has not passed, its message is the reason, and then the whole text.
+/// Returns a suite with one case, which contains the text.
 std::string junit_of_summary(const nlohmann::json& summary, const std::string& text) {
   step_record only{.name = "all runs", .kind = field(summary, "verdict"), .outcome = {0, text}};
   only.why.kind = verdict_in(summary);
   only.status = only.why.kind == verdict_kind::passed ? step_record::state::done : step_record::state::failed;
-  only.problem = summary.value("reason", "") + "\n\n" + text;
+  only.problem = summary.value("reason", "");
   only.elapsed_us = static_cast<std::uint64_t>(1e6 * summary.value("seconds", 0.0));
   run_report report;
   report.scenario = summary.value("scenario", "");
