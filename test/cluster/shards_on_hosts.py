@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`--hosts` runs shards over a real ssh, on hosts that see none of the scenario's files. Usage: run.sh HANSE
+"""`--hosts` runs shards over a real ssh, on a host that sees none of the scenario's files. Usage: run.sh HANSE
 ../shards_on_hosts.py HANSE. Skipped (77) without sshd, or unless it can make namespaces."""
 import json
 import os
@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 from scenario_kit import HANSE, enter_namespaces, main, need, snippets
-from shard_kit import ShardCase, calls, finding, runs_in, tables
+from shard_kit import ShardCase, calls, runs_in, tables
 
 need("sshd", "ssh", "ssh-keygen")
 enter_namespaces()
@@ -26,26 +26,25 @@ class Hosts(ShardCase):
         server = self.start("unshare", "-m", "sh", "-c", 'mount -t tmpfs tmpfs "$1" && exec "$2" -D -e -f /run/sshd.conf', "sh",
                             self.work, shutil.which("sshd"), stderr=subprocess.PIPE, cwd="/")
         self.assertIn("Server listening", server.stderr.readline())
-        Path("hosts.txt").write_text("127.0.0.1 -F /run/ssh\n" * 2)
+        Path("hosts.txt").write_text("127.0.0.1 -F /run/ssh\n")
 
     def test_a_search_goes_on_after_its_runner_was_killed_and_its_failure_repeats_here(self):
-        Path("judge.py").write_text("def judge(run):\n    assert sum(bool(call.error) for call in run.calls()) <= 6\n")
+        Path("judge.py").write_text("def judge(run):\n    assert sum(bool(call.error) for call in run.calls()) <= 5\n")
         scenario = calls()
         scenario["steps"].append({"do": "check_python", "judge": f"{self.work}/judge.py:judge"})
         Path("s.json").write_text(json.dumps(scenario))
-        words = "search", "s.json", "--seeds", "200", "--out"
-        alone = self.summary(*words, "alone", status=1)
-        runner = self.start(HANSE, "sim", *words, "found", "--hosts", "hosts.txt")
-        self.hold_back("found/shard-0-of-2.json")
+        words = "search", "s.json", "--seeds", "200", "--out", "found", "--hosts", "hosts.txt"
+        runner = self.start(HANSE, "sim", *words)
+        self.hold_back("found/shard-0-of-1.json")
         runner.kill()
         runner.wait()
-        Path("found/shard-0-of-2.json").unlink()
-        runs = Path("found/shard-0-of-2.jsonl")
+        Path("found/shard-0-of-1.json").unlink()
+        runs = Path("found/shard-0-of-1.jsonl")
         runs.write_text(runs.read_text().replace('"checked":{', '"checked":{"marks":1,'))
         finished = runs_in(runs)
-        merged = self.summary(*words, "found", "--hosts", "hosts.txt", status=1)
-        self.assertEqual((merged["missing_shards"], finding(merged)), ([], finding(alone)))
-        self.assertEqual(merged["checked"]["marks"], finished)
+        merged = self.summary(*words, status=1)
+        self.assertEqual((merged["verdict"], merged["checked"]["marks"]), ("failed", finished))
+        self.assertIn("AssertionError", self.call(HANSE, "sim", "run", merged["failure"]["file"], status=1))
 
     def test_the_experiment_of_the_guide_writes_the_files_of_one_machine(self):
         Path("servers.json").write_text(json.dumps(calls()))

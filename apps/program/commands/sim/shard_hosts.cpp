@@ -16,6 +16,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr std::chrono::minutes shard_login_max{1};
+constexpr std::chrono::seconds shard_stop_max{2}; // for a shard to remove its temporary files, and to say why it ends
 
 /// Goes to the folder $1, moves each pair of files up to "--", and runs the rest.
 constexpr const char* shard_script =
@@ -90,10 +91,13 @@ struct hosted_shard {
     spec.log = directory / "log";
     HANSE_TRY(auto process, starter.start(std::move(spec)));
     const auto taken = take_results(process.take_output());
+    if (taken) return taken;
+    process.signal(SIGTERM);
+    process.ended(steady_now() + shard_stop_max);
     if (taken.code() != errc::link_closed) return taken;
-    process.ended(steady_now() + std::chrono::seconds{1}); // for its last words
     const auto said = read_text_tail(directory / "log", 1024);
-    return error{errc::engine_down, with_own_paths(std::string{trim_spaces(said ? *said : "")})};
+    const auto reason = with_own_paths(said ? std::string{trim_spaces(*said)} : "");
+    return error{errc::engine_down, reason.empty() ? "it was killed, or its connection has ended" : reason};
   }
 };
 
