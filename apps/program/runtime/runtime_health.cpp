@@ -57,7 +57,7 @@ std::string finding_metrics(const std::string& node, const nlohmann::json& findi
     };
     add_label("subject");
     const auto numbers = f.value("gauges", nlohmann::json::object());
-    for (const auto& [name, value] : numbers.items()) gauges["hanse_" + name][labels] = value.dump();
+    for (const auto& [name, value] : numbers.items()) gauges[name][labels] = value.dump();
     for (const auto* key : {"about", "level", "advice"}) add_label(key);
     if (f.at("ok") != true) gauges["hanse_finding"][labels] = "1";
   }

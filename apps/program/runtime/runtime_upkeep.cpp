@@ -113,7 +113,7 @@ json as_hint(json found) {
   return found;
 }
 
-/// Adds the number that a finding rests on. It becomes the metric hanse_NAME.
+/// Adds the number that a finding rests on. It becomes a metric of this name.
 json with_gauge(json found, const char* name, json value) {
   found["gauges"][name] = std::move(value);
   return found;
@@ -127,7 +127,7 @@ std::string shown_name(const auto& named) {
 /// Compares the clock with the median peer, so that one peer with a wrong clock does not count against this node.
 json examine_clock(const node_parts& n, const node_config& config, std::vector<peer_info> peers) {
   const auto with_offset = [](json found, std::int64_t own_ahead_ms) {
-    return with_gauge(std::move(found), "clock_offset_seconds", static_cast<double>(own_ahead_ms) / 1000);
+    return with_gauge(std::move(found), "hanse_clock_offset_seconds", static_cast<double>(own_ahead_ms) / 1000);
   };
   const auto since_set =
       static_cast<std::int64_t>(wall_clock_ms() - n.node->services().now_ms()) + config.control.clock_ahead_ms;
@@ -154,7 +154,7 @@ json examine_disk(const node_config& config) {
   auto found = finding("disk", !failed && space.available >= disk_free_min,
                        failed ? failed.message() : size_text(space.available) + " free in " + config.data_dir,
                        "Make room on that disk: a node stops when it is full.");
-  return failed ? found : with_gauge(std::move(found), "disk_free_bytes", space.available);
+  return failed ? found : with_gauge(std::move(found), "hanse_disk_free_bytes", space.available);
 }
 
 void examine_given_up_messages(const node_parts& n, json& findings) {
@@ -284,7 +284,7 @@ expected<unit> examine_topics(const node_parts& n, json& findings) {
     findings.push_back(with_gauge(
         finding("topic", false, name + " lags: " + std::to_string(waiting) + " events wait for earlier ones",
                 "See `hanse peers` for links that are lossy or down, and start the members that are away.", name),
-        "topic_waiting_events", waiting));
+        "hanse_topic_waiting_events", waiting));
   }
   return ok();
 }
