@@ -4,6 +4,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
+#include "hanse/crypto/text.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 
 #include <fstream>
