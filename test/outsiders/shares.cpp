@@ -219,7 +219,7 @@ private:
       tell(host, monitor_protocol(), encode(monitor_message{id(engine)}));
     for (std::uint64_t n = 0; n < 24; ++n) {
       const auto& key = w_.key(node + " invents " + std::to_string(n));
-      const std::vector adverts{
+      const std::vector<bytes> adverts{
           sign(node_advert{key.identity(), w_.wall_ms(), {}, {lookup_protocol()}, "invented"}, key).wire};
       tell(host, lookup_protocol(), internal::encode_array(1U, 1U, 60'000U, adverts));
 
