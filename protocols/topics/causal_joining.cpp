@@ -130,9 +130,11 @@ void impl::settle_by_answers(time_ms now, multicast_effects& out) {
   // delivery.
   for (const auto& mark : marks)
     if (auto* c = find(mark.chain)) forget_pending(*c, mark.seq);
-  // The newest come first. Stop at the first one that is refused here: an earlier event could otherwise be delivered
-  // after one that depends on it through the refused one.
+  // The newest come first. Stop at the first one that is refused here or has no room: an earlier event could otherwise
+  // be delivered after one that depends on it through the missing one.
+  const auto dropped_before = stats_.dropped;
   for (const auto& parcel : history.parcels) {
+    if (stats_.dropped != dropped_before) break;
     const auto read = read_parcel(parcel);
     if (read && (!may_publish(read->publisher) || forked_.contains(read->publisher))) break;
     offer_answer(from, parcel, now, out);

@@ -9,21 +9,21 @@ namespace {
 
 constexpr std::size_t kept_overhead_bytes = 512; ///< about what the rows of a message take beside its body
 
-std::size_t kept_cost(const inbound& in) {
-  return kept_overhead_bytes + in.message.body.size();
-}
-
 } // namespace
 
+std::int64_t kept_cost(const envelope& message) {
+  return static_cast<std::int64_t>(kept_overhead_bytes + message.body.size());
+}
+
 expected<unit> keep_message(engine_state& state, const std::string& prefix, std::uint64_t number, const inbound& in) {
-  HANSE_CHECK(state.check_share(in.sender_node, kept_cost(in)));
+  HANSE_CHECK(state.check_share(in.sender_node, static_cast<std::size_t>(kept_cost(in.message))));
   auto message = in.message;
   const auto id = std::exchange(message.id, number);
   if (message.stream) message.stream->deps.clear();
   for (auto& [row, value] : tail_rows_of(message)) state.replace(std::move(row), 0, std::move(value));
   const auto node = in.peer ? std::optional{in.peer} : std::nullopt;
   state.replace(prefix + sortable(number), 0, encode_array(id, node, hanse::encode(head_of(std::move(message)))));
-  return state.change_share(in.peer, static_cast<std::int64_t>(kept_cost(in)));
+  return state.change_share(in.peer, kept_cost(in.message));
 }
 
 expected<kept_message> read_kept_message(const turn_rows& rows, std::string row, byte_view value) {
@@ -55,7 +55,7 @@ expected<unit> erase_kept_message(engine_state& state, const kept_message& kept)
   stored.id = kept.number;
   for (auto& row : tail_keys_of(stored)) HANSE_CHECK(state.write(std::move(row), {}));
   HANSE_CHECK(state.write(kept.row, {}));
-  return state.change_share(kept.in.peer, -static_cast<std::int64_t>(kept_cost(kept.in)));
+  return state.change_share(kept.in.peer, -kept_cost(kept.in.message));
 }
 
 inbound without_arguments(const inbound& request) {

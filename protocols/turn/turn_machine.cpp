@@ -581,6 +581,13 @@ expected<unit> turn_machine::drop_holdings(const identity& holder) {
     objects_.refuse(kept->in.message, why);
     HANSE_CHECK(erase_kept_message(state_, *kept));
   }
+  for (std::uint64_t after = 0; kept_bytes != 0;) {
+    HANSE_TRY(const auto next, rows_.scan(row_key(row_kind::given_up), given_up_key(after) + '\0', 1));
+    if (next.empty()) break;
+    after = from_sortable(next.front().first.substr(1));
+    HANSE_TRY(auto kept, read_given_up(after));
+    if (kept.node == holder) HANSE_CHECK(take_given_up(std::move(kept), false));
+  }
   for (auto& gone : keys_.drop(holder)) write_key_record(rows_.next, std::move(gone));
   while (marks_.forget_oldest(holder, now())) continue;
   outbox_effects effects;
@@ -812,8 +819,10 @@ void turn_machine::keep_input(const error& why) {
       encode_array(header_.set_aside, now(), m.source, to_bytes(to_string(why)), body);
   ready_.effects.emplace_back(turn_report{"message_set_aside", why, true});
   const bool is_event = m.destination != config_.engine;
-  if (m.kind == message_kind::tell && !is_event && (!turn_->input->timer.empty() || turn_->input->in.was_kept))
-    turn_->given_up = fault_of(why);
+  if (m.kind != message_kind::tell || is_event || (turn_->input->timer.empty() && !turn_->input->in.was_kept)) return;
+  // It stays in its sender's share. If that row cannot be read, `survives` halts the engine.
+  if (!turn_->given_up && m.id != 0) static_cast<void>(state_.change_share(turn_->input->in.peer, kept_cost(m)));
+  turn_->given_up = fault_of(why);
 }
 
 /// Answers the request of a turn that has no handler.
@@ -824,7 +833,8 @@ void turn_machine::answer_turn(post p) {
 
 // --- what turns send ---
 
-/// Checks that a reliable message can be stored.
+/// Checks that a reliable message can be stored. On its way over the disk it is in memory about ten times, which a
+/// small bound on memory has to allow.
 expected<unit> turn_machine::prepare(post& p) const {
   if (!p.reliable) return ok();
   auto& e = p.message;
@@ -834,7 +844,9 @@ expected<unit> turn_machine::prepare(post& p) const {
     return error{errc::bad_value, "a reliable message needs a destination and a protocol"};
   if (is_answer_kind(e)) return check(e);
   const bool may_go_in_pieces = !split_call(e.body.view()).header.empty();
-  if (const auto size_max = may_go_in_pieces ? message_size_max : body_size_max;
+  const auto room = config_.limits.piece_bytes.size();
+  const auto pieces_max = room >= kept_pieces_bytes_max ? message_size_max : std::max(room / 8, body_size_max);
+  if (const auto size_max = may_go_in_pieces ? pieces_max : body_size_max;
       e.body.size() + outbox_position_size_max > size_max)
     return error{errc::too_long, "this message of a durable engine may have " + std::to_string(size_max) +
                                      " bytes; send larger data as content"};
@@ -896,9 +908,9 @@ void turn_machine::follow(outbox_effects effects) {
       end_question(std::move(ended));
       continue;
     }
-    auto& [p, outcome, is_given_up, is_question] = ended;
+    auto& [p, outcome, is_given_up, is_question, is_dropped] = ended;
     if (is_given_up) {
-      keep_given_up(p.message, *outcome.fault);
+      give_up_sent(p.message, *outcome.fault, is_dropped);
       after_commit(p.message.id);
       has_given_up = true;
     }
@@ -915,12 +927,13 @@ void turn_machine::end_question(ended_message ended) {
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
   if (!outcome) return outbox_.erase_rows(ended.message.message);
   chores_.emplace_back([question = std::move(ended.message.message), outcome = *std::move(outcome),
-                        is_given_up = ended.is_given_up](turn_machine& m) -> expected<unit> {
+                        is_given_up = ended.is_given_up,
+                        is_dropped = ended.is_dropped](turn_machine& m) -> expected<unit> {
     HANSE_TRY(const auto is_heard,
               m.objects_.waits().take_outcome(question_id_of(question), question.destination, outcome));
     m.outbox_.erase_rows(question);
     if (!is_given_up) return ok();
-    if (!is_heard) m.keep_given_up(question, *outcome.fault);
+    if (!is_heard) m.give_up_sent(question, *outcome.fault, is_dropped);
     m.commits_.require(m.now_us_);
     m.after_commit(question.id);
     return ok();
@@ -945,6 +958,14 @@ void turn_machine::discard(std::vector<turn_effect> outputs) {
 }
 
 // --- given-up messages ---
+
+/// An operator drops messages to make room, so these must not fill the engine's quota instead.
+void turn_machine::give_up_sent(const envelope& message, const fault_body& why, bool is_dropped) {
+  if (!is_dropped || state_.stays_half_free(message.body.size())) return keep_given_up(message, why);
+  commits_.require(now_us_);
+  ready_.effects.emplace_back(turn_report{
+      "message_given_up", {why.code, why.detail + "; the quota has no room to keep it"}, true, message.destination});
+}
 
 void turn_machine::keep_given_up(envelope message, fault_body why, const identity& node) {
   const auto number = message.id = header_.next_number(now_us_);
@@ -991,6 +1012,7 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
 
 /// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
 expected<unit> turn_machine::take_given_up(stored_given_up kept, bool sends_again) {
+  HANSE_CHECK(state_.change_share(kept.node, -kept_cost(kept.message.message)));
   if (sends_again && (kept.is_for_object() || kept.node)) {
     inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
     if (kept.is_for_object()) in.message.id = 0;
@@ -1007,10 +1029,10 @@ expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, b
   if (life_ != life::open) return error{errc::cancelled, "the engine has stopped"};
   HANSE_TRY(auto kept, read_given_up(number));
   if (sends_again) HANSE_CHECK(check_repeatable(kept));
-  if (sends_again && (kept.is_for_object() || kept.node))
-    return run_between_turns([number](turn_machine& m) -> expected<unit> {
+  if (kept.node || (sends_again && kept.is_for_object()))
+    return run_between_turns([number, sends_again](turn_machine& m) -> expected<unit> {
       HANSE_TRY(auto stored, m.read_given_up(number));
-      return m.take_given_up(std::move(stored), true);
+      return m.take_given_up(std::move(stored), sends_again);
     });
   if (sends_again) {
     HANSE_CHECK(prepare(kept.message));

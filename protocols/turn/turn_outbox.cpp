@@ -274,7 +274,7 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   const bool is_given_up = !is_delivered && !is_unwanted;
   const bool is_question = static_cast<bool>(question_id_of(e));
   if (!is_question) erase_rows(e);
-  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, is_question});
+  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, is_question, u.is_dropped});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
   ++lanes_.at(u.message.message.destination).given_up;

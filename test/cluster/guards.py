@@ -134,7 +134,7 @@ class Hosts(Scripts):
         if subprocess.run(["/usr/bin/python3", "-c", "import asyncio, msgpack; asyncio.timeout"], check=False).returncode != 0:
             self.skipTest("there is no /usr/bin/python3 from 3.11 on with msgpack")
         self.env["PYTHONPATH"] = str(ROOT / "apps/python")
-        for name, text in {"app/greeter.py": GREETER, "app/words/__init__.py": "", "app/words/greeting.py": "TEXT = 'hello, '",
+        for name, text in {"app/greeter.py": GREETER, "app/words/greeting.py": "TEXT = 'hello, '",
                            "data/name": "you"}.items():
             Path(name).parent.mkdir(exist_ok=True)
             Path(name).write_text(text)
@@ -180,6 +180,7 @@ class Hosts(Scripts):
         with open("compare-runs.csv", newline="", encoding="utf-8") as table:
             self.assertEqual([run["ok"] for run in csv.DictReader(table)], ["0"])
         self.assertIn("INCOMPLETE", Path("compare.svg").read_text())
+        self.assertIn("incomplete", json.loads(Path("compare-record.json").read_text()))
 
 
 class LeftOut(Case):

@@ -99,6 +99,7 @@ grep -q '"interrupted": true' report.json || fail "Ctrl-C did not end it"
 echo nowhere.invalid | cat hosts.txt - >more_hosts.txt
 if (run waits.json --hosts more_hosts.txt) >said 2>&1; then fail "a host that is not there: it went well"; fi
 grep -q 'cannot log in to nowhere.invalid by ssh: .*resolve' said || fail "it does not say why: $(cat said)"
+grep -q 'COULD NOT RUN' said || fail "it blames the scenario: $(cat said)"
 nothing_left
 
 # No container engine is here. The namespaces are the containers, and /etc/hosts is the engine's DNS.

@@ -92,6 +92,16 @@ class Searches(ShardCase):
             Path("shard-1-of-2.json").write_text(damaged)
             self.assertIn("is damaged", self.call(HANSE, "sim", "merge", ".", status=1))
 
+    def test_a_shard_begins_anew_when_its_data_or_a_module_on_the_path_has_changed(self):
+        Path("lib").mkdir()
+        self.env["PYTHONPATH"] = "lib"
+        words = HANSE, "sim", "search", "s.json", "--seeds", "1", "--shards", "2", "--shard", "0", "--copy", "data"
+        for changed in "data", "lib/rules.py", "data":
+            with open(changed, "a", encoding="utf-8") as file:
+                file.write("# more\n")
+            self.assertIn("has ended", self.call(*words))
+            self.assertIn("had ended before", self.call(*words))
+
     def test_a_shard_without_a_valid_number_is_refused(self):
         words = HANSE, "sim", "search", "s.json", "--shards", "4"
         self.assertIn("needs --shard", self.call(*words, status=2))

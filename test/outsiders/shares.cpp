@@ -16,6 +16,7 @@
 #include <hanse/lab/world/world.hpp>
 #include <hanse/protocols/routing/idempotency_table.hpp>
 #include <hanse/protocols/wire/internal/wire_fields.hpp>
+#include <hanse/transport/carriers/relay.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <iostream>
@@ -139,6 +140,7 @@ private:
     for (std::size_t i = is_member ? 1 : between(1, 4); i > 0; --i) flooders_.push_back("flooder-" + std::to_string(i));
     w_.use_tiny_limits(2, {"host"});
     auto options = quiet();
+    options.relay.forwards = true;
     for (const auto& name : flooders_)
       if (!is_member) options.trust[id("node " + name)] = trust_default - 1; // the world adds each node by its ticket
     w_.start("honest", {}, quiet());
@@ -209,7 +211,8 @@ private:
     if (!town_.empty()) flood_news_from(node);
   }
 
-  /// Invents nodes and has their adverts kept, watches engines, holds references, and begins large messages.
+  /// Invents nodes and has their adverts kept, watches engines, holds references, begins large messages, and has
+  /// messages relayed.
   void flood_services_from(const std::string& node) {
     const auto self = id("node " + node), host = id("node host");
     const auto tell = [&](const identity& to, const protocol_id& protocol, bytes body) {
@@ -235,6 +238,10 @@ private:
       auto piece = encode(first);
       append(piece, internal::encode_array(random_.below(32), to_bytes("end")));
       tell(id("kiosk"), actors_protocol(), std::move(piece));
+
+      relay wrapper{w_.key("node " + node), {}, random_};
+      auto wrapped = must(wrapper.send(id("node honest"), {host}, as_byte_view("noise"), w_.wall_ms(), 60'000));
+      tell(host, {std::string{relay_protocol_name}, 1, 0}, std::move(wrapped.body));
       w_.run_for(5);
     }
     for (int n = 0; n < 10; ++n) tell(id("stuck"), {"vault", 1, 0}, *encode_body(text(2000, 'x')));

@@ -38,7 +38,8 @@ std::size_t heap_bytes() {
   return heap.uordblks + heap.hblkhd;
 }
 
-bank::bank(hanse::test::world& world, bool has_news) : w(world) {
+bank::bank(hanse::test::world& world, bool has_news, bool is_tiny) : w(world), has_tiny_limits(is_tiny) {
+  if (has_tiny_limits) w.use_tiny_limits(node_names.size() + 1);
   is_upgraded = false;
   w.start("teller", [this](hanse::node&) { ++teller_life; });
   std::string ticket;

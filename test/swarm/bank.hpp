@@ -46,7 +46,7 @@ std::size_t heap_bytes();
 
 class bank {
 public:
-  bank(hanse::test::world& world, bool has_news);
+  bank(hanse::test::world& world, bool has_news, bool is_tiny);
   bank(const bank&) = delete;
   bank& operator=(const bank&) = delete;
   ~bank();
@@ -99,6 +99,7 @@ public:
   std::size_t stored_bytes(); ///< on the disks of all nodes
 
   hanse::test::world& w;
+  const bool has_tiny_limits;
   std::size_t first_heap_bytes = 0; ///< in use before the first order
   std::size_t backup_bytes = 0;     ///< of all backups so far
   std::vector<order> orders;

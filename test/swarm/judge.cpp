@@ -71,12 +71,16 @@ void check_orders(bank& b, hanse::time_ms patience_ms) {
 void check_progress(bank& b, bool has_news) {
   std::vector<std::uint64_t> payments;
   for (const auto& payer : account_names)
-    for (const auto& payee : account_names) payments.push_back(b.pay(payer, payee));
+    for (const auto& payee : account_names) {
+      payments.push_back(b.pay(payer, payee));
+      if (b.has_tiny_limits) b.w.run_for(500); // the teller's node would refuse so many at once
+    }
   const auto event = has_news ? b.publish() : 0;
   b.w.run_for(prompt_ms);
   const books now{b};
   for (const auto number : payments) {
     const auto& o = b.orders[number];
+    if (*o.answer && !**o.answer) b.w.note("a payment fails with " + to_string((*o.answer)->error()));
     b.w.expect(now.count(o.payee, "received/", number) == 1, "a payment between healthy accounts arrives promptly");
   }
   for (const auto& account : account_names)
@@ -101,7 +105,7 @@ void judge_memory(bank& b) {
 
 void judge(bank& b, bool has_news) {
   b.repair_all();
-  for (int round = 0; round < 3 && !b.w.reached_limits().empty(); ++round) { // the teller may still have orders
+  for (int round = 0; round < 3 && b.has_tiny_limits; ++round) { // the teller may still have orders
     b.w.run_for(30'000);
     b.drop_dead_peers();
   }

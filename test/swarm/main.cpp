@@ -21,8 +21,7 @@ void promises_hold(hanse::test::world& w) {
         chosen.push_back(f);
         has_news = has_news || std::string_view{f.name} == "news";
       }
-  if (plan.below(2) == 0 && w.number_fault("tiny_limits")) w.use_tiny_limits(node_names.size() + 1);
-  bank b{w, has_news};
+  bank b{w, has_news, plan.below(2) == 0 && w.number_fault("tiny_limits")};
   std::vector<std::function<void()>> pending;
   for (int i = 0; i < steps_per_seed; ++i) {
     step s{b, hanse::seeded_random{plan.next_u64()}, pending};

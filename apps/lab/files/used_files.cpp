@@ -3,10 +3,44 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 
+#include <fstream>
+#include <sstream>
+
 namespace hanse::app {
 namespace {
 
 namespace fs = std::filesystem;
+
+/// Returns the top names of the modules that the lines of a Python file import.
+std::set<std::string> imports_of(const fs::path& file) {
+  std::set<std::string> names;
+  std::ifstream lines{file};
+  for (std::string line; std::getline(lines, line, '\n');) {
+    std::istringstream statements{line.substr(0, line.find('#'))};
+    for (std::string statement, word; std::getline(statements, statement, ';');) {
+      std::ranges::replace(statement, ',', ' ');
+      std::istringstream words{statement};
+      if (!(words >> word) || (word != "import" && word != "from")) continue;
+      while (words >> word && word != "import")
+        if (word.front() != '.' && word.find('/') == word.npos) names.insert(word.substr(0, word.find('.')));
+    }
+  }
+  return names;
+}
+
+/// Calls `take` for each Python file below a folder.
+void for_each_module(const fs::path& folder, const std::function<void(const fs::path&)>& take) {
+  std::error_code failed;
+  for (fs::recursive_directory_iterator entry{folder, fs::directory_options::skip_permission_denied, failed}, end;
+       !failed && entry != end; entry.increment(failed))
+    if (entry->path().extension() == ".py") take(entry->path());
+}
+
+bool has_modules(const fs::path& folder) {
+  bool has_one = false;
+  for_each_module(folder, [&has_one](const fs::path&) { has_one = true; });
+  return has_one;
+}
 
 class used_file_finder {
 public:
@@ -75,6 +109,19 @@ private:
     for (fs::directory_iterator entry{folder, failed}, end; !failed && entry != end; entry.increment(failed))
       if (const auto& path = entry->path(); path.extension() == ".py" || is_file(path / "__init__.py"))
         if (::access(path.c_str(), R_OK) == 0) (void)add_tree(path);
+    add_imported_folders(folder);
+  }
+
+  /// A folder without `__init__.py` is a package only if a module imports it.
+  void add_imported_folders(const fs::path& folder) {
+    std::set<fs::path> read;
+    for (std::size_t known = 0; std::exchange(known, found.all.size()) != found.all.size();)
+      for (const auto& file : std::set{found.all}) {
+        if (file.extension() != ".py" || !read.insert(file).second) continue;
+        for (const auto& name : imports_of(file))
+          if (std::error_code missing; fs::is_directory(folder / name, missing) && has_modules(folder / name))
+            (void)add_tree(folder / name);
+      }
   }
 
   expected<unit> add_tree(const fs::path& path) {
@@ -108,6 +155,18 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
   finder.add_judges(plan.steps);
   for (const auto& name : more) HANSE_CHECK(finder.add_named(name));
   return std::move(finder.found);
+}
+
+std::multiset<std::int64_t> times_of_python_path() {
+  std::multiset<std::int64_t> times;
+  const auto* path = std::getenv("PYTHONPATH");
+  std::istringstream folders{path ? path : ""};
+  for (std::string folder; std::getline(folders, folder, ':');)
+    for_each_module(folder, [&times](const fs::path& file) {
+      std::error_code unknown;
+      times.insert(fs::last_write_time(file, unknown).time_since_epoch().count());
+    });
+  return times;
 }
 
 } // namespace hanse::app

@@ -1,8 +1,6 @@
 #include "hanse/lab/world/tiny_limits.hpp"
 
 #include <algorithm>
-#include <cstdlib> // TEMP
-#include <cstring> // TEMP
 
 namespace hanse::test {
 namespace {
@@ -42,6 +40,7 @@ constexpr tiny_range tiny_ranges[] = {
     {&capacity::remote_handles, 8, 16, 8},
     {&capacity::held_references, 4, 16},
     {&capacity::piece_bytes, 24 * mib, 48 * mib},
+    {&capacity::relayed_messages, 8, 32},
     {&capacity::idempotency_keys, 16, 32},
     {&capacity::idempotency_keys_per_caller, 2, 4},
     {&capacity::durable_senders, 8, 32},
@@ -67,10 +66,6 @@ capacity draw_tiny_limits(random_source& random, std::size_t nodes) {
     const auto size = range.least + random.below(range.most - range.least + 1) + range.for_each_node * nodes;
     if (random.below(2) == 0) limits.*range.member = size;
   }
-  if (const char* e = std::getenv("TINY_OFF"))
-    for (const auto& t : hanse::internal::all_limits())
-      if (std::strstr(e, (std::string{","} + t.name + ",").c_str()))
-        limits.*t.member = (capacity{}.*t.member).size(); // TEMP
   limits.answer_streams = limits.streams;
   limits.idempotency_keys_per_caller =
       std::min(limits.idempotency_keys_per_caller.size(), limits.idempotency_keys.size());

@@ -289,7 +289,7 @@ void show_holders(command_context& c, const json& answer) {
     table.add({field(h, "holder"), field(h, "name"), field(h, "what"), field(h, "amount"), field(h, "limit"),
                field(h, "engine_name").empty() ? field(h, "engine") : field(h, "engine_name")});
   if (answer.contains("dropped")) {
-    c.out << "dropped what could be dropped; the rest ends by itself once you ban the node: hanse trust NODE 0\n";
+    c.out << "dropped what running engines kept for this holder\n";
     return table.print_or(c.out, "it holds nothing any more");
   }
   table.print_or(c.out, "nobody holds anything");
@@ -368,7 +368,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
                   "holders",
                   "Show who holds how much of the node's tables, queues and disk",
                   "hanse node holders --drop mallory",
-                  "list the holders",
+                  "list or drop what is held",
                   {{"command", "holders"}},
                   show_holders,
                   std::chrono::minutes{5}}

@@ -17,6 +17,7 @@
 namespace hanse::app {
 namespace {
 
+constexpr std::size_t thread_stack_bytes = 8 << 20;
 constexpr std::chrono::milliseconds memory_look_interval{200};
 
 std::string& log_for_last_words() {
@@ -30,8 +31,7 @@ bool could_map(std::size_t size) {
 }
 
 /// Takes no lock of the node and no memory, because the failing thread may be in the midst of logging.
-void end_for_lack_of_memory() {
-  if (could_map(4 * message_size_max)) throw std::bad_alloc{};
+[[noreturn]] void end_for_lack_of_memory() {
   const auto now = std::time(nullptr);
   std::tm utc{};
   std::array<char, 320> line{};
@@ -56,7 +56,14 @@ std::uint64_t memory_in_use() {
 
 void end_when_memory_runs_out(const std::filesystem::path& log_file) {
   log_for_last_words() = log_file.string();
-  std::set_new_handler(end_for_lack_of_memory);
+  std::set_new_handler([] {
+    if (could_map(4 * message_size_max)) throw std::bad_alloc{};
+    end_for_lack_of_memory();
+  });
+}
+
+void end_if_memory_has_run_out() {
+  if (!could_map(thread_stack_bytes)) end_for_lack_of_memory();
 }
 
 std::jthread watch_memory(std::uint64_t bound, std::function<void(const error&)> on_excess) {

@@ -93,7 +93,10 @@ expected<unit> runtime_backend::start(const std::function<void(node_options&)>& 
   HANSE_CHECK(reloader_.start(config_));
   HANSE_TRY(health_, config_.metrics.port == 0 ? health_ : serve_health(config_, system_, life_, findings_));
   HANSE_TRY(auto options, configured_options(config_, key_, config_.control.testing && !simulate));
-  options.on_fatal = [this](const error& why) { life_.request_end(why); };
+  options.on_fatal = [this](const error& why) {
+    end_if_memory_has_run_out();
+    life_.request_end(why);
+  };
   options.on_start = [this](node& n) { return start_engines(*engines_.lock(), n, config_.engines); };
   HANSE_TRY(options.sink, config_.log_file.empty() ? options.sink : log_.open(config_.log_file));
   if (!simulate && !config_.control.testing) options.sink = with_short_values(options.sink); // checks read whole events

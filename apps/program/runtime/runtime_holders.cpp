@@ -11,8 +11,9 @@ namespace {
 
 constexpr std::size_t holdings_listed_max = 1000; ///< their list fits a message to an operator's node
 
+/// What has no size comes first, by its amount.
 double part_of_room(const internal::holding& h) {
-  return h.size == 0 ? 1 : static_cast<double>(h.amount) / static_cast<double>(h.size);
+  return static_cast<double>(h.amount) / static_cast<double>(std::max<std::size_t>(h.size, 1));
 }
 
 expected<std::map<identity, std::string>> names_known_to(node& n) {

@@ -69,6 +69,7 @@ public:
   void erase_between_turns(const std::string& row, std::size_t size);
 
   bool exceeds_quota() const { return header_.used_bytes + static_cast<std::uint64_t>(added_bytes_) > quota_bytes_; }
+  bool stays_half_free(std::size_t size) const { return header_.used_bytes + size <= quota_bytes_ / 2; }
 
   /// Counts the writes of a turn for the quota, or forgets them.
   void end_turn(bool is_kept);

@@ -30,4 +30,7 @@ expected<unit> erase_kept_message(engine_state& state, const kept_message& kept)
 /// Returns a request without what only its handler needs, so that it can be answered later.
 inbound without_arguments(const inbound& request);
 
+/// Returns how much of its sender's share a stored message takes.
+std::int64_t kept_cost(const envelope& message);
+
 } // namespace hanse::internal

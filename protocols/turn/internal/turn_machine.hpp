@@ -195,6 +195,7 @@ private:
   void release(commit_queue::item item);
   void follow(outbox_effects effects);
   void end_question(ended_message ended);
+  void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
   void keep_given_up(envelope message, fault_body why, const identity& node = {});
   expected<stored_given_up> read_given_up(std::uint64_t number) const;
   expected<unit> check_repeatable(const stored_given_up& kept) const;

@@ -40,6 +40,7 @@ struct ended_message {
   answer outcome;
   bool is_given_up = false; ///< if so, call `release` when the next commit is durable
   bool is_question = false; ///< if so, it stays stored until `erase_rows`, which commits with its outcome
+  bool is_dropped = false;  ///< by an operator
 };
 
 struct outbox_effects {

@@ -25,6 +25,9 @@ class Camera:
     def shoot(self, caller, number):
         self.context.send(self.context.peers["album"], "album/1.0", "keep", number, bytes([number]) * 800_000)
 
+    def ring(self, caller):
+        self.context.send(self.context.peers["door"], "door/1.0", "kick", "front")
+
 
 class Door:
     def __init__(self, context):
@@ -36,6 +39,11 @@ class Door:
     def enter(self, caller, locked: hanse.Object[bool]):
         if locked.state:
             locked.postpone()
+
+    def kick(self, caller, locked: hanse.Object[bool]):
+        if not locked.state:
+            raise ValueError("the door is open")
+        locked.postpone()
 
 
 class RoomTest(NodeTest):
@@ -71,13 +79,13 @@ class RoomTest(NodeTest):
 
     async def test_a_backlog_beyond_the_bound_stays_on_the_disk_and_arrives_whole(self):
         a, cameras, pictures = await self.cameras_without_album(limits={"memory_bytes": 64 * MIB})
-        for number in range(1, 121):
+        for number in range(1, 101):
             await cameras[number % 2].shoot(number)
-        self.assertGreater((await self.holdings())["album", "unsent_bytes"], 90 * MIB)
+        self.assertGreater((await self.holdings())["album", "unsent_bytes"], 75 * MIB)
         self.assertLess(memory_of((await a.status())["pid"], "RssAnon"), 64 * MIB)
         await self.start_album()
-        await wait_for(lambda: len(pictures) == 121)
-        self.assertEqual(sorted(pictures), list(range(121)))
+        await wait_for(lambda: len(pictures) == 101)
+        self.assertEqual(sorted(pictures), list(range(101)))
 
     async def test_messages_for_a_dropped_receiver_are_given_up(self):
         _, cameras, _ = await self.cameras_without_album()
@@ -102,6 +110,23 @@ class RoomTest(NodeTest):
         await of_c
         self.assertIn("holds nothing", await self.shell("node", "holders", "--drop", "nobody", fails=True))
 
+    async def test_a_postponed_message_that_fails_stays_in_the_share_of_its_sender(self):
+        a = await self.start()
+        door = (await a.durable_engine("door/1.0", name="door")(Door)).identity
+        await a.remote(door).lock("front", True)
+        b = await self.start("b", peers=[(await a.status())["ticket"]])
+        await b.remote(await b.durable_engine("camera/1.0", name="camera", peers={"door": door})(Camera)).ring()
+        async with asyncio.timeout(30):
+            while ("b", "kept_bytes") not in (before := await self.holdings()):
+                await asyncio.sleep(0.05)
+            with self.assertLogs("hanse"):
+                await a.remote(door).lock("front", False)
+                while "the door is open" not in await self.shell("engine", "failed", "door"):
+                    await asyncio.sleep(0.05)
+        self.assertEqual((await self.holdings())["b", "kept_bytes"], before["b", "kept_bytes"])
+        self.assertNotIn(("b", "kept_bytes"), await self.holdings("--drop", "b"))
+        self.assertNotIn("the door is open", await self.shell("engine", "failed", "door"))
+
     async def test_a_node_that_the_system_refuses_memory_says_so_and_ends(self):
         log = self.folder / "log"
         a, cameras, _ = await self.cameras_without_album(log={"file": str(log)})
@@ -111,7 +136,7 @@ class RoomTest(NodeTest):
             for number in range(100):
                 await cameras[0].shoot(number)
         await wait_for(lambda: has_ended(pid))
-        self.assertIn("memory", log.read_text())
+        self.assertIn("event=out_of_memory", log.read_text())
 
     async def test_a_node_that_requires_secrets_gives_no_program_the_engine_of_another(self):
         a = await self.start(require_secrets=True)

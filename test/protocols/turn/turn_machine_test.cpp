@@ -33,7 +33,8 @@ struct rig {
   /// Begins a new life with what is on the disk.
   void boot() {
     sent.clear();
-    machine.emplace(turn_config{id, id, 1 << 30}, rows(), random, now_ms * 1000);
+    machine.emplace(turn_config{.engine = id, .node = id, .quota_bytes = quota_bytes, .limits = limits}, rows(), random,
+                    now_ms * 1000);
     REQUIRE(machine->load());
     engine_entry entry;
     entry.protocols = {files};
@@ -125,7 +126,8 @@ struct rig {
   seeded_random random;
   identity id;
   time_ms now_ms = 1'800'000'000'000;
-  std::uint64_t seq = 0;
+  std::uint64_t seq = 0, quota_bytes = 1 << 30;
+  capacity limits;
   turn_rows::changes disk;
   std::size_t row_size_max = SIZE_MAX; ///< a commit with a larger row fails
   error damage, halted;
@@ -366,6 +368,36 @@ TEST_CASE("turns: the marks of a node's former senders make room for its new one
   a.boot();
   CHECK_FALSE(send_as(0, first_number));
   CHECK(a.results.back() == errc::in_doubt);
+}
+
+TEST_CASE("turns: the messages that an operator drops leave half of the engine's quota free") {
+  rig a{1}, absent{2};
+  a.quota_bytes = 1'000'000;
+  a.boot();
+  REQUIRE(a.machine->begin());
+  for (int i = 0; i < 15; ++i) a.send(absent.id, 100'000);
+  REQUIRE(a.end_turn());
+  REQUIRE(a.machine->run_between_turns([&](turn_machine& m) { return m.drop_holdings(absent.id); }));
+  for (int i = 0; i < 20; ++i) a.pass(100);
+  CHECK(a.count(row_kind::unsent) == 0);
+  CHECK(a.count(row_kind::given_up) == 4);
+  REQUIRE(a.machine->begin());
+  CHECK(a.machine->put("stock", bytes(400'000)));
+}
+
+TEST_CASE("turns: a message that the node's memory could not carry is refused when it is sent") {
+  rig a{1}, b{2};
+  a.limits.fit_into(64 << 20);
+  a.boot();
+  for (const std::size_t size : {2'000'000, 2'100'000}) {
+    auto body = hanse::encode(call_header{.position = {1}});
+    body.resize(size);
+    auto p = note_to(a.id, b.id, files, shared_bytes{std::move(body)});
+    p.reliable = true;
+    REQUIRE(a.machine->begin());
+    a.machine->send(std::move(p));
+    CHECK(a.machine->commit().code() == (size < (2 << 20) ? errc::none : errc::too_long));
+  }
 }
 
 } // namespace turn_machine_test

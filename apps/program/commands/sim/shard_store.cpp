@@ -2,6 +2,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/json/json_document.hpp"
+#include "hanse/lab/files/used_files.hpp"
 
 #include <cerrno>
 #include <fnmatch.h>
@@ -44,7 +45,8 @@ expected<shard_store> shard_store::open(const shard_arguments& a, const std::str
   fs::create_directories(a.out, failed);
   if (failed) return io_failure(a.out, failed.value());
   shard_store s;
-  s.setup_ = hash_of_json({work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count()});
+  s.setup_ = hash_of_json(
+      {work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count(), times_of_python_path()});
   s.runs_file_ = fs::path{a.out} / (command + "-progress.jsonl");
   if (a.shard) {
     s.heading_ = {{"command", command}, {"work", work}, {"setup", s.setup_}, {"shard", *a.shard}, {"shards", a.shards}};
