@@ -1,6 +1,7 @@
 #include "hanse/actors/base/services.hpp"
 
 #include "hanse/actors/base/interfaces.hpp"
+#include "hanse/actors/base/internal/limit_books.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 
@@ -110,7 +111,7 @@ node_services::node_services(caf::actor_system& system, const identity& id, log_
   const auto idle = [] { return caf::behavior{[](tick_atom) {}}; };
   ticker_ = caf::actor_cast<caf::strong_actor_ptr>(system.spawn<caf::hidden + caf::lazy_init>(idle));
   if (!environment_.random) environment_.random = std::make_shared<system_random>();
-  environment_.capacity.open_books();
+  internal::open_books(environment_.capacity);
 }
 
 std::uint64_t node_services::now_us() const {

@@ -34,6 +34,15 @@ slot_pool& the_slot_pool() {
   return *pool;
 }
 
+/// A limit on the process's data counts writable pages, so this can fail as an allocation does.
+void make_writable(void* block) {
+  while (sodium_mprotect_readwrite(block) != 0) {
+    const auto on_lack_of_memory = std::get_new_handler();
+    if (!on_lack_of_memory) throw std::bad_alloc{};
+    on_lack_of_memory();
+  }
+}
+
 } // namespace
 
 secret_slot::secret_slot(const std::function<void(std::uint8_t*)>& fill) {
@@ -43,7 +52,7 @@ secret_slot::secret_slot(const std::function<void(std::uint8_t*)>& fill) {
   if (pool.unused.empty()) pool.grow();
   std::tie(block_, data_) = pool.unused.back();
   pool.unused.pop_back();
-  sodium_mprotect_readwrite(block_);
+  make_writable(block_);
   fill(data_);
   sodium_mprotect_readonly(block_);
 }
@@ -51,7 +60,7 @@ secret_slot::secret_slot(const std::function<void(std::uint8_t*)>& fill) {
 secret_slot::~secret_slot() {
   auto& pool = the_slot_pool();
   const std::lock_guard guard{pool.mutex};
-  sodium_mprotect_readwrite(block_);
+  make_writable(block_);
   sodium_memzero(data_, size_bytes);
   sodium_mprotect_readonly(block_);
   pool.unused.emplace_back(block_, data_);

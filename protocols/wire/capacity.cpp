@@ -62,11 +62,6 @@ std::span<const limit_traits> all_limits() {
   return traits_of_limits;
 }
 
-void capacity::open_books() {
-  nodes = std::make_shared<standings>();
-  for (const auto& traits : all_limits()) (this->*traits.member).open_book(nodes);
-}
-
 void capacity::fit_into(std::size_t memory_bytes) {
   for (const auto& traits : all_limits())
     if (auto& l = this->*traits.member; traits.memory_each != 0)

@@ -114,9 +114,6 @@ struct capacity {
 
   std::shared_ptr<standings> nodes = {}; ///< null until the books are open
 
-  /// Gives each limit a new book. A node calls this once, before it copies a limit.
-  void open_books();
-
   /// Makes each limit small enough for a node that may use so much memory.
   void fit_into(std::size_t memory_bytes);
 

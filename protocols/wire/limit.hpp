@@ -5,8 +5,6 @@
 
 #include <map>
 #include <memory>
-#include <mutex>
-#include <set>
 
 namespace hanse {
 
@@ -26,17 +24,26 @@ inline bool fits_share(std::size_t room, std::size_t used, std::size_t held, std
   return used <= room && amount <= room - used && held <= room - used - amount;
 }
 
-/// Which nodes are established. The directory decides that, and all limits of its node read it here. Thread-safe.
+/// Which nodes are established. The directory decides that, and all limits of its node read it here.
 class standings {
 public:
-  void set_default(bool is_established); ///< call it before `set`
-  void set(const identity& node, bool is_established);
-  bool is_established(const identity& node) const;
+  virtual ~standings() = default;
+  virtual void set_default(bool is_established) = 0; ///< call it before `set`
+  virtual void set(const identity& node, bool is_established) = 0;
+  virtual bool is_established(const identity& node) const = 0;
+};
 
-private:
-  mutable std::mutex mutex_;
-  bool default_ = false;
-  std::set<identity> exceptions_;
+/// What all tables with one limit hold together. Machines in several threads share it, so their node provides it.
+class limit_book {
+public:
+  virtual ~limit_book() = default;
+  virtual void note_reached() = 0;
+  virtual std::uint64_t times_reached() const = 0;
+  virtual bool is_established(const identity& node) const = 0;
+  virtual void charge(const identity& holder, std::size_t amount) = 0;
+  virtual void give_back(const identity& holder, std::size_t amount) = 0;
+  virtual std::map<identity, std::size_t> holders() const = 0;
+  virtual bool has_room(std::size_t room, const account& who, std::size_t amount) const = 0; ///< see `fits_share`
 };
 
 /// Copies share the book. A limit without a book notes nothing, and takes all nodes for established. The const
@@ -45,7 +52,7 @@ class limit {
 public:
   limit(std::size_t size) : size_(size) {}
 
-  void open_book(std::shared_ptr<const standings> nodes);
+  void open_book(std::shared_ptr<limit_book> book) { book_ = std::move(book); }
 
   std::size_t size() const noexcept { return size_; }
 
@@ -70,10 +77,8 @@ public:
   bool has_room_in_book(const account& who, std::size_t amount) const;
 
 private:
-  struct book;
-
   std::size_t size_;
-  std::shared_ptr<book> book_;
+  std::shared_ptr<limit_book> book_;
 };
 
 } // namespace internal

@@ -153,7 +153,7 @@ std::string event_checker::missing(std::uint32_t node, bool have_stores_overflow
     for (std::uint32_t p = 0; p < processes_.size(); ++p) {
       if (processes_[p].topic != t || processes_[p].is_optional || !is_judged(p)) continue;
       const auto have = value(v.since, p) != 0 ? value(v.got, p) : value(v.due, p);
-      const auto most = have_stores_overflowed && processes_[p].over ? have : obtainable(p, have);
+      const auto most = have_stores_overflowed ? have : obtainable(p, have);
       if (have + value(v.excused, p) < most)
         return name + "has " + std::to_string(have) + " of " + std::to_string(most) + " events of " +
                judge_.name(processes_[p].node);

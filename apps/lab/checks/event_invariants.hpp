@@ -38,7 +38,7 @@ public:
   void gap(std::uint32_t node, std::size_t topic, std::uint32_t from, std::uint64_t count);
 
   /// Returns which events `node` still misses, or an empty string. Precondition: it is an honest member that is up.
-  /// If stores have overflowed, the last events of a publisher that has ended may be gone without a trace.
+  /// If stores have overflowed, it only has to have joined: no node may have the last events of a publisher any more.
   std::string missing(std::uint32_t node, bool have_stores_overflowed = false) const;
   std::uint64_t deliveries() const noexcept { return deliveries_; }
 

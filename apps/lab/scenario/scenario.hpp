@@ -15,7 +15,7 @@ namespace hanse::sim {
 
 inline constexpr std::uint32_t nodes_max = 10'000;           ///< of one simulation
 inline constexpr time_ms duration_max_ms = 24 * 3600 * 1000; ///< virtual
-inline constexpr time_ms sleep_max_ms = 400 * duration_max_ms;
+inline constexpr time_ms sleep_max_ms = 400 * 24 * 3'600'000ULL;
 inline constexpr std::size_t rules_max = 256;          ///< entries of each list of groups, links, workloads and faults
 inline constexpr std::size_t actions_max = 10'000'000; ///< of one schedule
 inline constexpr std::uint64_t registers_max = 8;      ///< how many registers workloads write

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t lane_packet_bytes = 1448;       // of TCP over Ethernet; each may be lost
 constexpr std::size_t lane_read_max = 64 << 10;       // larger: other streams wait longer for their turn
-constexpr std::size_t lane_window_bytes = 8 << 20;    // smaller: a long latency limits the throughput more
+constexpr std::size_t delayed_bytes_max = 8 << 20;    // smaller: a long latency limits the throughput more
 constexpr std::uint64_t lane_turns_per_second = 100;  // of the streams that share a rate
 constexpr std::chrono::milliseconds lane_queue{20};   // shorter: a busy machine does not reach the rate
 constexpr std::chrono::milliseconds lane_repeat{200}; // after the first loss; doubles with each one, as in TCP
@@ -28,7 +28,7 @@ std::chrono::microseconds draw_latency(const sim_path& path, random_source& rand
 } // namespace
 
 steady_time stream_lane::read_at(const sim_path& path) const {
-  if (has_ended_ || is_stalled_ || size_ >= lane_window_bytes) return steady_time::max();
+  if (has_ended_ || is_stalled_ || size_ >= delayed_bytes_max) return steady_time::max();
   return path.bytes_per_second == 0 ? steady_time{} : free_at_ - lane_queue;
 }
 
