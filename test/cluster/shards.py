@@ -101,6 +101,9 @@ class Searches(ShardCase):
                 file.write("# more\n")
             self.assertIn("has ended", self.call(*words))
             self.assertIn("had ended before", self.call(*words))
+        Path("lib/rules.py").write_text("")
+        self.shard(1, "--copy", "data")
+        self.assertIn("differ in the scenario", self.call(HANSE, "sim", "merge", ".", status=1))
 
     def test_a_shard_without_a_valid_number_is_refused(self):
         words = HANSE, "sim", "search", "s.json", "--shards", "4"

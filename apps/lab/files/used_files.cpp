@@ -3,6 +3,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/lab/files/engine_program.hpp"
 
+#include <cctype>
 #include <fstream>
 #include <sstream>
 
@@ -11,35 +12,29 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// Returns the top names of the modules that the lines of a Python file import.
+/// Returns the words of a Python file that may name a folder of modules: those in lines that import or that use
+/// `sys.path`.
 std::set<std::string> imports_of(const fs::path& file) {
   std::set<std::string> names;
   std::ifstream lines{file};
-  for (std::string line; std::getline(lines, line, '\n');) {
-    std::istringstream statements{line.substr(0, line.find('#'))};
-    for (std::string statement, word; std::getline(statements, statement, ';');) {
-      std::ranges::replace(statement, ',', ' ');
-      std::istringstream words{statement};
-      if (!(words >> word) || (word != "import" && word != "from")) continue;
-      while (words >> word && word != "import")
-        if (word.front() != '.' && word.find('/') == word.npos) names.insert(word.substr(0, word.find('.')));
-    }
+  for (std::string line; std::getline(lines, line);) {
+    if (line.find("import") == line.npos && line.find("sys.path") == line.npos) continue;
+    const auto ends_word = [](unsigned char c) { return c < 128 && std::isalnum(c) == 0 && c != '_' && c != '-'; };
+    std::ranges::replace_if(line, ends_word, ' ');
+    std::istringstream words{line};
+    for (std::string word; words >> word;) names.insert(word);
   }
   return names;
 }
 
-/// Calls `take` for each Python file below a folder.
-void for_each_module(const fs::path& folder, const std::function<void(const fs::path&)>& take) {
-  std::error_code failed;
+/// Adds the readable Python files below a folder, if there is one.
+void add_modules_below(const fs::path& folder, std::set<fs::path>& to) {
+  std::error_code failed, missing;
   for (fs::recursive_directory_iterator entry{folder, fs::directory_options::skip_permission_denied, failed}, end;
        !failed && entry != end; entry.increment(failed))
-    if (entry->path().extension() == ".py") take(entry->path());
-}
-
-bool has_modules(const fs::path& folder) {
-  bool has_one = false;
-  for_each_module(folder, [&has_one](const fs::path&) { has_one = true; });
-  return has_one;
+    if (const auto& path = entry->path();
+        path.extension() == ".py" && entry->is_regular_file(missing) && ::access(path.c_str(), R_OK) == 0)
+      to.insert(path);
 }
 
 class used_file_finder {
@@ -115,12 +110,12 @@ private:
   /// A folder without `__init__.py` is a package only if a module imports it.
   void add_imported_folders(const fs::path& folder) {
     std::set<fs::path> read;
-    for (std::size_t known = 0; std::exchange(known, found.all.size()) != found.all.size();)
+    std::set<std::string> tried;
+    while (read.size() < found.all.size())
       for (const auto& file : std::set{found.all}) {
-        if (file.extension() != ".py" || !read.insert(file).second) continue;
+        if (!read.insert(file).second || file.extension() != ".py") continue;
         for (const auto& name : imports_of(file))
-          if (std::error_code missing; fs::is_directory(folder / name, missing) && has_modules(folder / name))
-            (void)add_tree(folder / name);
+          if (tried.insert(name).second) add_modules_below(folder / name, found.all);
       }
   }
 
@@ -157,16 +152,16 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
   return std::move(finder.found);
 }
 
-std::multiset<std::int64_t> times_of_python_path() {
-  std::multiset<std::int64_t> times;
+std::set<fs::path> files_on_python_path() {
+  std::set<fs::path> files;
   const auto* path = std::getenv("PYTHONPATH");
-  std::istringstream folders{path ? path : ""};
-  for (std::string folder; std::getline(folders, folder, ':');)
-    for_each_module(folder, [&times](const fs::path& file) {
-      std::error_code unknown;
-      times.insert(fs::last_write_time(file, unknown).time_since_epoch().count());
-    });
-  return times;
+  std::istringstream entries{path ? path : ""};
+  for (std::string entry; std::getline(entries, entry, ':');)
+    if (std::error_code missing; fs::is_regular_file(entry, missing))
+      files.insert(entry);
+    else
+      add_modules_below(entry, files);
+  return files;
 }
 
 } // namespace hanse::app

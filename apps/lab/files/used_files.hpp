@@ -18,7 +18,7 @@ struct used_files {
 /// if a command has its absolute path, unless it is a script. Errors, only for `more`: `not_found`, `io_error`.
 expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more);
 
-/// Returns when the modules in the folders of `PYTHONPATH` were written. They count as installed, like this program.
-std::multiset<std::int64_t> times_of_python_path();
+/// Returns the modules and archives on `PYTHONPATH`. They count as installed, so hosts get no copies.
+std::set<std::filesystem::path> files_on_python_path();
 
 } // namespace hanse::app

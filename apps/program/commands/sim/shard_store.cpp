@@ -33,7 +33,9 @@ expected<unique_fd> take_standard_output() {
 
 expected<std::string> hash_work(const shared_work& work) {
   std::multiset<std::string> contents; // their paths may differ between machines
-  for (const auto& file : work.used.all) {
+  auto files = files_on_python_path();
+  files.insert(work.used.all.begin(), work.used.all.end());
+  for (const auto& file : files) {
     HANSE_TRY(const auto content, hash_file(file));
     contents.insert(to_hex(content.hash.view()));
   }
@@ -45,8 +47,7 @@ expected<shard_store> shard_store::open(const shard_arguments& a, const std::str
   fs::create_directories(a.out, failed);
   if (failed) return io_failure(a.out, failed.value());
   shard_store s;
-  s.setup_ = hash_of_json(
-      {work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count(), times_of_python_path()});
+  s.setup_ = hash_of_json({work, fs::last_write_time("/proc/self/exe", unknown).time_since_epoch().count()});
   s.runs_file_ = fs::path{a.out} / (command + "-progress.jsonl");
   if (a.shard) {
     s.heading_ = {{"command", command}, {"work", work}, {"setup", s.setup_}, {"shard", *a.shard}, {"shards", a.shards}};
