@@ -23,7 +23,7 @@ bool knows(open_network& net, const std::string& name, const std::string& engine
 /// Two newcomers at opposite ends of a large network. Neither has heard of the other.
 struct far_apart : open_network {
   explicit far_apart(std::uint64_t seed = 1, bool has_one_operator = false)
-      : open_network(seed, 1, few_nodes, usual_path, has_one_operator) {
+      : open_network(seed, 1, few_nodes, test::usual_path, has_one_operator) {
     grow(30, 2);
     start("alice", {"n20"});
     start("bob", {"n29"});
