@@ -16,9 +16,12 @@ TEST_CASE("a node that is asked to stop stays healthy, and one that has failed i
   caf::actor_system system{config};
   app::node_life life{[](const error&) {}};
   life.set_ready(true);
-  app::metrics_config metrics;
+  app::node_config settings;
+  auto& metrics = settings.metrics;
   metrics.port = local_port(listen_tcp("127.0.0.1", 0).value());
-  const auto server = app::serve_health(metrics, system, life);
+  app::control_backend node;
+  app::recent_findings findings{node};
+  const auto server = app::serve_health(settings, system, life, findings);
   REQUIRE(server);
   const auto status_of = [&metrics](const char* path) {
     const auto answer = httplib::Client{"127.0.0.1", metrics.port}.Get(path);
