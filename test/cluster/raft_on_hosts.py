@@ -19,7 +19,8 @@ def under_faults(file):
     scenario.pop("faults", None)
     scenario.pop("duration_ms")
     load, *checks = (step for step in scenario["steps"] if step["do"] != "add")
-    load.update(per_second=20, seconds=7, call_timeout_ms=500, bodies=[["get", "k"], ["put", "k", "${number}"]])
+    key = "k${random:10}"  # at one key, the writes that time out in the partition have too many orders to check
+    load.update(per_second=20, seconds=7, call_timeout_ms=500, bodies=[["get", key], ["put", key, "${number}"]])
     scenario["steps"] = [
         {"do": "add"}, {"do": "background", "name": "load", "steps": [load]},
         {"do": "partition", "node": "last:leader", "length_ms": 4000}, {"do": "kill", "node": "last:leader", "length_ms": 100},

@@ -59,8 +59,10 @@ TEST_CASE("reliable unicast: a message is refused if a queue or table is full") 
   c.streams_max = 1;
   c.node_bytes_max = 100;
   script_node s{c};
-  CHECK(s.send('a', 'b', 1, t0, 30'000, std::string(101, 'x')).code() == errc::queue_full);
-  REQUIRE(s.send('a', 'b', 1, t0));
+  REQUIRE(s.send('a', 'b', 1, t0, 30'000, "x"));
+  CHECK(s.send('a', 'b', 2, t0, 30'000, std::string(100, 'x')).code() == errc::queue_full);
+  script_node idle{c};
+  CHECK(idle.send('a', 'b', 1, t0, 30'000, std::string(101, 'x'))); // waiting would never make room for it
   CHECK(s.send('a', 'c', 2, t0).code() == errc::table_full);
   CHECK(s.send('a', 'b', 3, t0 + 60'000, 0).code() == errc::expired);
   CHECK(s.machine.stats().queued == 1);

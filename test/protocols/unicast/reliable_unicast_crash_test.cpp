@@ -246,7 +246,8 @@ TEST_CASE("reliable unicast crash: damaged records are refused") {
   CHECK(full.restore(key, value));
   bytes other_key = key;
   other_key[5] ^= std::byte{1};
-  CHECK(full.restore(other_key, value).code() == errc::table_full);
+  CHECK(full.restore(other_key, value)); // a table that has shrunk must not lose a mark
+  CHECK(full.stats().streams_in == 2);
 }
 
 TEST_CASE("reliable unicast crash: a clock that is an hour ahead does not make the receiver forget messages") {
