@@ -23,7 +23,7 @@ std::vector<std::string> left_out_by_processes(const scenario_file& plan, link_p
     if (applies) parts.insert(std::move(part));
   };
   add_if(!powers.shapes && plan.shapes_links, "the latency, loss and rate of links");
-  add_if(!powers.cuts && (has_step(plan.steps, "partition") || has_step(plan.steps, "heal")), "partitions");
+  add_if(!powers.cuts && has_step(plan.steps, "partition"), "partitions");
   add_if(!powers.spikes && plan.has_spikes, "spikes of latency");
   for (const auto& rule : plan.scenario.faults) {
     if (!is_turned_on(rule, plan)) continue;
