@@ -249,6 +249,10 @@ void workload_node::drop(std::uint64_t message, errc why) {
 void workload_node::learned(const identity& subject, std::uint64_t version) {
   run_.count("adverts_learned");
   run_.record(trace_kind::advert, index_, version, run_.owner(subject));
+  if (const auto of = run_.owner(subject); of != index_ && of != any_node) {
+    const auto reached = run_.world.reached_limits(); // a full table forgets, and then cannot tell what is older
+    if (reached.contains("known_nodes") || reached.contains("known_engines")) return;
+  }
   report_advert(subject, version);
 }
 
