@@ -120,7 +120,7 @@ public:
         },
         [this](hanse::object<dealing>& order, settle_atom, std::uint64_t number,
                const hanse::expected<hanse::unit>& served) {
-          book(served ? "settled/" : "doubted/", number);
+          book(served ? "settled/" : served.code() == hanse::errc::table_full ? "refused/" : "doubted/", number);
           order->caller.send();
           order.done();
         });

@@ -10,7 +10,7 @@ constexpr hanse::time_ms prompt_ms = 5'000;        ///< for a payment between he
 constexpr std::size_t bookkeeping_bytes = 8 << 20; ///< for links and tables
 
 struct books {
-  explicit books(bank& b) : has_timed_out(b.days > 0) {
+  explicit books(bank& b) : has_timed_out(b.days > 0), has_tiny_limits(b.has_tiny_limits) {
     for (const auto& account : account_names) {
       ledgers[account] = b.ledger_of(account);
       reported.merge(b.reported_by(account));
@@ -24,6 +24,7 @@ struct books {
   }
 
   bool has_timed_out; ///< the nodes were away for longer than a conversation waits
+  bool has_tiny_limits;
   std::map<std::string, ledger> ledgers;
   std::set<std::uint64_t> reported;
 };
@@ -41,7 +42,10 @@ std::string broken_by(const order& o, std::uint64_t number, const books& now) {
   if (received > booked) return "no money is made";
   if (o.is_conversation) {
     const auto settled = now.count(o.account, "settled/", number), doubted = now.count(o.account, "doubted/", number);
-    if (settled + doubted != booked) return "a conversation continues exactly once";
+    const auto refused = now.count(o.account, "refused/", number);
+    if (settled + doubted + refused != booked) return "a conversation continues exactly once";
+    if (refused > 0 && !now.has_tiny_limits) return "no question is refused while there is room";
+    if (refused > 0 && received > 0) return "a refused question has no effect";
     if (settled > now.count(o.payee, "served/", number)) return "an answer was given";
     return doubted > 0 && !now.has_timed_out ? "no answer between durable engines is in doubt" : "";
   }
