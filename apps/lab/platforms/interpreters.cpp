@@ -37,16 +37,6 @@ expected<std::pair<unique_fd, unique_fd>> connected_sockets() {
   return std::pair{unique_fd{ends[0]}, unique_fd{ends[1]}};
 }
 
-/// Returns the folder with the package that was installed with this program, in a prefix or in a wheel. It is empty if
-/// there is none. apps/python/hanse/program.py goes the opposite way.
-std::string own_package_folder() {
-  std::error_code is_missing;
-  const auto above = std::filesystem::read_symlink("/proc/self/exe", is_missing).parent_path().parent_path();
-  for (const auto& folder : {above / "lib/python3/dist-packages", above.parent_path()})
-    if (std::filesystem::exists(folder / "hanse/sim/interpreter.py", is_missing)) return folder.string();
-  return {};
-}
-
 command_words interpreter_command(const command_words& interpreter, std::uint64_t hash_seed,
                                   const command_words& what) {
   command_words words{"env", "PYTHONHASHSEED=" + std::to_string(1 + hash_seed % python_hash_seeds)};
@@ -153,6 +143,14 @@ expected<nlohmann::json> ask_python_judge(const std::string& judge, nlohmann::js
 
 std::string python_needs_package(const std::string& interpreter) {
   return "check that `" + interpreter + " -c \"import hanse.sim\"` works, with Python 3.11 or later";
+}
+
+std::string own_package_folder() {
+  std::error_code is_missing;
+  const auto above = std::filesystem::read_symlink("/proc/self/exe", is_missing).parent_path().parent_path();
+  for (const auto& folder : {above / "lib/python3/dist-packages", above.parent_path()})
+    if (std::filesystem::exists(folder / "hanse/sim/interpreter.py", is_missing)) return folder.string();
+  return {};
 }
 
 } // namespace hanse::app

@@ -29,4 +29,8 @@ expected<nlohmann::json> ask_python_judge(const std::string& judge, nlohmann::js
 /// Returns the advice for a process that has ended before its first line.
 std::string python_needs_package(const std::string& interpreter);
 
+/// Returns the folder with the package that was installed with this program, in a prefix or in a wheel. It is empty if
+/// there is none. apps/python/hanse/program.py goes the opposite way.
+std::string own_package_folder();
+
 } // namespace hanse::app

@@ -9,13 +9,13 @@ namespace hanse::app {
 /// By seed, and by the index of the variant.
 using compared_runs = std::map<std::pair<std::uint64_t, std::size_t>, measured_run>;
 
-/// Returns a run as a shard_store keeps it. `record` is the content of compare-record.json.
+/// Converts a run to the JSON that a shard stores. `record` is the content of compare-record.json.
 nlohmann::json stored_form_of(const measured_run& run, std::size_t variant, const nlohmann::json& record);
 
 /// Reads what `stored_form_of` has returned. Throws a json::exception if it is something else.
 void add_stored_run(compared_runs& runs, const nlohmann::json& stored);
 
-/// Returns {scenario, runs, verdict, reason}.
+/// Returns the summary of an experiment, which has failed if any run has.
 nlohmann::json judge_runs(const std::string& scenario, const nlohmann::json& record, const compared_runs& runs);
 
 /// Writes the files into the directory `out`, and returns the summary, with its text under "table". Leaves out a seed

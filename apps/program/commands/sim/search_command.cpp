@@ -56,7 +56,7 @@ json difference_between(const trial& first, const trial& again) {
 
 class fault_search {
 public:
-  /// `store` is that of a shard, or null.
+  /// `store` is null unless the search is a shard.
   fault_search(command_context& c, search_arguments a, scenario_file plan, json document, shard_store* store)
       : c_(c), a_(std::move(a)), plan_(std::move(plan)), document_(std::move(document)), store_(store),
         runs_(c, a_, a_.jobs, interrupts_.abort, [this] { show_progress(); }) {}

@@ -5,6 +5,7 @@
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/control/stop_signals.hpp"
 #include "hanse/crypto/text.hpp"
+#include "hanse/lab/platforms/interpreters.hpp"
 #include "hanse/lab/platforms/remote_hosts.hpp"
 
 #include <fstream>
@@ -115,13 +116,11 @@ used_files with_inputs(const shared_work& work) {
 
 /// The simulator finds the Python package that was installed with the program, in a prefix or in a wheel. This lets
 /// remote_hosts find it, too, and copy it.
-void offer_own_package(const fs::path& program) {
-  const auto above = program.parent_path().parent_path();
-  for (const auto& folder : {above / "lib/python3/dist-packages", above.parent_path()}) {
-    if (std::error_code is_missing; !fs::exists(folder / "hanse/sim/interpreter.py", is_missing)) continue;
-    const auto* path = std::getenv("PYTHONPATH");
-    ::setenv("PYTHONPATH", ((path && *path ? std::string{path} + ':' : "") + folder.string()).c_str(), 1);
-  }
+void offer_own_package() {
+  const auto folder = own_package_folder();
+  if (folder.empty()) return;
+  const auto* path = std::getenv("PYTHONPATH");
+  ::setenv("PYTHONPATH", ((path && *path ? std::string{path} + ':' : "") + folder).c_str(), 1);
 }
 
 /// `waiting` has the numbers of the shards that have not ended.
@@ -135,7 +134,7 @@ expected<unit> run_waiting(command_context& c, const shard_arguments& a, const s
     if (!failed) fs::create_directory(directory / names.emplace_back("shard" + std::to_string(number)), failed);
   if (failed) return io_failure(directory, failed.value());
   HANSE_TRY(const auto machines, read_hosts(a.hosts));
-  offer_own_package(program);
+  offer_own_package();
   interrupt_watch interrupts;
   process_starter starter;
   // The sessions of a lost host end by themselves with ssh, but not with srun.

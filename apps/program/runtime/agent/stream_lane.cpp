@@ -54,7 +54,7 @@ steady_time stream_lane::write_at() const {
   return packets_.empty() || is_stalled_ ? steady_time::max() : packets_.front().due;
 }
 
-/// Drops what a closed socket refuses. The lane in the other direction reports that end.
+/// If the socket has closed, its bytes are dropped. The opposite lane reports the close.
 void stream_lane::write(const sim_path& path, steady_time now, random_source& random) {
   is_stalled_ = false;
   while (!packets_.empty() && packets_.front().due <= now) {
