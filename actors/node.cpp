@@ -186,7 +186,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     db = std::make_shared<database>(std::move(opened));
     internal::disk_reserve{options.data_dir}.allow();
   }
-  core->durable = std::make_shared<internal::durable_engines>(db);
+  core->durable = std::make_shared<internal::durable_engines>(db, core->services->capacity().uncommitted_bytes);
   using store_impl = store_actor::stateful_impl<store_shell>;
   core->store = waits_for_disk ? store_actor{system.spawn<store_impl, caf::detached>(db, core->services)}
                                : store_actor{system.spawn<store_impl>(db, core->services)};

@@ -207,6 +207,7 @@ using router_actor = caf::typed_actor<
     caf::result<std::vector<weighted_address>, bool>(get_addresses_atom,
                                                      identity), // a node's addresses; true: by the operator
     caf::result<void>(link_measured_atom, link_id, link_metrics, link_load),
+    caf::result<void>(link_measured_atom, identity, link_metrics, link_load), // whichever link that node has
     caf::result<void>(misbehaved_atom, identity), caf::result<void>(set_trust_atom, identity, uint8_t),
     caf::result<void>(datagram_session_atom, std::string, bool), // true: it is up; false: it ended or failed
     caf::result<void>(set_members_atom, domain_members),         // its members; none and no introducers: forget it

@@ -63,6 +63,11 @@ public:
     return held_;
   }
 
+  std::size_t used() const override {
+    const std::lock_guard guard{mutex_};
+    return used_;
+  }
+
   bool has_room(std::size_t room, const account& who, std::size_t amount) const override {
     const std::lock_guard guard{mutex_};
     const auto held = held_.find(who.node);

@@ -75,6 +75,7 @@ struct topic_report {
   std::string dissemination;                  ///< the protocol by which its events travel
   std::optional<topic_archive_stats> archive; ///< none if this node does not keep the topic
   error why;                                  ///< why there are no topics of its domain here
+  std::size_t awaiting_content = 0;           ///< events that wait for their large body, or for that of an earlier one
 };
 
 } // namespace hanse

@@ -41,8 +41,12 @@ expected<unit> internal::apply_limits(const node_options& options, node_tuning& 
   copy(&limit_settings::queue_messages, tuning.pool.queue_messages_max);
   copy(&limit_settings::queue_bytes, tuning.pool.queue_bytes_max);
   if (memory == 0) return ok();
+  const auto queue_max = memory / 32;
+  if (const auto queue = options.limits.queue_bytes; queue != defaults.limits.queue_bytes && queue > queue_max)
+    return error{errc::bad_config, "limits.queue_bytes: expected at most " + std::to_string(queue_max) +
+                                       ", a 32nd of limits.memory_bytes, found " + std::to_string(queue)};
   tuning.environment.capacity.fit_into(memory);
-  tuning.pool.queue_bytes_max = std::min<std::size_t>(tuning.pool.queue_bytes_max, memory / 32);
+  tuning.pool.queue_bytes_max = std::min<std::size_t>(tuning.pool.queue_bytes_max, queue_max);
   return ok();
 }
 

@@ -4,18 +4,20 @@
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/protocols/wire/quota.hpp"
 
+#include <numeric>
+
 namespace hanse::internal {
 namespace {
 
 constexpr time_ms room_retry_min_ms = 20, room_retry_max_ms = 500; ///< the pause doubles while the receiver has no room
 
-/// Sends each piece as a request, and the next one when an answer has come. The first goes alone, and is repeated until
-/// the receiver has room.
+/// Sends each piece as a request, and the next one when an answer has come. The first goes alone. A piece that finds no
+/// room is repeated when another has arrived, or else after a pause.
 class piece_sender final : public compat::proxy {
 public:
   using callback = std::function<void(expected<reference>, compat::host_type*)>;
 
-  piece_sender(caf::actor_config& config, piece_outlet outlet, post pattern, bytes arguments, callback done,
+  piece_sender(caf::actor_config& config, piece_outlet outlet, post pattern, shared_bytes arguments, callback done,
                bool is_reliable)
       : compat::proxy(config), outlet_(std::move(outlet)), pattern_(std::move(pattern)),
         arguments_(std::move(arguments)), done_(std::move(done)),
@@ -30,27 +32,29 @@ public:
   bool enqueue(caf::mailbox_element_ptr what, compat::host_type* host) override {
     if (what->payload.match_elements<tick_atom>()) {
       const auto alive = std::move(waiting_);
-      send(count() - 1, host);
+      send_next(host);
       return true;
     }
     for (const auto& a : what->payload.get_as<std::vector<answer>>(0)) {
-      if (a.token != attempt_) continue;
-      if (a.fault && is_outage(a.fault->code) && outlet_.services->now_ms() < repeats_until_ms_)
+      if (a.token / count() != attempt_) continue;
+      --under_way_;
+      if (a.fault && is_outage(a.fault->code) && outlet_.services->now_ms() < repeats_until_ms_) {
         begin_again();
-      else if (a.fault && a.fault->code == errc::queue_full && confirmed_ == 0 &&
-               outlet_.services->now_ms() < deadline_ms_)
-        wait_for_room();
-      else if (a.fault)
+      } else if (a.fault && a.fault->code == errc::queue_full && outlet_.services->now_ms() < deadline_ms_) {
+        unsent_.push_back(a.token % count());
+        if (under_way_ == 0) wait_for_room();
+      } else if (a.fault) {
         finish(error{a.fault->code, a.fault->detail}, host);
-      else if (++confirmed_ == count())
+      } else if (unsent_.empty() && under_way_ == 0) {
         finish(transfer_, host);
-      else
+      } else {
         send_more(a.node, host);
+      }
     }
     return true;
   }
 
-  void start(compat::host_type* host) { send(count() - 1, host); }
+  void start(compat::host_type* host) { send_next(host); }
 
 private:
   std::size_t count() const noexcept { return (arguments_.size() + piece_size - 1) / piece_size; }
@@ -59,18 +63,26 @@ private:
     return code == errc::unreachable || code == errc::link_closed || code == errc::no_address;
   }
 
+  /// Returns the numbers of all pieces, of which the last is sent first, and then the others in their order.
+  std::vector<std::size_t> all_pieces() const {
+    std::vector<std::size_t> numbers(count());
+    std::iota(numbers.rbegin() + 1, numbers.rend(), 0);
+    numbers.back() = count() - 1;
+    return numbers;
+  }
+
   /// The receiver may have restarted, and lost the pieces that it has confirmed.
   void begin_again() {
     ++attempt_;
-    sent_ = confirmed_ = 0;
+    unsent_ = all_pieces();
+    under_way_ = 0;
     wait_for_room();
   }
 
   /// Fills the window after `peer` has confirmed a piece.
   void send_more(const identity& peer, compat::host_type* host) {
     window_.confirmed(1, outlet_.services->path_to(peer).round_trip_ms, outlet_.services->now_ms());
-    const auto end = confirmed_ + window_.size(pieces_under_way_min, pieces_under_way_max);
-    while (sent_ + 1 < std::min<std::uint64_t>(count(), end)) send(sent_++, host);
+    while (!unsent_.empty() && under_way_ < window_.size(pieces_under_way_min, pieces_under_way_max)) send_next(host);
   }
 
   void wait_for_room() {
@@ -79,16 +91,19 @@ private:
     outlet_.services->tick_later(caf::weak_actor_ptr{ctrl()}, pause_ms_);
   }
 
-  void send(std::size_t number, compat::host_type* host) {
+  void send_next(compat::host_type* host) {
+    const auto number = unsent_.back();
+    unsent_.pop_back();
+    ++under_way_;
     if (is_finished_) return;
-    const auto rest = byte_view{arguments_}.subspan(number * piece_size);
+    const auto rest = arguments_.view().subspan(number * piece_size);
     auto out = msgpack_writer::appending_to(encode(call_header{.kind = call_kind::piece, .transfer = transfer_}));
     out.array(2);
     out.unsigned_integer(number);
     out.blob(rest.first(std::min(rest.size(), piece_size)));
     auto p = pattern_;
     p.message.body = shared_bytes{std::move(out).take()};
-    p.token = attempt_;
+    p.token = attempt_ * count() + number;
     p.reply_to = caf::strong_actor_ptr{ctrl()};
     if (!outlet_.posts->add(std::move(p), host)) finish(error{errc::cancelled, "the node has stopped"}, host);
   }
@@ -99,12 +114,13 @@ private:
 
   const piece_outlet outlet_;
   const post pattern_;
-  const bytes arguments_;
+  const shared_bytes arguments_;
   const callback done_;
   const time_ms deadline_ms_, repeats_until_ms_;
   std::atomic<std::uint64_t> attempt_{0}; ///< answers to earlier attempts do not count
   reference transfer_;
-  std::size_t sent_ = 0, confirmed_ = 0; ///< only the router's thread uses these; the first piece is not among `sent_`
+  std::vector<std::size_t> unsent_ = all_pieces(); ///< the next one is at the end
+  std::size_t under_way_ = 0;                      ///< while there are some, only the router's thread runs this actor
   path_window window_;
   time_ms pause_ms_ = 0;
   caf::strong_actor_ptr waiting_; ///< this actor, while no request keeps it alive
@@ -123,7 +139,7 @@ bool lacks_last_piece(byte_view arguments) {
 
 } // namespace
 
-void send_in_pieces(const piece_outlet& outlet, const envelope& like, bytes arguments,
+void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_bytes arguments,
                     std::function<void(expected<reference>, compat::host_type*)> done, compat::host_type* host,
                     bool is_reliable) {
   auto p = note_to(like.source, like.destination, actors_protocol(), {}, like.ttl_ms);

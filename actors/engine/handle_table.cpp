@@ -12,6 +12,9 @@
 namespace hanse::internal {
 namespace {
 
+/// A search for unused representatives costs each wish for room no more than this.
+constexpr std::size_t entries_looked_at_per_wish = 64;
+
 std::uint64_t next_epoch() {
   static std::atomic<std::uint64_t> last{0};
   return ++last;
@@ -61,12 +64,13 @@ expected<caf::strong_actor_ptr> handle_table::handle_of(const actor_address& add
     }
   }
   caf::strong_actor_ptr handle;
+  handles dropped;
   {
     const std::lock_guard guard{mutex_};
     if (const auto known = remotes_.find({address}); is_plain && known != remotes_.end())
       for (auto [i, end] = known->second.shared.equal_range(use); i != end && !handle; ++i)
         if (!as_remote(i->second).has_ended() && (same_as == 0 || i->second->id() == same_as)) handle = i->second;
-    if (!handle && !remote_shares_.has_room(peer))
+    if (!handle && !make_room(peer, dropped))
       return error{errc::table_full, "too many handles are still in use" + remote_shares_.largest_user_in_words()};
     if (!handle) handle = add({address}, use, options, peer, same_as);
   }
@@ -93,11 +97,14 @@ caf::strong_actor_ptr handle_table::sender_of(std::optional<actor_address> addre
   const usage use{receiver, address ? without_own(from.of(address->at)) : lineage{}};
   const bool is_proven = address && (address->ref || address->at == who.id);
   const key k{address.value_or(actor_address{}), is_proven ? identity{} : who.id};
+  handles dropped;
   const std::lock_guard guard{mutex_};
   if (const auto known = remotes_.find(k); known != remotes_.end())
     for (auto [i, end] = known->second.shared.equal_range(use); i != end; ++i)
       if (auto& sender = as_remote(i->second); !sender.has_ended() && sender.speak_for(who, gateway)) return i->second;
-  auto sender = add(k, use, {}, who.node ? who.node : who.id);
+  const auto& peer = who.node ? who.node : who.id;
+  make_room(peer, dropped);
+  auto sender = add(k, use, {}, peer);
   as_remote(sender).speak_for(who, gateway);
   return sender;
 }
@@ -128,6 +135,21 @@ lineage handle_table::next_hop(lineage named, const actor_address& receiver) {
   };
   named.hops = std::ranges::all_of(named.namers, was_called) ? 0 : named.hops + 1;
   return named;
+}
+
+/// Drops the representatives that nobody uses before the next sweep would, if `peer` lacks room. Returns whether it has
+/// room then. The caller destroys `dropped` without the lock.
+bool handle_table::make_room(const identity& peer, handles& dropped) {
+  ++wishes_for_room_;
+  if (remote_shares_.has_room(peer)) return true;
+  if (wishes_for_room_ * entries_looked_at_per_wish < remote_shares_.used()) return false;
+  wishes_for_room_ = 0;
+  for (auto i = remotes_.begin(); i != remotes_.end();) {
+    auto& e = i->second;
+    drop_unused(e, dropped);
+    i = e.shared.empty() && e.with_options.empty() && !e.is_held ? remotes_.erase(i) : std::next(i);
+  }
+  return remote_shares_.has_room(peer);
 }
 
 /// Makes a representative. It is not listed if the node has stopped or the share of `peer` is used up. Then it only

@@ -362,8 +362,8 @@ void remote_actor::send_large(outgoing message, const plan& how, bytes arguments
     }
     resume_lane(key, later);
   };
-  send_in_pieces(table_->outlet(), how.by->pattern.message, std::move(arguments), std::move(proceed), host,
-                 options_.reliable);
+  send_in_pieces(table_->outlet(), how.by->pattern.message, shared_bytes{std::move(arguments)}, std::move(proceed),
+                 host, options_.reliable);
 }
 
 bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arguments, compat::host_type* host) {

@@ -179,7 +179,8 @@ void request_book::reply(const open_request& r, const caf::message& content, com
     };
     auto begin = [table = table_, like = reply_to(self_, r.message, {}).message, arguments = std::move(*results),
                   proceed = std::move(proceed), is_reliable = r.message.stream.has_value()]() mutable {
-      send_in_pieces(table->outlet(), like, std::move(arguments), std::move(proceed), nullptr, is_reliable);
+      send_in_pieces(table->outlet(), like, shared_bytes{std::move(arguments)}, std::move(proceed), nullptr,
+                     is_reliable);
     };
     if (auto* turn = durable_engine::current()) return turn->defer(std::move(begin));
     begin();

@@ -211,6 +211,9 @@ router_actor::behavior_type router_shell::make_behavior() {
       [this](link_measured_atom, link_id link, const link_metrics& measured, const link_load& load) {
         run([&] { router_.link_measured(link, measured, load); });
       },
+      [this](link_measured_atom, const identity& node, const link_metrics& measured, const link_load& load) {
+        run([&] { router_.known().measured(node, measured, load); });
+      },
       [this](misbehaved_atom, const identity& node) {
         run([&] { router_.known().note(node, reputation_event::misbehaved); });
       },

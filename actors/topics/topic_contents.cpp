@@ -28,6 +28,11 @@ bool topic_shell::contents::wait_for_content(topic_deliver& d) {
   return true;
 }
 
+std::size_t topic_shell::contents::waiting(const identity& topic) const {
+  const auto queue = arriving_.find(topic);
+  return queue == arriving_.end() ? 0 : queue->second.arrivals.size();
+}
+
 /// Requests the bodies of the first few events that lack one.
 void topic_shell::contents::fetch_contents(const identity& topic) {
   const auto at = arriving_.find(topic);

@@ -347,6 +347,7 @@ std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topi
       r.lost = n->second.lost;
     }
     r.kept = kept_.contains(topic);
+    r.awaiting_content = contents_.waiting(topic);
     if (auto a = archives_.find(topic); a != archives_.end()) r.archive = a->second.stats();
     all.push_back(std::move(r));
   }

@@ -168,6 +168,7 @@ private:
   public:
     explicit contents(topic_shell& shell) : shell_(shell) {}
     bool wait_for_content(topic_deliver& d);
+    std::size_t waiting(const identity& topic) const; ///< how many events
 
   private:
     /// An event that waits for its body, or for that of an earlier event.

@@ -85,7 +85,8 @@ expected<message_id> floor_since_start(const node_core& core) {
 
 expected<carrier_actor> start_late(node& n, std::shared_ptr<basic_transport> transport) {
   HANSE_TRY(const auto floor, floor_since_start(*n.core()));
-  const auto traits = transport->traits();
+  auto traits = transport->traits();
+  if (n.services().is_simulated()) traits.may_block = false; // a thread of its own would not follow the seed
   const auto host = transport_host::spawn(n.core(), transport, traits, floor);
   const auto started = start_transport(n, {std::move(transport), traits, host});
   if (started) return caf::actor_cast<carrier_actor>(host);

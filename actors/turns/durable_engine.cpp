@@ -36,15 +36,15 @@ void post_in_pieces(const std::shared_ptr<node_core>& core, post p, compat::host
     p.message.body = shared_bytes{encode(h)};
     posts->add(std::move(p), later); // if the node has stopped, its next life sends the message
   };
-  internal::send_in_pieces({core->system, core->services, core->posts}, p.message, to_bytes(call->arguments),
+  internal::send_in_pieces({core->system, core->services, core->posts}, p.message, body.slice(call->arguments),
                            std::move(proceed), host);
 }
 
 class turn_shell final : public durable_engine, public std::enable_shared_from_this<turn_shell> {
 public:
   turn_shell(const std::shared_ptr<node_core>& core, const engine_options& options)
-      : core_(core), services_(core->services), key_(*options.key), id_(key_.identity()),
-        name_(options.name.empty() ? to_short_string(id_) : options.name) {}
+      : core_(core), services_(core->services), backlog_(core->durable->backlog), key_(*options.key),
+        id_(key_.identity()), name_(options.name.empty() ? to_short_string(id_) : options.name) {}
 
   expected<unit> load(const node_core& core, std::uint64_t quota_bytes);
 
@@ -112,6 +112,7 @@ private:
     explicit step(turn_shell& engine) : engine_(engine), guard_(engine.mutex_) {
       engine_.machine_->set_time(engine_.services_->now_us());
       engine_.machine_->set_domains_loading(engine_.services_->are_domains_loading);
+      engine_.mind_backlog();
     }
     step(const step&) = delete;
     step& operator=(const step&) = delete;
@@ -151,6 +152,7 @@ private:
     std::unique_lock<std::mutex> guard_;
   };
 
+  void mind_backlog();
   void plan_tick();
   void perform(std::vector<turn_effect> effects);
   void write(turn_commit commit);
@@ -158,6 +160,7 @@ private:
 
   const std::weak_ptr<node_core> core_;
   const services_ptr services_;
+  const std::shared_ptr<internal::disk_backlog> backlog_;
   const key_pair key_;
   const identity id_;
   const std::string name_;
@@ -166,7 +169,8 @@ private:
   std::mutex mutex_; ///< guards the members below, which the router, the store and the engine reach from their threads
   std::unique_ptr<internal::turn_machine> machine_;
   std::vector<turn_effect> effects_; ///< wait for the thread that performs earlier ones
-  bool is_performing_ = false, is_awaited_ = false;
+  bool is_performing_ = false, is_awaited_ = false, awaits_backlog_ = false;
+  std::atomic<time_us> last_commit_us_{0};
   caf::weak_actor_ptr gateway_;
   std::function<void()> wake_;
   caf::disposable tick_;
@@ -201,6 +205,23 @@ expected<unit> turn_shell::load(const node_core& core, std::uint64_t quota_bytes
 }
 
 // --- effects ---
+
+/// Keeps turns from beginning until the node's disk has caught up. Precondition: the mutex is locked.
+void turn_shell::mind_backlog() {
+  if (awaits_backlog_ || !backlog_->is_full()) return;
+  awaits_backlog_ = true;
+  machine_->set_disk_behind(true);
+  effects_.emplace_back([this] {
+    backlog_->await_room(last_commit_us_, [weak = weak_from_this()] {
+      if (const auto self = weak.lock()) {
+        const step machine{*self};
+        self->awaits_backlog_ = false;
+        machine->set_disk_behind(false);
+        machine->tick();
+      }
+    });
+  });
+}
 
 /// Precondition: the mutex is locked.
 void turn_shell::plan_tick() {
@@ -244,7 +265,14 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
 }
 
 void turn_shell::write(turn_commit commit) {
-  const auto done = [self = shared_from_this()](const error& why) { step(*self)->committed(why.code == errc::none); };
+  std::size_t size = 0;
+  for (const auto& [key, value] : commit.rows) size += key.size() + value.size();
+  backlog_->add(size);
+  last_commit_us_ = services_->now_us();
+  const auto done = [self = shared_from_this(), size](const error& why) {
+    self->backlog_->remove(size);
+    step(*self)->committed(why.code == errc::none);
+  };
   const auto core = core_.lock();
   if (!core) return done({errc::cancelled});
   std::vector<record> records;

@@ -45,10 +45,18 @@ expected<unit> drop_holdings(node& n, const identity& holder) {
   const auto& core = *n.core();
   HANSE_CHECK(ask<unit>(core, core.router, remove_atom_v, holder));
   HANSE_TRY(const auto engines, n.local_engines());
-  for (const auto& e : engines) {
-    if (!e.is_durable) continue;
-    const auto done = run_chore(core, e.id, [holder](turn_machine& machine) { return machine.drop_holdings(holder); });
-    if (done.code() != errc::engine_down) HANSE_CHECK(done); // what an ending engine holds stays in the list
+  const auto& limits = n.services().capacity();
+  const auto unsent = [&] {
+    return limits.unsent_bytes.holders()[holder] + limits.unsent_reserve_bytes.holders()[holder];
+  };
+  for (auto before = SIZE_MAX; unsent() < before;) { // each chore reads only a few bodies from the disk
+    before = unsent();
+    for (const auto& e : engines) {
+      if (!e.is_durable) continue;
+      const auto done =
+          run_chore(core, e.id, [holder](turn_machine& machine) { return machine.drop_holdings(holder); });
+      if (done.code() != errc::engine_down) HANSE_CHECK(done); // what an ending engine holds stays in the list
+    }
   }
   return core.durable->write_and_wait(core, {});
 }

@@ -90,15 +90,20 @@ void advert_store::unrank(eviction_order& order, usage& last) {
   if (last.place) order[last.used].erase(*std::exchange(last.place, std::nullopt));
 }
 
+void advert_store::evict(const identity& subject, bool is_node, advert_effects* out) {
+  const auto claim_of = [](const auto* advert) { return advert ? read_claim(advert->wire) : std::nullopt; };
+  const advert_evicted evicted{subject, is_node ? claim_of(node(subject)) : claim_of(engine(subject))};
+  if (is_node)
+    erase_node(evicted.subject, out);
+  else
+    erase_engine(evicted.subject, out);
+  if (out) out->push_back(evicted);
+}
+
 bool advert_store::make_room(bool nodes, advert_effects* out) {
   const auto& [unused, used] = nodes ? node_order_ : engine_order_;
   if (unused.empty() && used.empty()) return false;
-  const auto victim = unused.empty() ? used.front() : unused.front();
-  if (nodes)
-    erase_node(victim, out);
-  else
-    erase_engine(victim, out);
-  if (out) out->push_back(advert_evicted{victim});
+  evict(unused.empty() ? used.front() : unused.front(), nodes, out);
   return true;
 }
 
@@ -184,9 +189,7 @@ bool advert_store::make_room_for(const identity& teller, advert_effects& out) {
   while (!engine_tellers_.has_room(teller)) {
     const auto oldest = ended_.lower_bound({teller, 0, {}});
     if (oldest == ended_.end() || std::get<0>(*oldest) != teller) return false;
-    const auto engine = std::get<2>(*oldest);
-    erase_engine(engine, &out);
-    out.push_back(advert_evicted{engine});
+    evict(std::get<2>(*oldest), false, &out);
   }
   return true;
 }

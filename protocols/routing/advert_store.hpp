@@ -73,6 +73,7 @@ struct node_changed {
 /// An advert was evicted to make room.
 struct advert_evicted {
   identity subject;
+  std::optional<advert_claim> last = {}; ///< none: the node was known without an advert
 };
 
 using advert_effect = std::variant<advert_persist, engine_moved, node_changed, advert_evicted>;
@@ -197,6 +198,7 @@ private:
   using eviction_order = std::array<std::list<identity>, 2>; ///< by `used`; the first entry is evicted next
 
   node_entry* touch_node(const identity& id, advert_effects* out, const identity& teller = {});
+  void evict(const identity& subject, bool is_node, advert_effects* out);
   bool make_room(bool nodes, advert_effects* out);
   void erase_node(const identity& id, advert_effects* out);
   void erase_engine(const identity& id, advert_effects* out);

@@ -2,6 +2,13 @@
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 
 namespace hanse::internal {
+namespace {
+
+std::string tail_key(std::uint64_t number, std::size_t offset) {
+  return row_key(row_kind::tail, sortable(number) + sortable(offset));
+}
+
+} // namespace
 
 envelope head_of(envelope message) {
   if (message.body.size() > body_size_max)
@@ -12,7 +19,7 @@ envelope head_of(envelope message) {
 std::vector<std::string> tail_keys_of(const envelope& message) {
   std::vector<std::string> keys;
   for (auto offset = body_size_max; offset < message.body.size(); offset += body_size_max)
-    keys.push_back(row_key(row_kind::tail, sortable(message.id) + sortable(offset)));
+    keys.push_back(tail_key(message.id, offset));
   return keys;
 }
 
@@ -26,11 +33,14 @@ turn_rows::list tail_rows_of(const envelope& message) {
   return rows;
 }
 
-expected<envelope> with_tail(envelope head, const turn_rows& rows) {
+expected<envelope> with_tail(envelope head, const turn_rows& rows, std::size_t size_max) {
   if (head.body.size() < body_size_max) return head;
-  HANSE_TRY(const auto tail, rows.scan(row_key(row_kind::tail, sortable(head.id))));
   auto body = to_bytes(head.body.view());
-  for (const auto& row : tail) append(body, row.second);
+  for (auto offset = body_size_max; body.size() == offset; offset += body_size_max) {
+    HANSE_TRY(const auto more, rows.get(tail_key(head.id, offset)));
+    if (body.size() + more.size() > size_max) return errc::too_long;
+    append(body, more);
+  }
   head.body = shared_bytes{std::move(body)};
   return head;
 }

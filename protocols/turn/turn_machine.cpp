@@ -159,7 +159,7 @@ bool turn_machine::survives(const expected<unit>& read) {
 }
 
 bool turn_machine::may_begin() const {
-  return is_started_ && life_ == life::open && !commits_.is_full();
+  return is_started_ && life_ == life::open && !commits_.is_full() && !is_disk_behind_;
 }
 
 bool turn_machine::may_work() const {
@@ -334,7 +334,7 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
   }
   if (is_question && !result) { // it gets a stored answer even if its turn fails
     const auto any_answer = acceptance_of(config_.engine, in.message);
-    if (!outbox_.check_room({&any_answer}, in.message.source)) result = errc::table_full;
+    if (!outbox_.check_room({&any_answer}, {in.message.source})) result = errc::table_full;
   }
   if (!result && input.lacks_pieces) { // its sender repeats it
     inputs_.forget_tries(input.name);
@@ -628,11 +628,15 @@ expected<unit> turn_machine::finish_handling() {
   return erase_kept_message(state_, {input->skipped, from_sortable(input->skipped.substr(1)), input->in});
 }
 
-/// The sender whose share of the outbox's reserve the open turn may use.
-identity turn_machine::payer() const {
-  if (turn_->is_start) return config_.engine; // or a dead receiver could keep the engine from starting
-  const auto& input = turn_->input;
-  return input && (input->position.number != 0 || !input->cursor.empty()) ? input->in.message.source : identity{};
+turn_cause turn_machine::cause() const {
+  if (turn_->is_start) return {config_.engine}; // or a dead receiver could keep the engine from starting
+  if (!turn_->input) return {};
+  const auto& in = turn_->input->in;
+  turn_cause c;
+  if (turn_->input->position.number != 0 || !turn_->input->cursor.empty()) c.payer = in.message.source;
+  if (const auto& node = in.sender_node.node ? in.sender_node.node : in.peer; node && node != config_.node)
+    c.node = {node, config_.limits.unsent_bytes.is_established(node)};
+  return c;
 }
 
 /// Each engine of this node has a share of its own.
@@ -652,18 +656,24 @@ expected<unit> turn_machine::check_room() {
     if (!kept.empty())
       return error{errc::table_full, "given-up messages fill the engine's quota; see `hanse engine failed`"};
   }
+  const auto caused_by = cause();
+  if (const auto held = given_up_for_.find(caused_by.node.node);
+      held != given_up_for_.end() && !state_.is_within_share(caused_by.node, held->second) &&
+      std::ranges::any_of(stored, is_call))
+    return error{errc::table_full,
+                 "too many messages that this node has caused were given up; see `hanse engine failed`"};
   post doubt; // stands for the answer that `end_turn` stores if the turn has given none
   if (const auto& input = turn_->input; stored.empty() && input && is_reliable_request(input->in.message)) {
     doubt.message.kind = message_kind::fault;
     doubt.message.destination = input->in.message.source;
     stored.push_back(&doubt);
   }
-  auto room = outbox_.check_room(stored, payer());
+  auto room = outbox_.check_room(stored, caused_by);
   if (room) fit_promised_answers(stored);
   if (room || !turn_->input || !turn_->input->in.was_kept) return room;
   // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
   std::erase_if(stored, [&](const post* p) { return p != &doubt && !answers_request(*p, turn_->input->in.message); });
-  turn_->is_asker_full = !outbox_.check_room(stored, payer());
+  turn_->is_asker_full = !outbox_.check_room(stored, caused_by);
   return room;
 }
 
@@ -678,7 +688,7 @@ void turn_machine::fit_promised_answers(std::vector<const post*> others) {
     auto* p = std::get_if<post>(&output);
     if (!p || !p->reliable || p->message.body.size() <= unsent_overhead_bytes || !is_promised_answer(*p)) continue;
     others.push_back(p);
-    const auto room = outbox_.check_room(others, payer());
+    const auto room = outbox_.check_room(others, cause());
     if (room) continue;
     others.pop_back();
     replace_by_doubt(*p, room.error());
@@ -687,7 +697,7 @@ void turn_machine::fit_promised_answers(std::vector<const post*> others) {
 
 void turn_machine::end_turn() {
   assert_that(turn_.has_value(), "only an open turn ends");
-  const auto paid_by = payer();
+  const auto caused_by = cause();
   auto ended = *std::exchange(turn_, std::nullopt);
   const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
   objects_.end_turn();
@@ -707,10 +717,10 @@ void turn_machine::end_turn() {
     if (ended.input->position.number != 0 && may_pass(ended.result)) ended.result = errc::engine_error;
     marks_.advance(*marked, ended.input->position, ended.result, now());
   }
-  if (ended.input && ended.input->in.message.kind == message_kind::ask) end_request(ended, is_kept, paid_by);
+  if (ended.input && ended.input->in.message.kind == message_kind::ask) end_request(ended, is_kept, caused_by);
   for (auto& output : ended.outputs) {
     if (auto* p = std::get_if<post>(&output))
-      send_after_commit(std::move(*p), paid_by);
+      send_after_commit(std::move(*p), caused_by);
     else
       after_commit(std::move(output));
   }
@@ -720,7 +730,7 @@ void turn_machine::end_turn() {
 
 /// Makes sure that the request of a turn gets an answer, whatever happens after the turn. A fault without a body is
 /// no answer, but says that the engine is working.
-void turn_machine::end_request(open_turn& ended, bool is_kept, const identity& payer) {
+void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by) {
   const auto& in = ended.input->in;
   const auto& question = ended.input->question;
   bool is_answered = false;
@@ -731,7 +741,7 @@ void turn_machine::end_request(open_turn& ended, bool is_kept, const identity& p
     }
   if (is_kept && !question) callers_.add(in, now());
   if (!is_kept && !is_answered && is_reliable_request(in.message))
-    outbox_.expect_answer(in.message, question, payer, now_us_);
+    outbox_.expect_answer(in.message, question, caused_by, now_us_);
   if (question && in.delivery) ended.outputs.emplace_back(acceptance_of(config_.engine, in.message));
 }
 
@@ -827,14 +837,13 @@ void turn_machine::keep_input(const error& why) {
 
 /// Answers the request of a turn that has no handler.
 void turn_machine::answer_turn(post p) {
-  p.reliable = is_reliable_request(turn_->input->in.message) && outbox_.check_room({&p}, payer());
+  p.reliable = is_reliable_request(turn_->input->in.message) && outbox_.check_room({&p}, cause());
   turn_->outputs.emplace_back(std::move(p));
 }
 
 // --- what turns send ---
 
-/// Checks that a reliable message can be stored. On its way over the disk it is in memory about ten times, which a
-/// small bound on memory has to allow.
+/// Checks that a reliable message can be stored.
 expected<unit> turn_machine::prepare(post& p) const {
   if (!p.reliable) return ok();
   auto& e = p.message;
@@ -844,9 +853,7 @@ expected<unit> turn_machine::prepare(post& p) const {
     return error{errc::bad_value, "a reliable message needs a destination and a protocol"};
   if (is_answer_kind(e)) return check(e);
   const bool may_go_in_pieces = !split_call(e.body.view()).header.empty();
-  const auto room = config_.limits.piece_bytes.size();
-  const auto pieces_max = room >= kept_pieces_bytes_max ? message_size_max : std::max(room / 8, body_size_max);
-  if (const auto size_max = may_go_in_pieces ? pieces_max : body_size_max;
+  if (const auto size_max = may_go_in_pieces ? unsent_size_max(config_.limits) : body_size_max;
       e.body.size() + outbox_position_size_max > size_max)
     return error{errc::too_long, "this message of a durable engine may have " + std::to_string(size_max) +
                                      " bytes; send larger data as content"};
@@ -864,7 +871,7 @@ void turn_machine::send_between_turns(post message) {
   flush();
 }
 
-void turn_machine::send_after_commit(post p, const identity& payer) {
+void turn_machine::send_after_commit(post p, const turn_cause& caused_by) {
   if (is_answer_kind(p.message)) callers_.answered(p.message);
   if (!keys_.empty() && is_answer_kind(p.message)) {
     auto [repetitions, change] = keys_.answered(p.message);
@@ -874,12 +881,12 @@ void turn_machine::send_after_commit(post p, const identity& payer) {
       auto again = p;
       again.message.in_reply_to = request;
       again.reliable = outbox_.expects_answer(p.message.destination, request);
-      send_after_commit(std::move(again), payer);
+      send_after_commit(std::move(again), caused_by);
     }
   }
   if (!p.reliable) return after_commit(std::move(p));
   commits_.require(now_us_, p.message.body.size());
-  after_commit(outbox_.add(std::move(p), payer, now_us_));
+  after_commit(outbox_.add(std::move(p), caused_by, now_us_));
 }
 
 post turn_machine::refusal_for(const envelope& request, const error& why) const {
@@ -904,11 +911,13 @@ void turn_machine::follow(outbox_effects effects) {
   bool has_given_up = false;
   for (auto& ended : effects.ended) {
     commits_.suggest(now());
+    if (ended.is_given_up && ended.cause && !ended.is_dropped)
+      given_up_for_[ended.cause] += kept_cost(ended.message.message);
     if (ended.is_question) {
       end_question(std::move(ended));
       continue;
     }
-    auto& [p, outcome, is_given_up, is_question, is_dropped] = ended;
+    auto& [p, outcome, is_given_up, is_question, is_dropped, cause] = ended;
     if (is_given_up) {
       give_up_sent(p.message, *outcome.fault, is_dropped);
       after_commit(p.message.id);
@@ -1013,6 +1022,7 @@ expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_agai
 /// A message that the engine had for itself comes like a skipped one. So it keeps its sender, and may have any size.
 expected<unit> turn_machine::take_given_up(stored_given_up kept, bool sends_again) {
   HANSE_CHECK(state_.change_share(kept.node, -kept_cost(kept.message.message)));
+  given_up_for_.clear();
   if (sends_again && (kept.is_for_object() || kept.node)) {
     inbound in{.message = kept.message.message, .peer = kept.node ? kept.node : config_.node};
     if (kept.is_for_object()) in.message.id = 0;
@@ -1040,6 +1050,7 @@ expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, b
     send_after_commit(std::move(kept.message));
   }
   for (const auto& [key, value] : kept.rows) state_.erase_between_turns(key, value.size());
+  given_up_for_.clear();
   commits_.require(now_us_);
   flush();
   return ok();

@@ -38,9 +38,16 @@ bool precedes_marks(errc code) {
          code == errc::untrusted;
 }
 
-expected<envelope> read_unsent(bytes row, const turn_rows& rows) {
+expected<envelope> read_unsent(bytes row, const turn_rows& rows, const capacity& limits) {
   HANSE_TRY(auto head, decode_envelope(shared_bytes{std::move(row)}));
-  return with_tail(std::move(head), rows);
+  auto whole = with_tail(std::move(head), rows, unsent_size_max(limits));
+  if (whole.code() != errc::too_long) return whole;
+  return error{errc::too_long, "an undelivered message is too large for limits.memory_bytes; raise that bound until "
+                               "the message is delivered or dropped"};
+}
+
+std::string cause_key(std::uint64_t number) {
+  return row_key(row_kind::cause, sortable(number));
 }
 
 answer dropped() {
@@ -62,6 +69,12 @@ bool is_any_answer(const envelope& e) {
   return is_answer_kind(e) || is_stored_answer(e);
 }
 
+/// On its way over the disk, a message is in memory about ten times.
+std::size_t unsent_size_max(const capacity& limits) {
+  const auto room = limits.piece_bytes.size();
+  return room >= kept_pieces_bytes_max ? message_size_max : std::max(room / 8, body_size_max);
+}
+
 bool may_pass(errc code) {
   constexpr std::array passing{errc::timed_out,  errc::expired,         errc::in_doubt,    errc::no_route,
                                errc::no_address, errc::unreachable,     errc::link_closed, errc::queue_full,
@@ -76,10 +89,13 @@ expected<unit> turn_outbox::load() {
     for (auto& [key, value] : stored) {
       post p;
       p.reliable = p.is_patient = true;
-      HANSE_TRY(p.message, read_unsent(std::move(value), rows_));
+      HANSE_TRY(p.message, read_unsent(std::move(value), rows_, limits_));
       const auto number = p.message.id;
-      insert(std::move(p), {});
+      HANSE_TRY(const auto cause, rows_.get(cause_key(number)));
+      HANSE_TRY(const auto node, cause.empty() ? identity{} : identity::decode_unchecked(cause));
+      insert(std::move(p), {.node = {node, limits_.unsent_bytes.is_established(node)}});
       unsent_.at(number).may_be_handled = true;
+      unsent_.at(number).has_cause_row = !cause.empty();
       wait(number, 0);
     }
     if (stored.size() < rows_loaded_at_once) return ok();
@@ -91,26 +107,56 @@ account turn_outbox::holder_of(const envelope& e) const {
   return is_any_answer(e) ? account_of_(e.destination) : account{e.destination, true};
 }
 
-/// An empty outbox takes a call of any size.
-turn_outbox::charge turn_outbox::take_room(const post& p, const identity& payer, bool may_use_reserve) {
-  const auto size = unsent_overhead_bytes + p.message.body.size();
-  const auto holder = holder_of(p.message);
-  const auto& [user, is_established] = holder;
-  const bool is_first = outbox_shares_.used() == 0 && is_established;
-  if (limits_.unsent_messages.has_room_in_book(holder, 1) &&
-      (is_first || outbox_shares_.has_room(user, size, is_established))) {
-    outbox_shares_.restore(user, size);
-    return {&outbox_shares_, user, size};
-  }
-  const auto& in_reserve = is_any_answer(p.message) ? user : payer;
-  if (may_use_reserve && reserve_.take(in_reserve, size, is_established)) return {&reserve_, in_reserve, size};
-  return {};
+/// Whether the answers to a node and the calls that it has caused would take more than its share.
+bool turn_outbox::exceeds_share(const account& node, std::size_t size) const {
+  const auto calls = caused_.find(node.node);
+  if (calls == caused_.end()) return false;
+  const auto held = calls->second.size + outbox_shares_.held(node.node);
+  return !fits_share(limits_.unsent_bytes.size(), outbox_shares_.used(), held, size, node.established) ||
+         !limits_.unsent_messages.has_room_in_book(node, calls->second.count + 1);
 }
 
-expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages, const identity& payer) {
+/// An empty outbox takes a call of any size.
+turn_outbox::charge turn_outbox::take_room(const post& p, const turn_cause& cause, bool may_use_reserve) {
+  const auto size = unsent_overhead_bytes + p.message.body.size();
+  const bool is_call = !is_any_answer(p.message);
+  const auto holder = holder_of(p.message);
+  const auto& [user, is_established] = holder;
+  const auto& party = is_call && cause.node.node ? cause.node : holder;
+  const std::size_t quarters_left = exceeds_share(party, size) ? 1 : 0;
+  const bool is_first = outbox_shares_.used() == 0 && is_established;
+  const auto& [room, places] = std::tie(limits_.unsent_bytes, limits_.unsent_messages);
+  const auto& in_reserve = is_call ? cause.payer : user;
+  charge taken{nullptr, {}, 0, party.node == user ? identity{} : party.node};
+  if (places.has_room_in_book({user, party.established}, 1 + quarters_left * places.size() / 4) &&
+      (is_first || outbox_shares_.has_room(user, size + quarters_left * room.size() / 4, party.established)))
+    taken = {&outbox_shares_, user, size, taken.cause};
+  else if (may_use_reserve && reserve_.has_room(in_reserve, size, party.established))
+    taken = {&reserve_, in_reserve, size, taken.cause};
+  else
+    return taken;
+  taken.to->restore(taken.user, size);
+  if (!taken.cause) return taken;
+  auto& calls = caused_[taken.cause];
+  calls = {calls.count + 1, calls.size + size};
+  room.charge(taken.cause, size);
+  return taken;
+}
+
+void turn_outbox::give_back(const charge& room) {
+  if (!room.to) return;
+  room.to->give_back(room.user, room.size);
+  if (!room.cause) return;
+  limits_.unsent_bytes.give_back(room.cause, room.size);
+  auto& calls = caused_.at(room.cause);
+  calls = {calls.count - 1, calls.size - room.size};
+  if (calls.count == 0) caused_.erase(room.cause);
+}
+
+expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages, const turn_cause& cause) {
   std::vector<charge> taken;
   for (const auto* p : messages) {
-    const auto room = take_room(*p, payer, static_cast<bool>(payer));
+    const auto room = take_room(*p, cause, static_cast<bool>(cause.payer));
     if (!room.to) break;
     taken.push_back(room);
   }
@@ -121,33 +167,35 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
     const auto most = std::ranges::max_element(of_node, {}, [](const auto& held) { return held.second; });
     if (most != of_node.end()) holder = most->first;
   }
-  for (const auto& room : taken) room.to->give_back(room.user, room.size);
+  for (const auto& room : taken) give_back(room);
   if (fits) return ok();
   return error{errc::table_full, "too many reliable messages wait for " +
                                      to_short_string(holder ? holder : messages[taken.size()]->message.destination) +
                                      "; try again when it is back, or see `hanse node holders`"};
 }
 
-void turn_outbox::insert(post message, const identity& payer) {
+void turn_outbox::insert(post message, const turn_cause& cause) {
   const auto number = message.message.id;
   auto& l = lanes_[message.message.destination];
   ++l.size;
   const bool is_numbered = !is_any_answer(message.message);
   if (is_numbered) l.calls.insert(number);
-  const auto paid = take_room(message, payer, true);
+  const auto paid = take_room(message, cause, true);
   const auto holder = holder_of(message.message);
   auto& body = message.message.body;
-  const bool is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(holder, body.size());
+  const auto size = body.size();
+  const bool is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(holder, size);
   if (is_on_disk)
     body = shared_bytes::copy_of(body.view().first(body.size() - split_call(body.view()).arguments.size()));
   else
     limits_.unsent_bytes_in_memory.charge(holder.node, body.size());
   if (paid.to == &outbox_shares_) limits_.unsent_messages.charge(holder.node, 1);
-  unsent_.emplace(number, unsent{std::move(message), paid, holder, is_on_disk, is_numbered});
+  unsent_.emplace(number, unsent{std::move(message), paid, holder, size, is_on_disk, is_numbered});
 }
 
 void turn_outbox::give_back(const unsent& gone) {
-  if (gone.paid.to) gone.paid.to->give_back(gone.paid.user, gone.paid.size);
+  give_back(gone.paid);
+  limits_.sent_piece_bytes.give_back(gone.holder.node, gone.piece_bytes);
   if (!gone.is_on_disk) limits_.unsent_bytes_in_memory.give_back(gone.holder.node, gone.message.message.body.size());
   if (gone.paid.to == &outbox_shares_) limits_.unsent_messages.give_back(gone.holder.node, 1);
 }
@@ -157,7 +205,7 @@ post turn_outbox::whole(const unsent& u, outbox_effects& out) const {
   auto p = u.message;
   if (!u.is_on_disk) return p;
   auto row = rows_.get(row_key(row_kind::unsent, sortable(p.message.id)));
-  auto stored = row ? read_unsent(*std::move(row), rows_) : row.error();
+  auto stored = row ? read_unsent(*std::move(row), rows_, limits_) : row.error();
   if (!stored) out.failure = stored.error();
   if (stored) p.message.body = std::move(stored->body);
   out.read_bytes += p.message.body.size();
@@ -176,7 +224,7 @@ void turn_outbox::erase(std::uint64_t number) {
   lanes_.erase(to);
 }
 
-std::uint64_t turn_outbox::add(post message, const identity& payer, time_us now) {
+std::uint64_t turn_outbox::add(post message, const turn_cause& cause, time_us now) {
   auto& e = message.message;
   if (is_answer_kind(e))
     if (const auto open = open_requests_.extract({e.destination, e.in_reply_to})) {
@@ -188,16 +236,23 @@ std::uint64_t turn_outbox::add(post message, const identity& payer, time_us now)
   e.sent_ms = now / 1000;
   rows_.next[row_key(row_kind::unsent, sortable(number))] = encode(head_of(e));
   for (auto& [key, value] : tail_rows_of(e)) rows_.next[key] = std::move(value);
-  insert(std::move(message), payer);
+  insert(std::move(message), cause);
+  // An outbox that is nearly empty saves this row, and charges nobody for its few calls after a restart.
+  const auto& places = limits_.unsent_messages;
+  if (const auto& node = unsent_.at(number).paid.cause;
+      node && (outbox_shares_.used() > limits_.unsent_bytes.size() / 16 || places.used() > places.size() / 16)) {
+    rows_.next[cause_key(number)] = to_bytes(node.wire());
+    unsent_.at(number).has_cause_row = true;
+  }
   return number;
 }
 
-void turn_outbox::expect_answer(const envelope& request, const question_id& question, const identity& payer,
+void turn_outbox::expect_answer(const envelope& request, const question_id& question, const turn_cause& cause,
                                 time_us now) {
   auto doubt = refusal_of(request.destination, request,
                           {errc::in_doubt, "the engine restarted after it had begun this request, before it answered"});
   doubt.reliable = true;
-  const auto number = add(question ? as_stored_answer(doubt, question) : std::move(doubt), payer, now);
+  const auto number = add(question ? as_stored_answer(doubt, question) : std::move(doubt), cause, now);
   open_requests_[{request.source, request.id}] = {number, question};
 }
 
@@ -234,18 +289,30 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     const auto& u = unsent_.at(number);
     const auto& e = u.message.message;
     const bool is_failing = l.pause_ms != 0;
-    const bool is_too_old = now >= e.sent_ms + outbox_age_max_ms || (is_failing && is_overdue(e, now));
-    const bool ends = is_too_old || u.is_dropped;
+    const bool ends = now >= e.sent_ms + outbox_age_max_ms || (is_failing && is_overdue(e, now));
     const auto& window = limits_.lane_window_bytes;
     if (!ends && (l.retry_ms || l.given_up != 0)) return;
     if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;
     if (u.is_on_disk && out.read_bytes >= window.size()) return wait(number, now + outbox_retry_min_ms);
+    if (!ends && !has_room_for_pieces(u)) return wait(number, now + outbox_retry_min_ms);
     l.waiting.erase(number);
     if (ends)
-      end(number, u.is_dropped ? dropped() : unconfirmed("the receiver or this engine was away"), false, out);
+      end(number, unconfirmed("the receiver or this engine was away"), false, out);
     else
       transmit(number, out);
   }
+}
+
+/// A message that travels in pieces is in memory until its last piece has arrived.
+bool turn_outbox::has_room_for_pieces(const unsent& u) const {
+  const auto& room = limits_.sent_piece_bytes;
+  return u.body_size <= body_size_max || room.used() == 0 || room.has_room_in_book(u.holder, u.body_size);
+}
+
+/// Precondition: the message is under way.
+void turn_outbox::leave_window(unsent& u) {
+  lanes_.at(u.message.message.destination).window_bytes -= u.window_bytes;
+  limits_.sent_piece_bytes.give_back(u.holder.node, std::exchange(u.piece_bytes, 0));
 }
 
 void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
@@ -255,6 +322,8 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
   auto& p = out.posts.emplace_back(whole(u, out));
   u.window_bytes = window_cost(p.message, l.successes, limits_.lane_window_bytes.size());
   l.window_bytes += u.window_bytes;
+  u.piece_bytes = u.body_size > body_size_max ? u.body_size : 0;
+  limits_.sent_piece_bytes.charge(u.holder.node, u.piece_bytes);
   p.token = number;
   p.message.transport.patient = true;
   // The next life sends it. But a topic would publish an event again, so a stop waits for its receipt.
@@ -274,7 +343,8 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   const bool is_given_up = !is_delivered && !is_unwanted;
   const bool is_question = static_cast<bool>(question_id_of(e));
   if (!is_question) erase_rows(e);
-  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, is_question, u.is_dropped});
+  if (u.has_cause_row) rows_.next[cause_key(number)] = {};
+  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, is_question, u.is_dropped, u.paid.cause});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
   ++lanes_.at(u.message.message.destination).given_up;
@@ -308,7 +378,7 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
   const auto& e = found->second.message.message;
   const auto destination = e.destination;
   auto& l = lanes_.at(destination);
-  l.window_bytes -= found->second.window_bytes;
+  leave_window(found->second);
   const auto failure = outcome.fault && outcome.from != destination ? outcome.fault->code : errc::none;
   l.successes = may_pass(failure) ? 0 : l.successes + 1;
   if (!may_pass(failure)) {
@@ -338,17 +408,17 @@ void turn_outbox::tick(time_ms now, outbox_effects& out) {
   }
 }
 
-/// Calls end in the order of their lane, which bounds how many of their bodies are read at once.
 void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out) {
   std::set<identity> destinations;
-  for (auto next = unsent_.begin(); next != unsent_.end();) {
+  for (auto next = unsent_.begin(); next != unsent_.end() && out.read_bytes < limits_.lane_window_bytes.size();) {
     auto& [number, u] = *next++;
-    if (u.holder.node != holder || (u.at != stage::waiting && u.at != stage::under_way)) continue;
+    if (u.holder.node != holder && u.paid.cause != holder) continue;
+    if (u.at != stage::waiting && u.at != stage::under_way) continue;
     auto& l = lanes_.at(*destinations.insert(u.message.message.destination).first);
-    if (u.at == stage::under_way) l.window_bytes -= u.window_bytes;
+    if (u.at == stage::under_way) leave_window(u);
     l.waiting.erase(number);
     u.is_dropped = true;
-    u.is_numbered ? wait(number, now) : end(number, dropped(), false, out);
+    end(number, dropped(), false, out);
   }
   for (const auto& destination : destinations) pump(destination, now, out);
 }

@@ -28,31 +28,28 @@ std::uint32_t rtt_estimate::timeout_ms(const reliable_config& config) const noex
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(bounded << std::min(backoff, 16u), config.rto_max_ms));
 }
 
-expected<unit> reliable_sender::check_room(const out_stream* s, const envelope& message, const account& asker) const {
+/// The calls to an established node may take more streams than its share, until only the reserve is left.
+expected<unit> reliable_sender::check_room(const out_stream* s, const envelope& message, const account& to,
+                                           bool is_answer) const {
   const auto size = message.body.size();
-  const auto refuse = [](const limit& reached, errc code, const char* why) {
-    reached.note_reached();
-    return error{code, why};
-  };
-  const auto& books = config_.books;
-  const auto of_calls = stats_.queued_bytes - answer_bytes_.used(); // they leave the answers their own room
-  if (!asker.node && of_calls != 0 && of_calls + size > config_.node_bytes_max)
-    return refuse(books.sent_stream_bytes, errc::queue_full, "too much is being sent by this node");
-  if (!s && streams_.size() >= config_.streams_max)
-    return refuse(books.answer_streams, errc::table_full, "too many streams");
-  if (s && (s->messages.size() >= config_.queue_max || (s->live != 0 && s->bytes + size > config_.queue_bytes_max)))
-    return refuse(books.stream_messages, errc::queue_full, "too much is on its way to this destination");
-  if (!asker.node) return ok();
-  if ((!s || !s->asker) && !answer_streams_.has_room(asker.node, 1, asker.established))
-    return error{errc::table_full, "too many streams carry answers" + answer_streams_.largest_user_in_words()};
-  if (answer_bytes_.used() != 0 && !answer_bytes_.has_room(asker.node, size, asker.established))
-    return error{errc::queue_full, "too many answers are on their way" + answer_bytes_.largest_user_in_words()};
-  return ok();
+  if (s && (s->messages.size() >= config_.queue_max || (s->live != 0 && s->bytes + size > config_.queue_bytes_max))) {
+    config_.books.stream_messages.note_reached();
+    return error{errc::queue_full, "too much is on its way to this destination"};
+  }
+  const bool is_free = !is_answer && to.established && fits_share(config_.streams_max, places_.used(), 0, 1, false);
+  if (!s && !is_free && !places_.has_room(to.node, 1, to.established))
+    return error{errc::table_full, "too many streams" + places_.largest_user_in_words()};
+  const auto& room = is_answer ? answer_bytes_ : call_bytes_;
+  if (room.used() == 0 || room.has_room(s ? s->node : to.node, size, to.established)) return ok();
+  return error{errc::queue_full,
+               (is_answer ? "too many answers are on their way" : "too much is being sent by this node") +
+                   room.largest_user_in_words()};
 }
 
-out_stream& reliable_sender::open(const stream_key& key, std::uint64_t epoch, time_ms now) {
+out_stream& reliable_sender::open(const stream_key& key, std::uint64_t epoch, const identity& node, time_ms now) {
   auto& s = streams_.try_emplace(key).first->second;
   s.key = key;
+  places_.restore(s.node = node);
   s.serial = ++serials_;
   s.epoch = epoch;
   s.idle_at = now + config_.idle_ms;
@@ -68,7 +65,7 @@ void reliable_sender::close(out_stream& s) {
   assert_that(s.live == 0, "a stream closes only when all its messages have outcomes");
   const auto key = s.key;
   timers_.cancel(s);
-  if (s.asker) answer_streams_.give_back(s.asker);
+  places_.give_back(s.node);
   const auto sources = by_destination_.find(key.destination);
   sources->second.erase(key.source);
   if (sources->second.empty()) by_destination_.erase(sources);
@@ -103,18 +100,19 @@ std::uint32_t reliable_sender::ttl_for(out_stream* s, const envelope& message, t
   return std::max(message.ttl_ms, static_cast<std::uint32_t>(std::min<time_ms>(needed_ms, raised_ttl_max_ms)));
 }
 
-expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effects& out, const account& asker) {
+expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effects& out, const account& to,
+                                     bool is_answer) {
   if (message.expires_ms() <= now) return errc::expired;
   const stream_key key{message.source, message.destination};
   const auto it = streams_.find(key);
-  HANSE_CHECK(check_room(it != streams_.end() ? &it->second : nullptr, message, asker));
+  HANSE_CHECK(check_room(it != streams_.end() ? &it->second : nullptr, message, to, is_answer));
   auto& e = pasts_.get(key.source);
   e.past.expire(now);
   if (!e.past.contains(key.source, key.destination) && !pasts_.has_room(e, 1, now))
     return error{errc::queue_full, "the engine has too many causal dependencies"};
 
   // Ids strictly increase, even across restarts, so the first id is an epoch that is newer than all earlier ones.
-  auto& s = it != streams_.end() ? it->second : open(key, message.id, now);
+  auto& s = it != streams_.end() ? it->second : open(key, message.id, to.node, now);
   const auto seq = s.end();
   out_message m;
   if (const auto ttl_ms = ttl_for(&s, message, now); ttl_ms != message.ttl_ms)
@@ -127,9 +125,8 @@ expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effe
   m.message = std::make_shared<envelope>(std::move(message));
   m.order = ++e.sends;
   m.charge = m.size + static_cast<std::uint32_t>(m.past ? m.past->size() * sizeof(causal_dep) : 0);
-  m.is_answer = asker.node && m.charge != 0;
-  if (asker.node && !s.asker) answer_streams_.restore(s.asker = asker.node);
-  if (m.is_answer) answer_bytes_.restore(s.asker, m.charge);
+  m.is_answer = is_answer;
+  if (m.charge != 0) (is_answer ? answer_bytes_ : call_bytes_).restore(s.node, m.charge);
   s.bytes += m.charge;
   s.live += 1;
   stats_.queued_bytes += m.charge;

@@ -43,7 +43,7 @@ void reliable_sender::finish(out_stream& s, out_message& m, out_state state, con
   assert_that(m.live(), "a reliable message has one outcome");
   const auto id = m.message->id;
   if (m.state != out_state::queued) s.flight_bytes -= m.size;
-  if (m.is_answer) answer_bytes_.give_back(s.asker, m.charge);
+  if (m.charge != 0) (m.is_answer ? answer_bytes_ : call_bytes_).give_back(s.node, m.charge);
   s.bytes -= m.charge;
   s.live -= 1;
   stats_.queued -= 1;

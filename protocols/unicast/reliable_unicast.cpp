@@ -29,8 +29,9 @@ expected<unit> reliable_unicast::restore(byte_view key, byte_view value) {
   return impl_->receiver.restore(key, value);
 }
 
-expected<unit> reliable_unicast::send(envelope message, time_ms now, unicast_effects& out, const account& asker) {
-  return impl_->sender.send(std::move(message), now, out, asker);
+expected<unit> reliable_unicast::send(envelope message, time_ms now, unicast_effects& out, const account& asker,
+                                      const account& host) {
+  return impl_->sender.send(std::move(message), now, out, asker.node ? asker : host, static_cast<bool>(asker.node));
 }
 
 std::uint32_t reliable_unicast::ttl_for(const envelope& message, time_ms now) {

@@ -181,8 +181,10 @@ public:
   /// Accepts a message of an engine on this node, and fills in its `stream`. It ends in one `unicast_confirmed` or
   /// `unicast_failed`. Preconditions: the id is from message_clock, and body and ttl are within their limits.
   /// Errors, with nothing accepted: `queue_full` (of the stream, the node, or the engine's context), `table_full`
-  /// (streams_max), `expired`. An answer takes the shares of `asker`, the node that has asked for it.
-  expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& asker = {});
+  /// (streams_max), `expired`. An answer takes the shares of `asker`, the node that has asked for it. Other messages
+  /// take the share of `host`, the node of their destination.
+  expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& asker = {},
+                      const account& host = {});
 
   /// Returns the ttl that `send` would give this message now. It differs from its own only if it is patient.
   std::uint32_t ttl_for(const envelope& message, time_ms now);

@@ -48,6 +48,7 @@ constexpr limit_traits traits_of_limits[] = {
     {"uncommitted_bytes", &capacity::uncommitted_bytes, 1, 64},
     {"unsent_messages", &capacity::unsent_messages, 1000, 8},
     {"unsent_bytes_in_memory", &capacity::unsent_bytes_in_memory, 1, 32},
+    {"sent_piece_bytes", &capacity::sent_piece_bytes, 1, 8},
     {"kept_events", &capacity::kept_events, 500, 64},
     {"kept_event_bytes", &capacity::kept_event_bytes, 1, 32},
     {"held_event_bytes", &capacity::held_event_bytes, 1, 32},

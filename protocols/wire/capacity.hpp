@@ -70,7 +70,7 @@ struct capacity {
 
   // --- of reliable streams ---
   limit streams = 16'384;                      ///< to this node
-  limit answer_streams = 16'384;               ///< from this node; those that carry answers have shares
+  limit answer_streams = 16'384;               ///< from this node
   limit stream_messages = reliable_queue_max;  ///< that wait for one destination
   limit sent_stream_bytes = 256 * 1024 * 1024; ///< that wait for all destinations
   limit held_stream_bytes = 64 * 1024 * 1024;  ///< received, and waiting for earlier messages
@@ -106,6 +106,7 @@ struct capacity {
   // --- of all durable engines together ---
   limit unsent_messages = 1 << 22;
   limit unsent_bytes_in_memory = 16 * 1024 * 1024; ///< further bodies are read from the disk when they are sent
+  limit sent_piece_bytes = 1024 * 1024 * 1024;     ///< of the large messages that are under way
 
   // --- of each topic ---
   limit kept_events = 16'384;

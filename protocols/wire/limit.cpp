@@ -32,6 +32,10 @@ std::map<identity, std::size_t> limit::holders() const {
   return book_ ? book_->holders() : std::map<identity, std::size_t>{};
 }
 
+std::size_t limit::used() const {
+  return book_ ? book_->used() : 0;
+}
+
 bool limit::has_room_in_book(const account& who, std::size_t amount) const {
   if (!book_ || book_->has_room(size_, who, amount)) return true;
   note_reached();

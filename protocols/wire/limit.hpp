@@ -43,6 +43,7 @@ public:
   virtual void charge(const identity& holder, std::size_t amount) = 0;
   virtual void give_back(const identity& holder, std::size_t amount) = 0;
   virtual std::map<identity, std::size_t> holders() const = 0;
+  virtual std::size_t used() const = 0;
   virtual bool has_room(std::size_t room, const account& who, std::size_t amount) const = 0; ///< see `fits_share`
 };
 
@@ -72,6 +73,7 @@ public:
   void charge(const identity& holder, std::size_t amount) const;
   void give_back(const identity& holder, std::size_t amount) const; ///< precondition: it holds that much
   std::map<identity, std::size_t> holders() const;
+  std::size_t used() const; ///< by all holders
 
   /// Whether `who` may take `amount` more of a limit that all tables with this book share.
   bool has_room_in_book(const account& who, std::size_t amount) const;

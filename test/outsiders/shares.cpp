@@ -5,6 +5,7 @@
 #include "outsiders/plan.hpp"
 
 #include <hanse/actors/base/internal/ask.hpp>
+#include <hanse/actors/carriers/spools.hpp>
 #include <hanse/actors/engine/internal/handle_table.hpp>
 #include <hanse/actors/objects.hpp>
 #include <hanse/actors/turns/internal/durable_engines.hpp>
@@ -19,6 +20,9 @@
 #include <hanse/transport/carriers/relay.hpp>
 #include <hanse/transport/router/router.hpp>
 
+#include <unistd.h>
+
+#include <fstream>
 #include <iostream>
 
 CAF_BEGIN_TYPE_ID_BLOCK(share_types, caf::first_custom_type_id)
@@ -26,14 +30,16 @@ CAF_ADD_ATOM(share_types, shares, lock_atom)
 CAF_ADD_ATOM(share_types, shares, unlock_atom)
 CAF_ADD_ATOM(share_types, shares, enter_atom)
 CAF_ADD_ATOM(share_types, shares, report_atom)
+CAF_ADD_ATOM(share_types, shares, mail_atom)
 CAF_END_TYPE_ID_BLOCK(share_types)
 
 namespace shares {
 using text = std::string;
-using kiosk_actor = caf::typed_actor<caf::result<text>(report_atom, text, text)>;
+using kiosk_actor =
+    caf::typed_actor<caf::result<text>(report_atom, text, text), caf::result<void>(unlock_atom, text, text)>;
 using vault_actor =
-    kiosk_actor::extend<caf::result<void>(lock_atom, text, text), caf::result<void>(unlock_atom, text, text),
-                        caf::result<void>(enter_atom, text, text)>;
+    kiosk_actor::extend<caf::result<void>(lock_atom, text, text), caf::result<void>(enter_atom, text, text),
+                        caf::result<void>(mail_atom, text, text)>;
 } // namespace shares
 
 HANSE_PROTOCOL(shares::kiosk_actor, "vault/1.0")
@@ -54,31 +60,40 @@ constexpr std::uint64_t seeds_for_evidence = 30; ///< fewer seeds may miss a lim
 struct kiosk {
   explicit kiosk(kiosk_actor::pointer) {}
   static kiosk_actor::behavior_type make_behavior() {
-    return {[](report_atom, const text&, const text& payload) { return payload; }};
+    return {[](report_atom, const text&, const text& payload) { return payload; },
+            [](unlock_atom, const text&, const text&) {}};
   }
 };
 
-/// Subscribes to the news of the town, if there is one.
+/// Subscribes to the news of the town, if there is one. It mails each payload twice over to the engine that it is told.
 struct vault {
-  vault(vault_actor::pointer self, const durable_context& context, const text& town) {
+  vault(vault_actor::pointer actor, durable_context given, const text& town) : self(actor), context(std::move(given)) {
     if (town.empty()) return;
     const auto ignore = [](const auto&) {};
     context.join(self, town)
         .then(
-            [self, ignore](const async_domain& joined) {
+            [this, ignore](const async_domain& joined) {
               joined.topic<vault_actor>("news").subscribe(vault_actor{self}).then(ignore, ignore);
             },
             ignore);
   }
-  static vault_actor::behavior_type make_behavior() {
+  vault_actor::behavior_type make_behavior() {
     using room = object<text>; // it is locked while it has a text
     return object_behavior<vault_actor>([](room& r, lock_atom, const text& payload) { *r = payload; },
                                         [](room& r, unlock_atom, const text&) { r.done(); },
                                         [](room& r, enter_atom, const text&) {
                                           if (!r->empty()) r.postpone();
                                         },
-                                        [](report_atom, const text&, const text& payload) { return payload; });
+                                        [](report_atom, const text&, const text& payload) { return payload; },
+                                        [this](mail_atom, const text& to, const text& payload) {
+                                          const auto box =
+                                              context.remote<kiosk_actor>(*identity::parse(to), {.reliable = true});
+                                          compat::send(self, box, unlock_atom_v, text{}, payload + payload);
+                                        });
   }
+
+  vault_actor::pointer self;
+  durable_context context;
 };
 
 node_options quiet() {
@@ -167,10 +182,11 @@ private:
   // --- the flood ---
 
   /// Hosts an engine that never finishes a message.
-  identity put_on_mask(const std::string& node, std::size_t number) {
+  identity put_on_mask(const std::string& node, std::size_t number, bool refuses_mail) {
     const auto& core = *w_[node].core();
     const auto& key = w_.key(node + " as " + std::to_string(number));
     engine_entry mask{key.identity(), {}, {}, key, {actors_protocol()}, {}, {}};
+    if (!refuses_mail) mask.protocols.push_back({"vault", 1, 0});
     mask.gateway = mask.engine = internal::make_sink(core.system, [](caf::message&) {});
     mask.reads_call_headers = true;
     w_.expect(internal::ask<unit>(core, core.router, add_engine_atom_v, mask).has_value(), "a flooder hosts an engine");
@@ -181,13 +197,14 @@ private:
   void flood_from(const std::string& node) {
     w_.work_for(node);
     std::vector<identity> masks;
-    for (std::size_t i = 0; i < masks_per_node; ++i) masks.push_back(put_on_mask(node, i));
+    const bool refuses_mail = one_in(random_, 4); // slowly, because an outbox may hold more than these tiny quotas
+    for (std::size_t i = 0; i < masks_per_node; ++i) masks.push_back(put_on_mask(node, i, refuses_mail && i > 1));
     w_.run_for(1000);
     const auto draw_share = [this] { return any_of<std::uint64_t>(random_, {0, 50, 100}); };
     const auto keyed = draw_share(), questions = draw_share(), entering = draw_share(), reliable = draw_share();
-    const auto stuck = draw_share() / 2, one_way = draw_share() / 2, handles = draw_share();
-    const auto size_max = one_in(random_, 3) ? 1 : payload_size_max;
-    const auto burst = any_of<std::uint64_t>(random_, {1, 20});
+    const auto stuck = draw_share() / 2, one_way = draw_share() / 2, handles = draw_share(), mailing = draw_share() / 2;
+    const auto size_max = one_in(random_, 3) ? 1 : refuses_mail ? 500 : payload_size_max;
+    const auto burst = refuses_mail ? 1 : any_of<std::uint64_t>(random_, {1, 20});
     for (std::uint64_t n = 1; n <= messages_per_node; ++n) {
       const auto number = w_.wall_ms() * 1000 + n;
       const bool is_question = happens(questions), enters = happens(entering);
@@ -195,10 +212,14 @@ private:
       if (happens(handles)) random_.fill(header.sender.emplace().ref.bytes);
       const auto from = any_of(random_, masks);
       const auto* engine = happens(stuck) ? "stuck" : !enters && one_in(random_, 3) ? "kiosk" : "vault";
-      const auto* key = any_of(random_, busy_keys);
+      const bool mails = engine == text{"vault"} && happens(mailing);
+      const auto key = mails ? to_string(any_of(random_, masks)) : text{any_of(random_, busy_keys)};
       const auto halvings = random_.below(6);
       auto p = request(from, engine, is_question || header.sender ? encode(header) : bytes{},
-                       enters ? "enter" : "report", key, random_.below(size_max) >> halvings);
+                       mails    ? "mail"
+                       : enters ? "enter"
+                                : "report",
+                       key, random_.below(size_max) >> halvings);
       p.reliable = is_question || happens(reliable);
       if (!is_question && happens(one_way))
         p.message.kind = message_kind::tell;
@@ -208,7 +229,22 @@ private:
       if (n % burst == 0) w_.run_for(5 * burst);
     }
     if (one_in(random_, 2)) flood_services_from(node);
+    if (one_in(random_, 4)) flood_spool_from(node);
     if (!town_.empty()) flood_news_from(node);
+  }
+
+  void flood_spool_from(const std::string& node) {
+    const auto folder = std::filesystem::temp_directory_path() / ("hanse-shares-" + std::to_string(::getpid()));
+    w_.work_for("host");
+    const auto spool = must(node_spool::start(w_["host"], {.directory = folder}));
+    for (int n = 0; n < 12; ++n) {
+      const auto file = must(make_bundle(w_.key("node " + node), id("node host"), as_byte_view(std::to_string(n)),
+                                         w_.wall_ms(), 60'000, random_));
+      std::ofstream{folder / to_string(file.name)} << as_text(file.bytes);
+    }
+    w_.run_for(3000);
+    std::filesystem::remove_all(folder);
+    w_.work_for(node);
   }
 
   /// Invents nodes and has their adverts kept, watches engines, holds references, begins large messages, and has
@@ -265,6 +301,10 @@ private:
     w_.work_for("host");
     const auto& node = flooders_.front();
     const auto mask = id(node + " as 0");
+    if (w_["host"].services().capacity().unsent_bytes.size() == unsent_bytes_max)
+      for (const auto& to : {mask, id(node + " as 1")})
+        w_["host"].send(request(id("node host"), "vault", {}, "mail", to_string(to), 600'000));
+    w_.run_for(100);
     for (std::uint64_t n = 0; n < 40; ++n) {
       const auto unknown = id("nobody " + std::to_string(n));
       for (const auto& to : {mask, unknown}) {
@@ -312,12 +352,25 @@ private:
   void await(honest_call c) {
     w_.expect(w_.run_until([&] { return is_ready(c.outcome); }), "the honest call " + c.what + " ends");
     if (const auto fault = c.outcome.get().fault)
-      throw test::failure{"the honest call " + c.what + " fails with " + to_string(error{fault->code, fault->detail})};
+      throw test::failure{"the honest call " + c.what + " fails at " + std::to_string(w_.now_ms()) + " ms with " +
+                          to_string(error{fault->code, fault->detail}) + full_limits()};
+    w_.run_for(100); // its answer takes room until it is acknowledged
+  }
+
+  std::string full_limits() {
+    std::string all = "\n  reached:";
+    for (const auto& [limit, times] : w_.reached_limits()) all += ' ' + limit;
+    for (const auto& h : must(internal::holdings_of(w_["host"])))
+      if (h.amount > h.size / 8)
+        all += "\n  " + to_short_string(h.holder) + " holds " + std::to_string(h.amount) + " of " +
+               std::to_string(h.size) + ' ' + std::string{h.what};
+    return all;
   }
 
   void work_honestly() {
     ++rounds_;
     for (const auto* engine : {"kiosk", "vault"}) await(call(engine, "report", "", rounds_));
+    await(call("vault", "mail", to_string(id("kiosk"))));
     await(call("vault", "lock", "own"));
     auto entering = call("vault", "enter", "own");
     await(call("vault", "unlock", "own"));
@@ -363,9 +416,8 @@ int search(std::uint64_t seeds, std::uint64_t first) {
   bool has_reached_all = true;
   for (const auto& limit : internal::all_limits()) {
     if (reached.contains(limit.name)) continue;
-    std::cout << "no seed has reached the limit " << limit.name
-              << (test::may_be_tiny(limit) ? "\n" : ", which is never tiny\n");
-    has_reached_all &= !test::may_be_tiny(limit);
+    std::cout << "no seed has reached the limit " << limit.name << '\n';
+    has_reached_all = false;
   }
   std::cout << seeds - failures << " of " << seeds << " seeds pass\n";
   return failures == 0 && (seeds < seeds_for_evidence || has_reached_all) ? 0 : 1;

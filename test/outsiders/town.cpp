@@ -300,9 +300,7 @@ record town::run() {
   for (const auto& e : p.engines)
     for (const auto& name : {e.name, e.name + "-child"}) names[id(name)] = name;
   w.observe([this](const test::sighting& s) { observe(s); });
-  // The tables that grow with the nodes stay large. A conversation that an outsider starts between two engines makes
-  // a handle at each hop, and these are not charged to the outsider.
-  if (p.has_tiny_limits) w.use_tiny_limits(4096, {"host", "friend"});
+  if (p.has_tiny_limits) w.use_tiny_limits(3, {"host", "friend"});
   auto observed = quiet();
   auto tuning = std::make_shared<node_tuning>();
   tuning->environment.observers = {this};

@@ -42,7 +42,7 @@ expected<unit> circuit_relay::open(const circuit_lane& id, bool is_established, 
     end(circuit_lane{first->first}, {errc::table_full, "too many circuits between these two nodes"}, out);
   if (!places_.take(id.from, 1, is_established)) return error{errc::table_full, "the relay has too many circuits"};
   lanes_[id].is_of_opener = true;
-  lanes_.try_emplace(id.reversed());
+  lanes_[id].is_established = lanes_[id.reversed()].is_established = is_established;
   ++senders_[id.from].lanes;
   ++senders_[id.to].lanes;
   return ok();
@@ -92,7 +92,7 @@ bool circuit_relay::take_ack(const circuit_lane& id, const circuit_message& m, m
   if (ack->taken >= next.taken + ack_step_min) next.taken = ack->taken;
   next.wanted = std::max(next.wanted, std::bit_floor(std::min(ack->wanted, circuit_window_max)));
   const auto granted = std::bit_floor(std::min(ack->granted, circuit_window_max));
-  if (granted > next.granted && grants_.take(id.from, granted - next.granted)) next.granted = granted;
+  if (granted > next.granted && grants_.take(id.from, granted - next.granted, l.is_established)) next.granted = granted;
   if (next.taken == l.told.taken && next.wanted == l.told.wanted && next.granted == l.told.granted) return true;
   l.told = next;
   out.push_back({id.from, along(id.reversed()).encoded_with(next)});

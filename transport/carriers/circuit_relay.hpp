@@ -39,8 +39,8 @@ public:
 
   explicit circuit_relay(const circuit_rates& rates);
 
-  /// Takes a new circuit, whose data waits until `start`. An established opener may use the reserve of places. Errors:
-  /// `already_exists`, `table_full`, `rate_limited`.
+  /// Takes a new circuit, whose data waits until `start`. An established opener may use the reserves of places and of
+  /// windows. Errors: `already_exists`, `table_full`, `rate_limited`.
   expected<unit> open(const circuit_lane& id, bool is_established, time_ms now, messages& out);
 
   /// The caller passes the `open` on now. Returns false if the circuit has ended meanwhile.
@@ -62,6 +62,7 @@ public:
 private:
   struct lane {
     bool is_of_opener = false;
+    bool is_established = false; ///< its opener is
     bool is_started = false;
     bytes queue;                 ///< at most the granted window, beyond `head`
     std::size_t head = 0;        ///< bytes of `queue` that were passed on

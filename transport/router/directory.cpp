@@ -299,8 +299,10 @@ std::size_t directory::take(const std::vector<bytes>& wires, const identity& fro
     } else if (flood_->take_note(wire, from)) {
       continue;
     } else if (!is_stranger(from) || shared_.take(from, scope_.now()) == 0) {
+      const auto earlier = evicted_;
       if (!admit(wire, from)) continue;
       ++count;
+      if (evicted_.count != earlier.count && may_have_had(wire, from, earlier.latest_version)) continue;
       if (options_.share_adverts && flood_->passes_on(wire)) pass_on(wire, from);
     } else if (unchecked_bytes_.take(from, wire.size())) {
       if (unchecked_.empty()) check_at_ = scope_.now() + check_waiting_ms;
@@ -326,6 +328,14 @@ bool directory::is_known(byte_view advert) const {
   if (!is_there(engine)) return false;
   const engine_advert claimed{claim->subject, claim->node, claim->version, {durable_protocol(claim->generation)}, {}};
   return std::is_eq(compare_copies(claimed, engine->value));
+}
+
+/// Whether an advert for which another was evicted may have been evicted itself before. Nodes with full tables would
+/// pass such adverts around for ever. Its own node tells an advert only once on each link.
+bool directory::may_have_had(byte_view advert, const identity& from, std::uint64_t latest_evicted) const {
+  const auto claim = *read_claim(advert);
+  if (!from || from == (claim.is_engine ? claim.node : claim.subject)) return false;
+  return claim.version <= latest_evicted || claim.version > scope_.now() + clock_skew_max_ms;
 }
 
 /// Keeps a known advert if it is the whole one of a hidden engine, from that engine's node.
@@ -509,6 +519,10 @@ void directory::perform(advert_effects effects) {
     } else if (const auto* evicted = std::get_if<advert_evicted>(&effect)) {
       shown_.erase(evicted->subject);
       flood_->removed(evicted->subject);
+      if (!evicted->last) continue;
+      note_forgotten(*evicted->last);
+      const auto version = std::min(evicted->last->version, scope_.now() + clock_skew_max_ms);
+      evicted_ = {evicted_.count + 1, std::max(evicted_.latest_version, version)};
     } else if (const auto* node = std::get_if<node_changed>(&effect)) {
       undialable_.erase(node->node);
       without_datagrams_.erase(node->node);
@@ -593,13 +607,16 @@ void directory::forget_if_gone(const identity& node) {
 }
 
 /// Keeps the version, because other nodes may still pass on an older advert with addresses that are out of date.
+void directory::note_forgotten(const advert_claim& last) {
+  if (forgotten_.size() >= forgotten_adverts_max) forgotten_.erase(forgotten_.begin());
+  forgotten_[last.subject] = last;
+}
+
 void directory::forget_advert(const identity& subject, advert_effects& out) {
   const auto* node = store_.node(subject);
   const auto* engine = store_.engine(subject);
-  if (const auto last = node ? read_claim(node->wire) : engine ? read_claim(engine->wire) : std::nullopt) {
-    if (forgotten_.size() >= forgotten_adverts_max) forgotten_.erase(forgotten_.begin());
-    forgotten_[subject] = *last;
-  }
+  if (const auto last = node ? read_claim(node->wire) : engine ? read_claim(engine->wire) : std::nullopt)
+    note_forgotten(*last);
   store_.remove(subject, out);
   flood_->removed(subject);
 }

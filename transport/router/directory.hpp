@@ -225,6 +225,10 @@ private:
     std::set<identity> shown_to = {}; ///< connected nodes
   };
 
+  struct evictions {
+    std::uint64_t count = 0, latest_version = 0;
+  };
+
   struct route_key {
     identity destination, domain; ///< `domain`: the message must stay in it; none: it may go anywhere
     friend bool operator==(const route_key&, const route_key&) = default;
@@ -241,6 +245,7 @@ private:
     return from == scope_.self || (from && !account_of(from).established);
   }
   bool is_known(byte_view advert) const;
+  bool may_have_had(byte_view advert, const identity& from, std::uint64_t latest_evicted) const;
   bool admit(const bytes& wire, const identity& from);
   void check_waiting();
   void show_hidden();
@@ -257,6 +262,7 @@ private:
   void change();
   void publish_standing(const identity& node);
   void forget_if_gone(const identity& node);
+  void note_forgotten(const advert_claim& last);
   void forget_advert(const identity& subject, advert_effects& out);
 
   router_scope& scope_;
@@ -271,12 +277,13 @@ private:
   std::map<identity, engine_advert> shown_;       ///< whole adverts of hidden engines that are in the store
   std::set<identity> pinned_;                     ///< nodes whose addresses the operator gave
   std::set<identity> former_;                     ///< connected nodes that have left a domain of this node
-  std::map<identity, advert_claim> forgotten_;    ///< the last adverts of those that have gone, and of their engines
+  std::map<identity, advert_claim> forgotten_;    ///< the last adverts of those that have gone or were evicted
   std::map<identity, link_load> connected_;       ///< with the last measurement
   std::set<identity> datagram_links_;             ///< nodes with a datagram session
   std::map<identity, failure> without_datagrams_; ///< nodes whose last datagram session failed
   std::map<identity, failure> undialable_;        ///< until a link is up or the addresses change
   std::vector<engine_moved> moves_;
+  evictions evicted_;
   rate_limiter shared_{{shared_adverts_max, 4 * shared_adverts_max, 60'000}}; ///< adverts of strangers
   std::map<identity, std::deque<bytes>> unchecked_;                           ///< those beyond that, by sender
   quota<> unchecked_bytes_{unchecked_bytes_max};

@@ -8,7 +8,7 @@ namespace hanse {
 
 void request_table::add(message_id id, pending_request r) {
   const auto [added, is_new] = requests_.emplace(id, std::move(r));
-  if (is_new && added->second.asker) answers_.restore(added->second.asker);
+  if (is_new && added->second.charged) shares_.restore(added->second.charged);
   if (const auto& request = added->second; is_new && request.answered_by)
     ++awaited_[{request.source, request.answered_by}];
 }
@@ -21,7 +21,7 @@ pending_request* request_table::find(message_id id) {
 std::optional<pending_request> request_table::take(message_id id) {
   auto node = requests_.extract(id);
   if (!node) return std::nullopt;
-  if (node.mapped().asker) answers_.give_back(node.mapped().asker);
+  if (node.mapped().charged) shares_.give_back(node.mapped().charged);
   if (const auto& request = node.mapped(); request.answered_by) {
     const auto count = awaited_.find({request.source, request.answered_by});
     internal::assert_that(count != awaited_.end(), "a request that ends was counted as awaited");

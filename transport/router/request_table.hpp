@@ -30,15 +30,15 @@ struct pending_request {
   std::size_t member = 0;
   identity answered_by = {};     ///< set if `source` has rules: the engine or node that may send it a large answer
   std::uint32_t patience_ms = 0; ///< a patient ask waits this long after the last progress of its link
-  identity asker = {};           ///< of an answer: the node that is charged for it
+  identity charged = {};         ///< of a reliable message: the node of its destination
 };
 
 class request_table {
 public:
-  explicit request_table(const internal::limit& most = pending_requests_max) : requests_max_(most), answers_(most) {}
+  explicit request_table(const internal::limit& most = pending_requests_max) : requests_max_(most), shares_(most) {}
 
   bool is_full() const { return requests_max_.is_reached_by(requests_.size()); }
-  bool has_share(const account& asker) const { return answers_.has_room(asker.node, 1, asker.established); }
+  bool has_share(const account& charged) const { return shares_.has_room(charged.node, 1, charged.established); }
   std::size_t size() const noexcept { return requests_.size(); }
   void add(message_id id, pending_request r);
   pending_request* find(message_id id);
@@ -65,7 +65,7 @@ public:
 
 private:
   internal::limit requests_max_;
-  quota<> answers_; ///< by asker
+  quota<> shares_; ///< by the node that is charged
   std::unordered_map<message_id, pending_request> requests_;
   std::deque<std::pair<time_ms, message_id>> retries_;           ///< in order of time
   std::map<std::pair<identity, identity>, std::size_t> awaited_; ///< counts requests by `source` and `answered_by`

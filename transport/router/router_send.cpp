@@ -142,14 +142,19 @@ void router::admit(post&& p) {
   e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
   const auto asker = asker_of(p);
+  account to; // takes the shares of a reliable message; all unknown destinations have one
+  if (p.reliable) {
+    const auto host = directory_.host_of(e.destination);
+    to = asker.node ? asker : host ? directory_.account_of(host) : account{scope_.self};
+  }
   if (p.reply_to || p.group) {
-    if (requests_.is_full() || (asker.node && !requests_.has_share(asker))) {
+    if (requests_.is_full() || (to.node && !requests_.has_share(to))) {
       scope_.drop(errc::queue_full);
       return fail_post(p, {errc::queue_full, "too many requests wait for answers"});
     }
     pending_request r;
     r.token = p.token;
-    r.asker = asker.node;
+    r.charged = to.node;
     r.reply_to = std::move(p.reply_to);
     r.source = e.source;
     r.destination = e.destination;
@@ -179,7 +184,7 @@ void router::admit(post&& p) {
   const bool is_only_copy = asker.node && e.kind != message_kind::tell && !requests_.find(id);
   auto instead = is_only_copy ? std::optional{e} : std::nullopt;
   unicast_effects effects;
-  const auto taken = unicast_.send(std::move(e), scope_.now(), effects, asker);
+  const auto taken = unicast_.send(std::move(e), scope_.now(), effects, asker, to);
   perform(std::move(effects));
   if (taken) return;
   scope_.drop(taken.error());

@@ -24,7 +24,7 @@ struct piece_outlet {
 
 /// Sends `arguments` with the source, destination and preferences of `like`. Then calls `done` with the name of the
 /// transfer, in the router's thread. `is_reliable`: if the link breaks, the transfer begins again within its ttl.
-void send_in_pieces(const piece_outlet& outlet, const envelope& like, bytes arguments,
+void send_in_pieces(const piece_outlet& outlet, const envelope& like, shared_bytes arguments,
                     std::function<void(expected<reference>, compat::host_type*)> done, compat::host_type* host,
                     bool is_reliable = false);
 

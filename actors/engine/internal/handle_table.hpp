@@ -129,6 +129,7 @@ private:
   using handles = std::vector<caf::strong_actor_ptr>;
 
   lineage without_own(lineage named) const;
+  bool make_room(const identity& peer, handles& dropped);
   caf::strong_actor_ptr add(const key& k, const usage& use, const remote_options& options, const identity& peer,
                             caf::actor_id same_as = 0);
   void begin_holding(const actor_address& address, entry& e, references_by_node& holds);
@@ -158,6 +159,7 @@ private:
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
   time_ms renewed_ms_;
+  std::size_t wishes_for_room_ = 0; ///< since `make_room` has searched
   bool is_sweep_planned_ = false;
 };
 

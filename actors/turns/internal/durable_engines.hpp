@@ -3,6 +3,7 @@
 
 #include "hanse/actors/store/record_store.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
+#include "hanse/actors/turns/internal/disk_backlog.hpp"
 
 namespace hanse::internal {
 
@@ -11,7 +12,8 @@ class turn_machine;
 class durable_engines {
 public:
   /// `disk`: null if the node has no `data_dir`.
-  explicit durable_engines(const std::shared_ptr<record_store>& disk) : disk_(disk), has_disk_(disk != nullptr) {}
+  durable_engines(const std::shared_ptr<record_store>& disk, const limit& uncommitted_bytes)
+      : backlog(std::make_shared<disk_backlog>(uncommitted_bytes)), disk_(disk), has_disk_(disk != nullptr) {}
 
   /// A node without a `data_dir` gets a database in memory when it first needs one. Error: `io_error`.
   expected<std::weak_ptr<record_store>> disk();
@@ -27,6 +29,8 @@ public:
   std::shared_ptr<durable_engine> find(const identity& id) const; ///< it may be closed
   bool is_open(const identity& id) const;
   void close_all();
+
+  const std::shared_ptr<disk_backlog> backlog;
 
 private:
   expected<unit> write_to_memory(const std::vector<record>& records);

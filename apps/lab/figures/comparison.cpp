@@ -14,10 +14,10 @@ namespace {
 
 /// The figures in the table, which also has those of events and faults. The CSV files have all figures.
 constexpr std::array main_figures{
-    "parts_left_out", "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms",
-    "delivered",      "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",
-    "event_p50_ms",   "event_p99_ms", "payloads",       "payloads_lost",    "messages",         "bytes",
-    "dials",          "settled_ms"};
+    left_out_figure, "calls",        "failures",       "calls_per_second", "p50_ms",           "p99_ms",
+    "delivered",     "failed",       "message_p50_ms", "message_p99_ms",   "events_delivered", "gaps",
+    "event_p50_ms",  "event_p99_ms", "payloads",       "payloads_lost",    "messages",         "bytes",
+    "dials",         "settled_ms"};
 constexpr std::array main_series{"calls_per_second", "failures_per_second", "p50_ms",
                                  "p99_ms",           "messages_per_second", "bytes_per_second"};
 
@@ -115,7 +115,7 @@ std::string caption_of(const comparison& c) {
   const auto& runs = c.variants.front().runs;
   return "Means of " + std::to_string(runs.size()) + " runs with 95 % confidence intervals; seeds " +
          std::to_string(runs.front().seed) + " to " + std::to_string(runs.back().seed) + "; " + c.origin +
-         (names_in_runs(c, &measured_run::figures).contains("parts_left_out") ? "; INCOMPLETE" : "");
+         (names_in_runs(c, &measured_run::figures).contains(left_out_figure) ? "; INCOMPLETE" : "");
 }
 
 std::string plot_of_figures(const comparison& c) {
@@ -198,10 +198,13 @@ std::map<std::string, std::string> comparison::files() const {
   std::string faults = "variant,seed,fault,place,from_s,to_s";
   for (const auto& name : figures) runs += ',' + csv_field(name);
   for (const auto& name : series) over_time += ',' + csv_field(name);
+  const bool is_incomplete = std::ranges::count(figures, left_out_figure) > 0;
+  for (auto* heading : {&over_time, &faults}) *heading += is_incomplete ? std::string{','} + left_out_figure : "";
   const auto seconds = [](std::int64_t us) { return ',' + csv_number(static_cast<double>(us) / 1e6); };
   for (const auto& variant : variants)
     for (const auto& run : variant.runs) {
       const auto key = csv_field(variant.name) + ',' + std::to_string(run.seed);
+      const auto left_out = is_incomplete ? ',' + csv_number(figure_of(run, left_out_figure)) : "";
       runs += '\n' + key + (run.problem.empty() ? ",1" : ",0");
       for (const auto& name : figures) {
         const auto is_plain = name.find_first_of(",\"\r\n") == name.npos;
@@ -211,10 +214,11 @@ std::map<std::string, std::string> comparison::files() const {
       for (std::size_t i = 0; i < intervals_of(run); ++i) {
         over_time += '\n' + key + seconds(static_cast<std::int64_t>(i) * interval_ms * 1000);
         for (const auto& name : series) over_time += ',' + csv_number(series_value(run, name, i));
+        over_time += left_out;
       }
       for (const auto& f : run.faults)
         faults += '\n' + key + ',' + f.kind + ',' + csv_field(f.detail.empty() ? f.place : f.detail) +
-                  seconds(f.from_us) + seconds(*f.to_us);
+                  seconds(f.from_us) + seconds(*f.to_us) + left_out;
     }
   std::map<std::string, std::string> all{
       {"compare.csv", values}, {"compare-runs.csv", runs + '\n'}, {"compare.svg", plot_of_figures(*this)}};

@@ -8,6 +8,8 @@
 
 namespace hanse::app {
 
+inline constexpr const char* left_out_figure = "parts_left_out"; ///< only an incomplete run has it
+
 /// A latency is not a number if no call was answered. A figure that a run does not list is 0.
 struct measured_run {
   std::uint64_t seed = 0;

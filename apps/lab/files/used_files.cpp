@@ -4,6 +4,7 @@
 #include "hanse/lab/files/engine_program.hpp"
 
 #include <cctype>
+#include <fnmatch.h>
 #include <fstream>
 #include <sstream>
 
@@ -35,6 +36,14 @@ void add_modules_below(const fs::path& folder, std::set<fs::path>& to) {
     if (const auto& path = entry->path();
         path.extension() == ".py" && entry->is_regular_file(missing) && ::access(path.c_str(), R_OK) == 0)
       to.insert(path);
+}
+
+/// Whether runs leave a file or folder of this name behind. It must not count as a change of their files.
+bool is_by_product(const fs::path& name) {
+  constexpr std::array patterns{"__pycache__",      ".git",          "shard-*-of-*.json*",
+                                "*-progress.jsonl", "sim-failure-*", "compare*.csv",
+                                "compare*.svg",     "slurm-*.out",   "compare-record.json"};
+  return std::ranges::any_of(patterns, [&](const char* pattern) { return ::fnmatch(pattern, name.c_str(), 0) == 0; });
 }
 
 class used_file_finder {
@@ -72,6 +81,14 @@ public:
     for (const auto& step : steps) {
       if (step.kind == "check_python") add_word(step.names.front().substr(0, step.names.front().rfind(':')));
       add_judges(step.steps);
+    }
+  }
+
+  void add_python_path() {
+    for (const auto& entry : python_path()) {
+      if (found.python.empty() || !(entry.string() + '/').starts_with(here_.string() + '/')) continue;
+      found.named.insert(entry);
+      is_file(entry) ? void(found.all.insert(entry)) : add_modules_below(entry, found.all);
     }
   }
 
@@ -124,11 +141,16 @@ private:
       found.all.insert(path);
       return ok();
     }
+    found.folders.insert(path);
     std::error_code failed;
     for (fs::recursive_directory_iterator entry{path, fs::directory_options::follow_directory_symlink, failed}, end;
          !failed && entry != end; entry.increment(failed))
-      if (is_file(entry->path()) && entry->path().parent_path().filename() != "__pycache__")
+      if (std::error_code missing; is_by_product(entry->path().filename()))
+        entry.disable_recursion_pending();
+      else if (is_file(entry->path()))
         found.all.insert(entry->path());
+      else if (entry->is_directory(missing))
+        found.folders.insert(entry->path());
     return failed ? io_failure(path, failed.value()) : ok();
   }
 
@@ -148,15 +170,30 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
       if (plugin.is_string()) finder.add_plugin(plugin.get<std::string>());
   }
   finder.add_judges(plan.steps);
+  finder.add_python_path();
   for (const auto& name : more) HANSE_CHECK(finder.add_named(name));
   return std::move(finder.found);
 }
 
-std::set<fs::path> files_on_python_path() {
-  std::set<fs::path> files;
+void used_files::merge(used_files other) {
+  for (const auto part : {&used_files::all, &used_files::named, &used_files::plugins, &used_files::folders})
+    (this->*part).merge(other.*part);
+  if (!other.python.empty()) python = other.python;
+}
+
+std::vector<fs::path> python_path() {
+  std::vector<fs::path> all;
   const auto* path = std::getenv("PYTHONPATH");
   std::istringstream entries{path ? path : ""};
+  std::error_code no_current_folder; // then a relative entry names nothing
   for (std::string entry; std::getline(entries, entry, ':');)
+    if (!entry.empty()) all.push_back((fs::absolute(entry, no_current_folder) / "").lexically_normal().parent_path());
+  return all;
+}
+
+std::set<fs::path> files_on_python_path() {
+  std::set<fs::path> files;
+  for (const auto& entry : python_path())
     if (std::error_code missing; fs::is_regular_file(entry, missing))
       files.insert(entry);
     else

@@ -113,6 +113,18 @@ expected<tool_output> run_tool(const std::vector<std::string>& arguments, const 
   HANSE_TRY(auto process, child_process::fork_and_exec({arguments, {}, {}},
                                                        options.input < 0 ? text.get() : options.input, errors.get()));
   process.is_tool_ = true;
+  unique_fd lifeline; // the watcher reads its end, unless it is destroyed before
+  std::optional<child_process> watcher;
+  if (options.ends_with_caller) {
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC) != 0) return io_failure(arguments[0], errno);
+    const unique_fd watched{ends[0]};
+    lifeline = unique_fd{ends[1]};
+    const process_spec spec{
+        {"sh", "-c", R"(read -r _; kill -KILL "-$1")", "sh", std::to_string(process.pid())}, {}, {}, false};
+    HANSE_TRY(auto started, child_process::fork_and_exec(spec, watched.get(), errors.get()));
+    watcher.emplace(std::move(started));
+  }
   tool_output said;
   const auto collect = [&said](std::string_view piece) -> expected<unit> {
     if (said.out.append(piece).size() > 2 * tool_output_max) said.out.erase(0, tool_output_max);

@@ -35,6 +35,7 @@ struct tool_options {
   std::string input_text = {};
   std::function<expected<unit>(std::string_view)> output = {}; ///< takes standard output as it comes; empty: collect it
   wait_limit limit = {};
+  bool ends_with_caller = false; ///< if this process is killed meanwhile, so is all that the tool has started
 };
 
 /// What a tool has printed. Of a very long output only the end is kept.

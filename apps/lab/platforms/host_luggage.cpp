@@ -63,6 +63,8 @@ expected<unit> gather_files(const used_files& used, const fs::path& folder, cons
   std::error_code failed;
   const auto here = fs::current_path(failed);
   fs::create_directories(folder / here.relative_path(), failed); // programs run there
+  for (const auto& named : used.folders)
+    if (!failed) fs::create_directories(folder / named.relative_path(), failed);
   if (failed) return io_failure(folder, failed.value());
   for (const auto& file : used.all) HANSE_CHECK(copy_luggage(file, folder / file.relative_path()));
   HANSE_CHECK(run_tool({"sh", "-c", R"(cd "$1" && find . -type f -exec sha256sum {} + >"$2")", "sh", folder, checksums},

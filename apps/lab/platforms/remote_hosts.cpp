@@ -46,9 +46,10 @@ constexpr const char* login_script =
     R"([ $made = old ] || until rm -rf "$dir"; do sleep 1; done)";
 
 /// Runs the shell command $3 under a guard from the folder $1, which the socket $2 keeps alive. The command gets the
-/// packages in that folder, but not the libraries.
+/// packages in that folder, but not the libraries. Python looks in $4 last.
 constexpr const char* guard_script =
     R"(echo; [ ! -d "$1/python" ] || export PYTHONPATH="$1/python${PYTHONPATH:+:$PYTHONPATH}"; )"
+    R"([ -z "$4" ] || export PYTHONPATH="${PYTHONPATH:+$PYTHONPATH:}$4"; )"
     R"(exec env HANSE_HOST_LIBRARIES="$LD_LIBRARY_PATH" LD_LIBRARY_PATH="$1" "$1/hanse" cluster guard --host "$2" )"
     R"("LD_LIBRARY_PATH=\$HANSE_HOST_LIBRARIES; unset HANSE_HOST_LIBRARIES; $3")";
 
@@ -247,6 +248,7 @@ expected<std::unique_ptr<remote_hosts>> remote_hosts::connect(const host_options
     all->hosts_[i % hosts.size()].nodes.push_back(nodes[i]);
     all->places_[nodes[i]] = i % hosts.size();
   }
+  const auto runner_waits = std::to_string(options.silence_max.count());
   const auto host_waits = std::to_string(2 * options.silence_max.count());
   for (auto& h : all->hosts_) {
     process_spec spec;
@@ -254,7 +256,7 @@ expected<std::unique_ptr<remote_hosts>> remote_hosts::connect(const host_options
         h, login_script,
         {directory, h.by_srun ? h.name : "", h.files.filename().string() + ".life", host_waits,
          directory / runner_mark},
-        {"-M", "-oControlPersist=no", "-oServerAliveInterval=" + std::to_string(options.silence_max.count())});
+        {"-M", "-oControlPersist=no", "-oConnectTimeout=" + runner_waits, "-oServerAliveInterval=" + runner_waits});
     spec.log = h.files.string() + ".log";
     spec.signals_by_input = true;
     spec.die_with_parent = !h.by_srun; // if srun is killed, so is its step, before it has removed the files
@@ -290,7 +292,7 @@ expected<unit> remote_hosts::await_login(host& h, const wait_limit& limit) {
 
 /// A host that has the same files, as in a shared home, uses them in place. So its programs see all that lies there.
 expected<unit> remote_hosts::compare_files(const wait_limit& limit) {
-  if (used_.all.empty()) return ok();
+  if (used_.all.empty() && used_.folders.empty()) return ok();
   const auto checksums = directory_ / "_checksums";
   HANSE_CHECK(gather_files(used_, directory_ / files_folder, checksums, limit));
   std::error_code ignored; // gather_files has found it
@@ -413,8 +415,10 @@ process_spec remote_hosts::command_for(const std::string& node, const std::vecto
   const auto& h = host_of(node);
   auto words = program;
   for (auto& word : words) word = translated_text(h, word);
-  spec.arguments = command(
-      h, guard_script, {directory_ / program_folder, h.files.string() + ".life", shell_command_of(std::move(words))});
+  const auto modules = used_.python.empty() ? std::vector<fs::path>{} : python_path();
+  spec.arguments = command(h, guard_script,
+                           {directory_ / program_folder, h.files.string() + ".life", shell_command_of(std::move(words)),
+                            joined(std::vector<std::string>{modules.begin(), modules.end()}, ":")});
   spec.signals_by_input = true;
   return spec;
 }

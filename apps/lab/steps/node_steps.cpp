@@ -214,7 +214,7 @@ step_action run_command(step_reader& r) {
   return [=, file = r.names.given_file.value_or("")](step_work& w) -> step_result {
     step_scope ending{std::min(w.scope.deadline, steady_now() + patience), w.scope.abort};
     HANSE_TRY(const auto arguments, arguments_of(command, file, w));
-    const auto said = run_tool(arguments, {.limit = w.scope.limit()});
+    const auto said = run_tool(arguments, {.limit = w.scope.limit(), .ends_with_caller = true});
     if (!said && command.is_array()) return said.error();
     if (!said) return error{said.code(), printable(command.get<std::string>(), 120) + ": " + said.error().detail};
     if (!may_end.empty()) {

@@ -15,16 +15,18 @@ constexpr time_ms probe_again_ms = 2000;
 constexpr std::size_t large_body_min = 4096;        ///< bytes; copies of smaller messages are cheap
 constexpr std::uint64_t first_node_stream = 0x1000; ///< each node has a random stream of its own
 
-/// Counts a large message that a link gets. A copy is free if a better link has replaced that of the last one.
+/// Counts a large message that a link gets. A copy is free if a better link has replaced that of the last one, and
+/// so is one for each message that a receiver had no room to hold.
 void count_copy(run_state& run, const envelope& m, link_id link) {
   const auto number = message_number(m);
   if (number == 0) return;
   const auto lost = run.counters.at("links_lost");
   const auto [last, is_first] = run.large_messages.try_emplace(number, link, lost);
-  if (is_first)
+  if (is_first) {
     run.large_bytes += m.body.size();
-  else if (last->second.first == link || last->second.second != lost)
-    run.copied_bytes += m.body.size();
+  } else if (last->second.first == link || last->second.second != lost) {
+    if (++run.copies > run.world.reached_limits()["held_stream_bytes"]) run.copied_bytes += m.body.size();
+  }
   last->second = {link, lost};
 }
 
@@ -249,10 +251,6 @@ void workload_node::drop(std::uint64_t message, errc why) {
 void workload_node::learned(const identity& subject, std::uint64_t version) {
   run_.count("adverts_learned");
   run_.record(trace_kind::advert, index_, version, run_.owner(subject));
-  if (const auto of = run_.owner(subject); of != index_ && of != any_node) {
-    const auto reached = run_.world.reached_limits(); // a full table forgets, and then cannot tell what is older
-    if (reached.contains("known_nodes") || reached.contains("known_engines")) return;
-  }
   report_advert(subject, version);
 }
 

@@ -41,6 +41,7 @@ constexpr tiny_range tiny_ranges[] = {
     {&capacity::held_references, 4, 16},
     {&capacity::piece_bytes, 24 * mib, 48 * mib},
     {&capacity::relayed_messages, 8, 32},
+    {&capacity::spooled_bundles, 4, 16},
     {&capacity::idempotency_keys, 16, 32},
     {&capacity::idempotency_keys_per_caller, 2, 4},
     {&capacity::durable_senders, 8, 32},
@@ -53,6 +54,7 @@ constexpr tiny_range tiny_ranges[] = {
     {&capacity::uncommitted_bytes, 1, 4 * kib},
     {&capacity::unsent_messages, 16, 64},
     {&capacity::unsent_bytes_in_memory, 1, 4 * kib},
+    {&capacity::sent_piece_bytes, mib, 2 * mib},
     {&capacity::kept_events, 2, 16},
     {&capacity::kept_event_bytes, kib, 16 * kib},
     {&capacity::held_event_bytes, 4 * kib, 16 * kib},
@@ -70,11 +72,6 @@ capacity draw_tiny_limits(random_source& random, std::size_t nodes) {
   limits.idempotency_keys_per_caller =
       std::min(limits.idempotency_keys_per_caller.size(), limits.idempotency_keys.size());
   return limits;
-}
-
-bool may_be_tiny(const hanse::internal::limit_traits& traits) {
-  return traits.member == &capacity::answer_streams ||
-         std::ranges::count(tiny_ranges, traits.member, &tiny_range::member) > 0;
 }
 
 } // namespace hanse::test

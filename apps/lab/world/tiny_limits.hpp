@@ -10,7 +10,4 @@ namespace hanse::test {
 /// have an entry for each node leave room for a network of `nodes`.
 hanse::internal::capacity draw_tiny_limits(random_source& random, std::size_t nodes);
 
-/// Whether `draw_tiny_limits` ever shrinks this limit.
-bool may_be_tiny(const hanse::internal::limit_traits& traits);
-
 } // namespace hanse::test

@@ -74,6 +74,7 @@ public:
   expected<unit> start(engine_entry entry, json line) {
     const std::lock_guard lock{mutex_};
     add_handler_rules(line, entry.access.get());
+    line["takes_begun"] = true;
     HANSE_CHECK(internal::ask<unit>(core_, core_.router, add_engine_atom_v, std::move(entry)));
     program_.progress(std::move(line));
     return ok();
@@ -106,10 +107,21 @@ private:
     std::optional<identity> charged = {}; ///< the node whose share it takes
   };
 
+  /// What waits until the program has begun so many calls without an id: the credit of the last one, or a barrier.
+  struct awaited_beginning {
+    std::uint64_t count = 0;
+    credit_ptr credit;
+    std::optional<post> answer = {};
+  };
+
   void add_call(inbound in) {
     auto& m = in.message;
-    if (m.protocol.name == actors_protocol().name) { // a barrier: all before it is on its way to the program
-      posts_.push_back(reply_to(id_, m, shared_bytes{*encode_body()}));
+    if (m.protocol.name == actors_protocol().name) { // a barrier: the sender waits for what it has sent before
+      auto answer = reply_to(id_, m, shared_bytes{*encode_body()});
+      if (unbegun_.empty())
+        posts_.push_back(std::move(answer));
+      else
+        unbegun_.push_back({one_way_calls_, {}, std::move(answer)});
       if (in.delivery) handled_.push_back({*in.delivery, errc::none});
       return;
     }
@@ -135,6 +147,8 @@ private:
     if (wants_answer) {
       call["id"] = ++last_id_;
       open_.emplace(last_id_, std::move(c));
+    } else if (++one_way_calls_; reports_begun_) {
+      unbegun_.push_back({one_way_calls_, std::move(c.credit)});
     }
     add("calls", std::move(call));
   }
@@ -191,13 +205,15 @@ private:
     for (const auto& [id, c] : open_)
       if (!c.is_given_up) settle(c, fault_of(c.needs_outcome ? doubt : down));
     open_.clear();
+    take_begun(one_way_calls_);
     send();
   }
 
   expected<unit> take(const json& message) {
     if (!message.is_object()) return error{errc::bad_value, "expected an object with \"calls\" and \"answers\""};
     try {
-      HANSE_CHECK(check_keys(message, {"calls", "answers", "events"}));
+      HANSE_CHECK(check_keys(message, {"calls", "answers", "events", "begun"}));
+      if (message.contains("begun")) take_begun(message["begun"].get<std::uint64_t>());
       if (message.contains("events"))
         for (const auto& item : message["events"]) HANSE_CHECK(take_event(item));
       if (message.contains("answers"))
@@ -208,6 +224,12 @@ private:
       return error{errc::bad_value, x.what()};
     }
     return ok();
+  }
+
+  void take_begun(std::uint64_t count) {
+    reports_begun_ = true;
+    for (; !unbegun_.empty() && unbegun_.front().count <= count; unbegun_.pop_front())
+      if (auto& answer = unbegun_.front().answer) posts_.push_back(*std::move(answer));
   }
 
   expected<unit> take_event(const json& item) const {
@@ -333,6 +355,9 @@ private:
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, open_call> open_;
   quota<> open_shares_{2 * client_calls_max}; ///< of the unreliable calls in open_
+  std::uint64_t one_way_calls_ = 0;           ///< those without an id
+  bool reports_begun_ = false;
+  std::deque<awaited_beginning> unbegun_;
   internal::sender_numbers numbers_;
   time_ms next_sweep_ms_ = 0;
   std::unordered_map<std::uint64_t, post> asked_; ///< calls of the program without an answer

@@ -266,23 +266,24 @@ expected<unit> examine_backlogs(const node_parts& n, json& findings) {
   return ok();
 }
 
-/// Reports the topics whose events keep waiting for earlier ones. A short wait is usual, so it looks several times.
+/// Reports the topics whose events keep waiting. A short wait is usual, so it looks several times.
 expected<unit> examine_topics(const node_parts& n, json& findings) {
+  const auto waiting_in = [](const topic_report& r) { return r.info.multicast.pending + r.awaiting_content; };
   std::map<identity, topic_report> lagging;
   for (int look = 0; look < topic_looks && (look == 0 || !lagging.empty()); ++look) {
     if (look > 0) std::this_thread::sleep_for(topic_look_every);
     HANSE_TRY(const auto reports, n.topics->reports());
     const auto before = std::exchange(lagging, {});
     for (const auto& r : reports)
-      if (const auto& id = r.info.advert.value.topic;
-          r.info.multicast.pending > 0 && (look == 0 || before.contains(id)))
+      if (const auto& id = r.info.advert.value.topic; waiting_in(r) > 0 && (look == 0 || before.contains(id)))
         lagging.emplace(id, r);
   }
   for (const auto& [id, r] : lagging) {
     const auto name = r.info.advert.value.name.empty() ? to_short_string(id) : r.info.advert.value.name;
-    const auto waiting = r.info.multicast.pending;
+    const auto waiting = waiting_in(r);
     findings.push_back(with_gauge(
-        finding("topic", false, name + " lags: " + std::to_string(waiting) + " events wait for earlier ones",
+        finding("topic", false,
+                name + " lags: " + std::to_string(waiting) + " events wait for earlier ones, or for large bodies",
                 "See `hanse peers` for links that are lossy or down, and start the members that are away.", name),
         "hanse_topic_waiting_events", waiting));
   }

@@ -151,7 +151,11 @@ json describe(node_memory& memory, json answers, double at_s) {
 
 } // namespace
 
-observer::observer(std::vector<fs::path> sockets) : sockets_(std::move(sockets)), memories_(sockets_.size()) {}
+observer::observer(std::vector<fs::path> sockets) : sockets_(std::move(sockets)), memories_(sockets_.size()) {
+  for (std::size_t i = 0; i < sockets_.size(); ++i) // until a node has answered, its folder names it
+    if (sockets_[i].string().ends_with("/data/control.sock"))
+      memories_[i].name = sockets_[i].parent_path().parent_path().filename().string();
+}
 
 void observer::await_findings(const stop_event* cancel) const {
   ask_all(sockets_, [&](const fs::path& socket) -> control_result {

@@ -60,9 +60,7 @@ std::string named(const json& object, const char* id_key) {
 
 std::string name_of(const json& node) {
   if (!field(node, "name").empty()) return printable(field(node, "name"), name_width - 1);
-  constexpr std::string_view usual_end = "/data/control.sock"; // the folder before it tells the nodes apart
-  auto path = field(node, "socket");
-  if (path.ends_with(usual_end)) path = std::filesystem::path{path}.parent_path().parent_path().filename().string();
+  const auto path = field(node, "socket");
   return path.size() <= name_width ? path : "…" + path.substr(path.size() - name_width + 1);
 }
 

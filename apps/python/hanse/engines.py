@@ -211,9 +211,11 @@ class Engine:
         except (Exception, asyncio.CancelledError) as e:
             result = e
         if inspect.isawaitable(result):
-            self._tasks.add(call, result, lambda handler: _answer_later(session, call, handler, self._label))
+            self._tasks.add(call, result, lambda handler: _answer_later(session, call, handler, self._label), session.count_begun)
         else:
             _answer(session, call, result, self._label)
+            if "id" not in call:
+                session.count_begun()
         session.flush_if_slow(began)
 
 

@@ -29,6 +29,9 @@ class Session:
         self._ids = itertools.count(1)
         self._room = asyncio.Semaphore(CALLS_MAX)
         self._is_closed = False
+        self._is_called = bool(request["protocols"])
+        self._begun = 0  # calls without an id
+        self._reported: float = math.inf  # the node has heard of so many; it need not hear of any
         self.connection = connection
         self.announced: asyncio.Future[Line] = self._loop.create_future()
         self.channel: Channel = connection.open(request, self._take)
@@ -75,6 +78,12 @@ class Session:
         self._output[kind].append(text)
         self._output_bytes += len(text)
 
+    def count_begun(self) -> None:
+        """Notes that the handler of a call without an id has begun, so that its sender may go on."""
+        if self._begun == self._reported:
+            self._loop.call_soon(self.flush)
+        self._begun += 1
+
     def close(self) -> None:
         """Sends what is left and ends the channel. No handler runs after this."""
         if not self._is_closed:
@@ -89,16 +98,22 @@ class Session:
             self.flush()
 
     def flush(self) -> None:
-        if self._output_bytes == 0 or self._is_closed:
+        if (self._output_bytes == 0 and self._begun <= self._reported) or self._is_closed:
             return
-        lists = (b'"%b":[%b]' % (kind.encode(), b",".join(items)) for kind, items in self._output.items() if items)
-        self.connection.write(b'{"channel":%d,%b}' % (self.channel.number, b",".join(lists)))
+        parts = [b'"%b":[%b]' % (kind.encode(), b",".join(items)) for kind, items in self._output.items() if items]
+        if self._begun > self._reported:
+            parts.append(b'"begun":%d' % self._begun)
+            self._reported = self._begun
+        self.connection.write(b'{"channel":%d,%b}' % (self.channel.number, b",".join(parts)))
         self._output = {kind: [] for kind in self._output}
         self._output_bytes = 0
 
     def _take(self, line: Line) -> None:
         if "identity" in line:
             self.announced.set_result(line)
+            if self._is_called and line.get("takes_begun"):  # at once, because the first handler may never return
+                self._reported = -1
+                self.flush()
         for answer in line.get("answers", ()):
             self._settle(answer["id"], error_in(answer) if "error" in answer else answer)
         for call in [line] if line.keys() & {"turn", "read", "refused"} else line.get("calls", ()):  # the first for a durable engine

@@ -19,6 +19,7 @@ WAITING_BYTES_EACH = 1024  # what such a message costs beside its body
 class _Waiting(NamedTuple):
     handler: Coroutine[Any, Any, Any]  # it has not begun
     finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]]
+    leaves: Callable[[], None]
     context: contextvars.Context
     size: int
 
@@ -35,16 +36,22 @@ class HandlerTasks:
         self._waiting_bytes = 0
         self._lost = 0
 
-    def add(self, call: Line, handler: Awaitable[Any], finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]]) -> None:
-        """Runs `finish(handler)` in a task, in the current context."""
-        if "id" in call or not isinstance(handler, Coroutine):  # a future does not wait to be started
+    def add(self, call: Line, handler: Awaitable[Any], finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]],
+            leaves: Callable[[], None]) -> None:
+        """Runs `finish(handler)` in a task, in the current context. Calls `leaves` when a one-way message waits no more."""
+        if "id" in call:
             self._start(finish(handler))
+        elif not isinstance(handler, Coroutine):  # a future does not wait to be started
+            self._start(finish(handler))
+            leaves()
         elif self._waiting_bytes < WAITING_BYTES_MAX:
-            self._waiting.append(_Waiting(handler, finish, contextvars.copy_context(), WAITING_BYTES_EACH + len(call["msgpack"]) // 2))
+            size = WAITING_BYTES_EACH + len(call["msgpack"]) // 2
+            self._waiting.append(_Waiting(handler, finish, leaves, contextvars.copy_context(), size))
             self._waiting_bytes += self._waiting[-1].size
             self._start_waiting()
         else:
             handler.close()
+            leaves()
             if not self._lost:
                 log.warning("the engine %s is behind, and loses one-way messages; send them reliably, or as requests", self._engine)
             self._lost += 1
@@ -75,8 +82,10 @@ class HandlerTasks:
             self._report_lost()
 
     def _take_waiting(self) -> _Waiting:
-        self._waiting_bytes -= self._waiting[0].size
-        return self._waiting.popleft()
+        first = self._waiting.popleft()
+        self._waiting_bytes -= first.size
+        first.leaves()
+        return first
 
     def _end_one_way(self, _: object) -> None:
         self._one_way_tasks -= 1

@@ -69,6 +69,9 @@ public:
   void erase_between_turns(const std::string& row, std::size_t size);
 
   bool exceeds_quota() const { return header_.used_bytes + static_cast<std::uint64_t>(added_bytes_) > quota_bytes_; }
+  bool is_within_share(const account& node, std::size_t held) const {
+    return fits_share(quota_bytes_, header_.used_bytes, held, 0, node.established);
+  }
   bool stays_half_free(std::size_t size) const { return header_.used_bytes + size <= quota_bytes_ / 2; }
 
   /// Counts the writes of a turn for the quota, or forgets them.

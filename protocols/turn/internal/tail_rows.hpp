@@ -16,7 +16,7 @@ turn_rows::list tail_rows_of(const envelope& message);
 /// Returns only the keys of those rows.
 std::vector<std::string> tail_keys_of(const envelope& message);
 
-/// Returns the whole message. Errors: those of the disk.
-expected<envelope> with_tail(envelope head, const turn_rows& rows);
+/// Returns the whole message. Errors: those of the disk, `too_long`.
+expected<envelope> with_tail(envelope head, const turn_rows& rows, std::size_t size_max = SIZE_MAX);
 
 } // namespace hanse::internal

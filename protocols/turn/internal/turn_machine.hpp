@@ -60,6 +60,7 @@ public:
 
   void set_time(time_us now) noexcept { now_us_ = now; }
   void set_domains_loading(bool are_loading) noexcept { are_domains_loading_ = are_loading; }
+  void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; } ///< then no turn begins
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
   void after_queued(turn_action action);
@@ -176,11 +177,11 @@ private:
   expected<unit> check_room();
   void fit_promised_answers(std::vector<const post*> others);
   bool is_promised_answer(const post& p) const;
-  identity payer() const;
+  turn_cause cause() const;
   account account_of_asker(const identity& asker) const;
   expected<unit> finish_handling();
   void end_turn();
-  void end_request(open_turn& ended, bool is_kept, const identity& payer);
+  void end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by);
   void undo_writes();
   void fail(turn_input input, const error& why, bool may_retry);
   void postpone(const turn_input& timer);
@@ -190,7 +191,7 @@ private:
   void answer_turn(post p);
 
   expected<unit> prepare(post& p) const;
-  void send_after_commit(post p, const identity& payer = {});
+  void send_after_commit(post p, const turn_cause& caused_by = {});
   void after_commit(commit_queue::item later);
   void release(commit_queue::item item);
   void follow(outbox_effects effects);
@@ -233,9 +234,10 @@ private:
   std::deque<std::pair<std::uint64_t, turn_action>> followers_; ///< of the inputs that have arrived before the number
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;
+  std::map<identity, std::size_t> given_up_for_; ///< bytes of the calls that each node has caused, since one was taken
 
   gate gate_;
-  bool are_domains_loading_ = false;
+  bool are_domains_loading_ = false, is_disk_behind_ = false;
 
   life life_ = life::open;
   error failure_;

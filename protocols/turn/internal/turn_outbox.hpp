@@ -11,7 +11,8 @@
 // All outboxes of a node share a little memory for bodies. Further bodies stay on the disk until they are sent.
 //
 // The engine chooses where its calls go, so a call takes the share of its destination. An answer takes the share of
-// the asker's node, because a node can ask in the names of any number of engines.
+// the asker's node, because a node can ask in the names of any number of engines. A node can also make the engine call
+// any number of destinations. Once it has caused more than its share, its messages leave a quarter to the others.
 #pragma once
 
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
@@ -34,6 +35,15 @@ bool is_any_answer(const envelope& e);
 /// Whether a message that failed with this code is sent again.
 bool may_pass(errc code);
 
+/// The largest body of a reliable message, which is smaller under a small bound on memory.
+std::size_t unsent_size_max(const capacity& limits);
+
+/// Who has caused the messages of a turn.
+struct turn_cause {
+  identity payer = {}; ///< the sender whose share of the reserve they may use, if any
+  account node = {};   ///< none: this node
+};
+
 /// A message that is not sent again.
 struct ended_message {
   post message; ///< as it was added; its id is its number
@@ -41,6 +51,7 @@ struct ended_message {
   bool is_given_up = false; ///< if so, call `release` when the next commit is durable
   bool is_question = false; ///< if so, it stays stored until `erase_rows`, which commits with its outcome
   bool is_dropped = false;  ///< by an operator
+  identity cause = {};      ///< the other node that has caused it
 };
 
 struct outbox_effects {
@@ -65,17 +76,17 @@ public:
   turn_outbox& operator=(const turn_outbox&) = delete;
   ~turn_outbox() { clear(); }
 
-  /// Loads what is stored. It is due at once.
+  /// Loads what is stored. It is due at once. Errors: those of the disk, and `too_long` beyond `unsent_size_max`.
   expected<unit> load();
 
-  /// `payer`: the sender whose share of the reserve the messages may use, if any. Errors: `table_full`.
-  expected<unit> check_room(const std::vector<const post*>& messages, const identity& payer);
+  /// Error: `table_full`.
+  expected<unit> check_room(const std::vector<const post*>& messages, const turn_cause& cause);
 
   /// Stores a message, and returns its number for `release`.
-  std::uint64_t add(post message, const identity& payer, time_us now);
+  std::uint64_t add(post message, const turn_cause& cause, time_us now);
 
   /// Stores the answer that a request gets if its engine never gives one. `add` replaces it.
-  void expect_answer(const envelope& request, const question_id& question, const identity& payer, time_us now);
+  void expect_answer(const envelope& request, const question_id& question, const turn_cause& cause, time_us now);
   bool expects_answer(const identity& caller, message_id request) const;
 
   /// Erases the rows of a message that has ended.
@@ -91,7 +102,8 @@ public:
   void tick(time_ms now, outbox_effects& out);
   time_ms next_timer() const { return retries_.empty() ? UINT64_MAX : retries_.begin()->first; }
 
-  /// Gives up the committed messages that take the share of `holder`.
+  /// Gives up the committed messages that take the share of `holder`, or that it has caused. It stops when it has read
+  /// a window of bodies from the disk.
   void drop(const identity& holder, time_ms now, outbox_effects& out);
 
   bool is_empty() const noexcept { return unsent_.empty(); }
@@ -107,17 +119,24 @@ private:
     quota<>* to = nullptr; ///< null if a message that must be stored has exceeded all shares
     identity user = {};
     std::size_t size = 0;
+    identity cause = {}; ///< the node that has caused a call
+  };
+  struct caused_calls {
+    std::size_t count = 0, size = 0;
   };
   struct unsent {
     post message; ///< `sent_ms` is when its turn ended
     charge paid;
-    account holder;          ///< in the limits of all outboxes
+    account holder; ///< in the limits of all outboxes
+    std::size_t body_size = 0;
     bool is_on_disk = false; ///< `message` has only the header of its body
     bool is_numbered = true;
     stage at = stage::held;
     bool may_be_handled = false;  ///< an earlier copy may have reached its receiver
     std::size_t window_bytes = 0; ///< what it takes of its lane's window while it is under way
+    std::size_t piece_bytes = 0;  ///< the same for `sent_piece_bytes`
     bool is_dropped = false;      ///< by an operator
+    bool has_cause_row = false;
   };
   struct open_answer {
     std::uint64_t number = 0; ///< of the answer that is stored in its place
@@ -135,10 +154,14 @@ private:
   };
 
   account holder_of(const envelope& e) const;
-  charge take_room(const post& p, const identity& payer, bool may_use_reserve);
+  charge take_room(const post& p, const turn_cause& cause, bool may_use_reserve);
+  bool exceeds_share(const account& node, std::size_t size) const;
+  void give_back(const charge& room);
   void give_back(const unsent& gone);
+  bool has_room_for_pieces(const unsent& u) const;
+  void leave_window(unsent& u);
   post whole(const unsent& u, outbox_effects& out) const;
-  void insert(post message, const identity& payer);
+  void insert(post message, const turn_cause& cause);
   void erase(std::uint64_t number);
   void wait(std::uint64_t number, time_ms until);
   bool is_overdue(const envelope& e, time_ms now) const;
@@ -155,6 +178,7 @@ private:
   std::map<identity, lane> lanes_;
   std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
+  std::map<identity, caused_calls> caused_; ///< by node
   quota<> outbox_shares_, reserve_;
 };
 

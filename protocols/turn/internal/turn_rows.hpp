@@ -20,6 +20,7 @@ enum class row_kind : char {
   generation = 'e',   ///< which copy of the engine this is
   tries = 'f',        ///< a message, timer or event -> how often its turn began without a commit
   share = 'g',        ///< node, or nothing for all nodes -> the bytes of their kept messages
+  cause = 'h',        ///< number of an unsent call -> the other node whose message has caused it
   idempotency = 'i',  ///< a record of idempotency_table
   object = 'j',       ///< see object_rows.hpp
   child = 'k',        ///< a durable engine that a turn has spawned -> child_row

@@ -32,7 +32,7 @@ struct out_message {
   std::uint64_t order = 0;       ///< among all messages of its engine
   std::uint32_t size = 0;        ///< bytes of the body
   std::uint32_t charge = 0;      ///< bytes of the body and the captured past, which is what it costs to keep
-  bool is_answer = false;        ///< then its stream's `asker` is charged for it
+  bool is_answer = false;        ///< answers and calls have a room each
   std::uint32_t transmissions = 0;
   out_state state = out_state::queued;
   bool was_on_link = false; ///< at the last timeout, so its ack may need until the next one
@@ -55,7 +55,7 @@ struct rtt_estimate {
 
 struct out_stream : timed {
   stream_key key;
-  identity asker; ///< the node that is charged for the stream and its answers; none until it has carried one
+  identity node; ///< is charged for the stream and its messages; it had the destination when the stream began
   std::uint64_t epoch = 0;
   std::uint64_t base = 1;           ///< seq of messages.front()
   std::uint64_t next_tx = 1;        ///< the first seq that was not considered for transmission yet

@@ -23,10 +23,10 @@ class reliable_sender {
 public:
   reliable_sender(const reliable_config& config, random_source& random, engine_pasts& pasts, reliable_stats& stats)
       : config_(config), random_(random), pasts_(pasts), stats_(stats),
-        answer_streams_(config.books.answer_streams.resized(config.streams_max)),
-        answer_bytes_(config.books.sent_stream_bytes.resized(config.node_bytes_max)) {}
+        places_(config.books.answer_streams.resized(config.streams_max)),
+        answer_bytes_(config.books.sent_stream_bytes.resized(config.node_bytes_max)), call_bytes_(answer_bytes_) {}
 
-  expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& asker);
+  expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& to, bool is_answer);
   std::uint32_t ttl_for(const envelope& message, time_ms now);
   void receive_ack(const stream_key& key, const unicast_ack& ack, time_ms now, unicast_effects& out);
 
@@ -44,8 +44,8 @@ public:
   void audit(time_ms now) const; ///< see crypto/internal/assertions.hpp
 
 private:
-  expected<unit> check_room(const out_stream* s, const envelope& message, const account& asker) const;
-  out_stream& open(const stream_key& key, std::uint64_t epoch, time_ms now);
+  expected<unit> check_room(const out_stream* s, const envelope& message, const account& to, bool is_answer) const;
+  out_stream& open(const stream_key& key, std::uint64_t epoch, const identity& node, time_ms now);
   void close(out_stream& s);
   std::vector<out_stream*> streams_to(const identity& destination);
 
@@ -79,7 +79,7 @@ private:
   random_source& random_;
   engine_pasts& pasts_;
   reliable_stats& stats_;
-  quota<> answer_streams_, answer_bytes_;                               ///< by asker
+  quota<> places_, answer_bytes_, call_bytes_;                          ///< by the node of the destination
   std::unordered_map<stream_key, out_stream, stream_key_hash> streams_; // never iterated
   std::unordered_map<identity, std::set<identity>> by_destination_;     ///< destination -> sources
   timer_queue<out_stream> timers_;

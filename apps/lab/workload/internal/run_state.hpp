@@ -68,6 +68,7 @@ struct run_state : run_stage {
   std::uint64_t probes_open = 0, planned_deliveries = 0;
   /// By the number of a large message: the link that got its last copy, and how many links had been lost by then.
   std::map<std::uint64_t, std::pair<std::uint64_t, std::uint64_t>> large_messages;
+  std::uint64_t copies = 0;                          ///< of large messages
   std::uint64_t large_bytes = 0, copied_bytes = 0;   ///< of their first copies, and of all others
   std::vector<time_ms> published_ms;                 ///< by event number
   std::vector<time_ms> message_delays, event_delays; ///< one for each delivery

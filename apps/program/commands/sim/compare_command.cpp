@@ -189,7 +189,7 @@ std::optional<measured_run> measure(command_context& c, const compare_arguments&
     if (run.problem.empty() && !step.problem.empty()) run.problem = step.name + ": " + step.problem;
     if (report->ok && step.outcome.skipped) run.problem = step.name + " was skipped: " + step.outcome.detail;
   }
-  if (!report->left_out.empty()) run.figures["parts_left_out"] = static_cast<double>(report->left_out.size());
+  if (!report->left_out.empty()) run.figures[left_out_figure] = static_cast<double>(report->left_out.size());
   if (report->ok && !report->left_out.empty()) run.problem = "incomplete, without " + joined(report->left_out, " or ");
   if (!report->ok && !plan.is_plain) run.problem += "; the nodes' files are in " + report->directory.string();
   if (report->ok || report->interrupted || report->steps.front().problem.empty()) return run;
@@ -225,10 +225,7 @@ std::optional<shared_work> work_of(command_context& c, const compare_arguments& 
       return std::nullopt;
     }
     notes.insert(plan->notes.begin(), plan->notes.end());
-    work.used.all.merge(used->all);
-    work.used.named.merge(used->named);
-    work.used.plugins.merge(used->plugins);
-    if (!used->python.empty()) work.used.python = used->python;
+    work.used.merge(*std::move(used));
   }
   for (const auto& note : notes) c.err << "Note: " << note << '\n';
   return work;

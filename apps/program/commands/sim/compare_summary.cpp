@@ -78,7 +78,7 @@ expected<json> write_comparison(const std::string& scenario, const json& record,
 
   auto files = all.files();
   auto whole_record = record;
-  const auto is_partial = [](const measured_run& run) { return run.figures.contains("parts_left_out"); };
+  const auto is_partial = [](const measured_run& run) { return run.figures.contains(left_out_figure); };
   for (const auto& v : all.variants)
     if (std::ranges::any_of(v.runs, is_partial)) whole_record["incomplete"] = "faults or links were left out";
   if (!lacks.empty()) whole_record["incomplete"] = lacks;

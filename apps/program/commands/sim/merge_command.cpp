@@ -73,7 +73,7 @@ std::string list_shards(const shard_results& results, json& summary) {
 
 void merge_directories(command_context& c, const merge_options& o) {
   const auto results = read_shard_results(o.directories);
-  if (!results) return c.fail("merge the shards", results.error());
+  if (!results) return report_obstacle(c, o.directories.front(), "merge the shards", results.error(), o.junit);
   report_merged(c, *results, o.out.empty() ? o.directories.front() : o.out, o.junit);
 }
 

@@ -35,20 +35,23 @@ std::vector<std::string> words_for_hosts(const CLI::App& command) {
 
 void spread_shards(command_context& c, const CLI::App& command, shard_arguments a, const shared_work& work,
                    const std::string& hash) {
+  const auto fail = [&](std::string_view doing, const error& why) {
+    report_obstacle(c, a.scenario, doing, why, a.junit);
+  };
   std::vector<shard_store> stores;
   for (a.shard = 0; *a.shard < a.shards; ++*a.shard) {
     auto store = shard_store::open(a, work.command, hash);
-    if (!store) return c.fail("write the results", store.error());
+    if (!store) return fail("write the results", store.error());
     stores.push_back(*std::move(store));
   }
   if (const auto ran = run_on_hosts(c, a, work, words_for_hosts(command), stores); !ran)
-    return c.fail("run the shards on the hosts", ran.error());
+    return fail("run the shards on the hosts", ran.error());
   shard_results results;
   for (std::uint32_t i = 0; i < a.shards; ++i)
     if (!stores[i].result().is_null()) results[i] = stores[i].result();
   if (results.empty())
-    return c.fail("merge the shards",
-                  {errc::cancelled, "none has ended; the same command goes on after the finished runs"});
+    return fail("merge the shards",
+                {errc::cancelled, "none has ended; the same command goes on after the finished runs"});
   report_merged(c, results, a.out, a.junit);
 }
 

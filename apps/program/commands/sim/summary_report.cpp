@@ -23,6 +23,12 @@ std::string junit_of_summary(const nlohmann::json& summary, const std::string& t
   return to_junit(report, wall_clock_ms());
 }
 
+void write_junit(command_context& c, const nlohmann::json& summary, const std::string& text, const std::string& file) {
+  if (file.empty()) return;
+  if (const auto written = replace_file(file, junit_of_summary(summary, text)); !written)
+    c.fail("write the report", written.error());
+}
+
 } // namespace
 
 verdict_kind verdict_in(const nlohmann::json& summary) {
@@ -46,9 +52,15 @@ void report_verdict(command_context& c, const nlohmann::json& summary, const std
                     const std::string& junit) {
   exit_by(c, verdict_in(summary));
   c.print(summary, [&] { c.out << text << std::flush; });
-  if (junit.empty()) return;
-  if (const auto written = replace_file(junit, junit_of_summary(summary, text)); !written)
-    c.fail("write the report", written.error());
+  write_junit(c, summary, text, junit);
+}
+
+void report_obstacle(command_context& c, const std::string& scenario, std::string_view doing, const error& why,
+                     const std::string& junit) {
+  c.fail(doing, why);
+  nlohmann::json summary{{"scenario", scenario}};
+  set_verdict(summary, verdict_kind::could_not_run, "cannot " + std::string{doing} + ": " + to_string(why));
+  write_junit(c, summary, verdict_line(summary), junit);
 }
 
 } // namespace hanse::app

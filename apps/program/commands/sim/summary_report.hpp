@@ -19,4 +19,8 @@ std::string verdict_line(const nlohmann::json& summary);
 void report_verdict(command_context& c, const nlohmann::json& summary, const std::string& text,
                     const std::string& junit);
 
+/// Fails the command as `c.fail` does, and gives the file `junit` the verdict `could_not_run`.
+void report_obstacle(command_context& c, const std::string& scenario, std::string_view doing, const error& why,
+                     const std::string& junit);
+
 } // namespace hanse::app
