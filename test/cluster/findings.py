@@ -35,8 +35,20 @@ async def main():
                              *(node.remote(behind, timeout=300).work("x" * 900_000) for _ in range(5)))
 asyncio.run(main())
 """
+SLEEPER = """
+import asyncio, time, hanse
+class Sleeper:
+    def doze(self, caller: str) -> None: time.sleep(300)
+async def main():
+    async with hanse.connect("busy/data/client.sock") as node:
+        engine = await node.engine("sleeper/1.0", name="sleeper")(Sleeper())
+        print(flush=True)
+        await engine.serve()
+asyncio.run(main())
+"""
 NODES = "hub", "busy", "full", "early", "deaf"
 FAULTS = {("busy", "load", "miller"): ("miller is stuck: 1 messages", "Find out what its handlers wait for"),
+          ("busy", "load", "sleeper"): ("sleeper is stuck: 1 messages", "Find out what its handlers wait for"),
           ("busy", "load", "baker"): ("5 messages of 4.3 MiB wait", "Find out what its handlers wait for"),
           ("busy", "messages", "clerk"): ("clerk has given up messages", "See `hanse engine failed`"),
           ("full", "disk", ""): ("MiB free in", "Make room on that disk"),
@@ -71,6 +83,8 @@ class Findings(Case):
             self.mount("-t", "tmpfs", "-o", f"mode=700,size={'24m' if name == 'full' else '2g'}", "tmpfs", f"{self.work}/{name}")
         nodes = {name: self.node(name, testing=True, metrics={"port": 9400 + i}, clock_ahead_s=60 if name == "early" else 0)
                  for i, name in enumerate(NODES)}
+        self.start(sys.executable, "-c", SLEEPER, stdout=subprocess.PIPE).stdout.readline()
+        self.on("busy", "send", "sleeper", "--protocol", "sleeper/1.0", "--body", '["doze"]')  # one-way
         self.start(sys.executable, "-c", ENGINES, stderr=subprocess.DEVNULL)
         ticket = nodes["hub"].ready["ticket"]
         for name in NODES[1:]:

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Programs in other languages are engines of a scenario, and report events. Usage: programs.py HANSE"""
 import json
+import os
+import select
 import subprocess
 import sys
 from pathlib import Path
@@ -26,6 +28,16 @@ class Programs(Case):
         Path("greeter.json").write_text(snippets("cluster", "json")[-1])
         commands = snippets("cluster", "console")[0].replace("$ ", "")
         self.assertIn("Faults: crash 1. Checked: calls 1.", self.call("sh", "-ec", commands))
+
+    def test_the_child_of_a_running_command_ends_with_a_killed_runner(self):
+        command = "sleep 100 & echo $! >pid.new; mv pid.new pid; wait"
+        Path("s.json").write_text(json.dumps({"nodes": [{"name": "a"}], "steps": [{"do": "run", "command": command}]}))
+        runner = self.start(HANSE, "cluster", "run", "s.json", stdout=subprocess.DEVNULL)
+        self.until(Path("pid").exists)
+        child = os.pidfd_open(int(Path("pid").read_text()))
+        self.addCleanup(os.close, child)
+        runner.kill()
+        self.assertTrue(select.select([child], [], [], 30)[0])
 
     def test_a_program_that_cannot_run_is_named(self):
         def running(*command):

@@ -105,6 +105,12 @@ class Searches(ShardCase):
         self.shard(1, "--copy", "data")
         self.assertIn("differ in the scenario", self.call(HANSE, "sim", "merge", ".", status=1))
 
+    def test_the_results_in_a_copied_folder_are_no_change_of_the_work(self):
+        Path("data").mkdir()
+        for shard in "01":
+            self.call(HANSE, "sim", "search", "s.json", "--seeds", "1", "--shards", "2", "--shard", shard, "--copy", ".", "--out", "data")
+        self.assertIn("no failure", self.call(HANSE, "sim", "merge", "data"))
+
     def test_a_shard_without_a_valid_number_is_refused(self):
         words = HANSE, "sim", "search", "s.json", "--shards", "4"
         self.assertIn("needs --shard", self.call(*words, status=2))

@@ -4,7 +4,9 @@
 import json
 import os
 import shutil
+import socket
 import subprocess
+import time
 from pathlib import Path
 
 from scenario_kit import HANSE, enter_namespaces, main, need, snippets
@@ -45,6 +47,26 @@ class Hosts(ShardCase):
         merged = self.summary(*words, status=1)
         self.assertEqual((merged["verdict"], merged["checked"]["marks"]), ("failed", finished))
         self.assertIn("AssertionError", self.call(HANSE, "sim", "run", merged["failure"]["file"], status=1))
+
+    def test_a_host_gets_empty_folders_and_the_modules_on_the_path(self):
+        for folder in "data/empty", "lib":
+            Path(folder).mkdir(parents=True)
+        Path("lib/places.py").write_text("EMPTY = 'data/empty'\n")
+        Path("judge.py").write_text("import os, places\ndef judge(run):\n    assert run.calls() and os.listdir(places.EMPTY) == []\n")
+        self.env["PYTHONPATH"] = "lib:" + self.env.get("PYTHONPATH", "")
+        scenario = calls()
+        scenario["steps"].append({"do": "check_python", "judge": "judge.py:judge"})
+        Path("s.json").write_text(json.dumps(scenario))
+        self.assertEqual(self.summary("search", "s.json", "--seeds", "1", "--hosts", "hosts.txt", "--copy", "data")["reason"], "")
+
+    def test_a_host_that_is_silent_from_the_start_is_named_soon_and_in_junit(self):
+        Path("s.json").write_text(json.dumps(calls()))
+        with socket.create_server(("127.0.0.1", 2222)):
+            Path("hosts.txt").write_text("127.0.0.1 -F /run/ssh -p 2222\n")
+            began = time.monotonic()
+            self.call(HANSE, "sim", "search", "s.json", "--hosts", "hosts.txt", "--host-timeout", "2", "--junit", "j.xml", status=1)
+        self.assertLess(time.monotonic() - began, 50)  # the minute that a slow login may take
+        self.assertRegex(Path("j.xml").read_text(), "<error .*cannot log in to 127.0.0.1")
 
     def test_the_experiment_of_the_guide_writes_the_files_of_one_machine(self):
         Path("servers.json").write_text(json.dumps(calls()))

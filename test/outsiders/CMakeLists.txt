@@ -9,13 +9,15 @@ set_source_files_properties(engine.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 hanse_compile_quickly(outsiders)
 add_test(NAME sim_outsiders COMMAND outsiders 50 1)
 add_test(NAME sim_outsiders_harmless COMMAND outsiders --harmless 8 1)
-set_tests_properties(sim_outsiders sim_outsiders_harmless PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+add_test(NAME sim_outsiders_unused_handles COMMAND outsiders 1 15815117379097) # a chain of replies makes a handle at each hop
+set_tests_properties(sim_outsiders sim_outsiders_harmless sim_outsiders_unused_handles
+  PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 
 add_executable(shares shares.cpp)
 target_include_directories(shares PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(shares PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(shares)
-add_test(NAME sim_shares COMMAND shares 30 1)
+add_test(NAME sim_shares COMMAND shares 60 1)
 set_tests_properties(sim_shares PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 
 # With real processes, python3-msgpack and python3-cryptography; skipped elsewhere.

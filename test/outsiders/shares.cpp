@@ -55,7 +55,7 @@ using outsiders::one_in;
 
 constexpr std::size_t masks_per_node = 12, messages_per_node = 120, payload_size_max = 6000;
 constexpr std::array busy_keys{"one", "two", "three"};
-constexpr std::uint64_t seeds_for_evidence = 30; ///< fewer seeds may miss a limit by chance
+constexpr std::uint64_t seeds_for_evidence = 60; ///< fewer seeds may miss a limit by chance
 
 struct kiosk {
   explicit kiosk(kiosk_actor::pointer) {}

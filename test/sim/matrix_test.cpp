@@ -194,6 +194,7 @@ TEST_CASE("random mixtures of faults violate no invariant") {
       1798273202328,  // events that waited for a topic's history were lost when their node left the domain
       1798568921748,  // a member called the domain before the idle member had entered it
       17463576357076, // the quickest member of a domain hung, and got all calls
+      2806968942170,  // nodes with full tables passed evicted adverts around for ever
   };
   for (std::uint64_t seed = 1; seed <= 60; ++seed) seeds.push_back(seed);
   for (const auto seed : seeds) {

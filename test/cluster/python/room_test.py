@@ -87,6 +87,16 @@ class RoomTest(NodeTest):
         await wait_for(lambda: len(pictures) == 101)
         self.assertEqual(sorted(pictures), list(range(101)))
 
+    async def test_many_engines_together_stay_within_the_bound(self):
+        a, cameras, pictures = await self.cameras_without_album(limits={"memory_bytes": 64 * MIB})
+        _, album = await self.start_album()
+        peers = {"album": album.identity}
+        cameras += [a.remote(await a.durable_engine("camera/1.0", name=f"c{i}", peers=peers)(Camera), timeout=60) for i in range(22)]
+        await asyncio.gather(*(camera.shoot(1 + 4 * i + k) for i, camera in enumerate(cameras[2:]) for k in range(4)))
+        await wait_for(lambda: len(pictures) == 1 + 4 * 22)
+        self.assertEqual(sorted(pictures), list(range(1 + 4 * 22)))
+        self.assertFalse(has_ended((await a.status())["pid"]))
+
     async def test_messages_for_a_dropped_receiver_are_given_up(self):
         _, cameras, _ = await self.cameras_without_album()
         await cameras[0].shoot(1)
