@@ -18,6 +18,8 @@ namespace hanse::app {
 namespace {
 
 constexpr std::size_t thread_stack_bytes = 8 << 20;
+/// Larger blocks go back to the system when they are freed. By default, each thread would keep those that it has used.
+constexpr int mapped_block_min = 128 << 10;
 constexpr std::chrono::milliseconds memory_look_interval{200};
 
 std::string& log_for_last_words() {
@@ -67,6 +69,7 @@ void end_if_memory_has_run_out() {
 }
 
 std::jthread watch_memory(std::uint64_t bound, std::function<void(const error&)> on_excess) {
+  ::mallopt(M_MMAP_THRESHOLD, mapped_block_min);
   return std::jthread{[bound, on_excess = std::move(on_excess)](const std::stop_token& stop) {
     std::mutex mutex;
     std::unique_lock lock{mutex};
