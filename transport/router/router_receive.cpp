@@ -108,6 +108,10 @@ void router::screen(inbound in) {
       replay_.accept(m.source, m.destination, m.id, m.expires_ms(), now, directory_.account_of(in.peer));
   if (!verdict) return scope_.observer.dropped(&m, verdict.error()); // no fault: it would answer the original request
   if (*verdict == replay_verdict::fresh) return dispatch(std::move(in));
+  // An answer waits only for the sake of the order. A crash ends its request, so nobody would take a copy of it.
+  const bool is_answer = m.kind == message_kind::reply || m.kind == message_kind::fault;
+  if (is_answer && !early_shares_.has_room(in.peer, 1, directory_.account_of(in.peer).established))
+    return dispatch(std::move(in));
   hold_early(without_mark_, std::move(in));
 }
 
