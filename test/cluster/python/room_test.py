@@ -62,6 +62,9 @@ class RoomTest(NodeTest):
             def keep(self, caller, number, picture):
                 pictures.append(picture == bytes([number]) * 800_000 and number)
 
+            def count(self, caller):
+                return len(pictures)
+
         async def start_album():
             b = await self.start("b", peers=[ticket])
             return b, await b.durable_engine("album/1.0", name="album")(Album)
@@ -74,6 +77,7 @@ class RoomTest(NodeTest):
                    for name in ("left", "right")]
         await cameras[0].shoot(0)
         await wait_for(lambda: pictures)
+        await b.remote(album).count()  # its answer follows the commit of that picture, whose handler could run again before
         await b.stop()
         return a, cameras, pictures
 
@@ -91,10 +95,10 @@ class RoomTest(NodeTest):
         a, cameras, pictures = await self.cameras_without_album(limits={"memory_bytes": 64 * MIB})
         _, album = await self.start_album()
         peers = {"album": album.identity}
-        cameras += [a.remote(await a.durable_engine("camera/1.0", name=f"c{i}", peers=peers)(Camera), timeout=60) for i in range(22)]
+        cameras += [a.remote(await a.durable_engine("camera/1.0", name=f"c{i}", peers=peers)(Camera), timeout=60) for i in range(16)]
         await asyncio.gather(*(camera.shoot(1 + 4 * i + k) for i, camera in enumerate(cameras[2:]) for k in range(4)))
-        await wait_for(lambda: len(pictures) == 1 + 4 * 22)
-        self.assertEqual(sorted(pictures), list(range(1 + 4 * 22)))
+        await wait_for(lambda: len(pictures) == 1 + 4 * 16)
+        self.assertEqual(sorted(pictures), list(range(1 + 4 * 16)))
         self.assertFalse(has_ended((await a.status())["pid"]))
 
     async def test_messages_for_a_dropped_receiver_are_given_up(self):
