@@ -137,8 +137,8 @@ lineage handle_table::next_hop(lineage named, const actor_address& receiver) {
   return named;
 }
 
-/// Drops the representatives that nobody uses before the next sweep would, if `peer` lacks room. Returns whether it has
-/// room then. The caller destroys `dropped` without the lock.
+/// Returns whether `peer` has room for another representative. If it has none, unused ones are dropped first.
+/// The caller destroys `dropped` after it has released the lock.
 bool handle_table::make_room(const identity& peer, handles& dropped) {
   ++wishes_for_room_;
   if (remote_shares_.has_room(peer)) return true;

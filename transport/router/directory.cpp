@@ -330,8 +330,8 @@ bool directory::is_known(byte_view advert) const {
   return std::is_eq(compare_copies(claimed, engine->value));
 }
 
-/// Whether an advert for which another was evicted may have been evicted itself before. Nodes with full tables would
-/// pass such adverts around for ever. Its own node tells an advert only once on each link.
+/// Whether this node may have had the advert before, and evicted it. Nodes with full tables would pass such adverts
+/// around for ever. An advert is always news if it comes from its own node.
 bool directory::may_have_had(byte_view advert, const identity& from, std::uint64_t latest_evicted) const {
   const auto claim = *read_claim(advert);
   if (!from || from == (claim.is_engine ? claim.node : claim.subject)) return false;

@@ -10,15 +10,15 @@ struct used_files {
   std::set<std::filesystem::path> all;     ///< regular files
   std::set<std::filesystem::path> named;   ///< the files and folders that the scenario or the user names
   std::set<std::filesystem::path> plugins; ///< they may need libraries
-  std::set<std::filesystem::path> folders; ///< those within the named ones, which may be empty
+  std::set<std::filesystem::path> folders; ///< the named ones and all within them, also empty ones
   std::string python;                      ///< the interpreter of the programs in Python, if there are any
 
   void merge(used_files other);
 };
 
 /// Returns the plug-ins, the judges, the files that the commands of engines name, and the files and folders in `more`.
-/// A Python program brings the modules and packages beside it, and those on `PYTHONPATH` within the current folder. A
-/// folder comes without the results of searches and experiments. A file outside of the current folder counts as
+/// A Python program brings the modules and packages beside it, and those on `PYTHONPATH` within the current folder.
+/// Results of searches and experiments are left out of folders. A file outside of the current folder counts as
 /// installed if a command has its absolute path, unless it is a script. Errors, only for `more`: `not_found`,
 /// `io_error`.
 expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more);

@@ -31,7 +31,7 @@ class Session:
         self._is_closed = False
         self._is_called = bool(request["protocols"])
         self._begun = 0  # calls without an id
-        self._reported: float = math.inf  # the node has heard of so many; it need not hear of any
+        self._reported: float = math.inf  # how many the node has heard of; infinite if it takes no such reports
         self.connection = connection
         self.announced: asyncio.Future[Line] = self._loop.create_future()
         self.channel: Channel = connection.open(request, self._take)

@@ -102,8 +102,8 @@ public:
   void tick(time_ms now, outbox_effects& out);
   time_ms next_timer() const { return retries_.empty() ? UINT64_MAX : retries_.begin()->first; }
 
-  /// Gives up the committed messages that take the share of `holder`, or that it has caused. It stops when it has read
-  /// a window of bodies from the disk.
+  /// Gives up the committed messages for which `holder` is charged. One call reads at most a window of bodies from the
+  /// disk, so it may leave some.
   void drop(const identity& holder, time_ms now, outbox_effects& out);
 
   bool is_empty() const noexcept { return unsent_.empty(); }
