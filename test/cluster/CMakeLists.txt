@@ -74,7 +74,7 @@ set_tests_properties(cluster_fault_report PROPERTIES LABELS cluster TIMEOUT 240 
 
 # With python3. Each says what else it needs, and is skipped without that.
 find_program(HANSE_PYTHON3 python3)
-foreach(name agents experiments figures guards histories large_domains links names_as_text nat networks private_domains processors programs readers recipes slurm)
+foreach(name agents experiments figures guards histories large_domains links names_as_text nat networks private_domains programs readers recipes slurm)
   set(more)
   if(name STREQUAL networks)
     set(more $<TARGET_FILE:other_clock>)
@@ -95,10 +95,13 @@ if(HANSE_PYTHON3)
   add_test(NAME sim_shards COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards.py $<TARGET_FILE:hanse_program>)
   set_tests_properties(sim_shards PROPERTIES LABELS sim TIMEOUT 240)
 endif()
-foreach(name findings shards_on_hosts)
+hanse_add_plugin(machine_plugin SOURCES machine_plugin.cpp)
+target_link_libraries(machine_plugin PRIVATE hanse_build_options)
+hanse_compile_quickly(machine_plugin)
+foreach(name findings mishaps processors projects shards_on_hosts)
   add_test(NAME cluster_${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/python/run.sh $<TARGET_FILE:hanse_program> ../${name}.py
-    $<TARGET_FILE:hanse_program>)
-  set_tests_properties(cluster_${name} PROPERTIES LABELS cluster TIMEOUT 240 SKIP_RETURN_CODE 77)
+    $<TARGET_FILE:hanse_program> $<$<STREQUAL:${name},processors>:$<TARGET_FILE:machine_plugin>> COMMAND_EXPAND_LISTS)
+  set_tests_properties(cluster_${name} PROPERTIES LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77)
 endforeach()
 
 add_library(odd_disk MODULE odd_disk.cpp)

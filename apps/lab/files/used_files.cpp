@@ -28,21 +28,15 @@ std::set<std::string> imports_of(const fs::path& file) {
   return names;
 }
 
-/// Adds the readable Python files below a folder, if there is one.
-void add_modules_below(const fs::path& folder, std::set<fs::path>& to) {
-  std::error_code failed, missing;
-  for (fs::recursive_directory_iterator entry{folder, fs::directory_options::skip_permission_denied, failed}, end;
-       !failed && entry != end; entry.increment(failed))
-    if (const auto& path = entry->path();
-        path.extension() == ".py" && entry->is_regular_file(missing) && ::access(path.c_str(), R_OK) == 0)
-      to.insert(path);
+bool is_readable(const fs::path& path) {
+  return ::access(path.c_str(), R_OK) == 0;
 }
 
-/// Whether runs leave a file or folder of this name behind. It must not count as a change of their files.
+/// Whether Hanse or a tool keeps its own records under this name, beside the files of a project.
 bool is_by_product(const fs::path& name) {
-  constexpr std::array patterns{"__pycache__",      ".git",          "shard-*-of-*.json*",
-                                "*-progress.jsonl", "sim-failure-*", "compare*.csv",
-                                "compare*.svg",     "slurm-*.out",   "compare-record.json"};
+  constexpr std::array patterns{
+      "__pycache__",     ".git", "shard-[0-9]*-of-[0-9]*.json*", "compare-progress.jsonl", "sim-failure-[0-9]*",
+      "slurm-[0-9]*.out"};
   return std::ranges::any_of(patterns, [&](const char* pattern) { return ::fnmatch(pattern, name.c_str(), 0) == 0; });
 }
 
@@ -65,7 +59,7 @@ public:
   void add_command(const std::vector<std::string>& command) {
     if (const auto python = python_command_of(command)) {
       found.python = python->interpreter.front();
-      if (python->program.front() == "-m" && is_module(here_, python->program.at(1))) add_modules_in(here_);
+      if (python->program.front() == "-m") add_main_module(python->program.at(1));
     }
     for (const auto& word : command) {
       if (add_word(word)) continue;
@@ -84,12 +78,16 @@ public:
     }
   }
 
-  void add_python_path() {
+  /// Adds what the Python files that were found so far can import.
+  void add_imports() {
+    if (found.python.empty() && std::ranges::any_of(found.all, is_python)) found.python = "python3";
+    if (found.python.empty()) return;
     for (const auto& entry : python_path()) {
-      if (found.python.empty() || !(entry.string() + '/').starts_with(here_.string() + '/')) continue;
+      if (!(entry.string() + '/').starts_with(here_.string() + '/')) continue;
       found.named.insert(entry);
-      is_file(entry) ? void(found.all.insert(entry)) : add_modules_below(entry, found.all);
+      is_file(entry) ? void(found.all.insert(entry)) : add_modules_in(entry, true);
     }
+    add_imported_folders();
   }
 
 private:
@@ -98,41 +96,51 @@ private:
     return fs::is_regular_file(path, missing);
   }
 
-  static bool is_module(const fs::path& folder, const std::string& dotted_name) {
+  static bool is_python(const fs::path& path) { return path.extension() == ".py"; }
+
+  void add_main_module(const std::string& dotted_name) {
     const auto top = dotted_name.substr(0, dotted_name.find('.'));
-    return is_file(folder / (top + ".py")) || is_file(folder / top / "__init__.py");
+    if (!is_file(here_ / (top + ".py")) && !is_readable(here_ / top)) return; // it is installed
+    program_folders_.insert(here_);
+    add_modules_in(here_ / top, true);
   }
 
   /// Returns whether the word is the name of a file.
   bool add_word(const fs::path& word) {
     if (!is_file(word)) return false;
-    const bool is_python = word.extension() == ".py", is_script = is_python || word.extension() == ".sh";
+    const bool is_script = is_python(word) || word.extension() == ".sh";
     const bool is_near = word.is_relative() || word.string().starts_with(here_.string() + '/');
     if (!is_script && (!is_near || word.filename().string().starts_with("python"))) return true;
-    if (!add_named(word) || !is_python) return true;
-    if (found.python.empty()) found.python = "python3";
-    add_modules_in((here_ / word).lexically_normal().parent_path());
+    if (add_named(word) && is_python(word)) program_folders_.insert((here_ / word).lexically_normal().parent_path());
     return true;
   }
 
-  void add_modules_in(const fs::path& folder) {
-    if (!searched_.insert(folder).second) return;
-    std::error_code failed; // the program says which module it misses
-    for (fs::directory_iterator entry{folder, failed}, end; !failed && entry != end; entry.increment(failed))
-      if (const auto& path = entry->path(); path.extension() == ".py" || is_file(path / "__init__.py"))
-        if (::access(path.c_str(), R_OK) == 0) (void)add_tree(path);
-    add_imported_folders(folder);
+  /// Adds the modules and whole packages in a folder. With `is_deep`, also those below it, except in a virtual
+  /// environment.
+  void add_modules_in(const fs::path& folder, bool is_deep) {
+    std::error_code failed, missing; // the program says which module it misses
+    for (fs::directory_iterator entry{folder, failed}, end; !failed && entry != end; entry.increment(failed)) {
+      const auto& path = entry->path();
+      if (!is_readable(path) || is_by_product(path.filename())) continue;
+      if (is_python(path) || is_file(path / "__init__.py"))
+        (void)add_tree(path);
+      else if (is_deep && entry->is_directory(missing) && !is_file(path / "pyvenv.cfg") &&
+               (!entry->is_symlink(missing) || followed_.insert(fs::canonical(path, missing)).second))
+        add_modules_in(path, true);
+    }
   }
 
-  /// A folder without `__init__.py` is a package only if a module imports it.
-  void add_imported_folders(const fs::path& folder) {
+  /// A folder without `__init__.py` beside a program is a package only if a module imports it.
+  void add_imported_folders() {
+    for (const auto& folder : program_folders_) add_modules_in(folder, false);
     std::set<fs::path> read;
     std::set<std::string> tried;
     while (read.size() < found.all.size())
       for (const auto& file : std::set{found.all}) {
-        if (!read.insert(file).second || file.extension() != ".py") continue;
+        if (!read.insert(file).second || !is_python(file)) continue;
         for (const auto& name : imports_of(file))
-          if (tried.insert(name).second) add_modules_below(folder / name, found.all);
+          if (tried.insert(name).second)
+            for (const auto& folder : program_folders_) add_modules_in(folder / name, true);
       }
   }
 
@@ -156,7 +164,8 @@ private:
 
   std::error_code no_current_folder_; // then no relative name is a file
   const fs::path here_ = fs::current_path(no_current_folder_);
-  std::set<fs::path> searched_;
+  std::set<fs::path> program_folders_; ///< Python looks for modules there first
+  std::set<fs::path> followed_;        ///< the targets of symbolic links, which may form a circle
 };
 
 } // namespace
@@ -170,8 +179,8 @@ expected<used_files> find_used_files(const scenario_file& plan, const std::vecto
       if (plugin.is_string()) finder.add_plugin(plugin.get<std::string>());
   }
   finder.add_judges(plan.steps);
-  finder.add_python_path();
   for (const auto& name : more) HANSE_CHECK(finder.add_named(name));
+  finder.add_imports();
   return std::move(finder.found);
 }
 
@@ -193,11 +202,14 @@ std::vector<fs::path> python_path() {
 
 std::set<fs::path> files_on_python_path() {
   std::set<fs::path> files;
-  for (const auto& entry : python_path())
-    if (std::error_code missing; fs::is_regular_file(entry, missing))
-      files.insert(entry);
-    else
-      add_modules_below(entry, files);
+  for (const auto& folder : python_path()) {
+    std::error_code failed, missing;
+    if (fs::is_regular_file(folder, missing)) files.insert(folder);
+    for (fs::recursive_directory_iterator entry{folder, fs::directory_options::skip_permission_denied, failed}, end;
+         !failed && entry != end; entry.increment(failed))
+      if (entry->path().extension() == ".py" && entry->is_regular_file(missing) && is_readable(entry->path()))
+        files.insert(entry->path());
+  }
   return files;
 }
 

@@ -18,7 +18,7 @@ struct used_files {
 
 /// Returns the plug-ins, the judges, the files that the commands of engines name, and the files and folders in `more`.
 /// A Python program brings the modules and packages beside it, and those on `PYTHONPATH` within the current folder.
-/// Results of searches and experiments are left out of folders. A file outside of the current folder counts as
+/// Shards, failures and the logs of Slurm are left out of folders. A file outside of the current folder counts as
 /// installed if a command has its absolute path, unless it is a script. Errors, only for `more`: `not_found`,
 /// `io_error`.
 expected<used_files> find_used_files(const scenario_file& plan, const std::vector<std::string>& more);

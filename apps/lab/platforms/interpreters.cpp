@@ -3,6 +3,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/json/json_document.hpp"
+#include "hanse/lab/platforms/standard_machine.hpp"
 
 #include <cstdlib>
 #include <fcntl.h>
@@ -40,8 +41,7 @@ expected<std::pair<unique_fd, unique_fd>> connected_sockets() {
 command_words interpreter_command(const command_words& interpreter, std::uint64_t hash_seed,
                                   const command_words& what) {
   command_words words{"env", "PYTHONHASHSEED=" + std::to_string(1 + hash_seed % python_hash_seeds)};
-  // A run must not depend on the machine. With FMA instructions, glibc rounds logarithms and sines differently.
-  words.insert(words.end(), {"TZ=UTC0", "LC_ALL=C.UTF-8", "GLIBC_TUNABLES=glibc.cpu.hwcaps=-FMA,-FMA4"});
+  words.insert(words.end(), standard_machine.begin(), standard_machine.end());
   words.insert(words.end(), interpreter.begin(), interpreter.end());
   // The folder comes last in the path, so that it hides no package of the user's environment.
   words.insert(words.end(), {"-P", "-c",

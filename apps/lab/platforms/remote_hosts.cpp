@@ -252,11 +252,11 @@ expected<std::unique_ptr<remote_hosts>> remote_hosts::connect(const host_options
   const auto host_waits = std::to_string(2 * options.silence_max.count());
   for (auto& h : all->hosts_) {
     process_spec spec;
-    spec.arguments = all->command(
-        h, login_script,
-        {directory, h.by_srun ? h.name : "", h.files.filename().string() + ".life", host_waits,
-         directory / runner_mark},
-        {"-M", "-oControlPersist=no", "-oConnectTimeout=" + runner_waits, "-oServerAliveInterval=" + runner_waits});
+    spec.arguments = all->command(h, login_script,
+                                  {directory, h.by_srun ? h.name : "", h.files.filename().string() + ".life",
+                                   host_waits, directory / runner_mark},
+                                  {"-M", "-oControlPersist=no", "-oConnectTimeout=" + runner_waits,
+                                   "-oServerAliveInterval=" + runner_waits, "-oServerAliveCountMax=1"});
     spec.log = h.files.string() + ".log";
     spec.signals_by_input = true;
     spec.die_with_parent = !h.by_srun; // if srun is killed, so is its step, before it has removed the files

@@ -311,10 +311,10 @@ expected<unit> cluster_run::bring_up() {
   if (up && (network.kind != "loopback" || !network.links.empty() || !network.note.empty()))
     shown_.note("network: " + network.kind + (network.links.empty() ? "" : ", " + network.links + " links") +
                 (network.note.empty() ? "" : "; " + network.note));
-  const bool lacks_host = up.code() == errc::unreachable;
+  const bool is_hindered = !up && up.code() != errc::cancelled; // no engine has run yet, so none is to blame
   if (up) up = cluster_.start_all(scope);
   auto outcome = up ? step_result{step_outcome{plan_.scenario.node_count(), "all ready"}} : up.error();
-  if (lacks_host) outcome = could_not_run(up.error());
+  if (is_hindered) outcome = could_not_run(up.error());
   finish(record, outcome, scope);
   return up;
 }

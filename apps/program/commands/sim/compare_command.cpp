@@ -290,7 +290,7 @@ std::optional<json> compare_shard(command_context& c, const compare_arguments& a
 
 void compare_whole(command_context& c, const compare_arguments& a, const std::vector<scenario_variant>& variants,
                    const json& record, const shared_work& work) {
-  const auto hash = hash_work(work);
+  const auto hash = hash_work(work, a.out);
   if (!hash) return c.fail("read the files of the experiment", hash.error());
   auto store = shard_store::open(a, work.command, *hash);
   if (!store) return c.fail("write the results", store.error());

@@ -35,16 +35,30 @@ expected<std::set<fs::path>> find_shard_results(const std::vector<std::string>& 
                                     "; name the --out of a search or an experiment with --shards, once one has ended"};
 }
 
+/// Returns in what the work of two shards differs, or an empty text.
+std::string difference_of(const json& one, const json& other) {
+  const auto files_of = [](const json& result) {
+    const json::json_pointer path{"/work/files"};
+    return result.contains(path) && result.at(path).is_object() ? result.at(path) : json::object();
+  };
+  const auto ours = files_of(one), theirs = files_of(other);
+  for (const auto* files : {&ours, &theirs})
+    for (const auto& [name, hashes] : files->get_ref<const json::object_t&>())
+      if (ours.value(name, json{}) != theirs.value(name, json{})) return "the file " + printable(name);
+  const bool is_same =
+      one.value("work", json{}) == other.value("work", json{}) && one.at("shards") == other.at("shards");
+  return is_same ? "" : "the scenario, the options or the version of Hanse";
+}
+
 expected<shard_results> read_shard_results(const std::vector<std::string>& directories) {
   HANSE_TRY(const auto files, find_shard_results(directories));
   shard_results results;
   for (const auto& file : files) {
     HANSE_TRY(auto result, read_shard_result(file));
     const auto& other = results.empty() ? result : results.begin()->second;
-    if (field(result, "work") != field(other, "work") || result["shards"] != other.at("shards"))
-      return error{errc::bad_value, file.string() + " and " + files.begin()->string() +
-                                        " differ in the scenario, its files, the options or the version of Hanse; "
-                                        "run the older shard again, or remove its file"};
+    if (const auto difference = difference_of(result, other); !difference.empty())
+      return error{errc::bad_value, file.string() + " and " + files.begin()->string() + " differ in " + difference +
+                                        "; run the older shard again, or remove its file"};
     const auto number = result["shard"].get<std::uint32_t>();
     const auto [known, is_new] = results.try_emplace(number, result);
     if (!is_new && verdict_in(result) > verdict_in(known->second)) known->second = std::move(result); // it ran twice

@@ -29,20 +29,38 @@ expected<unique_fd> take_standard_output() {
   return taken;
 }
 
-} // namespace
-
-expected<std::string> hash_work(const shared_work& work) {
-  std::multiset<std::string> contents; // their paths may differ between machines
-  auto files = files_on_python_path();
-  files.insert(work.used.all.begin(), work.used.all.end());
-  for (const auto& file : files) {
-    HANSE_TRY(const auto content, hash_file(file));
-    contents.insert(to_hex(content.hash.view()));
+/// Returns whether a file is a report in JUnit, or a table or a plot of an experiment in `out`.
+bool is_result(const fs::path& file, const fs::path& out) {
+  constexpr std::array<std::string_view, 5> stems{"compare", "compare-runs", "compare-series", "compare-faults",
+                                                  "compare-record"};
+  if (file.extension() == ".xml") {
+    const auto end = read_text_tail(file, 64);
+    return end && end->ends_with("</testsuites>\n");
   }
-  return hash_of_json({HANSE_VERSION, work.command, work.settings, contents});
+  std::error_code missing;
+  return (file.extension() == ".csv" || file.extension() == ".svg" || file.filename() == "compare-record.json") &&
+         std::ranges::count(stems, file.stem().native()) > 0 && fs::equivalent(file.parent_path(), out, missing);
 }
 
-expected<shard_store> shard_store::open(const shard_arguments& a, const std::string& command, const std::string& work) {
+} // namespace
+
+expected<json> hash_work(const shared_work& work, const fs::path& out) {
+  auto files = files_on_python_path();
+  files.insert(work.used.all.begin(), work.used.all.end());
+  std::error_code no_current_folder; // then no file lies within it
+  const auto here = fs::current_path(no_current_folder);
+  std::map<std::string, std::multiset<std::string>> contents;
+  for (const auto& file : files) {
+    if (is_result(file, out)) continue;
+    HANSE_TRY(const auto content, hash_file(file));
+    const auto name = file.lexically_relative(here); // the paths of other files may differ between machines
+    contents[printable(name.empty() || *name.begin() == ".." ? file.filename().string() : name.string())].insert(
+        to_hex(content.hash.view()));
+  }
+  return json{{"settings", hash_of_json({HANSE_VERSION, work.command, work.settings})}, {"files", contents}};
+}
+
+expected<shard_store> shard_store::open(const shard_arguments& a, const std::string& command, const json& work) {
   std::error_code failed, unknown; // if the program's time is unknown, its version stands for it
   fs::create_directories(a.out, failed);
   if (failed) return io_failure(a.out, failed.value());

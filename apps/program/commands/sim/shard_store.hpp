@@ -32,15 +32,16 @@ inline constexpr std::size_t shard_result_size_max = 1 << 30;
 inline constexpr std::size_t shard_depth_max = 2 * json_depth_max; ///< a result contains scenarios
 inline constexpr std::uint32_t shards_max = 10'000;
 
-/// Returns a text that differs for any other work, on whatever machine. Errors: those of `hash_file`.
-expected<std::string> hash_work(const shared_work& work);
+/// Returns the hashes of the "settings" and, by their names, of the "files". They differ for any other work, on
+/// whatever machine. `out` is the folder of the results. Errors: those of `hash_file`.
+expected<nlohmann::json> hash_work(const shared_work& work, const std::filesystem::path& out);
 
 /// Owns shard-I-of-N.jsonl, which has a line for each run, and shard-I-of-N.json, which replaces it at the end. Work
 /// that is not divided has COMMAND-progress.jsonl. Ignores what another work or another build of the program has left.
 class shard_store {
 public:
   /// Creates the directory `a.out`. `work` is from `hash_work`. Errors: those of `open_file`.
-  static expected<shard_store> open(const shard_arguments& a, const std::string& command, const std::string& work);
+  static expected<shard_store> open(const shard_arguments& a, const std::string& command, const nlohmann::json& work);
 
   /// Returns what `end` was given, with the keys "command", "work", "shard" and "shards". Null before the end.
   const nlohmann::json& result() const noexcept { return result_; }

@@ -34,7 +34,7 @@ std::vector<std::string> words_for_hosts(const CLI::App& command) {
 }
 
 void spread_shards(command_context& c, const CLI::App& command, shard_arguments a, const shared_work& work,
-                   const std::string& hash) {
+                   const json& hash) {
   const auto fail = [&](std::string_view doing, const error& why) {
     report_obstacle(c, a.scenario, doing, why, a.junit);
   };
@@ -87,7 +87,7 @@ bool choose_shard(command_context& c, shard_arguments& a) {
 
 void run_shards(command_context& c, const CLI::App& command, const shard_arguments& a, const shared_work& work,
                 const shard_work& perform) {
-  const auto hash = hash_work(work);
+  const auto hash = hash_work(work, a.out);
   if (!hash) return c.fail("read the files of the scenario", hash.error());
   if (!a.shard) return spread_shards(c, command, a, work, *hash);
   auto store = shard_store::open(a, work.command, *hash);
