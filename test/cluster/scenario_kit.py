@@ -4,6 +4,7 @@ The program's path is the first argument of each test.
 """
 import json
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -54,6 +55,21 @@ def snippets(guide, language):
 def main():
     """Runs the test cases. Further arguments are those of unittest."""
     unittest.main(argv=[sys.argv[0], "-v", *sys.argv[2:]])
+
+
+def seeds(count):
+    """Returns the seeds of a generated test. HANSE_SEEDS=100 asks for more, and HANSE_SEED=17 for one."""
+    return [int(os.environ["HANSE_SEED"])] if "HANSE_SEED" in os.environ else range(1, 1 + int(os.environ.get("HANSE_SEEDS", count)))
+
+
+def for_each_seed(count):
+    """Returns a decorator for a test case. It makes a test for each seed from each method `draws_…(self, draw)`."""
+    def decorate(case):
+        for name, method in list(vars(case).items()):
+            for seed in seeds(count) if name.startswith("draws_") else ():
+                setattr(case, f"test{name[5:]}_seed_{seed}", lambda self, method=method, seed=seed: method(self, random.Random(seed)))
+        return case
+    return decorate
 
 
 def until(holds, seconds=60):

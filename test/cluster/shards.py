@@ -103,7 +103,7 @@ class Searches(ShardCase):
             self.assertIn("had ended before", self.call(*words))
         Path("lib/rules.py").write_text("")
         self.shard(1, "--copy", "data")
-        self.assertIn("differ in the scenario", self.call(HANSE, "sim", "merge", ".", status=1))
+        self.assertIn("differ in the file lib/rules.py", self.call(HANSE, "sim", "merge", ".", status=1))
 
     def test_the_results_in_a_copied_folder_are_no_change_of_the_work(self):
         Path("data").mkdir()
