@@ -74,11 +74,11 @@ class Mishaps(HostCase):
 
     def draws_no_process_outlives_its_runner(self, draw):
         children = draw.sample([*CHILDREN, f"setsid {CHILD} &"], 3), draw.sample(CHILDREN, 3)  # of the engine, and of the step
-        ending, place = draw.choice([signal.SIGKILL, signal.SIGINT, signal.SIGTERM, signal.SIGHUP]), draw.choice([(), ON_HOSTS])
+        ending, place = draw.choice([signal.SIGKILL, signal.SIGINT, signal.SIGTERM, signal.SIGHUP]), draw.choice([(), (*ON_HOSTS, "--copy=engine.py")])
         before = draw.choice([[], [{"do": "pause", "node": "a"}]])
         Path("start.sh").write_text("\n".join([*children[0], "python3 engine.py"]))
         self.write_scenario([PING, *before, {"do": "run", "command": "\n".join([*children[1], "sleep 200"])}], ["sh", "start.sh"])
-        runner = self.start(HANSE, "cluster", "run", "s.json", *place, "--copy", "engine.py", stdout=subprocess.DEVNULL)
+        runner = self.start(HANSE, "cluster", "run", "s.json", *place, stdout=subprocess.DEVNULL)
         listed = Path("/run/children")
         self.until(lambda: runner.poll() is not None or listed.exists() and len(listed.read_text().split()) == 6)
         self.assertIsNone(runner.poll())
