@@ -24,6 +24,11 @@ def opposite_machines(draw):
     return [{name: values[side] for name, values in traits.items()} for side in (0, 1)]
 
 
+def scenario_of(steps, **node_a):
+    Path("s.json").write_text(json.dumps({"nodes": [{"name": "a", **node_a}, {"name": "b", "engines": ECHO}], "steps": steps}))
+    return "s.json"
+
+
 def forgeries(draw):
     """Returns the steps of a node that forges messages among its honest calls. All calls have to succeed."""
     load = {"do": "load", "from": ["a"], "to": "b/e", "protocol": "echo/1.0", "body": ["hi"], "per_second": draw.choice([5, 1000]),
@@ -67,17 +72,16 @@ class Machines(Case):
     def draws_engines_in_both_languages_see_the_same_machine(self, draw):
         calls = [{"do": "call", "from": "a", "to": f"a/{name}", "protocol": protocol, "body": ["machine"], "count": 2}
                  for name, protocol in (("cpp", "machine/1.0"), ("plain", "plain/1.0"))]
-        Path("s.json").write_text(json.dumps({"nodes": [{"name": "a", "engines": PROBES, "config": {"plugins": [PLUGIN]}}], "steps": calls}))
-        self.assert_same_runs(draw, "s.json")
+        self.assert_same_runs(draw, scenario_of(calls, engines=PROBES, config={"plugins": [PLUGIN]}))
 
-    def draws_forgeries_are_refused_for_their_reason_and_cost_no_honest_call(self, draw):
+    def draws_forgeries_cost_no_honest_call(self, draw):
         for _ in range(3):
-            Path("s.json").write_text(json.dumps({"nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": forgeries(draw)}))
-            self.assert_same_runs(draw, "s.json")
-        Path("s.json").write_text(json.dumps({"nodes": [{"name": "a"}, {"name": "b", "engines": ECHO}], "steps": [
-            step for step in forgeries(draw) if step["do"] in ("add", "inject")]}))
+            self.assert_same_runs(draw, scenario_of(forgeries(draw)))
+
+    def draws_real_nodes_refuse_each_forgery_for_its_own_reason(self, draw):
+        steps = [step for step in forgeries(draw) if step["do"] in ("add", "inject")]
         for machine in opposite_machines(draw):
-            self.call_on(machine, "cluster", "run", "s.json")
+            self.call_on(machine, "cluster", "run", scenario_of(steps))
 
 
 main()

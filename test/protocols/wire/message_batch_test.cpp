@@ -408,13 +408,13 @@ TEST_CASE("a broken signature and a false signer are refused for one reason in e
       REQUIRE(open_error(broken) == errc::none);
       const auto read = read_payload(shared_bytes{bytes{broken}}).value();
       const auto signature = read.signed_hash ? std::get<signature_bytes>(read.signature.value) : read.batch.signature;
-      *std::ranges::search(broken, signature).begin() ^= std::byte{1};
+      *std::search(broken.begin(), broken.end(), signature.begin(), signature.end()) ^= std::byte{1};
       CHECK(open_error(broken) == errc::bad_signature);
 
       const auto impostor = id(7), victim = id(1);
       auto claimed = sealed(key(7), plain_envelopes(count), 1, form);
-      if (const auto name = std::ranges::search(claimed, impostor.wire())) // only a batch names its signer
-        std::ranges::copy(victim.wire(), name.begin());
+      const auto name = std::search(claimed.begin(), claimed.end(), impostor.wire().begin(), impostor.wire().end());
+      if (name != claimed.end()) std::ranges::copy(victim.wire(), name); // only a batch names its signer
       CHECK(open_error(claimed) == errc::bad_signature);
     }
 }
