@@ -1,6 +1,7 @@
 #include "hanse/program/commands/sim/shard_store.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/lab/files/used_files.hpp"
 
