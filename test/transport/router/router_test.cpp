@@ -96,6 +96,7 @@ struct test_node final : router_observer {
   std::vector<record> stored;
   std::vector<inbound> deliveries;
   std::vector<answer> answers;
+  std::vector<engine_gone> gone;
   std::map<errc, int> drops;
   int traces = 0;
   link_id link = 0; ///< to the other node
@@ -137,6 +138,7 @@ struct router_pair {
     other.machine.set_time(clock);
     auto out = node.machine.finish();
     if (out.empty()) return false;
+    std::ranges::move(out.gone, std::back_inserter(node.gone));
     for (auto& batch : out.writes) {
       std::ranges::move(batch.records, std::back_inserter(node.stored));
       node.machine.persisted(batch.token);
@@ -902,6 +904,18 @@ TEST_CASE("a node restores a closed link if it watches engines on the other node
     REQUIRE(out.dial.size() == (watches ? 1 : 0));
     if (watches) CHECK(out.dial[0].peer == nodes.b.key.identity());
   }
+}
+
+TEST_CASE("a node whose idle link was just closed has the whole time to answer the first watch") {
+  router_pair nodes;
+  nodes.connect();
+  nodes.cut();
+  nodes.pass(down_after_ms - 1000);
+  REQUIRE(nodes.a.machine.watch(nodes.b.engine.identity()));
+  nodes.pass(down_after_ms - 1000);
+  CHECK(nodes.a.gone.empty());
+  nodes.pass(2000);
+  CHECK(nodes.a.gone.size() == 1);
 }
 
 TEST_CASE("an engine that is hosted for its handles ends a minute after the last node has dropped them") {
