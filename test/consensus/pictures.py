@@ -68,8 +68,10 @@ class Pictures(Case):
         self.draw_two_votes()
         steps, at_end, way_back = in_browser("run.html", """
             const look = () => [says("detail"), shownStores()], at_end = look(), steps = [], way_back = [];
-            for (press("ArrowUp"); way_back.length < 4; press("ArrowLeft")) way_back.push(says("detail"));
-            document.getElementById("brief").click();
+            press("ArrowUp");
+            for (let i = 0; i < 9 && !says("detail").includes("voted round="); ++i) press("ArrowUp"); // rows of the same instant
+            for (; way_back.length < 4; press("ArrowLeft")) way_back.push(says("detail"));
+            all("#brief:checked")[0]?.click(); // the way back may have left the brief view already
             document.getElementById("first").click();
             for (let before; says("position") !== before; steps.length % 2 ? press("ArrowDown") : document.getElementById("next").click()) {
               before = says("position");

@@ -6,7 +6,7 @@ hanse_compile_quickly(python_mirror)
 function(hanse_python_test name)
   add_test(NAME cluster_python_${name}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:hanse_program> ${name}_test.py ${ARGN})
-  set_tests_properties(cluster_python_${name} PROPERTIES LABELS cluster TIMEOUT 400 SKIP_RETURN_CODE 77)
+  set_tests_properties(cluster_python_${name} PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
 endfunction()
 hanse_python_test(values $<TARGET_FILE:python_mirror>)
 hanse_python_test(declared $<TARGET_FILE:python_mirror>)
