@@ -237,7 +237,7 @@ std::uint64_t turn_outbox::add(post message, const turn_cause& cause, time_us no
   rows_.next[row_key(row_kind::unsent, sortable(number))] = encode(head_of(e));
   for (auto& [key, value] : tail_rows_of(e)) rows_.next[key] = std::move(value);
   insert(std::move(message), cause);
-  // The row tells the next life whom to charge. It is left out while the outbox is nearly empty, to save writes.
+  // After a restart, this row says which node to charge. A nearly empty outbox omits it, to save writes.
   const auto& places = limits_.unsent_messages;
   if (const auto& node = unsent_.at(number).paid.cause;
       node && (outbox_shares_.used() > limits_.unsent_bytes.size() / 16 || places.used() > places.size() / 16)) {

@@ -1,4 +1,4 @@
-// The engine type "machine" for processors.py. It answers with what it can learn about the machine from the C library.
+// The engine type "machine" for processors.py. It reports the time zone, and how the C library rounds.
 #include <hanse/actors/plugin.hpp>
 #include <hanse/hanse.hpp>
 

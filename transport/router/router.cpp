@@ -462,8 +462,7 @@ identity router::reporter_of(const identity& watched) const {
 
 /// Asks the node that hosts a watched engine to report when the engine is gone.
 void router::watch_at(const identity& engine, const identity& node) {
-  // A link that was closed for being idle says nothing about the node. So its time to answer begins with the first
-  // watch.
+  // The link may have closed only because it was idle. So the node's time to answer begins with the first watch.
   if (!directory_.connected(node) && watches_.watched_at(node).empty() && watches_.found(node))
     watches_.lost(node, scope_.now());
   watches_.place(engine, node);

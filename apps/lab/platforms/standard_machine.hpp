@@ -5,11 +5,12 @@
 
 namespace hanse::app {
 
-/// Its environment. With FMA instructions, glibc would round logarithms and sines differently.
+/// The environment of simulated engines. It turns FMA off, because glibc rounds logarithms and sines differently with
+/// it.
 inline constexpr std::array standard_machine{"TZ=UTC0", "LC_ALL=C.UTF-8", "GLIBC_TUNABLES=glibc.cpu.hwcaps=-FMA,-FMA4"};
 
-/// Starts the program again within this process, unless it has that environment already. glibc reads its settings only
-/// at the start. It returns if the program's file is gone, and under Valgrind, which would stop watching the process.
+/// Restarts the program with that environment, because glibc reads its settings only at the start.
+/// Returns without a restart if the environment is set already, if the program's file is gone, or under Valgrind.
 void move_to_standard_machine(char** arguments);
 
 } // namespace hanse::app

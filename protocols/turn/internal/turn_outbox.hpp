@@ -103,7 +103,7 @@ public:
   time_ms next_timer() const { return retries_.empty() ? UINT64_MAX : retries_.begin()->first; }
 
   /// Gives up the committed messages for which `holder` is charged. One call reads at most a window of bodies from the
-  /// disk, so it may leave some.
+  /// disk, so some messages may remain for a later call.
   void drop(const identity& holder, time_ms now, outbox_effects& out);
 
   bool is_empty() const noexcept { return unsent_.empty(); }

@@ -35,7 +35,7 @@ expected<std::set<fs::path>> find_shard_results(const std::vector<std::string>& 
                                     "; name the --out of a search or an experiment with --shards, once one has ended"};
 }
 
-/// Returns in what the work of two shards differs, or an empty text.
+/// Names the difference between the work of two shards. Returns an empty text if there is none.
 std::string difference_of(const json& one, const json& other) {
   const auto files_of = [](const json& result) {
     const json::json_pointer path{"/work/files"};

@@ -30,7 +30,7 @@ expected<unique_fd> take_standard_output() {
   return taken;
 }
 
-/// Returns whether a file is a report in JUnit, or a table or a plot of an experiment in `out`.
+/// Returns whether a file is a JUnit report, or one of the results that an experiment writes to `out`.
 bool is_result(const fs::path& file, const fs::path& out) {
   constexpr std::array<std::string_view, 5> stems{"compare", "compare-runs", "compare-series", "compare-faults",
                                                   "compare-record"};
