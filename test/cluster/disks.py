@@ -5,6 +5,7 @@ Usage: disks.py HANSE ODD_DISK OddFileSystems|FullDisks. The second mounts disks
 HANSE_FREE_KIB="0 4 8" chooses other levels of free room.
 """
 import contextlib
+import errno
 import json
 import os
 import shutil
@@ -90,7 +91,14 @@ class FullDisks(Case):
     def leave_free(room):
         Path("disk/ballast").unlink(missing_ok=True)
         with open("disk/ballast", "wb") as ballast:
-            os.posix_fallocate(ballast.fileno(), 0, max(1, shutil.disk_usage("disk").free - room))
+            size = 0
+            while (spare := shutil.disk_usage("disk").free - room) > 0:
+                try:
+                    os.posix_fallocate(ballast.fileno(), size, spare)
+                    size += spare
+                except OSError as failure:
+                    if failure.errno != errno.ENOSPC:  # otherwise the node has written since the room was measured
+                        raise
 
     def fill(self, turns, status=0):
         """Lets the durable engine "box" store half a megabyte in each turn."""
