@@ -15,9 +15,10 @@ constexpr std::uint64_t measure_every_ms = 1000;
 constexpr std::uint64_t measure_quiet_ms = 30'000; ///< the same for a link without messages
 constexpr std::uint64_t quiet_bytes_max = 1024;    ///< what the pings of such a link take meanwhile, at most
 constexpr std::int64_t clock_step_min_ms = 1000;   ///< a step of a clock that a link reports at once
-/// What an advert counts as until the router has verified it. Smaller: messages of other links wait behind more
-/// adverts.
-constexpr std::size_t advert_weight_bytes = link_under_way_max / 64;
+/// How many adverts of a link the router verifies in one go. Larger: calls on other links wait longer, here and at each
+/// node that gets these adverts from this one.
+constexpr std::size_t adverts_at_once = 8;
+constexpr std::size_t advert_weight_bytes = link_under_way_max / adverts_at_once; ///< so that more pause the reading
 
 caf::byte_buffer to_caf_buffer(const bytes& data) {
   auto* first = reinterpret_cast<const compat::byte_type*>(data.data());
@@ -77,7 +78,10 @@ link_actor::behavior_type link_shell::make_behavior() {
         read_from_wire();
       },
       [this](established_atom) { debt_ = {}; },
-      [this](link_up_atom) { release_held(); },
+      [this](link_up_atom) {
+        marks_.takes_over = false;
+        pass_on_waiting();
+      },
       [this](credit_atom) { resume_if_due(); },
       [this](start_link_atom, const caf::strong_actor_ptr& far) {
         far_ = far;
@@ -251,9 +255,27 @@ void link_shell::hand_over_if_due(link_effects& effects) {
   if (has_received_last_) link_.finish({errc::duplicate_link, std::string{internal::handover_detail}}, now, effects);
 }
 
-void link_shell::release_held() {
-  marks_.takes_over = false;
-  if (!held_.empty()) compat::send(self_, peers_.router, received_atom_v, peer_, std::exchange(held_, {}));
+/// Gives the router the next adverts, and then the messages that have waited for them. A link that has ended gives it
+/// all at once.
+void link_shell::pass_on_waiting() {
+  while (!unlearned_.empty() && (!is_router_learning_ || ended_)) {
+    auto [wires, charged] = std::move(unlearned_.front());
+    unlearned_.pop_front();
+    const bool is_full = is_router_learning_ = wires.size() == adverts_at_once;
+    compat::request(self_, peers_.router, caf::infinite, learn_atom_v, peer_, std::move(wires))
+        .then(
+            [this, is_full, until_handled = std::move(charged)](std::uint64_t) {
+              if (is_full) is_router_learning_ = false;
+              pass_on_waiting();
+            },
+            [](const caf::error&) { /* the node stops */ });
+  }
+  if (!held_.empty() && !holds_messages())
+    compat::send(self_, peers_.router, received_atom_v, peer_, std::exchange(held_, {}));
+}
+
+bool link_shell::holds_messages() const {
+  return !ended_ && (marks_.takes_over || !unlearned_.empty());
 }
 
 void link_shell::perform(link_effects& effects) {
@@ -306,8 +328,13 @@ void link_shell::learn(const shared_bytes& payload) {
   }
   spend(static_cast<std::uint32_t>(wires->size()) * advert_cost_ms);
   debt_.note_read(payload.size(), wires->size());
-  const auto weight = payload.size() + wires->size() * advert_weight_bytes;
-  internal::tell_adverts(self_, peers_.router, peer_, *std::move(wires), charge(weight));
+  const auto charged = charge(payload.size() + wires->size() * advert_weight_bytes);
+  unlearned_.push_back({{}, charged});
+  for (auto& wire : *wires) {
+    if (unlearned_.back().wires.size() == adverts_at_once) unlearned_.push_back({{}, charged});
+    unlearned_.back().wires.push_back(std::move(wire));
+  }
+  pass_on_waiting();
 }
 
 /// Verifies a payload and appends its messages.
@@ -367,7 +394,7 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
   }
   was_lone_ =
       services_->machine().steps_lone_messages && (socket_ || simulated_wire()) && internal::is_lone(count, size);
-  if (marks_.takes_over) // their credit makes reading pause
+  if (holds_messages()) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
   else if (was_lone_ && compat::mailbox_is_empty(self_))
     internal::tell_on_this_thread(peers_.router, self_->context(), received_atom_v, peer_, std::move(messages));
@@ -548,7 +575,7 @@ void link_shell::measure() {
 void link_shell::end(const error& why) {
   if (ended_) return;
   ended_ = true;
-  release_held();
+  pass_on_waiting();
   if (socket_ && socket_->is_drained()) socket_.reset();
   if (far_) compat::send(self_, caf::actor_cast<link_actor>(far_), closed_atom_v, std::string{});
   far_ = nullptr;

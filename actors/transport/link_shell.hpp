@@ -62,6 +62,11 @@ private:
     std::atomic<bool> is_idle{false};      ///< the next read is short, so the poller's thread may do it
   };
 
+  struct advert_slice {
+    std::vector<bytes> wires;
+    credit_ptr charged; ///< for their whole frame
+  };
+
   void take(std::vector<outbound> messages);
   void send_later();
   void give_back_unsent();
@@ -81,7 +86,8 @@ private:
   void deliver(std::vector<inbound> messages, std::size_t size);
   void note_marks(const hello& said);
   void hand_over_if_due(link_effects& effects);
-  void release_held();
+  void pass_on_waiting();
+  bool holds_messages() const;
   void learn(const shared_bytes& payload);
   void remember(const digest& root);
   credit_ptr charge(std::size_t size);
@@ -111,6 +117,10 @@ private:
   caf::strong_actor_ptr far_;           ///< mem://: the peer's link
   std::deque<caf::byte_buffer> unread_; ///< what `far_` has written; it waits only while reading pauses
 
+  std::deque<advert_slice> unlearned_; ///< not yet given to the router
+  bool is_router_learning_ = false;    ///< it has a full slice
+  std::vector<inbound> held_;          ///< received behind `unlearned_`, or during the handover
+
   outbox outbox_;
   internal::link_backlog backlog_;
   const std::shared_ptr<internal::socket_gauge> gauge_;
@@ -139,7 +149,6 @@ private:
   bool was_busy_ = true;        ///< before the last report; then one more shows that the link is idle
 
   internal::link_marks marks_; ///< `takes_over` ends with the handover
-  std::vector<inbound> held_;  ///< received during the handover
   bool is_retiring_ = false;   ///< a direct link takes over from this one
   bool has_sent_last_ = false, has_received_last_ = false;
 };
