@@ -136,6 +136,10 @@ public:
   /// The timer does not fire after this, even if it is due already.
   void cancel_timer(std::string_view name) const;
 
+  /// If the handler of an object throws, the engine tries the message again with growing pauses instead of setting it
+  /// aside. The key's later messages wait meanwhile, and other keys go on. Call it at each start.
+  void hold_failed_objects() const;
+
   /// Lets the engine get this message of its interface after messages were given up, also if that happened before this
   /// start. One message may stand for several. Call it at each start. Throws `schema_mismatch`.
   template <class... Ts>

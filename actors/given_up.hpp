@@ -15,7 +15,8 @@ expected<std::vector<given_up_message>> given_up_messages(node& n, const identit
 /// handled twice. Errors: `not_found`, `engine_down` (the engine does not run here), `table_full`.
 expected<unit> send_again(node& n, const identity& engine, std::uint64_t number);
 
-/// Erases a given-up message. Errors: `not_found`, `engine_down`.
+/// Erases a given-up message. Both functions also take the number of a `failed_object` (object_data.hpp).
+/// Errors: `not_found`, `engine_down`.
 expected<unit> drop_given_up(node& n, const identity& engine, std::uint64_t number);
 
 } // namespace hanse

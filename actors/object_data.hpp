@@ -12,7 +12,23 @@ struct waiting_conversation {
   std::string key;          ///< of its object
   std::string handler;      ///< that continues it
   time_ms since_ms = 0, timeout_at_ms = 0;
-  std::vector<identity> waits_for; ///< the engines that have not answered yet
+  std::vector<identity> waits_for;      ///< the engines that have not answered yet
+  std::vector<identity> unreached = {}; ///< those among them that have not taken their question, if the engine runs
+};
+
+/// A turn that holds its key. `send_again` and `drop_given_up` of given_up.hpp take its number.
+struct failed_object {
+  std::uint64_t number = 0;
+  std::string key;
+  identity sender; ///< of its message; for a timer or a continuation, the engine itself
+  std::uint32_t tries = 0;
+  time_ms next_try_ms = 0;
+  error why;
+};
+
+struct object_state {
+  std::string key;
+  bytes state; ///< one msgpack value
 };
 
 struct stored_object {
@@ -31,6 +47,7 @@ struct stored_object {
   std::vector<waiting_conversation> conversations;
   std::vector<message> promised; ///< requests that it has yet to answer
   std::vector<message> postponed;
+  std::optional<failed_object> failed = {};
 };
 
 /// Returns at most `limit` keys that begin with `prefix`, in order, starting at `from`.
@@ -44,11 +61,22 @@ expected<stored_object> read_object(node& n, const identity& engine, std::string
 expected<std::vector<waiting_conversation>> waiting_conversations(node& n, const identity& engine,
                                                                   std::uint64_t after = 0, std::size_t limit = 128);
 
+/// Returns at most `limit` failed turns whose numbers are above `after`, oldest first.
+expected<std::vector<failed_object>> failed_objects(node& n, const identity& engine, std::uint64_t after = 0,
+                                                    std::size_t limit = 128);
+
+/// Returns no bytes if the object has the state of a new one, or does not exist.
+expected<bytes> read_object_state(node& n, const identity& engine, std::string_view key);
+
+/// Replaces the states of these objects, or makes the objects, in one turn. No handler runs, but their postponed
+/// messages are tried again. Errors: `engine_down`, `bad_value`, `too_long`, `table_full`.
+expected<unit> write_object_states(node& n, const identity& engine, std::vector<object_state> states);
+
 /// Lets a conversation go on as after its timeout, and returns when that is durable.
 /// Errors: `not_found`, `engine_down` (the engine does not run here).
 expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t number);
 
-/// Erases an object as if it were done, and with its postponed messages. No handler runs. Errors: the same.
+/// Erases an object as if it were done, and with its postponed messages. No handler runs. Errors: as above.
 expected<unit> erase_object(node& n, const identity& engine, const std::string& key);
 
 } // namespace hanse

@@ -39,8 +39,8 @@ private:
 /// Questions that an object is about to ask. Nothing is sent before `then`.
 class [[nodiscard]] conversation {
 public:
-  /// Sets how long the object waits, instead of seven days. A question that is still open then has the outcome
-  /// `in_doubt`, because the timeout does not cancel it.
+  /// Sets how long the object waits, instead of seven days. A question that is still open then is withdrawn. Its
+  /// outcome is `cancelled` if no handler has taken it, and `in_doubt` if one has, or if the asked engine is silent.
   conversation within(std::chrono::milliseconds timeout) &&;
 
   /// Names the handler that runs exactly once when the wait is over. After the object and this message, it takes an
@@ -83,7 +83,11 @@ public:
 
   /// Keeps the message, and handles it again after the object's state has changed, before any newer message. What the
   /// handler returns now is ignored.
-  void postpone() { turn_.postpone(); }
+  void postpone() { turn_.postpone(false); }
+
+  /// As `postpone`, but the message is not tried again while an earlier one waits in line. So a change of the state
+  /// costs the same however many wait, as they do for a lock.
+  void wait_in_line() { turn_.postpone(true); }
 
   /// Takes the right to answer the message. What the handler returns now is ignored.
   template <class... Results>

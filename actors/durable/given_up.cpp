@@ -5,9 +5,15 @@
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/given_up_rows.hpp"
+#include "hanse/protocols/turn/internal/turn_objects.hpp"
 
 namespace hanse {
 namespace {
+
+expected<unit> decide_on_failed_turn(node& n, const identity& id, std::uint64_t number, bool tries_again) {
+  return internal::change_objects(
+      *n.core(), id, [=](internal::turn_objects& objects) { return objects.decide_on_failed(number, tries_again); });
+}
 
 expected<unit> take_given_up_and_wait(node& n, const identity& id, std::uint64_t number, bool sends_again) {
   HANSE_CHECK(internal::check_may_wait());
@@ -15,7 +21,9 @@ expected<unit> take_given_up_and_wait(node& n, const identity& id, std::uint64_t
   const auto engine = engines.find(id);
   if (!engine || engine->state().is_closed)
     return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
-  HANSE_CHECK(engine->take_given_up_between_turns(number, sends_again));
+  const auto taken = engine->take_given_up_between_turns(number, sends_again);
+  if (taken.code() == errc::not_found) return decide_on_failed_turn(n, id, number, sends_again);
+  HANSE_CHECK(taken);
   HANSE_TRY(auto disk, engines.disk());
   const auto committed = internal::rows_of(std::move(disk), id);
   for (;;) { // the engine's commit may have to follow one that is under way

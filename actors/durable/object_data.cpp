@@ -25,7 +25,7 @@ expected<std::pair<time_ms, internal::object_message>> read_object_timer(byte_vi
 
 /// Adds nothing if the conversation has ended since its number was read.
 expected<unit> add_conversation(std::vector<waiting_conversation>& to, const internal::turn_rows& rows,
-                                std::uint64_t number) {
+                                durable_engine* running, std::uint64_t number) {
   HANSE_TRY(const auto stored, rows.get(internal::conversation_key(number)));
   if (stored.empty()) return ok();
   HANSE_TRY(const auto row, internal::decode_conversation_row(stored));
@@ -36,31 +36,32 @@ expected<unit> add_conversation(std::vector<waiting_conversation>& to, const int
   to.push_back({number, row.key, timer.second.handler, number / 1000, timer.first, {}});
   for (std::size_t i = 0; i < row.asked.size(); ++i)
     if (row.outcomes[i] == internal::conversation_row::heard::nothing) to.back().waits_for.push_back(row.asked[i]);
-  return ok();
+  if (!running) return ok();
+  return internal::with_machine(*running, [&](const internal::turn_machine& machine) {
+    for (std::uint32_t i = 0; i < row.asked.size(); ++i)
+      if (machine.outbox().has_question(row.asked[i], {number, i})) to.back().unreached.push_back(row.asked[i]);
+    return ok();
+  });
 }
 
-expected<std::vector<stored_object::message>> kept_by_object(const internal::turn_rows& rows, std::string_view key,
-                                                             object_part part) {
+/// `next` returns the message after a number.
+expected<std::vector<stored_object::message>> list_kept(const auto& next) {
   std::vector<stored_object::message> messages;
   for (std::uint64_t after = 0;;) {
-    HANSE_TRY(const auto kept, internal::next_kept_message(rows, internal::object_row(key, part), after));
+    HANSE_TRY(const auto kept, next(after));
     if (!kept) return messages;
     messages.push_back({kept->in.message.source, kept->number / 1000});
     after = kept->number;
   }
 }
 
-/// Runs `change` between two turns of the engine, and waits for its commit. `not_found` is no failure for the log.
-expected<unit> change_objects(node& n, const identity& id,
-                              std::function<expected<unit>(internal::turn_objects&)> change) {
-  const auto done = std::make_shared<expected<unit>>(ok());
-  const auto chore = [done, change = std::move(change)](internal::turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    *done = change(*objects);
-    return done->code() == errc::not_found ? ok() : *done;
-  };
-  HANSE_CHECK(internal::run_chore(*n.core(), id, chore));
-  return *done;
+expected<failed_object> describe_failed(const internal::turn_rows& rows, const internal::failed_turn& failed) {
+  const auto name = internal::object_timer(failed.key, object_part::retry);
+  HANSE_TRY(const auto row, rows.get(internal::row_key(internal::row_kind::timer, name)));
+  HANSE_TRY(const auto timer, internal::engine_state::decode_timer(row));
+  HANSE_TRY(const auto kept, internal::next_waiting_message(rows, failed.key, failed.number - 1));
+  return failed_object{failed.number, failed.key,   kept ? kept->in.message.source : identity{},
+                       failed.tries,  timer.due_ms, {failed.why.code, failed.why.detail}};
 }
 
 } // namespace
@@ -84,6 +85,7 @@ expected<stored_object> read_object(node& n, const identity& engine, std::string
   HANSE_TRY(const auto stored, rows.get(internal::object_row(key, object_part::head)));
   if (stored.empty()) return error{errc::not_found, "there is no object \"" + std::string{key} + '"'};
   HANSE_TRY(auto head, internal::decode_object_head(stored));
+  const auto running = n.core()->durable->find(engine);
   stored_object found;
   found.since_ms = head.born / 1000;
   found.state = std::move(head.state);
@@ -92,20 +94,59 @@ expected<stored_object> read_object(node& n, const identity& engine, std::string
   for (const auto& [row, value] : timers) {
     const auto name = internal::parse_object_timer(std::string_view{row}.substr(1));
     if (name && name->part == object_part::conversation)
-      HANSE_CHECK(add_conversation(found.conversations, rows, internal::from_sortable(name->rest)));
+      HANSE_CHECK(add_conversation(found.conversations, rows, running.get(), internal::from_sortable(name->rest)));
     if (!name || name->part != object_part::timer) continue;
     HANSE_TRY(const auto timer, read_object_timer(value));
     const bool is_sent_again = name->rest.starts_with('\0');
     found.timers.push_back({is_sent_again ? "" : std::string{name->rest}, timer.second.handler, timer.first});
   }
-  HANSE_TRY(found.promised, kept_by_object(rows, key, object_part::promise));
-  HANSE_TRY(found.postponed, kept_by_object(rows, key, object_part::postponed));
+  const auto promises = internal::object_row(key, object_part::promise);
+  const auto next_promised = [&](std::uint64_t after) { return internal::next_kept_message(rows, promises, after); };
+  const auto next_postponed = [&](std::uint64_t after) { return internal::next_waiting_message(rows, key, after); };
+  HANSE_TRY(found.promised, list_kept(next_promised));
+  HANSE_TRY(found.postponed, list_kept(next_postponed));
+  HANSE_TRY(const auto failed, internal::read_failed_turn(rows, key));
+  if (!failed) return found;
+  HANSE_TRY(found.failed, describe_failed(rows, *failed));
   return found;
+}
+
+expected<std::vector<failed_object>> failed_objects(node& n, const identity& engine, std::uint64_t after,
+                                                    std::size_t limit) {
+  HANSE_TRY(const auto rows, rows_on_disk(n, engine));
+  HANSE_TRY(const auto turns, internal::scan_failed_turns(rows, after, limit));
+  std::vector<failed_object> all;
+  for (const auto& failed : turns) {
+    HANSE_TRY(all.emplace_back(), describe_failed(rows, failed));
+  }
+  return all;
+}
+
+expected<bytes> read_object_state(node& n, const identity& engine, std::string_view key) {
+  HANSE_TRY(const auto rows, rows_on_disk(n, engine));
+  HANSE_TRY(const auto stored, rows.get(internal::object_row(key, object_part::head)));
+  HANSE_TRY(auto head, internal::decode_object_head(stored));
+  return std::move(head.state);
+}
+
+expected<unit> write_object_states(node& n, const identity& engine, std::vector<object_state> states) {
+  for (const auto& [key, state] : states) {
+    msgpack_reader in{state, store_value_size_max};
+    in.raw();
+    if (const auto read = in.finish(); !read)
+      return error{errc::bad_value,
+                   "the state of \"" + key + "\" is not one msgpack value: " + to_string(read.error())};
+  }
+  return internal::change_objects(*n.core(), engine, [states = std::move(states)](auto& objects) -> expected<unit> {
+    for (const auto& [key, state] : states) HANSE_CHECK(objects.set_state(key, state));
+    return ok();
+  });
 }
 
 expected<std::vector<waiting_conversation>> waiting_conversations(node& n, const identity& engine, std::uint64_t after,
                                                                   std::size_t limit) {
   HANSE_TRY(const auto rows, rows_on_disk(n, engine));
+  const auto running = n.core()->durable->find(engine);
   std::vector<waiting_conversation> waiting;
   while (waiting.size() < limit) {
     HANSE_TRY(const auto page, rows.scan(internal::row_key(internal::row_kind::conversation),
@@ -113,18 +154,19 @@ expected<std::vector<waiting_conversation>> waiting_conversations(node& n, const
     if (page.empty()) break;
     for (const auto& row : page) {
       after = internal::from_sortable(row.first.substr(1));
-      HANSE_CHECK(add_conversation(waiting, rows, after));
+      HANSE_CHECK(add_conversation(waiting, rows, running.get(), after));
     }
   }
   return waiting;
 }
 
 expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t number) {
-  return change_objects(n, engine, [number](auto& objects) { return objects.waits().cut_short(number); });
+  return internal::change_objects(*n.core(), engine,
+                                  [number](auto& objects) { return objects.waits().cut_short(number); });
 }
 
 expected<unit> erase_object(node& n, const identity& engine, const std::string& key) {
-  return change_objects(n, engine, [key](auto& objects) { return objects.erase(key); });
+  return internal::change_objects(*n.core(), engine, [key](auto& objects) { return objects.erase(key); });
 }
 
 } // namespace hanse

@@ -1,4 +1,4 @@
-// See object_turn.hpp, and `conversation` in ../objects.hpp.
+// See object_turn.hpp, `conversation` in ../objects.hpp, and `hold_failed_objects` in ../durable.hpp.
 #include "hanse/actors/engine/internal/body_loader.hpp"
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/signed_bodies.hpp"
@@ -67,6 +67,15 @@ time_ms delay_in_ms(std::chrono::milliseconds delay) {
 }
 
 } // namespace
+
+void durable_context::hold_failed_objects() const {
+  const auto done = internal::with_machine(*engine_, [](turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* objects, machine.objects());
+    objects->hold_failed();
+    return ok();
+  });
+  if (!done) throw store_error{done.error()};
+}
 
 // --- conversations ---
 
@@ -215,8 +224,8 @@ void object_turn::done() {
   is_done_ = true;
 }
 
-void object_turn::postpone() {
-  use_objects([](turn_objects& objects, turn_machine&) { return objects.postpone(); });
+void object_turn::postpone(bool in_line) {
+  use_objects([in_line](turn_objects& objects, turn_machine&) { return objects.postpone(in_line); });
   keep_message();
 }
 

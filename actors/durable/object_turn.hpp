@@ -97,7 +97,7 @@ public:
   [[noreturn]] void throw_unanswered() const;
 
   void done();
-  void postpone();
+  void postpone(bool in_line);
   stored_promise promise(caf::type_id_list results);
   void set_timer(std::string_view name, std::chrono::milliseconds delay, own_call message);
   void cancel_timer(std::string_view name);

@@ -393,6 +393,17 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
   }
 }
 
+expected<unit> internal::change_objects(const node_core& core, const identity& id,
+                                        std::function<expected<unit>(turn_objects&)> change) {
+  const auto done = std::make_shared<expected<unit>>(ok());
+  HANSE_CHECK(run_chore(core, id, [done, change = std::move(change)](turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* objects, machine.objects());
+    *done = change(*objects);
+    return done->code() == errc::not_found ? ok() : *done;
+  }));
+  return *done;
+}
+
 void internal::finish_engine(durable_engine& engine, std::function<void()> done) {
   static_cast<void>(with_machine(engine, [&done](turn_machine& machine) { // a node lists only its own engines
     machine.finish(std::move(done));

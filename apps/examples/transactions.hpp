@@ -46,7 +46,7 @@ struct shard {
           if (r->holder.empty())
             r->holder = transaction;
           else
-            r.postpone();
+            r.wait_in_line();
           return r->value;
         },
         [](hanse::object<row>& r, unlock_atom, const std::string& transaction, bool writes) {

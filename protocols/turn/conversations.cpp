@@ -4,14 +4,17 @@
 namespace hanse::internal {
 namespace {
 
-/// Nothing cancels a question, so its outcome is unknown.
+using heard = conversation_row::heard;
+using stage = conversation_row::stage;
+
+constexpr std::size_t conversations_inquired_at_once = 64;
+constexpr time_ms inquiry_step_ms = 50; ///< between two such parts of a round
+
 question_outcome missing_outcome(const conversation_row& row, std::size_t index) {
-  const auto* why = row.at == conversation_row::stage::waits ? "has not answered before the timeout"
-                    : row.at == conversation_row::stage::has_enough
-                        ? "had not answered when the others decided"
-                        : "had not answered when an operator ended the wait";
-  return {fault_of({errc::in_doubt, to_short_string(row.asked[index]) + ' ' + why +
-                                        "; the question is not cancelled, and may still be handled"})};
+  const auto* why = row.at == stage::has_enough  ? " had not answered when the others decided"
+                    : row.at == stage::was_ended ? " had not answered when an operator ended the wait"
+                                                 : " has not answered before the timeout";
+  return {fault_of({errc::in_doubt, to_short_string(row.asked[index]) + why + ", and may have handled the question"})};
 }
 
 } // namespace
@@ -40,55 +43,147 @@ expected<std::vector<post>> conversations::begin(std::uint64_t number, conversat
   const auto timer = object_timer(row.key, object_part::conversation, sortable(number));
   HANSE_CHECK(timers_.set(timer, count == 0 ? 0 : plan.timeout_ms, encode(continuation)));
   state_.replace(conversation_key(number), 0, encode(row));
+  inquiry_ms_ = std::min(inquiry_ms_, now() + inquiry_pause_ms_);
   return posts;
 }
 
-expected<unit> conversations::store(std::uint64_t number, std::size_t old_size, const conversation_row& row) {
-  state_.replace(conversation_key(number), old_size, encode(row));
-  if (row.at == conversation_row::stage::waits) return ok();
-  const auto name = object_timer(row.key, object_part::conversation, sortable(number));
-  HANSE_TRY(const auto timer, state_.read_timer(name));
-  return timers_.set_at_once(name, timer.body.view());
+expected<conversations::open_conversation> conversations::load(std::uint64_t number) const {
+  HANSE_TRY(const auto stored, rows_.get(conversation_key(number)));
+  if (stored.empty()) return error{errc::not_found, "no conversation has the number " + std::to_string(number)};
+  HANSE_TRY(auto row, decode_conversation_row(stored));
+  return open_conversation{number, std::move(row), stored.size()};
+}
+
+void conversations::store(const open_conversation& c) {
+  state_.replace(conversation_key(c.number), c.stored_size, encode(c.row));
+}
+
+void conversations::put_outcome(open_conversation& c, std::size_t index, const question_outcome& outcome) {
+  c.row.outcomes[index] = outcome.fault ? heard::error : heard::answer;
+  state_.replace(outcome_key(c.number, index), 0, encode(outcome));
 }
 
 expected<bool> conversations::take_outcome(const question_id& question, const identity& from,
                                            const question_outcome& outcome) {
-  HANSE_TRY(const auto stored, rows_.get(conversation_key(question.conversation)));
-  if (stored.empty()) return false;
-  HANSE_TRY(auto row, decode_conversation_row(stored));
+  auto loaded = load(question.conversation);
+  if (loaded.code() == errc::not_found) return false;
+  HANSE_TRY(auto c, std::move(loaded));
   const auto i = question.index;
-  if (i >= row.asked.size() || row.asked[i] != from || row.outcomes[i] != conversation_row::heard::nothing)
-    return false;
-  row.outcomes[i] = outcome.fault ? conversation_row::heard::error : conversation_row::heard::answer;
-  if (row.at == conversation_row::stage::waits && row.is_complete()) row.at = conversation_row::stage::has_enough;
-  state_.replace(outcome_key(question.conversation, i), 0, encode(outcome));
-  HANSE_CHECK(store(question.conversation, stored.size(), row));
+  if (i >= c.row.asked.size() || c.row.asked[i] != from || c.row.outcomes[i] != heard::nothing) return false;
+  put_outcome(c, i, outcome);
+  if (c.row.at == stage::waits && c.row.is_complete()) {
+    c.row.at = stage::has_enough;
+    recall_open_questions(c);
+  }
+  store(c);
+  if (!c.row.is_complete()) return true;
+  HANSE_TRY(const auto timer, state_.read_timer(c.timer()));
+  HANSE_CHECK(timers_.set_at_once(c.timer(), timer.body.view()));
   return true;
 }
 
-expected<unit> conversations::cut_short(std::uint64_t number) {
-  HANSE_TRY(const auto stored, rows_.get(conversation_key(number)));
-  if (stored.empty()) return error{errc::not_found, "no conversation has the number " + std::to_string(number)};
-  HANSE_TRY(auto row, decode_conversation_row(stored));
-  row.at = conversation_row::stage::was_ended;
-  return store(number, stored.size(), row);
+// --- the end of a wait ---
+
+/// Returns whether any engine will answer.
+bool conversations::recall_open_questions(const open_conversation& c) {
+  bool is_any_recalled = false;
+  for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] != heard::nothing || deaf_engines_.contains(c.row.asked[i])) continue;
+    send_first_(notice_about(c.row.asked[i], {c.number, i}, question_notice::recall));
+    is_any_recalled = true;
+  }
+  return is_any_recalled;
 }
 
-expected<std::vector<question_outcome>> conversations::end(std::uint64_t number) {
-  HANSE_TRY(const auto stored, rows_.get(conversation_key(number)));
-  HANSE_TRY(const auto row, decode_conversation_row(stored));
-  state_.replace(conversation_key(number), stored.size(), {});
+/// The outbox is no part of a turn, so the turn must be one that cannot be undone.
+expected<unit> conversations::withdraw(open_conversation c, stage why, byte_view continuation) {
+  for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] != heard::nothing) continue;
+    HANSE_TRY(const auto may_have_arrived, outbox_.withdraw(c.row.asked[i], {c.number, i}));
+    if (!may_have_arrived) put_outcome(c, i, {withdrawal()});
+  }
+  c.row.at = why;
+  store(c);
+  if (!recall_open_questions(c) || c.row.is_complete()) return timers_.set_at_once(c.timer(), continuation);
+  const auto waited_ms = now() - std::min(now(), c.number / 1000);
+  return timers_.set(c.timer(), std::clamp(waited_ms / 4, recall_wait_min_ms, recall_wait_max_ms), continuation);
+}
+
+expected<unit> conversations::cut_short(std::uint64_t number) {
+  HANSE_TRY(auto c, load(number));
+  HANSE_TRY(const auto timer, state_.read_timer(c.timer()));
+  if (c.row.at != stage::waits) return timers_.set_at_once(c.timer(), timer.body.view());
+  return withdraw(std::move(c), stage::was_ended, timer.body.view());
+}
+
+expected<std::optional<std::vector<question_outcome>>> conversations::finish(std::uint64_t number,
+                                                                             byte_view continuation) {
+  HANSE_TRY(auto c, load(number));
+  if (c.row.at == stage::waits && !c.row.is_complete()) {
+    HANSE_CHECK(withdraw(std::move(c), stage::timed_out, continuation));
+    return std::optional<std::vector<question_outcome>>{};
+  }
+  HANSE_TRY(auto outcomes, erase(c));
+  return std::optional{std::move(outcomes)};
+}
+
+/// An object that ends in the turn of its questions has never waited for them, and they are not sent yet.
+expected<unit> conversations::abandon(std::uint64_t number) {
+  HANSE_TRY(const auto c, load(number));
+  if (c.row.at == stage::waits && !rows_.turn.contains(conversation_key(number))) recall_open_questions(c);
+  HANSE_CHECK(erase(c));
+  return ok();
+}
+
+expected<std::vector<question_outcome>> conversations::erase(const open_conversation& c) {
+  state_.replace(conversation_key(c.number), c.stored_size, {});
   std::vector<question_outcome> outcomes;
-  for (std::size_t i = 0; i < row.asked.size(); ++i) {
-    if (row.outcomes[i] == conversation_row::heard::nothing) {
-      outcomes.push_back(missing_outcome(row, i));
+  for (std::size_t i = 0; i < c.row.asked.size(); ++i) {
+    if (c.row.outcomes[i] == heard::nothing) {
+      outcomes.push_back(missing_outcome(c.row, i));
       continue;
     }
-    HANSE_TRY(const auto value, rows_.get(outcome_key(number, i)));
+    HANSE_TRY(const auto value, rows_.get(outcome_key(c.number, i)));
     HANSE_TRY(outcomes.emplace_back(), decode_question_outcome(value));
-    state_.replace(outcome_key(number, i), value.size(), {});
+    state_.replace(outcome_key(c.number, i), value.size(), {});
   }
   return outcomes;
+}
+
+// --- inquiries ---
+
+void conversations::note_reply(const identity& asked, byte_view reply) {
+  if (promises_notices(reply)) {
+    deaf_engines_.erase(asked);
+    return;
+  }
+  if (deaf_engines_.size() >= deaf_engines_max) deaf_engines_.erase(deaf_engines_.begin());
+  deaf_engines_.insert(asked);
+}
+
+/// The questions of an open turn are not in the outbox yet, and nobody has heard of them.
+expected<std::vector<post>> conversations::inquire() {
+  std::vector<post> inquiries;
+  if (now() < inquiry_ms_) return inquiries;
+  const auto prefix = row_key(row_kind::conversation);
+  HANSE_TRY(const auto page, rows_.scan(prefix, conversation_key(inquired_) + '\0', conversations_inquired_at_once));
+  const bool is_any_waiting = inquired_ != 0 || !page.empty() || !rows_.turn.empty();
+  for (const auto& [key, value] : page) {
+    inquired_ = from_sortable(key.substr(1));
+    HANSE_TRY(const auto row, decode_conversation_row(value));
+    if (inquired_ > inquire_up_to_ || row.at != stage::waits || rows_.turn.contains(key)) continue;
+    for (std::uint32_t i = 0; i < row.asked.size(); ++i)
+      if (row.outcomes[i] == heard::nothing && !outbox_.has_question(row.asked[i], {inquired_, i}) &&
+          !deaf_engines_.contains(row.asked[i]))
+        inquiries.push_back(notice_about(row.asked[i], {inquired_, i}, question_notice::inquiry));
+  }
+  inquiry_ms_ = now() + inquiry_step_ms;
+  if (page.size() == conversations_inquired_at_once && inquired_ <= inquire_up_to_) return inquiries;
+  inquiry_ms_ = is_any_waiting ? now() + inquiry_pause_ms_ : UINT64_MAX;
+  inquiry_pause_ms_ = std::min(2 * inquiry_pause_ms_, inquiry_pause_max_ms);
+  inquire_up_to_ = std::max<std::uint64_t>(now_us_, inquired_);
+  inquired_ = 0;
+  return inquiries;
 }
 
 } // namespace hanse::internal

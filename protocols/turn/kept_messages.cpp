@@ -1,6 +1,7 @@
 // See internal/kept_messages.hpp. The stored envelope has the row's number as its id, which tail_rows.hpp needs.
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 
+#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -8,6 +9,19 @@ namespace hanse::internal {
 namespace {
 
 constexpr std::size_t kept_overhead_bytes = 512; ///< about what the rows of a message take beside its body
+
+std::string question_prefix(const identity& asker, const question_id& question) {
+  return row_key(row_kind::kept_question, as_text(asker.wire())) + sortable(question.conversation) +
+         sortable(question.index);
+}
+
+/// Returns no key unless the message is a question.
+std::string question_row(const envelope& message, const std::string& row) {
+  if (message.kind != message_kind::ask) return {};
+  const auto call = read_call(message.body.view());
+  const auto question = call ? arrived_question_of(message, call->header) : question_id{};
+  return question ? question_prefix(message.source, question) + row : std::string{};
+}
 
 } // namespace
 
@@ -20,9 +34,12 @@ expected<unit> keep_message(engine_state& state, const std::string& prefix, std:
   auto message = in.message;
   const auto id = std::exchange(message.id, number);
   if (message.stream) message.stream->deps.clear();
-  for (auto& [row, value] : tail_rows_of(message)) state.replace(std::move(row), 0, std::move(value));
+  for (auto& [key, value] : tail_rows_of(message)) state.replace(std::move(key), 0, std::move(value));
   const auto node = in.peer ? std::optional{in.peer} : std::nullopt;
-  state.replace(prefix + sortable(number), 0, encode_array(id, node, hanse::encode(head_of(std::move(message)))));
+  auto row = prefix + sortable(number);
+  if (auto found_by = question_row(message, row); !found_by.empty())
+    state.replace(std::move(found_by), 0, encode_array());
+  state.replace(std::move(row), 0, encode_array(id, node, hanse::encode(head_of(std::move(message)))));
   return state.change_share(in.peer, kept_cost(in.message));
 }
 
@@ -50,11 +67,25 @@ expected<std::optional<kept_message>> next_kept_message(const turn_rows& rows, c
   return std::optional{std::move(kept)};
 }
 
+expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, const identity& asker,
+                                                         const question_id& question) {
+  const auto prefix = question_prefix(asker, question);
+  HANSE_TRY(const auto found, rows.scan(prefix, {}, 1));
+  if (found.empty()) return std::optional<kept_message>{};
+  auto row = found.front().first.substr(prefix.size());
+  HANSE_TRY(const auto stored, rows.get(row));
+  if (stored.empty()) return std::optional<kept_message>{}; // the engine has run on a node of 0.5 meanwhile
+  HANSE_TRY(auto kept, read_kept_message(rows, std::move(row), stored));
+  return std::optional{std::move(kept)};
+}
+
 expected<unit> erase_kept_message(engine_state& state, const kept_message& kept) {
   auto stored = kept.in.message;
   stored.id = kept.number;
   for (auto& row : tail_keys_of(stored)) HANSE_CHECK(state.write(std::move(row), {}));
   HANSE_CHECK(state.write(kept.row, {}));
+  if (auto found_by = question_row(stored, kept.row); !found_by.empty())
+    HANSE_CHECK(state.write(std::move(found_by), {}));
   return state.change_share(kept.in.peer, -kept_cost(kept.in.message));
 }
 

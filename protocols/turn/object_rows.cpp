@@ -8,6 +8,12 @@ namespace {
 
 constexpr char object_timer_mark = '\xff';
 
+std::optional<object_row_name> parse_after(char mark, std::string_view name) {
+  const auto end = name.find('\0');
+  if (!name.starts_with(mark) || end == name.npos || end + 1 == name.size()) return std::nullopt;
+  return object_row_name{name.substr(1, end - 1), static_cast<object_part>(name[end + 1]), name.substr(end + 2)};
+}
+
 } // namespace
 
 std::string object_row(std::string_view key, object_part part, std::string_view rest) {
@@ -22,10 +28,12 @@ std::string object_timer(std::string_view key, object_part part, std::string_vie
   return (object_timer_prefix(key) + static_cast<char>(part)).append(rest);
 }
 
-std::optional<object_timer_name> parse_object_timer(std::string_view name) {
-  const auto end = name.find('\0');
-  if (!name.starts_with(object_timer_mark) || end == name.npos || end + 1 == name.size()) return std::nullopt;
-  return object_timer_name{name.substr(1, end - 1), static_cast<object_part>(name[end + 1]), name.substr(end + 2)};
+std::optional<object_row_name> parse_object_row(std::string_view row) {
+  return parse_after(static_cast<char>(row_kind::object), row);
+}
+
+std::optional<object_row_name> parse_object_timer(std::string_view name) {
+  return parse_after(object_timer_mark, name);
 }
 
 bytes encode(const object_head& head) {
@@ -55,7 +63,7 @@ bytes encode(const conversation_row& row) {
 expected<conversation_row> decode_conversation_row(byte_view value) {
   conversation_row row;
   msgpack_reader in{value};
-  read_array(in, field(row.key, object_key_size_max), row.enough, field(row.at, conversation_row::stage::was_ended),
+  read_array(in, field(row.key, object_key_size_max), row.enough, field(row.at, conversation_row::stage::timed_out),
              list_of(row.asked, questions_max), list_of(row.outcomes, questions_max, conversation_row::heard::error));
   HANSE_CHECK(in.finish());
   if (row.asked.size() != row.outcomes.size()) return errc::bad_value;

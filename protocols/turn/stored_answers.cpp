@@ -10,6 +10,33 @@ question_outcome unusable_answer(const std::string& why) {
 
 } // namespace
 
+post notice_about(const identity& asked, const question_id& question, question_notice what) {
+  const call_header header{
+      .kind = call_kind::answer, .handler = static_cast<std::uint64_t>(what), .question = question};
+  auto p = note_to({}, asked, actors_protocol(), shared_bytes{hanse::encode(header)});
+  p.reliable = p.is_patient = what != question_notice::inquiry;
+  return p;
+}
+
+/// A notice of a later release counts as an inquiry, which changes nothing.
+question_notice notice_in(const envelope& message, const call_header& header) {
+  if (header.kind != call_kind::answer || message.kind != message_kind::tell ||
+      message.protocol.name != actors_protocol().name)
+    return question_notice::none;
+  const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::placeholder);
+  return is_known ? static_cast<question_notice>(header.handler) : question_notice::inquiry;
+}
+
+bool is_notice(const envelope& message) {
+  if (message.protocol.name != actors_protocol().name) return false; // saves reading most messages
+  const auto call = read_call(message.body.view());
+  return call && notice_in(message, call->header) != question_notice::none;
+}
+
+fault_body withdrawal() {
+  return fault_of({errc::cancelled, "the wait has ended, so the question was withdrawn before it was handled"});
+}
+
 question_id question_id_of(const envelope& message) {
   if (message.kind != message_kind::ask) return {};
   const auto call = read_call(message.body.view());
@@ -42,7 +69,21 @@ question_outcome outcome_of_fault(byte_view body) {
 }
 
 post acceptance_of(const identity& engine, const envelope& question) {
-  return reply_to(engine, question, shared_bytes{hanse::encode(call_header{.kind = call_kind::answer})});
+  return reply_to(engine, question, shared_bytes{hanse::encode(call_header{.kind = call_kind::answer, .handler = 1})});
+}
+
+bool promises_notices(byte_view reply) {
+  const auto call = read_call(reply);
+  return call && call->header.kind == call_kind::answer && call->header.handler != 0;
+}
+
+post stored_answer(const identity& engine, const identity& asker, const question_id& question,
+                   const question_outcome& outcome) {
+  auto body = hanse::encode(call_header{.kind = call_kind::answer, .question = question});
+  append(body, encode(outcome));
+  auto p = note_to(engine, asker, actors_protocol(), shared_bytes{std::move(body)});
+  p.reliable = true;
+  return p;
 }
 
 post as_stored_answer(const post& reply, const question_id& question) {
@@ -51,11 +92,8 @@ post as_stored_answer(const post& reply, const question_id& question) {
   const auto outcome = e.kind == message_kind::fault
                            ? outcome_of_fault(e.body.view())
                            : outcome_of_reply(e.body.view()).value_or(unusable_answer("cannot be read"));
-  auto body = hanse::encode(call_header{.kind = call_kind::answer, .question = question});
-  append(body, encode(outcome));
-  auto p = note_to(e.source, e.destination, actors_protocol(), shared_bytes{std::move(body)});
+  auto p = stored_answer(e.source, e.destination, question, outcome);
   p.message.trace = e.trace;
-  p.reliable = true;
   return p;
 }
 

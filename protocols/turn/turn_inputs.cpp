@@ -3,7 +3,6 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
-#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -29,7 +28,8 @@ void turn_input::read_header() {
   const auto call = read_call(in.message.body.view());
   if (!call) return;
   is_answer = is_stored_answer(in.message, call->header);
-  question = arrived_question_of(in.message, call->header);
+  notice = notice_in(in.message, call->header);
+  question = notice == question_notice::none ? arrived_question_of(in.message, call->header) : call->header.question;
   if (in.delivery) position = call->header.position;
   lacks_pieces = call->header.transfer && position.number != 0;
 }

@@ -3,7 +3,6 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/turn/internal/given_up_rows.hpp"
-#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -59,6 +58,7 @@ expected<unit> turn_machine::load() {
   for (auto& [key, value] : keys) HANSE_CHECK(keys_.restore({{}, to_bytes(key.substr(1)), std::move(value)}));
   HANSE_CHECK(marks_.load());
   HANSE_CHECK(callers_.load());
+  HANSE_CHECK(given_.load(now()));
   reopen_keys();
   HANSE_CHECK(outbox_.load());
   return inputs_.load();
@@ -214,8 +214,15 @@ void turn_machine::tick() {
   outbox_effects effects;
   if (is_started_) outbox_.tick(now(), effects);
   follow(std::move(effects));
-  if (is_started_ && life_ == life::open)
+  if (is_started_ && life_ == life::open) {
     for (auto& notice : callers_.tick(now())) ready_.effects.emplace_back(std::move(notice));
+    auto inquiries = waits_.inquire();
+    if (!inquiries) return halt(inquiries.error());
+    for (auto& inquiry : *inquiries) {
+      inquiry.message.source = config_.engine;
+      ready_.effects.emplace_back(std::move(inquiry));
+    }
+  }
   flush();
   woken_ms_ = now();
   ready_.wakes = true;
@@ -249,7 +256,7 @@ void turn_machine::audit() const {
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), outbox_.next_timer());
-  if (life_ == life::open) due = std::min(due, callers_.next_timer());
+  if (life_ == life::open) due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms()});
   if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
@@ -348,11 +355,36 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
 void turn_machine::take_stored_answer(const inbound& in) {
   turn_ = open_turn{};
   if (const auto answer = read_stored_answer(in.message)) {
-    const auto taken = objects_.waits().take_outcome(answer->first, in.message.source, answer->second);
+    const auto taken = waits_.take_outcome(answer->first, in.message.source, answer->second);
     if (!taken) return halt(taken.error());
   }
   if (in.delivery) turn_->outputs.emplace_back(handled{*in.delivery, errc::none});
   end_turn();
+}
+
+/// Only a withdrawal is stored, because it is the question's answer. The other replies repeat what the rows say.
+expected<unit> turn_machine::answer_notice(const turn_input& notice) {
+  const auto& asker = notice.in.message.source;
+  const auto reply = [&](const question_outcome& outcome, bool is_stored) {
+    auto p = stored_answer(config_.engine, asker, notice.question, outcome);
+    p.reliable = is_stored;
+    send(std::move(p));
+    return ok();
+  };
+  const auto what = notice.position.number != 0 ? notice.notice : question_notice::inquiry;
+  if (!notice.question || outbox_.has_answer(asker, notice.question)) return ok();
+  if (what == question_notice::placeholder) return reply({withdrawal()}, true);
+  HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
+  if (!kept) {
+    HANSE_TRY(const auto given, given_.recollect(asker, notice.question));
+    return given ? reply(*given, false) : ok();
+  }
+  if (what == question_notice::inquiry) return ok();
+  const auto of_object = parse_object_row(kept->row);
+  if (of_object && of_object->part == object_part::promise)
+    return reply({fault_of({errc::in_doubt, "the question was handled, but has no answer yet"})}, false);
+  HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
+  return reply({withdrawal()}, true);
 }
 
 expected<inbound> turn_machine::for_handlers(inbound in, const admission&) const {
@@ -370,6 +402,11 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
     return std::nullopt;
   }
   if (input.in.delivery && is_settled_without_turn(input)) return std::nullopt;
+  if (input.notice != question_notice::none) {
+    turn_ = open_turn{};
+    if (survives(answer_notice(turn_->input.emplace(std::move(input))))) end_turn();
+    return std::nullopt;
+  }
   if (!input.is_counted && inputs_.tries(input) >= turn_tries_max) {
     set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
@@ -550,6 +587,11 @@ void turn_machine::send(post message) {
   turn_->outputs.emplace_back(std::move(message));
 }
 
+void turn_machine::send_first(post message) {
+  send(std::move(message));
+  if (check_turn()) std::ranges::rotate(turn_->outputs, turn_->outputs.end() - 1);
+}
+
 void turn_machine::defer(turn_action action) {
   (check_turn() ? turn_->outputs : ready_.discarded).emplace_back(std::move(action));
 }
@@ -649,7 +691,9 @@ account turn_machine::account_of_asker(const identity& asker) const {
 expected<unit> turn_machine::check_room() {
   std::vector<const post*> stored;
   for (const auto& output : turn_->outputs)
-    if (const auto* p = std::get_if<post>(&output); p && p->reliable && !is_promised_answer(*p)) stored.push_back(p);
+    if (const auto* p = std::get_if<post>(&output);
+        p && p->reliable && !is_promised_answer(*p) && !is_notice(p->message))
+      stored.push_back(p);
   const auto is_call = [](const post* p) { return !is_answer_kind(p->message); };
   if (state_.exceeds_quota() && std::ranges::any_of(stored, is_call)) {
     HANSE_TRY(const auto kept, rows_.scan(row_key(row_kind::given_up), {}, 1));
@@ -754,6 +798,7 @@ void turn_machine::undo_writes() {
 /// Undoing an object's turn does not restart the engine, because the object has all its state in rows.
 void turn_machine::abort(const error& why, bool may_retry) {
   if (!turn_) return;
+  const auto key = objects_.key_to_hold(may_retry);
   auto undone = *std::exchange(turn_, std::nullopt);
   const bool restarts = !objects_.has_turn();
   undo_writes();
@@ -775,6 +820,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
     failures_ += restarts ? 1 : 0;
   else if (undone.lacks_room && !undone.is_asker_full && !undone.input->timer.empty())
     postpone(*undone.input);
+  else if (key && !undone.input->name.empty())
+    hold(*std::move(undone.input), *key, why);
   else
     fail(*std::move(undone.input), why, may_retry);
   flush();
@@ -783,7 +830,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
 
 void turn_machine::fail(turn_input input, const error& why, bool may_retry) {
   if (input.name.empty()) return refuse(input.in, why);
-  if (input.position.number != 0 && why.code == errc::table_full) { // its sender keeps it until there is room
+  // Its sender keeps it until there is room. But an asker can deal with a full quota, and may have more to ask.
+  if (input.position.number != 0 && why.code == errc::table_full && (has_lacked_room_ || !input.question)) {
     inputs_.forget_tries(input.name);
     return after_commit(handled{*input.in.delivery, why.code});
   }
@@ -802,6 +850,13 @@ void turn_machine::postpone(const turn_input& timer) {
   inputs_.forget_tries(timer.name);
   const auto stored = state_.read_timer(name);
   if (survives(stored ? timers_.set(name, outbox_retry_max_ms, stored->body.view()) : stored.error())) end_turn();
+}
+
+/// Lets an object try its failed turn again later. Without room for that, the input is set aside.
+void turn_machine::hold(turn_input input, const std::string& key, const error& why) {
+  if (!open_with(std::move(input)) || !is_first_with_its_key()) return;
+  if (!objects_.hold(key, why)) return end_without_handler(why);
+  if (survives(finish_handling())) end_turn();
 }
 
 /// Consumes an input without its handler.
@@ -913,11 +968,14 @@ void turn_machine::follow(outbox_effects effects) {
     commits_.suggest(now());
     if (ended.is_given_up && ended.cause && !ended.is_dropped)
       given_up_for_[ended.cause] += kept_cost(ended.message.message);
-    if (ended.is_question) {
+    if (ended.question) {
       end_question(std::move(ended));
       continue;
     }
-    auto& [p, outcome, is_given_up, is_question, is_dropped, cause] = ended;
+    auto& [p, outcome, is_given_up, question, is_dropped, cause] = ended;
+    if (!outcome.fault && is_stored_answer(p.message) && account_of_asker(p.message.destination).established &&
+        !survives(given_.remember(p.message, now())))
+      return;
     if (is_given_up) {
       give_up_sent(p.message, *outcome.fault, is_dropped);
       after_commit(p.message.id);
@@ -934,12 +992,12 @@ void turn_machine::follow(outbox_effects effects) {
 void turn_machine::end_question(ended_message ended) {
   const auto& [fault, reply] = std::tie(ended.outcome.fault, ended.outcome.body);
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
+  if (!fault) waits_.note_reply(ended.message.message.destination, reply.view());
   if (!outcome) return outbox_.erase_rows(ended.message.message);
-  chores_.emplace_back([question = std::move(ended.message.message), outcome = *std::move(outcome),
+  chores_.emplace_back([id = ended.question, question = std::move(ended.message.message), outcome = *std::move(outcome),
                         is_given_up = ended.is_given_up,
                         is_dropped = ended.is_dropped](turn_machine& m) -> expected<unit> {
-    HANSE_TRY(const auto is_heard,
-              m.objects_.waits().take_outcome(question_id_of(question), question.destination, outcome));
+    HANSE_TRY(const auto is_heard, m.waits_.take_outcome(id, question.destination, outcome));
     m.outbox_.erase_rows(question);
     if (!is_given_up) return ok();
     if (!is_heard) m.give_up_sent(question, *outcome.fault, is_dropped);
@@ -1085,6 +1143,7 @@ void turn_machine::sweep_keys() {
 void turn_machine::submit() {
   assert_that(is_closed() || !commits_.is_under_way(), "a commit begins only when the last one has ended");
   sweep_keys();
+  static_cast<void>(given_.trim(now())); // if the disk cannot be read, `survives` halts the engine
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
   ready_.effects.emplace_back(turn_commit{{rows_.next.begin(), rows_.next.end()}});

@@ -31,7 +31,25 @@ post late_answer_to(const envelope& request, const question_outcome& outcome, co
   return question ? as_stored_answer(p, question) : p;
 }
 
+/// A repetition with an idempotency key may still wait for the answer.
+bool is_past_deadline(const kept_message& kept, time_ms now) {
+  const auto& m = kept.in.message;
+  if (m.kind != message_kind::ask || m.in_reply_to != 0 || !ttl_is_deadline(m)) return false;
+  return now >= std::min(kept.number / 1000 + m.ttl_ms, m.expires_ms() + static_cast<time_ms>(clock_difference_min_ms));
+}
+
+std::optional<kept_message> earlier_of(std::optional<kept_message> a, std::optional<kept_message> b) {
+  return a && (!b || a->number < b->number) ? std::move(a) : std::move(b);
+}
+
 } // namespace
+
+expected<std::optional<kept_message>> next_waiting_message(const turn_rows& rows, std::string_view key,
+                                                           std::uint64_t after) {
+  HANSE_TRY(auto postponed, next_kept_message(rows, object_row(key, object_part::postponed), after));
+  HANSE_TRY(auto in_line, next_kept_message(rows, object_row(key, object_part::in_line), after));
+  return earlier_of(std::move(postponed), std::move(in_line));
+}
 
 // --- an object's own row ---
 
@@ -52,7 +70,7 @@ expected<std::optional<bytes>> turn_objects::open(std::string_view key) {
   HANSE_TRY(turn_.object, load(key));
   auto& object = *turn_.object;
   if (object.head.postponed == 0 || turn_.retried || !turn_.message) return std::optional{object.head.state};
-  // The postponed messages are being tried again, and a crash or a full outbox has interrupted that.
+  // The postponed messages are being tried again, and a crash, a full outbox or a failed turn has interrupted that.
   HANSE_TRY(const auto retry, state_.read_timer(object_timer(key, object_part::retry)));
   if (retry.due_ms == 0) return std::optional{object.head.state};
   HANSE_CHECK(postpone());
@@ -110,7 +128,7 @@ expected<unit> turn_objects::erase_belongings(open_object& object) {
   for (const auto& [row, value] : timers) {
     const auto name = std::string_view{row}.substr(1);
     const auto timer = parse_object_timer(name);
-    if (timer && timer->part == object_part::conversation) HANSE_CHECK(waits_.end(from_sortable(timer->rest)));
+    if (timer && timer->part == object_part::conversation) HANSE_CHECK(waits_.abandon(from_sortable(timer->rest)));
     HANSE_CHECK(state_.cancel_timer(name));
   }
   const auto prefix = object_row(object.key, object_part::promise);
@@ -127,13 +145,21 @@ expected<unit> turn_objects::erase(std::string_view key) {
   HANSE_CHECK(erase_belongings(object));
   const question_outcome refusal{fault_of({errc::cancelled, "an operator has erased the object"})};
   for (; object.head.postponed > 0; --object.head.postponed) {
-    HANSE_TRY(const auto kept, next_kept_message(rows_, object_row(key, object_part::postponed), 0));
+    HANSE_TRY(const auto kept, next_waiting_message(rows_, key, 0));
     if (!kept) return error{errc::internal, "the object has fewer postponed messages than it has counted"};
     if (kept->in.message.kind == message_kind::ask) send_(late_answer_to(kept->in.message, refusal, {}));
     HANSE_CHECK(erase_postponed(key, *kept));
   }
   store(object);
   return ok();
+}
+
+expected<unit> turn_objects::set_state(std::string_view key, bytes state) {
+  HANSE_CHECK(check_object_text(key, "the key of an object"));
+  HANSE_TRY(turn_.object, load(key));
+  auto done = close(std::move(state));
+  turn_ = {};
+  return done;
 }
 
 expected<unit> turn_objects::drop_postponed(const identity& node, const error& why) {
@@ -146,18 +172,15 @@ expected<unit> turn_objects::drop_postponed(const identity& node, const error& w
     for (const auto& [row, value] : page) {
       const auto key_end = row.find('\0');
       if (row.substr(key_end) != count_of_node) continue;
-      HANSE_TRY(auto object, load(row.substr(1, key_end - 1)));
-      const auto prefix = object_row(object.key, object_part::postponed);
+      const auto key = row.substr(1, key_end - 1);
       for (std::uint64_t after = 0;;) {
-        HANSE_TRY(const auto kept, next_kept_message(rows_, prefix, after));
+        HANSE_TRY(const auto kept, next_waiting_message(rows_, key, after));
         if (!kept) break;
         after = kept->number;
         if (kept->in.peer != node) continue;
         refuse(kept->in.message, why);
-        HANSE_CHECK(erase_postponed(object.key, *kept));
-        --object.head.postponed;
+        HANSE_CHECK(take_back(key, *kept));
       }
-      store(object);
     }
   }
 }
@@ -202,15 +225,16 @@ expected<unit> turn_objects::ask(conversation_plan plan) {
   return ok();
 }
 
-expected<std::optional<inbound>> turn_objects::fire(const object_timer_name& timer, byte_view body,
-                                                    const inbound& own) {
+expected<std::optional<inbound>> turn_objects::fire(const object_row_name& timer, byte_view body, const inbound& own) {
   if (timer.part == object_part::retry) return next_postponed(timer.key, body);
   auto in = own;
   in.message.protocol = object_protocol();
   in.message.body = shared_bytes::copy_of(body);
   if (timer.part != object_part::conversation) return std::optional{std::move(in)};
+  HANSE_TRY(auto outcomes, waits_.finish(from_sortable(timer.rest), body));
+  if (!outcomes) return std::optional<inbound>{};
   HANSE_TRY(auto message, decode_object_message(body));
-  HANSE_TRY(message.outcomes, waits_.end(from_sortable(timer.rest)));
+  message.outcomes = *std::move(outcomes);
   in.message.body = shared_bytes{encode(message)};
   return std::optional{std::move(in)};
 }
@@ -252,17 +276,25 @@ expected<unit> turn_objects::answer(std::string_view key, std::uint64_t promise,
 
 // --- postponed messages ---
 
-expected<unit> turn_objects::postpone() {
+expected<unit> turn_objects::postpone(bool in_line) {
   if (!turn_.message) return error{errc::permission_denied, "only a message through Hanse's handles can be kept"};
   if (keeps_message()) return error{errc::permission_denied, "the turn has promised or postponed its answer already"};
   if (!turn_.object || turn_.object->is_closed || turn_.object->is_done)
     return error{errc::permission_denied, "only an object that is not done can postpone a message"};
-  if (!turn_.retried) HANSE_CHECK(keep_postponed(*turn_.object));
+  const auto part = in_line ? object_part::in_line : object_part::postponed;
+  const auto prefix = object_row(turn_.object->key, part);
+  if (!turn_.retried) {
+    HANSE_CHECK(keep_postponed(*turn_.object, part));
+  } else if (!turn_.retried->row.starts_with(prefix)) {
+    HANSE_CHECK(erase_kept_message(state_, *turn_.retried));
+    HANSE_CHECK(keep_message(state_, prefix, turn_.retried->number, turn_.retried->in));
+  }
   turn_.is_postponed = true;
   return ok();
 }
 
-expected<unit> turn_objects::keep_postponed(open_object& object) {
+/// Returns the number of the message.
+expected<std::uint64_t> turn_objects::keep_postponed(open_object& object, object_part part) {
   const auto& in = *turn_.message;
   const auto sender = in.peer ? in.peer : in.message.source;
   HANSE_TRY(const auto held, count_postponed(object.key, sender, 0));
@@ -274,9 +306,9 @@ expected<unit> turn_objects::keep_postponed(open_object& object) {
                                          std::to_string(held) + " of " + std::to_string(object.head.postponed) +
                                          " from the node " + to_short_string(sender) + "; try again later"};
   }
-  HANSE_CHECK(count_postponed(object.key, sender, +1));
   const auto number = header_.next_number(now_us_);
-  HANSE_CHECK(keep_message(state_, object_row(object.key, object_part::postponed), number, in));
+  HANSE_CHECK(keep_message(state_, object_row(object.key, part), number, in));
+  HANSE_CHECK(count_postponed(object.key, sender, +1));
   if (turn_.is_own) {
     HANSE_TRY(const auto own, decode_object_message(in.message.body.view()));
     if (own.timer)
@@ -284,7 +316,7 @@ expected<unit> turn_objects::keep_postponed(open_object& object) {
   }
   ++object.head.postponed;
   object.is_dirty = true;
-  return ok();
+  return number;
 }
 
 /// Returns the number of postponed messages from one node, after the change.
@@ -302,13 +334,27 @@ expected<unit> turn_objects::retry_postponed(std::string_view key, std::uint64_t
   return timers_.set_at_once(object_timer(key, object_part::retry), encode_array(after));
 }
 
+/// The line waits for its first message. If that was tried and is still there, none of the others is tried.
+expected<std::optional<kept_message>> turn_objects::next_to_try(std::string_view key, std::uint64_t after) const {
+  HANSE_TRY(const auto failed, read_failed_turn(rows_, key));
+  if (failed) return next_waiting_message(rows_, key, failed->number - 1);
+  HANSE_TRY(auto postponed, next_kept_message(rows_, object_row(key, object_part::postponed), after));
+  HANSE_TRY(auto first_in_line, next_kept_message(rows_, object_row(key, object_part::in_line), 0));
+  if (first_in_line && first_in_line->number <= after) first_in_line.reset();
+  return earlier_of(std::move(postponed), std::move(first_in_line));
+}
+
 expected<std::optional<inbound>> turn_objects::next_postponed(std::string_view key, byte_view cursor) {
   HANSE_TRY(const auto after, only_number_in(cursor));
-  HANSE_TRY(turn_.retried, next_kept_message(rows_, object_row(key, object_part::postponed), after));
+  HANSE_TRY(turn_.retried, next_to_try(key, after));
   if (!turn_.retried) return std::optional<inbound>{};
   turn_.retried_key = key;
   HANSE_CHECK(retry_postponed(key, turn_.retried->number));
   const auto& in = turn_.retried->in;
+  if (is_past_deadline(*turn_.retried, now_us_ / 1000)) {
+    refuse(in.message, {errc::expired, "the request was postponed beyond its deadline"});
+    return std::optional<inbound>{};
+  }
   if (!is_object_message(in.message)) return std::optional{in};
   HANSE_TRY(const auto message, decode_object_message(in.message.body.view()));
   HANSE_TRY(const auto object, load(key));
@@ -332,19 +378,79 @@ expected<unit> turn_objects::erase_postponed(std::string_view key, const kept_me
   HANSE_TRY(auto timer_row, row_of_postponed_timer(kept));
   if (!timer_row.empty()) HANSE_CHECK(state_.write(std::move(timer_row), {}));
   HANSE_CHECK(count_postponed(key, kept.in.peer ? kept.in.peer : kept.in.message.source, -1));
+  HANSE_CHECK(release(key, kept.number));
   return erase_kept_message(state_, kept);
+}
+
+/// The next in line may not have to wait.
+expected<unit> turn_objects::take_back(std::string_view key, const kept_message& kept) {
+  HANSE_CHECK(erase_postponed(key, kept));
+  HANSE_TRY(auto object, load(key));
+  if (object.head.postponed == 0) return uncounted_message();
+  --object.head.postponed;
+  store(object);
+  if (turn_.retried || !kept.row.starts_with(object_row(key, object_part::in_line))) return ok();
+  HANSE_TRY(const auto failed, read_failed_turn(rows_, key));
+  return failed ? ok() : retry_postponed(key, 0);
 }
 
 expected<unit> turn_objects::finish_turn() {
   if (turn_.object && !turn_.object->is_closed)
     return error{errc::permission_denied, "the turn has not stored its object"};
-  if (!turn_.retried || turn_.is_postponed) return ok();
-  HANSE_CHECK(erase_postponed(turn_.retried_key, *std::exchange(turn_.retried, std::nullopt)));
-  HANSE_TRY(auto object, load(turn_.retried_key));
-  if (object.head.postponed == 0) return uncounted_message();
-  --object.head.postponed;
-  store(object);
+  if (!turn_.retried || turn_.has_failed) return ok();
+  if (turn_.is_postponed) return release(turn_.retried_key, turn_.retried->number);
+  HANSE_CHECK(take_back(turn_.retried_key, *turn_.retried));
+  turn_.retried.reset();
   return ok();
+}
+
+// --- failed turns ---
+
+std::optional<std::string> turn_objects::key_to_hold(bool is_unforeseen) const {
+  if (!holds_failed_ || !turn_.message || !(is_unforeseen || turn_.is_own)) return std::nullopt;
+  if (turn_.retried) return turn_.retried_key;
+  if (turn_.object) return turn_.object->key;
+  const auto own = turn_.is_own ? decode_object_message(turn_.message->message.body.view()) : errc::not_found;
+  return own ? std::optional{own->key} : std::nullopt;
+}
+
+expected<unit> turn_objects::hold(const std::string& key, const error& why) {
+  HANSE_TRY(const auto earlier, read_failed_turn(rows_, key));
+  failed_turn failed{key, turn_.retried ? turn_.retried->number : 0, earlier ? earlier->tries + 1 : 1, fault_of(why)};
+  if (!turn_.retried) {
+    if (!turn_.is_own && state_.exceeds_quota()) return errc::table_full;
+    HANSE_TRY(auto object, load(key));
+    HANSE_TRY(failed.number, keep_postponed(object, object_part::postponed));
+    store(object);
+  }
+  turn_.is_postponed = turn_.has_failed = true;
+  if (earlier && earlier->number != failed.number) return ok(); // it could not even wait behind that one
+  HANSE_CHECK(write_failed_turn(state_, failed));
+  return timers_.set(object_timer(key, object_part::retry), failed.pause_ms(), encode_array(0U));
+}
+
+/// Lets the key's other messages go on, if this one has held them.
+expected<unit> turn_objects::release(std::string_view key, std::uint64_t number) {
+  HANSE_TRY(const auto failed, read_failed_turn(rows_, key));
+  if (!failed || failed->number != number) return ok();
+  HANSE_CHECK(erase_failed_turn(state_, *failed));
+  return retry_postponed(key, 0);
+}
+
+expected<unit> turn_objects::decide_on_failed(std::uint64_t number, bool tries_again) {
+  HANSE_TRY(const auto found, scan_failed_turns(rows_, number - 1, 1));
+  if (found.empty() || found.front().number != number)
+    return error{errc::not_found, "no failed or given-up message has the number " + std::to_string(number)};
+  const auto& key = found.front().key;
+  if (tries_again) return retry_postponed(key, 0);
+  HANSE_TRY(const auto kept, next_waiting_message(rows_, key, number - 1));
+  if (!kept) return uncounted_message();
+  const auto& why = found.front().why;
+  if (kept->in.message.kind == message_kind::ask)
+    send_(late_answer_to(kept->in.message,
+                         {fault_of({errc::cancelled, "an operator has dropped it after it failed: " + why.detail})},
+                         {}));
+  return take_back(key, *kept);
 }
 
 } // namespace hanse::internal

@@ -2,7 +2,6 @@
 #include "hanse/protocols/turn/internal/turn_outbox.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 
 namespace hanse::internal {
@@ -176,21 +175,42 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
 
 void turn_outbox::insert(post message, const turn_cause& cause) {
   const auto number = message.message.id;
-  auto& l = lanes_[message.message.destination];
+  auto& u = unsent_.emplace(number, unsent{std::move(message)}).first->second;
+  const auto& e = u.message.message;
+  auto& l = lanes_[e.destination];
   ++l.size;
-  const bool is_numbered = !is_any_answer(message.message);
-  if (is_numbered) l.calls.insert(number);
-  const auto paid = take_room(message, cause, true);
-  const auto holder = holder_of(message.message);
-  auto& body = message.message.body;
-  const auto size = body.size();
-  const bool is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(holder, size);
-  if (is_on_disk)
+  u.is_numbered = !is_any_answer(e);
+  if (u.is_numbered) l.calls.insert(number);
+  if (e.kind == message_kind::ask || e.protocol.name == actors_protocol().name)
+    if (const auto call = read_call(e.body.view()); call && call->header.question) {
+      const auto& question = call->header.question;
+      if (e.kind == message_kind::ask) u.part = {e.destination, question, role::question};
+      if (is_stored_answer(e, call->header)) u.part = {e.destination, question, role::answer};
+      if (notice_in(e, call->header) == question_notice::recall) u.part = {e.destination, question, role::recall};
+    }
+  if (u.part) parts_[*u.part] = number;
+  pay_for(u, cause);
+}
+
+/// Precondition: the message has all of its body.
+void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
+  u.paid = take_room(u.message, cause, true);
+  u.holder = holder_of(u.message.message);
+  auto& body = u.message.message.body;
+  u.body_size = body.size();
+  u.is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(u.holder, u.body_size);
+  if (u.is_on_disk)
     body = shared_bytes::copy_of(body.view().first(body.size() - split_call(body.view()).arguments.size()));
   else
-    limits_.unsent_bytes_in_memory.charge(holder.node, body.size());
-  if (paid.to == &outbox_shares_) limits_.unsent_messages.charge(holder.node, 1);
-  unsent_.emplace(number, unsent{std::move(message), paid, holder, size, is_on_disk, is_numbered});
+    limits_.unsent_bytes_in_memory.charge(u.holder.node, body.size());
+  if (u.paid.to == &outbox_shares_) limits_.unsent_messages.charge(u.holder.node, 1);
+}
+
+/// A peer may have asked twice with one id.
+void turn_outbox::forget_part(unsent& u) {
+  const auto found = u.part ? parts_.find(*u.part) : parts_.end();
+  if (found != parts_.end() && found->second == u.message.message.id) parts_.erase(found);
+  u.part.reset();
 }
 
 void turn_outbox::give_back(const unsent& gone) {
@@ -214,9 +234,10 @@ post turn_outbox::whole(const unsent& u, outbox_effects& out) const {
 
 /// Precondition: the message is neither waiting nor under way.
 void turn_outbox::erase(std::uint64_t number) {
-  const auto gone = std::move(unsent_.extract(number).mapped());
+  auto gone = std::move(unsent_.extract(number).mapped());
   const auto& to = gone.message.message.destination;
   give_back(gone);
+  forget_part(gone);
   auto& l = lanes_.at(to);
   l.calls.erase(number);
   if (--l.size != 0) return;
@@ -260,6 +281,41 @@ bool turn_outbox::expects_answer(const identity& caller, message_id request) con
   return open_requests_.contains({caller, request});
 }
 
+bool turn_outbox::has_question(const identity& asked, const question_id& question) const {
+  return parts_.contains({asked, question, role::question});
+}
+
+bool turn_outbox::has_answer(const identity& asker, const question_id& question) const {
+  return parts_.contains({asker, question, role::answer});
+}
+
+expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& question) {
+  const auto found = parts_.find({asked, question, role::question});
+  if (found == parts_.end() || unsent_.at(found->second).at == stage::given_up) return true;
+  const auto number = found->second;
+  auto& u = unsent_.at(number);
+  outbox_effects reading;
+  erase_rows(whole(u, reading).message);
+  if (reading.failure.code != errc::none) return reading.failure;
+  if (std::exchange(u.has_cause_row, false)) rows_.next[cause_key(number)] = {};
+  if (u.at == stage::waiting && !u.may_be_handled) {
+    lanes_.at(asked).waiting.erase(number);
+    erase(number);
+    return false;
+  }
+  give_back(u);
+  u.piece_bytes = 0;
+  auto placeholder = notice_about(asked, question, question_notice::placeholder);
+  placeholder.message.id = number;
+  placeholder.message.source = u.message.message.source;
+  placeholder.message.sent_ms = u.message.message.sent_ms;
+  rows_.next[row_key(row_kind::unsent, sortable(number))] = encode(placeholder.message);
+  u.message = std::move(placeholder);
+  pay_for(u, {});
+  if (u.at != stage::under_way) forget_part(u);
+  return true;
+}
+
 void turn_outbox::give_up_requests() {
   for (const auto& [request, stored] : std::exchange(open_requests_, {})) wait(stored.number, 0);
 }
@@ -289,7 +345,7 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     const auto& u = unsent_.at(number);
     const auto& e = u.message.message;
     const bool is_failing = l.pause_ms != 0;
-    const bool ends = now >= e.sent_ms + outbox_age_max_ms || (is_failing && is_overdue(e, now));
+    const bool ends = u.is_needless || now >= e.sent_ms + outbox_age_max_ms || (is_failing && is_overdue(e, now));
     const auto& window = limits_.lane_window_bytes;
     if (!ends && (l.retry_ms || l.given_up != 0)) return;
     if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;
@@ -337,14 +393,15 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
 /// stranger's question, because the stranger could fill the disk by taking no answers.
 void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, outbox_effects& out) {
   auto& u = unsent_.at(number);
-  auto message = u.is_numbered ? whole(u, out) : u.message;
+  auto message = is_answer_kind(u.message.message) ? u.message : whole(u, out);
   const auto& e = message.message;
-  const bool is_unwanted = is_answer_kind(e) || (!u.is_numbered && (u.is_dropped || !holder_of(e).established));
+  const bool is_unwanted =
+      is_answer_kind(e) || is_notice(e) || (!u.is_numbered && (u.is_dropped || !holder_of(e).established));
   const bool is_given_up = !is_delivered && !is_unwanted;
-  const bool is_question = static_cast<bool>(question_id_of(e));
-  if (!is_question) erase_rows(e);
+  const auto question = u.part && u.part->is == role::question ? u.part->question : question_id{};
+  if (!question) erase_rows(e);
   if (u.has_cause_row) rows_.next[cause_key(number)] = {};
-  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, is_question, u.is_dropped, u.paid.cause});
+  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
   ++lanes_.at(u.message.message.destination).given_up;
@@ -392,10 +449,18 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
   } else {
     found->second.may_be_handled |= failure == errc::in_doubt;
     if (!l.retry_ms) l.pause_ms = std::clamp(2 * l.pause_ms, outbox_retry_min_ms, outbox_retry_max_ms);
-    if (is_overdue(e, now))
+    auto& u = found->second;
+    const bool is_withdrawn = u.part && u.part->is == role::question && e.kind != message_kind::ask;
+    if (is_withdrawn && u.may_be_handled) forget_part(u);
+    if (is_withdrawn && !u.may_be_handled) {
+      if (const auto recall = parts_.find({destination, u.part->question, role::recall}); recall != parts_.end())
+        unsent_.at(recall->second).is_needless = true;
+      end(number, failed(0, withdrawal()), false, out);
+    } else if (is_overdue(e, now)) {
       end(number, unconfirmed(to_string(error{failure, outcome.fault->detail})), false, out);
-    else
+    } else {
       wait(number, now + l.pause_ms);
+    }
   }
   pump(destination, now, out);
 }
@@ -432,6 +497,7 @@ std::vector<post> turn_outbox::clear() {
   lanes_.clear();
   retries_.clear();
   open_requests_.clear();
+  parts_.clear();
   return all;
 }
 
@@ -448,6 +514,8 @@ void turn_outbox::audit() const {
     if (u.at == stage::given_up) ++l.given_up;
     charged += u.paid.size;
   }
+  for (const auto& [part, number] : parts_)
+    assert_that(unsent_.contains(number) && unsent_.at(number).part == part, "an outbox finds its questions");
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
   for (const auto& [destination, l] : lanes_) {
     const auto& c = counted[destination];

@@ -65,6 +65,7 @@ struct question_id {
   std::uint64_t conversation = 0; ///< 0: none
   std::uint32_t index = 0;
   explicit operator bool() const noexcept { return conversation != 0; }
+  friend auto operator<=>(const question_id&, const question_id&) = default;
 };
 } // namespace internal
 
@@ -117,7 +118,7 @@ expected<unit> remove_header(envelope& e, const checked_call& call);
 /// Whether the message answers the question of a durable object (protocols/turn/internal/stored_answers.hpp). Such a
 /// message reaches no handler, so the gate lets it pass.
 inline bool is_stored_answer(const envelope& message, const call_header& header) {
-  return header.kind == call_kind::answer && message.kind == message_kind::tell &&
+  return header.kind == call_kind::answer && header.handler == 0 && message.kind == message_kind::tell &&
          message.protocol.name == actors_protocol().name;
 }
 } // namespace internal

@@ -262,6 +262,7 @@ private:
   bool waits_for_link(message_id id);
   void keep_busy_links();
   void drop_repeats(const identity& peer);
+  void tell_of_successor(const identity& node, const receiver& link);
   void note_kept_link(const identity& peer);
   void forget_link(link_id id);
   void peer_up(const identity& peer);

@@ -38,6 +38,8 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
     links_[peer] = std::move(entry);
     requests_.link_up(peer);
   }
+  if (std::ranges::any_of(fx.close, [id](const auto& c) { return c.link == id && c.why == errc::already_exists; }))
+    tell_of_successor(peer, link);
   perform(std::move(fx));
   if (pool_.link_of(peer) == id) {
     directory_.set_relayed(peer, far.marks.is_relayed);
@@ -49,6 +51,16 @@ void router::link_up(link_id id, const receiver& link, const link_peer& far) {
       scope_.out.adverts.insert(scope_.out.adverts.begin(), {{own->wire}, {}, peer, {link}});
   }
   drop_repeats(peer);
+}
+
+/// An earlier copy of a node is back, and gets no link. Its durable engines must still learn of their higher
+/// generations.
+void router::tell_of_successor(const identity& node, const receiver& link) {
+  const auto& known = directory_.adverts();
+  std::vector<bytes> wires;
+  for (const auto& engine : known.engines_of(node))
+    if (const auto* advert = known.engine(engine); generation_of(advert->value) != 0) wires.push_back(advert->wire);
+  if (!wires.empty()) scope_.out.adverts.push_back({std::move(wires), {}, node, {link}});
 }
 
 /// Only the link in use counts. One that was replaced may still hear the clock of the peer's last life.

@@ -8,6 +8,7 @@
 namespace hanse::internal {
 
 class turn_machine;
+class turn_objects;
 
 class durable_engines {
 public:
@@ -55,6 +56,10 @@ expected<unit> with_machine(durable_engine& engine, const std::function<expected
 /// which is then undone.
 expected<unit> run_chore(const node_core& core, const identity& engine,
                          std::function<expected<unit>(turn_machine&)> chore);
+
+/// The same for a change of its objects. `not_found` is no failure for the log, and undoes nothing.
+expected<unit> change_objects(const node_core& core, const identity& engine,
+                              std::function<expected<unit>(turn_objects&)> change);
 
 /// See turn_machine::finish. `done` is called from any thread.
 void finish_engine(durable_engine& engine, std::function<void()> done);

@@ -6,6 +6,7 @@
 #include "hanse/common/control/engine_file.hpp"
 #include "hanse/common/json/json_field.hpp"
 #include "hanse/program/commands/backup.hpp"
+#include "hanse/program/commands/object_states.hpp"
 #include "hanse/program/commands/request_command.hpp"
 
 namespace hanse::app {
@@ -39,17 +40,22 @@ void print_engine_keys(command_context& c, const json& answer) {
   table.print_or(c.out, "no keys");
 }
 
+std::string moment_in(const json& item, const char* key) {
+  return time_text(item.at(key).get<std::uint64_t>(), "%F %T");
+}
+
+std::string tries_in(const json& failed) {
+  return "tries: " + field(failed, "tries") + ", the next at " + moment_in(failed, "next_try_ms");
+}
+
 void print_failed_messages(command_context& c, const json& answer) {
   text_table table{{"time", "number", "source", "receiver", "reason", "body"}};
   for (const auto& m : answer.at("messages"))
     table.add({time_text(m.at("at_ms").get<std::uint64_t>(), "%F %T"), field(m, "number", "set aside"),
                field(m, "source"), field(m, "receiver"), field(m, "reason"),
-               field(m, "body", field(m, "bytes") + " bytes")});
+               m.contains("key") ? "holds the object \"" + field(m, "key") + "\"; " + tries_in(m)
+                                 : field(m, "body", field(m, "bytes") + " bytes")});
   table.print_or(c.out, "no message was set aside");
-}
-
-std::string moment_in(const json& item, const char* key) {
-  return time_text(item.at(key).get<std::uint64_t>(), "%F %T");
 }
 
 void print_object_keys(command_context& c, const json& answer) {
@@ -68,6 +74,9 @@ void print_conversations(command_context& c, const json& answer) {
 
 void print_object(command_context& c, const json& answer) {
   c.out << "state: " << answer.at("state").dump() << '\n';
+  if (const auto failed = answer.find("failed"); failed != answer.end())
+    c.out << "is held by the message " << field(*failed, "number") << "; " << tries_in(*failed) << "; "
+          << field(*failed, "reason") << '\n';
   for (const auto& t : answer.at("timers"))
     c.out << "timer \"" << field(t, "name") << "\": " << field(t, "handler") << " at " << moment_in(t, "due_ms")
           << '\n';
@@ -231,20 +240,24 @@ void add_engine_commands(CLI::App& program, command_context& context) {
   object.add_flag("--erase", "erase", "Erase it with its timers and conversations; no handler runs")
       ->excludes("--end-waiting");
 
-  request_command failed(e, context, "failed", "List the messages that an engine has set aside or given up",
+  add_object_state_commands(e, context);
+
+  request_command failed(e, context, "failed", "List the messages that have failed, or that an engine has given up",
                          "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},
                          print_failed_messages);
   failed.add("ENGINE", "engine", engine_help)->required();
 
   const auto* const number_help = "The message's number, as `hanse engine failed` shows it";
-  request_command retry(e, context, "retry", "Send a given-up message again; one in doubt may then be handled twice",
+  request_command retry(e, context, "retry",
+                        "Try a failed or given-up message again; one in doubt may be handled twice",
                         "hanse engine retry bank 1800000000123456", "send the message again",
                         {{"command", "engine_retry"}}, print_engine_name);
   retry.add("ENGINE", "engine", engine_help)->required();
   retry.add<std::uint64_t>("NUMBER", "number", number_help)->required();
 
-  request_command drop(e, context, "drop", "Erase a given-up message", "hanse engine drop bank 1800000000123456",
-                       "drop the message", {{"command", "engine_drop"}}, print_engine_name);
+  request_command drop(e, context, "drop", "Erase a failed or given-up message",
+                       "hanse engine drop bank 1800000000123456", "drop the message", {{"command", "engine_drop"}},
+                       print_engine_name);
   drop.add("ENGINE", "engine", engine_help)->required();
   drop.add<std::uint64_t>("NUMBER", "number", number_help)->required();
 

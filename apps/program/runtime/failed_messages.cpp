@@ -14,6 +14,7 @@ namespace {
 
 constexpr std::size_t failed_body_shown_max = 4096; ///< bytes; of a larger body, the operator sees only the size
 constexpr std::size_t given_up_per_page = 16;       ///< their list fits a message to an operator's node
+constexpr std::size_t conversations_examined = 64;
 
 json with_failed_body(json item, byte_view body) {
   item["bytes"] = body.size();
@@ -31,6 +32,14 @@ json describe_given_up(const given_up_message& m) {
   return item;
 }
 
+json describe_failed(const failed_object& turn) {
+  auto item = HANSE_MEMBERS(turn, number, key, tries, next_try_ms);
+  item["at_ms"] = turn.number / 1000;
+  item["source"] = turn.sender;
+  item["reason"] = to_string(turn.why);
+  return item;
+}
+
 control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after) {
   json answer{{"messages", json::array()}};
   if (after == 0) {
@@ -42,26 +51,36 @@ control_result list_failed_messages(node& n, const identity& engine, std::uint64
     }
   }
   HANSE_TRY(const auto given_up, given_up_messages(n, engine, after, given_up_per_page));
+  HANSE_TRY(const auto holding, failed_objects(n, engine, after, given_up_per_page));
+  std::map<std::uint64_t, json> by_number;
   for (const auto& m : given_up) {
-    auto item = describe_given_up(m);
-    item["source"] = engine;
-    answer["messages"].push_back(with_failed_body(std::move(item), m.body));
+    by_number[m.number] = with_failed_body(describe_given_up(m), m.body);
+    by_number[m.number]["source"] = engine;
   }
-  if (given_up.size() == given_up_per_page) answer["continue_after"] = given_up.back().number;
+  for (const auto& turn : holding) {
+    by_number[turn.number] = describe_failed(turn);
+    by_number[turn.number]["receiver"] = engine;
+  }
+  while (by_number.size() > given_up_per_page) by_number.erase(std::prev(by_number.end()));
+  for (auto& [number, item] : by_number) answer["messages"].push_back(std::move(item));
+  if (by_number.size() == given_up_per_page) answer["continue_after"] = by_number.rbegin()->first;
   return answer;
 }
 
-expected<std::vector<std::string>> engines_with_given_up_messages(node& n) {
+expected<std::vector<engine_troubles>> troubles_of_engines(node& n) {
   HANSE_TRY(const auto stored, stored_engines(n));
   HANSE_TRY(const auto running, n.local_engines());
-  std::vector<std::string> names;
+  std::vector<engine_troubles> all;
   for (const auto& e : stored) {
-    HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
-    if (first.empty()) continue;
+    auto& troubles = all.emplace_back();
     const auto entry = std::ranges::find(running, e.id, &engine_entry::id);
-    names.push_back(entry == running.end() || entry->name.empty() ? to_string(e.id) : entry->name);
+    troubles.name = entry == running.end() || entry->name.empty() ? to_string(e.id) : entry->name;
+    HANSE_TRY(const auto first, given_up_messages(n, e.id, 0, 1));
+    troubles.has_given_up = !first.empty();
+    HANSE_TRY(troubles.failed, failed_objects(n, e.id, 0, 1));
+    HANSE_TRY(troubles.waiting, waiting_conversations(n, e.id, 0, conversations_examined));
   }
-  return names;
+  return all;
 }
 
 } // namespace hanse::app

@@ -2,18 +2,26 @@
 #pragma once
 
 #include "hanse/actors/given_up.hpp"
+#include "hanse/actors/object_data.hpp"
 #include "hanse/common/control/control_backend.hpp"
 
 namespace hanse::app {
 
 /// Describes a given-up message without its body.
 nlohmann::json describe_given_up(const given_up_message& m);
+nlohmann::json describe_failed(const failed_object& turn);
 
-/// Returns a page of an engine's failed messages: those that were set aside, then those that were given up. `after` is
-/// 0 at first, and then the "continue_after" of the last page.
+/// Returns a page of an engine's failed messages: those that were set aside, then those that were given up or hold
+/// an object. `after` is 0 at first, and then the "continue_after" of the last page.
 control_result list_failed_messages(node& n, const identity& engine, std::uint64_t after);
 
-/// Returns the names of the engines that keep given-up messages, or their identities if they do not run.
-expected<std::vector<std::string>> engines_with_given_up_messages(node& n);
+/// What a durable engine cannot get on with by itself.
+struct engine_troubles {
+  std::string name; ///< its identity if it does not run
+  bool has_given_up = false;
+  std::vector<failed_object> failed;         ///< the oldest one, if any
+  std::vector<waiting_conversation> waiting; ///< the oldest few
+};
+expected<std::vector<engine_troubles>> troubles_of_engines(node& n);
 
 } // namespace hanse::app

@@ -3,6 +3,7 @@
 
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_members.hpp"
+#include "hanse/program/runtime/failed_messages.hpp"
 
 namespace hanse::app {
 
@@ -10,11 +11,12 @@ using nlohmann::json;
 
 namespace {
 
-constexpr std::size_t objects_per_page = 128;      ///< their list fits a message to an operator's node
-constexpr std::size_t conversations_per_page = 12; ///< likewise, although each may wait for a thousand engines
+constexpr std::size_t objects_per_page = 128;           ///< their list fits a message to an operator's node
+constexpr std::size_t conversations_per_page = 6;       ///< likewise, although each may wait for a thousand engines
+constexpr std::size_t state_bytes_per_page = 64 * 1024; ///< then a page takes no further state
 
 json describe_conversation(const waiting_conversation& c) {
-  return HANSE_MEMBERS(c, number, key, handler, since_ms, timeout_at_ms, waits_for);
+  return HANSE_MEMBERS(c, number, key, handler, since_ms, timeout_at_ms, waits_for, unreached);
 }
 
 json describe_kept(const std::vector<stored_object::message>& messages) {
@@ -30,6 +32,22 @@ control_result list_objects(node& n, const identity& engine, const std::string& 
   HANSE_TRY(const auto keys, object_keys(n, engine, prefix, after ? *after + '\1' : "", objects_per_page));
   json answer{{"objects", keys}};
   if (keys.size() == objects_per_page) answer["continue_after"] = keys.back();
+  return answer;
+}
+
+control_result list_object_states(node& n, const identity& engine, const std::string& prefix,
+                                  const std::optional<std::string>& after) {
+  HANSE_TRY(const auto keys, object_keys(n, engine, prefix, after ? *after + '\1' : "", objects_per_page));
+  json answer{{"states", json::array()}};
+  std::size_t size = 0, count = 0;
+  for (; count < keys.size() && size < state_bytes_per_page; ++count) {
+    HANSE_TRY(const auto stored, read_object_state(n, engine, keys[count]));
+    if (stored.empty()) continue;
+    HANSE_TRY(auto state, body_to_json(stored));
+    answer["states"].push_back({{"key", keys[count]}, {"state", std::move(state)}});
+    size += stored.size();
+  }
+  if (count < keys.size() || count == objects_per_page) answer["continue_after"] = keys[count - 1];
   return answer;
 }
 
@@ -53,6 +71,7 @@ control_result show_object(node& n, const identity& engine, const std::string& k
   if (!found.state.empty()) {
     HANSE_TRY(answer["state"], body_to_json(found.state));
   }
+  if (found.failed) answer["failed"] = describe_failed(*found.failed);
   for (const auto& t : found.timers) answer["timers"].push_back(HANSE_MEMBERS(t, name, handler, due_ms));
   for (const auto& c : found.conversations) answer["conversations"].push_back(describe_conversation(c));
   if (erases) {

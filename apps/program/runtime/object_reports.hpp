@@ -9,6 +9,8 @@ namespace hanse::app {
 /// These return a page. `after` is empty or 0 at first, and then the "continue_after" of the last page.
 control_result list_objects(node& n, const identity& engine, const std::string& prefix,
                             const std::optional<std::string>& after);
+control_result list_object_states(node& n, const identity& engine, const std::string& prefix,
+                                  const std::optional<std::string>& after);
 control_result list_conversations(node& n, const identity& engine, std::uint64_t after);
 
 /// Shows an object as it is, and then may end its conversations or erase it. Errors: `not_found`, `engine_down`.

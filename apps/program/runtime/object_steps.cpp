@@ -48,8 +48,14 @@ struct object_step {
   }
 
   expected<unit> postpone() const {
+    HANSE_CHECK(check_keys(step, {"do", "in_line"}));
+    return objects.postpone(step.value("in_line", false));
+  }
+
+  expected<unit> hold_failed() const {
     HANSE_CHECK(check_keys(step, {"do"}));
-    return objects.postpone();
+    objects.hold_failed();
+    return ok();
   }
 
   expected<unit> promise() const {
@@ -115,6 +121,7 @@ const auto& object_steps() {
       {"open_object", &object_step::open},
       {"close_object", &object_step::close},
       {"postpone", &object_step::postpone},
+      {"hold_failed_objects", &object_step::hold_failed},
       {"promise", &object_step::promise},
       {"answer", &object_step::answer},
       {"set_object_timer", &object_step::set_timer},

@@ -209,13 +209,34 @@ control_result engine_set_aside(guarded_engines& engines, control_request& r) {
   return list_failed_messages(h->node(), e.id, after);
 }
 
+/// `List` is list_objects or list_object_states.
+template <auto List>
 control_result engine_objects(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine"), prefix = r.in.text("prefix");
   const auto after = r.in.has("after") ? std::optional{r.in.text("after")} : std::nullopt;
   HANSE_CHECK(r.check());
   const auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
-  return list_objects(h->node(), e.id, prefix, after);
+  return List(h->node(), e.id, prefix, after);
+}
+
+control_result engine_set_states(guarded_engines& engines, control_request& r) {
+  const auto name = r.in.required_text("engine");
+  std::vector<object_state> states;
+  r.in.each("states", [&states](object_reader& item) {
+    auto key = item.text("key");
+    auto state = from_hex(item.required_text("msgpack"));
+    if (!state || !check_values(*state)) return item.problem("msgpack", "expected a value in hexadecimal msgpack");
+    states.push_back({std::move(key), *std::move(state)});
+  });
+  HANSE_CHECK(r.check());
+  auto h = engines.lock();
+  HANSE_TRY(const auto e, record_of(*h, name));
+  auto& host = h->node();
+  h.reset(); // a change waits for the end of the engine's open turn
+  const auto count = states.size();
+  HANSE_CHECK(write_object_states(host, e.id, std::move(states)));
+  return json{{"written", count}};
 }
 
 control_result engine_waiting(guarded_engines& engines, control_request& r) {
@@ -244,9 +265,11 @@ control_result decide_on_given_up(guarded_engines& engines, control_request& r) 
   const auto name = r.in.required_text("engine");
   const auto number = r.in.number("number", 0, wire_number_max, 0);
   HANSE_CHECK(r.check());
-  const auto h = engines.lock();
+  auto h = engines.lock();
   HANSE_TRY(const auto e, record_of(*h, name));
-  HANSE_CHECK(Decide(h->node(), e.id, number));
+  auto& host = h->node();
+  h.reset(); // it may wait for the end of the engine's open turn
+  HANSE_CHECK(Decide(host, e.id, number));
   return json{{"name", e.name}, {"identity", e.id}};
 }
 
@@ -259,7 +282,9 @@ command_table engine_commands(const node_parts& n, guarded_engines& engines) {
           {"stored_engines", command_of(list_stored_engines, engines)},
           {"engine_keys", command_of(engine_keys, engines)},
           {"engine_get", command_of(engine_get, engines)},
-          {"engine_objects", command_of(engine_objects, engines)},
+          {"engine_objects", command_of(engine_objects<list_objects>, engines)},
+          {"engine_states", command_of(engine_objects<list_object_states>, engines)},
+          {"engine_set_states", command_of(engine_set_states, engines)},
           {"engine_waiting", command_of(engine_waiting, engines)},
           {"engine_object", command_of(engine_object, engines)},
           {"engine_set_aside", command_of(engine_set_aside, engines)},

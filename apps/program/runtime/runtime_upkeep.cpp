@@ -157,13 +157,38 @@ json examine_disk(const node_config& config) {
   return failed ? found : with_gauge(std::move(found), "hanse_disk_free_bytes", space.available);
 }
 
-void examine_given_up_messages(const node_parts& n, json& findings) {
-  const auto engines = engines_with_given_up_messages(*n.node);
+/// An object may wait for days by design, so only a question that cannot be delivered is a fault.
+void examine_conversations(const engine_troubles& e, time_ms now, json& findings) {
+  constexpr time_ms unreached_ms = 60'000, unanswered_ms = 3'600'000;
+  const auto is_stuck = [now](const auto& c) { return !c.unreached.empty() && now >= c.since_ms + unreached_ms; };
+  const auto* const advice = "See `hanse engine waiting`. `hanse engine object --end-waiting` ends a wait.";
+  const auto about = [&e](const waiting_conversation& c) { return "the object \"" + c.key + "\" of " + e.name; };
+  if (const auto stuck = std::ranges::find_if(e.waiting, is_stuck); stuck != e.waiting.end())
+    findings.push_back(finding("conversations", false,
+                               about(*stuck) + " has waited for over a minute for " +
+                                   to_short_string(stuck->unreached.front()) + " to take its question",
+                               advice, e.name));
+  else if (!e.waiting.empty() && now >= e.waiting.front().since_ms + unanswered_ms)
+    findings.push_back(
+        as_hint(finding("conversations", false, about(e.waiting.front()) + " has waited for over an hour for an answer",
+                        advice, e.name)));
+}
+
+void examine_durable_engines(const node_parts& n, json& findings) {
+  const auto engines = troubles_of_engines(*n.node);
   if (!engines)
     return findings.push_back(finding("messages", false, to_string(engines.error()), "See the node's log."));
-  for (const auto& name : *engines)
-    findings.push_back(finding("messages", false, name + " has given up messages",
-                               "See `hanse engine failed`, then retry or drop each of them.", name));
+  for (const auto& e : *engines) {
+    const auto* const advice = "See `hanse engine failed`, then retry or drop each of them.";
+    if (e.has_given_up)
+      findings.push_back(finding("messages", false, e.name + " has given up messages", advice, e.name));
+    for (const auto& turn : e.failed)
+      findings.push_back(
+          finding("objects", false,
+                  "failed turns hold objects of " + e.name + ", such as \"" + turn.key + "\": " + to_string(turn.why),
+                  advice, e.name));
+    examine_conversations(e, n.node->services().now_ms(), findings);
+  }
 }
 
 json examine_descriptors(const node_config& config) {
@@ -299,7 +324,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   HANSE_CHECK(examine_backlogs(n, findings));
   HANSE_CHECK(examine_topics(n, findings));
   examine_copies(*engines.lock(), findings);
-  examine_given_up_messages(n, findings);
+  examine_durable_engines(n, findings);
   return json{{"findings", findings}};
 }
 

@@ -143,6 +143,11 @@ class Context:
                 yield GivenUp(m["number"], m["receiver"], m["protocol"], unpack(bytes.fromhex(m["msgpack"])), m["reason"], m["in_doubt"])
             after = page[-1]["number"]
 
+    def hold_failed_objects(self) -> None:
+        """If the handler of an object raises anything but a `hanse.Error`, the engine tries the message again with growing pauses
+        instead of setting it aside. The key's later messages wait meanwhile, and other keys go on. Call it in the constructor."""
+        self._turn().add({"do": "hold_failed_objects"})
+
     def on_given_up(self, *message: Any) -> None:
         """Sends the engine this message whenever it has given up another one. Call it in the constructor."""
         self._turn().add({"do": "on_given_up", "msgpack": pack(message).hex()})

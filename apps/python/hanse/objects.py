@@ -61,8 +61,8 @@ class Conversation:
 
     def then(self, handler: Callable[..., Any], *arguments: Any, timeout: float | None = None) -> None:
         """Names the method that runs exactly once when the wait is over. It takes the object, these arguments, and for each
-        question its result or a `Failure`. A question that is still open after `timeout` seconds, or after seven days, has
-        the failure "in_doubt", because the timeout does not cancel it."""
+        question its result or a `Failure`. A question that is still open after `timeout` seconds, or after seven days, is
+        withdrawn. Its failure is "cancelled" if no handler has taken it, and "in_doubt" if one has, or if its engine is silent."""
         step: Line = {"do": "ask", "questions": self._questions, **self._options,
                 **self._asker._own_call(handler, arguments, len(self._questions))}
         self._asker._add(step if timeout is None else {**step, "timeout_ms": milliseconds(timeout)})
@@ -91,6 +91,11 @@ class Object(Generic[State]):
         """Keeps the message, and handles it again after the object's state has changed, before any newer message. What the
         handler returns now is ignored."""
         self._add({"do": "postpone"})
+
+    def wait_in_line(self) -> None:
+        """As `postpone`, but the message is not tried again while an earlier one waits in line. So a change of the state
+        costs the same however many wait, as they do for a lock."""
+        self._add({"do": "postpone", "in_line": True})
 
     def answer_later(self) -> Promise:
         """Takes the right to answer the message. What the handler returns now is ignored."""

@@ -1,5 +1,8 @@
 // Messages that a turn has taken from their senders and stored without handling them: those that an engine has skipped
 // or an object has postponed. A row is [id, node, envelope], and its key ends with a number that rises with time.
+//
+// The question of an object can also be found by its id, through an empty row whose key is
+//   row_kind::kept_question, asker, conversation, index, the key of the message's row
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
@@ -23,6 +26,10 @@ expected<std::optional<kept_message>> next_kept_message(const turn_rows& rows, c
 
 /// Errors: those of the disk, and of decode_envelope.
 expected<kept_message> read_kept_message(const turn_rows& rows, std::string row, byte_view value);
+
+/// Errors: those of the disk.
+expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, const identity& asker,
+                                                         const question_id& question);
 
 /// Errors: those of the disk.
 expected<unit> erase_kept_message(engine_state& state, const kept_message& kept);

@@ -3,6 +3,8 @@
 //   row_kind::object, key, 0, 'h'           its object_head
 //                             'a', number   a request that it has promised to answer (kept_messages.hpp)
 //                             'p', number   a message that it has postponed (likewise)
+//                             'l', number   the same, if it waits in line
+//                             'f'           the one among these whose turn has failed (failed_turns.hpp)
 //                             'c', sender   how many of those are from this sender
 //                             't', name     the number of the message of this timer, while that is postponed
 //   a timer named 0xff, key, 0, 't', name   an object_message; no name of a user's timer begins with 0xff
@@ -22,6 +24,8 @@ enum class object_part : char {
   head = 'h',
   promise = 'a',
   postponed = 'p',
+  in_line = 'l',
+  failed = 'f',
   postponed_by = 'c',
   timer = 't',
   conversation = 'w',
@@ -34,14 +38,17 @@ std::string object_row(std::string_view key, object_part part, std::string_view 
 std::string object_timer_prefix(std::string_view key);
 std::string object_timer(std::string_view key, object_part part, std::string_view rest = {});
 
-struct object_timer_name {
+struct object_row_name {
   std::string_view key;
   object_part part;
   std::string_view rest;
 };
 
+/// Returns none for a row of another kind.
+std::optional<object_row_name> parse_object_row(std::string_view row);
+
 /// Returns none for the timer of an engine.
-std::optional<object_timer_name> parse_object_timer(std::string_view name);
+std::optional<object_row_name> parse_object_timer(std::string_view name);
 
 struct object_head {
   std::uint64_t born = 0; ///< in microseconds; 0: there is no object, only messages that wait for one
@@ -52,7 +59,7 @@ bytes encode(const object_head& head); ///< empty if there is nothing to store
 expected<object_head> decode_object_head(byte_view value);
 
 struct conversation_row {
-  enum class stage : std::uint8_t { waits, has_enough, was_ended };
+  enum class stage : std::uint8_t { waits, has_enough, was_ended, timed_out };
   enum class heard : std::uint8_t { nothing, answer, error };
 
   std::string key;

@@ -4,12 +4,31 @@
 // durable engine only *accepts* it in its reply, and gives a *stored answer*: a one-way message that commits with a
 // turn, and is repeated until the asker has committed it. A stored answer needs no mark at its receiver, because the
 // conversation takes only the first one.
+//
+// The asker can send *notices* about a question. They look like stored answers without an outcome, so a node of 0.5
+// ignores them. They meet the engine's rules like calls.
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::internal {
+
+/// The numbers travel, in `call_header::handler`.
+enum class question_notice : std::uint8_t {
+  none = 0,
+  inquiry = 1,     ///< asks for the answer again, if the engine has given one
+  recall = 2,      ///< the same, and withdraws the question if it is postponed or skipped
+  placeholder = 3, ///< has the number of a question that was withdrawn on its way, and stands in for it
+};
+
+/// Only an inquiry is not reliable, because the asker repeats it.
+post notice_about(const identity& asked, const question_id& question, question_notice what);
+question_notice notice_in(const envelope& message, const call_header& header);
+bool is_notice(const envelope& message);
+
+/// The outcome of a question that no handler has taken, and none will.
+fault_body withdrawal();
 
 /// Returns the id in the header of a request, whether it is on its way or not. It is empty for any other message.
 question_id question_id_of(const envelope& message);
@@ -22,6 +41,12 @@ std::optional<question_outcome> outcome_of_reply(byte_view body);
 question_outcome outcome_of_fault(byte_view body);
 
 post acceptance_of(const identity& engine, const envelope& question);
+
+/// Whether the reply to a question is the acceptance of an engine that understands notices.
+bool promises_notices(byte_view reply);
+
+post stored_answer(const identity& engine, const identity& asker, const question_id& question,
+                   const question_outcome& outcome);
 
 /// Turns the reply or the fault for a question into a stored answer.
 post as_stored_answer(const post& reply, const question_id& question);

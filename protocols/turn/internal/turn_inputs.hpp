@@ -2,6 +2,7 @@
 // It also counts the turns that did not commit, so that one input cannot end the engine, or its process, for ever.
 #pragma once
 
+#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
 
@@ -34,7 +35,8 @@ struct turn_input {
   bool is_scanned = false;     ///< a timer that `add_due_timers` has found
   bool lacks_pieces = false;   ///< a large message of a durable engine, whose pieces were lost in a restart
   bool is_answer = false;      ///< to the question of an object; it reaches no handler
-  question_id question = {};   ///< set if its answer has to be stored
+  question_id question = {};   ///< set if its answer has to be stored, or if it is a notice
+  question_notice notice = {}; ///< about `question`; it reaches no handler either
 
   /// Takes from the header of `in` all that the machine needs.
   void read_header();

@@ -7,7 +7,8 @@
 //   when `wakes` is set:       while (auto in = begin_next()) { get, put, send, …; commit or abort }
 //
 // Messages, timers, events and notices are all a turn_input, and pass the same rules. An input that needs no handler
-// (a repetition, an answer to an object, or one that is set aside) gets a turn that the machine ends itself.
+// (a repetition, an answer, a notice about a question, or one that is set aside) gets a turn that the machine ends
+// itself.
 //
 // actors/turns/durable_engine.hpp runs the machine in a node, and describes the functions that have no comment here.
 #pragma once
@@ -18,6 +19,7 @@
 #include "hanse/protocols/turn/internal/child_rows.hpp"
 #include "hanse/protocols/turn/internal/commit_queue.hpp"
 #include "hanse/protocols/turn/internal/engine_state.hpp"
+#include "hanse/protocols/turn/internal/given_answers.hpp"
 #include "hanse/protocols/turn/internal/sender_marks.hpp"
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
@@ -118,6 +120,7 @@ public:
   expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> chore);
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
+  const turn_outbox& outbox() const noexcept { return outbox_; }
   bool may_work() const; ///< a turn may begin, or that of an actor's constructor may go on
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
   bool is_closed() const noexcept { return life_ == life::closed; }
@@ -168,6 +171,7 @@ private:
   bool is_cleared(turn_input& input);
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
+  expected<unit> answer_notice(const turn_input& notice);
   expected<inbound> for_handlers(inbound in, const admission&) const;
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input input);
@@ -185,12 +189,14 @@ private:
   void undo_writes();
   void fail(turn_input input, const error& why, bool may_retry);
   void postpone(const turn_input& timer);
+  void hold(turn_input input, const std::string& key, const error& why);
   void set_aside(turn_input input, const error& why);
   void end_without_handler(const error& why);
   void keep_input(const error& why);
   void answer_turn(post p);
 
   expected<unit> prepare(post& p) const;
+  void send_first(post message);
   void send_after_commit(post p, const turn_cause& caused_by = {});
   void after_commit(commit_queue::item later);
   void release(commit_queue::item item);
@@ -219,13 +225,12 @@ private:
   turn_outbox outbox_{rows_, header_, now(), config_.limits,
                       [this](const identity& asker) { return account_of_asker(asker); }};
   turn_timers timers_{state_, inputs_, now_us_};
-  turn_objects objects_{rows_,
-                        header_,
-                        state_,
-                        timers_,
-                        now_us_,
-                        config_.limits.postponed_messages,
-                        [this](post p) { send(std::move(p)); }};
+  conversations waits_{rows_, state_, timers_, outbox_, now_us_, [this](post p) { send_first(std::move(p)); }};
+  turn_objects objects_{
+      rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
+        send(std::move(p));
+      }};
+  given_answers given_{rows_, config_.quota_bytes};
   waiting_callers callers_{rows_, config_.limits.waiting_callers};
   sender_marks marks_{rows_, config_.limits.durable_senders};
   idempotency_table keys_{config_.limits};

@@ -5,17 +5,22 @@
 #pragma once
 
 #include "hanse/protocols/turn/internal/conversations.hpp"
+#include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 
 namespace hanse::internal {
+
+/// Returns the first message that an object has postponed or put in line, whose number is above `after`.
+expected<std::optional<kept_message>> next_waiting_message(const turn_rows& rows, std::string_view key,
+                                                           std::uint64_t after);
 
 /// All functions write to the open turn, and can fail with the errors of the disk. Not thread-safe.
 class turn_objects {
 public:
   /// `send` takes what the turn sends.
-  turn_objects(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, const time_us& now,
-               limit postponed, std::function<void(post)> send)
-      : rows_(rows), header_(header), state_(state), timers_(timers), now_us_(now),
+  turn_objects(turn_rows& rows, engine_header& header, engine_state& state, turn_timers& timers, conversations& waits,
+               const time_us& now, limit postponed, std::function<void(post)> send)
+      : rows_(rows), header_(header), state_(state), timers_(timers), waits_(waits), now_us_(now),
         postponed_max_(std::move(postponed)), send_(std::move(send)) {}
 
   // --- for handlers ---
@@ -33,8 +38,12 @@ public:
   expected<unit> ask(conversation_plan plan);
   expected<std::uint64_t> promise(); ///< returns a number for `answer`, which is 0 if no caller waits
 
-  /// Keeps the turn's message until the object's state changes. Errors: as above, `rate_limited`, `table_full`.
-  expected<unit> postpone();
+  /// Keeps the turn's message until the object's state changes. Of those that are `in_line`, only the first is tried.
+  /// Errors: as above, `rate_limited`, `table_full`.
+  expected<unit> postpone(bool in_line = false);
+
+  /// From now on, a turn that fails holds its key.
+  void hold_failed() noexcept { holds_failed_ = true; }
 
   /// `close` erases the object with its timers and conversations, and breaks its promises.
   expected<unit> done();
@@ -54,7 +63,7 @@ public:
 
   /// Returns the message for which a timer of an object stands, if there still is one. `own` is any message of the
   /// engine to itself.
-  expected<std::optional<inbound>> fire(const object_timer_name& timer, byte_view body, const inbound& own);
+  expected<std::optional<inbound>> fire(const object_row_name& timer, byte_view body, const inbound& own);
 
   /// Erases the postponed message that the turn has handled.
   expected<unit> finish_turn();
@@ -63,7 +72,26 @@ public:
   bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
   bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed; }
 
+  /// Returns the key that the open turn holds if it fails. A caller gets an error that was foreseen at once, but nobody
+  /// waits for that of a timer or a continuation.
+  std::optional<std::string> key_to_hold(bool is_unforeseen) const;
+
+  /// Keeps the message of a turn that has failed before, and is open again. If this fails with `rate_limited` or
+  /// `table_full`, it has written nothing.
+  expected<unit> hold(const std::string& key, const error& why);
+
+  /// Erases a message that waits for the object with this key.
+  expected<unit> take_back(std::string_view key, const kept_message& kept);
+
+  // --- for operators ---
+
   conversations& waits() noexcept { return waits_; }
+
+  /// Tries the message of a failed turn at once, or refuses it. Errors: `not_found`.
+  expected<unit> decide_on_failed(std::uint64_t number, bool tries_again);
+
+  /// Replaces the state of an object, or makes one. Errors: those of `open` and `close`.
+  expected<unit> set_state(std::string_view key, bytes state);
 
   /// Erases an object as `done` does, and refuses its postponed messages. Errors: `not_found`.
   expected<unit> erase(std::string_view key);
@@ -89,29 +117,32 @@ private:
     std::optional<open_object> object = {};
     std::optional<kept_message> retried = {}; ///< the postponed message that this turn tries again
     std::string retried_key = {};
-    bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false;
+    bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false, has_failed = false;
   };
 
   expected<open_object> load(std::string_view key) const;
   void store(const open_object& object);
   expected<open_object*> living();
   object_message message_of(const open_object& object, std::string handler, bytes arguments) const;
-  expected<unit> keep_postponed(open_object& object);
+  expected<std::uint64_t> keep_postponed(open_object& object, object_part part);
   expected<std::uint32_t> count_postponed(std::string_view key, const identity& sender, int change);
+  expected<std::optional<kept_message>> next_to_try(std::string_view key, std::uint64_t after) const;
   expected<std::optional<inbound>> next_postponed(std::string_view key, byte_view cursor);
   expected<unit> erase_belongings(open_object& object);
   expected<unit> erase_postponed(std::string_view key, const kept_message& kept);
   expected<std::string> row_of_postponed_timer(const kept_message& kept) const;
   expected<unit> retry_postponed(std::string_view key, std::uint64_t after);
+  expected<unit> release(std::string_view key, std::uint64_t number);
 
   turn_rows& rows_;
   engine_header& header_;
   engine_state& state_;
   turn_timers& timers_;
+  conversations& waits_;
   const time_us& now_us_;
   const limit postponed_max_;
   const std::function<void(post)> send_;
-  conversations waits_{rows_, state_, timers_};
+  bool holds_failed_ = false;
   object_turn turn_;
 };
 

@@ -8,6 +8,9 @@
 // Each destination has a lane with a window of its own. After a failure the window is one message, so a dead receiver
 // takes up next to nothing of what the router has for all.
 //
+// A withdrawn question that may have arrived leaves a placeholder with its number (stored_answers.hpp). So its receiver
+// can tell whether it has had the question, and never takes a late copy.
+//
 // All outboxes of a node share a little memory for bodies. Further bodies stay on the disk until they are sent.
 //
 // The engine chooses where its calls go, so a call takes the share of its destination. An answer takes the share of
@@ -15,6 +18,7 @@
 // any number of destinations. Once it has caused more than its share, its messages leave a quarter to the others.
 #pragma once
 
+#include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
 #include "hanse/protocols/wire/message_clock.hpp"
@@ -48,10 +52,10 @@ struct turn_cause {
 struct ended_message {
   post message; ///< as it was added; its id is its number
   answer outcome;
-  bool is_given_up = false; ///< if so, call `release` when the next commit is durable
-  bool is_question = false; ///< if so, it stays stored until `erase_rows`, which commits with its outcome
-  bool is_dropped = false;  ///< by an operator
-  identity cause = {};      ///< the other node that has caused it
+  bool is_given_up = false;  ///< if so, call `release` when the next commit is durable
+  question_id question = {}; ///< a question stays stored until `erase_rows`, which commits with its outcome
+  bool is_dropped = false;   ///< by an operator
+  identity cause = {};       ///< the other node that has caused it
 };
 
 struct outbox_effects {
@@ -89,6 +93,13 @@ public:
   void expect_answer(const envelope& request, const question_id& question, const turn_cause& cause, time_us now);
   bool expects_answer(const identity& caller, message_id request) const;
 
+  bool has_question(const identity& asked, const question_id& question) const;
+  bool has_answer(const identity& asker, const question_id& question) const;
+
+  /// Sends a question no more, and frees its room. Returns whether it may have arrived. If it turns out later that it
+  /// has not, it ends with `withdrawal`. Errors: those of the disk.
+  expected<bool> withdraw(const identity& asked, const question_id& question);
+
   /// Erases the rows of a message that has ended.
   void erase_rows(const envelope& message);
 
@@ -115,6 +126,13 @@ public:
 
 private:
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
+  enum class role : std::uint8_t { question, answer, recall };
+  struct question_part {
+    identity peer;
+    question_id question;
+    role is = role::question;
+    friend auto operator<=>(const question_part&, const question_part&) = default;
+  };
   struct charge {
     quota<>* to = nullptr; ///< null if a message that must be stored has exceeded all shares
     identity user = {};
@@ -126,8 +144,8 @@ private:
   };
   struct unsent {
     post message; ///< `sent_ms` is when its turn ended
-    charge paid;
-    account holder; ///< in the limits of all outboxes
+    charge paid = {};
+    account holder = {}; ///< in the limits of all outboxes
     std::size_t body_size = 0;
     bool is_on_disk = false; ///< `message` has only the header of its body
     bool is_numbered = true;
@@ -137,6 +155,9 @@ private:
     std::size_t piece_bytes = 0;  ///< the same for `sent_piece_bytes`
     bool is_dropped = false;      ///< by an operator
     bool has_cause_row = false;
+    bool is_needless = false; ///< a recall whose question has never arrived
+    /// A placeholder remains the question until the last copy of that has an outcome.
+    std::optional<question_part> part = {};
   };
   struct open_answer {
     std::uint64_t number = 0; ///< of the answer that is stored in its place
@@ -162,6 +183,8 @@ private:
   void leave_window(unsent& u);
   post whole(const unsent& u, outbox_effects& out) const;
   void insert(post message, const turn_cause& cause);
+  void pay_for(unsent& u, const turn_cause& cause);
+  void forget_part(unsent& u);
   void erase(std::uint64_t number);
   void wait(std::uint64_t number, time_ms until);
   bool is_overdue(const envelope& e, time_ms now) const;
@@ -178,7 +201,8 @@ private:
   std::map<identity, lane> lanes_;
   std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
-  std::map<identity, caused_calls> caused_; ///< by node
+  std::map<question_part, std::uint64_t> parts_; ///< their numbers
+  std::map<identity, caused_calls> caused_;      ///< by node
   quota<> outbox_shares_, reserve_;
 };
 

@@ -13,6 +13,7 @@ namespace hanse::internal {
 
 /// The letters are stored.
 enum class row_kind : char {
+  failed = 'F',       ///< see failed_turns.hpp
   header = 'a',       ///< engine_header
   given_up = 'b',     ///< number -> time, reason, envelope
   cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
@@ -37,6 +38,8 @@ enum class row_kind : char {
   value = 'v',
   waiting_caller = 'w', ///< request, caller -> node, envelope
   set_aside = 'x',      ///< slot -> set_aside_message
+  given_answer = 'y',   ///< see given_answers.hpp
+  kept_question = 'z',  ///< see kept_messages.hpp
 };
 
 inline std::string row_key(row_kind kind, std::string_view rest = {}) {
