@@ -409,7 +409,7 @@ void directory::pass_on(const bytes& wire, const identity& from) {
   auto of_peer = std::ranges::find(news_, from, &advert_news::except);
   if (of_peer == news_.end()) of_peer = news_.insert(of_peer, {{}, from});
   of_peer->wires.push_back(wire);
-  if (!from || of_peer->wires.size() >= shared_adverts_max) news_at_ = scope_.now(); // the operator waits for this
+  if (!from || of_peer->wires.size() >= gathered_news_max) news_at_ = scope_.now(); // the operator waits for its own
 }
 
 std::optional<time_ms> directory::next_timer() const {

@@ -53,6 +53,9 @@ inline constexpr std::size_t checked_at_once = 4;
 inline constexpr std::size_t unchecked_bytes_max = 1 << 20; ///< of adverts that wait
 /// How long new adverts are collected before they are passed on, at least. Longer: fewer frames, slower news.
 inline constexpr std::uint32_t gather_news_ms = 50;
+/// So many new adverts from one peer are passed on at once. Calls to a neighbour wait behind them until it has verified
+/// all of them.
+inline constexpr std::size_t gathered_news_max = 16;
 
 /// The traffic of a link since it came up, and the messages that wait to be signed and sent.
 struct link_load {
