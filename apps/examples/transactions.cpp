@@ -1,6 +1,8 @@
-// The transactions of transactions.hpp on three simulated nodes that crash. Usage: transactions [SEEDS [FIRST]]
+// The transactions of transactions.hpp on three simulated nodes that crash, and whose operator ends waits.
+// Usage: transactions [SEEDS [FIRST]]
 #include "transactions.hpp"
 
+#include <hanse/actors/object_data.hpp>
 #include <hanse/test/world.hpp>
 
 #include <iostream>
@@ -31,6 +33,14 @@ bool is_serializable(std::map<std::string, attempt> left) {
   return true;
 }
 
+void end_any_wait(world& w) {
+  const auto executor = w.key("executor").identity();
+  const auto waiting = hanse::waiting_conversations(w["front"], executor);
+  if (waiting && !waiting->empty() && w.number_fault("end of a wait")) // it may end by itself meanwhile
+    static_cast<void>(
+        hanse::end_conversation(w["front"], executor, waiting->at(w.random().below(waiting->size())).number));
+}
+
 void transactions_are_serializable(world& w) {
   std::map<std::string, hanse::identity> shards;
   for (const std::string name : {"north", "south"}) {
@@ -53,6 +63,7 @@ void transactions_are_serializable(world& w) {
     const auto to = w["client"].remote<executor_actor>(w.key("executor").identity(), {.reliable = true});
     found = w.call<texts>(to, run_atom_v, "t" + std::to_string(i), rows);
     w.run_for(w.random().below(200));
+    if (w.random().below(4) == 0) end_any_wait(w);
     const std::string node = std::array{"front", "north", "south"}[w.random().below(3)];
     if (w.random().below(3) != 0 || !w.number_fault("crash of " + node)) continue;
     w.crash(node);
@@ -61,8 +72,15 @@ void transactions_are_serializable(world& w) {
   }
   for (const auto& [name, a] : attempts) {
     w.run_until([&found = a.found] { return found->has_value(); }, 600'000);
-    w.expect(*a.found && **a.found, "the client gets the result of each transaction");
+    w.expect(*a.found && (**a.found || hanse::to_hanse((*a.found)->error()).code == hanse::errc::cancelled),
+             "each transaction has a result, or is cancelled");
   }
+  std::erase_if(attempts, [](const auto& entry) { return !**entry.second.found; });
+  auto& [rows, found] = attempts["last"] = {{"a", "b", "c", "d", "e"}, {}};
+  w.work_for("client");
+  const auto to = w["client"].remote<executor_actor>(w.key("executor").identity(), {.reliable = true});
+  found = w.call<texts>(to, run_atom_v, std::string{"last"}, rows);
+  w.expect(w.run_until([&answer = found] { return answer->has_value(); }) && **found, "no row stays locked");
   w.expect(is_serializable(attempts), "the transactions are serializable");
 }
 

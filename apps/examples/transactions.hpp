@@ -1,6 +1,5 @@
-// Serializable transactions over shards, by two-phase locking. Each transaction and each row is a durable object, so a
-// crash at any point loses no lock and repeats no write. A transaction writes its name into its rows, and returns the
-// names that it has found there.
+// Serializable transactions over shards, by two-phase locking. Transactions and rows are durable objects, so no crash
+// loses a lock or repeats a write. A transaction writes its name into its rows, and returns the names that were there.
 #pragma once
 
 #include <hanse/actors/objects.hpp>
@@ -17,6 +16,7 @@ CAF_END_TYPE_ID_BLOCK(transaction_types)
 namespace transactions {
 
 using texts = std::vector<std::string>;
+using outcomes = std::vector<hanse::expected<hanse::unit>>;
 using executor_actor = caf::typed_actor<caf::result<texts>(run_atom, std::string name, texts rows)>;
 using shard_actor =
     caf::typed_actor<caf::result<std::string>(lock_atom, std::string row, std::string transaction),
@@ -43,10 +43,8 @@ struct shard {
   static shard_actor::behavior_type make_behavior() {
     return hanse::object_behavior<shard_actor>(
         [](hanse::object<row>& r, lock_atom, const std::string& transaction) {
-          if (r->holder.empty())
-            r->holder = transaction;
-          else
-            r.wait_in_line();
+          if (r->holder.empty()) r->holder = transaction;
+          if (r->holder != transaction) r.wait_in_line();
           return r->value;
         },
         [](hanse::object<row>& r, unlock_atom, const std::string& transaction, bool writes) {
@@ -82,7 +80,9 @@ public:
           t->found.push_back(*value);
           lock_next(t);
         },
-        [](hanse::object<transaction>& t, unlocked_atom, bool wrote, const std::vector<hanse::expected<hanse::unit>>&) {
+        [this](hanse::object<transaction>& t, unlocked_atom, bool wrote, const outcomes& unlocks) {
+          for (const auto& u : unlocks) // an operator has ended the wait, or a shard was away for a week
+            if (u.code() == hanse::errc::cancelled || u.code() == hanse::errc::in_doubt) return unlock_all(t, wrote);
           if (wrote)
             t->client.send(t->found);
           else

@@ -34,11 +34,15 @@ struct habits {
   std::function<void(talk_object&, const std::string&)> on_word = {};
   bool has_continuation = true;
   bool continuation_throws = false;
+  bool holds_failed = false;
   int starts = 0;
 };
 
 struct talker {
-  talker(talker_actor::pointer, const durable_context&, habits* h) : h(h) { ++h->starts; }
+  talker(talker_actor::pointer, const durable_context& context, habits* h) : h(h) {
+    ++h->starts;
+    if (h->holds_failed) context.hold_failed_objects();
+  }
 
   talker_actor::behavior_type make_behavior() const {
     const auto on_word = [h = h](talk_object& o, run_atom, const std::string& word) {
@@ -237,14 +241,103 @@ TEST_CASE("a caller that is no object waits through a restart, and a repetition 
   CHECK(t.text_of(second) == "released");
 }
 
-TEST_CASE("a timeout cancels nothing, and the late answer reaches neither the object nor its successor") {
+TEST_CASE("a question to a silent engine is in doubt after its timeout, and leaves nothing behind") {
   talkers t;
   t.w.crash("b");
   t.say("a", "ask b briefly");
+  t.w.run_for(7000);
+  CHECK(t.say("a", "") == "<in_doubt>");
+  t.w.run_for(60'000);
+  t.w.restart("b");
+  t.w.run_for(60'000);
+  CHECK(read_object(t.w["b"], id_of(t.w, "b"), "k").code() == errc::not_found);
+  CHECK(given_up_messages(t.w["a"], id_of(t.w, "a"))->empty());
+}
+
+TEST_CASE("a postponed question is withdrawn however its wait ends, and before the asker's next message") {
+  for (const std::string end : {"timeout", "enough", "done"}) {
+    CAPTURE(end);
+    talkers t;
+    t.more = [&](talk_object& o, const std::string& word) {
+      if (word == "timeout") t.ask(o, "b", "when open x").within(5s).then(heard_atom_v);
+      if (word == "enough") o.enough(1, t.ask(o, "b", "when open x"), t.ask(o, "b", "")).then(heard_atom_v);
+      if (word == "wait") t.ask(o, "b", "when open x").then(heard_atom_v);
+      if (word == "open") t.ask(o, "b", "+open").then(heard_atom_v);
+      if (word == "open" && end == "done") o.done();
+    };
+    t.say("a", end == "done" ? "wait" : end);
+    t.w.run_for(6000);
+    CHECK(t.say("a", "") == (end == "timeout" ? "<cancelled>" : end == "enough" ? "<in_doubt><>" : ""));
+    t.say("a", "open");
+    CHECK(t.say("b", "") == "open");
+    t.say("b", "done");
+    CHECK(t.bytes_at("b") == 0);
+  }
+}
+
+TEST_CASE("among a thousand that wait in line, a handover runs three handlers") {
+  talkers t;
+  int runs = 0;
+  std::string holders;
+  t.more = [&](talk_object& o, const std::string& word) {
+    ++runs;
+    if (word == "unlock") return o->log.clear();
+    if (!o->log.empty()) return o.wait_in_line();
+    holders += o->log = word;
+  };
+  t.say("a", "first ");
+  for (int node = 0, waiting = 0; waiting < 1000; ++node) { // each node gets half of the free places
+    const auto name = "caller " + std::to_string(node);
+    const auto to = t.w.start(name).node->remote<talker_actor>(id_of(t.w, "a"), reliably);
+    for (const auto end = std::min(waiting + (512 >> node), 1000); waiting < end; ++waiting)
+      compat::anon_send(to, run_atom_v, "k", std::to_string(waiting) + ' ');
+    t.w.run_for(10'000);
+  }
+  REQUIRE(read_object(t.w["a"], id_of(t.w, "a"), "k")->postponed.size() == 1000);
+  runs = 0;
+  for (int i = 0; i < 3; ++i) t.say("a", "unlock");
+  CHECK(runs == 9);
+  CHECK(holders == "first 0 1 2 ");
+}
+
+TEST_CASE("a failed turn holds its key through a restart, until it succeeds or an operator drops it") {
+  for (const bool is_dropped : {false, true}) {
+    talkers t;
+    bool is_mended = false;
+    t.more = [&](talk_object& o, const std::string&) {
+      if (!is_mended) throw std::runtime_error{"a bug"};
+      o->log += "1";
+    };
+    t.a.holds_failed = true;
+    reboot(t.w, "a");
+    const auto a = id_of(t.w, "a");
+    const auto first = t.call("a", "fragile");
+    t.w.run_for(5000);
+    const auto second = t.call("a", "+2");
+    t.w.run_for(120'000);
+    reboot(t.w, "a");
+    CHECK(t.say("a", "+x", "other") == "x");
+    const auto failed = *failed_objects(t.w["a"], a);
+    REQUIRE(failed.size() == 1);
+    CHECK(failed[0].tries == 11);
+    CHECK(failed[0].next_try_ms > t.w.wall_ms() + 30'000);
+    CHECK(mentions(read_object(t.w["a"], a, "k")->failed->why.detail, "a bug"));
+    is_mended = true;
+    REQUIRE((is_dropped ? drop_given_up : send_again)(t.w["a"], a, failed[0].number));
+    t.w.run_for(5000);
+    CHECK(mentions(t.text_of(first), is_dropped ? "an operator has dropped it" : "1"));
+    CHECK(t.text_of(second) == (is_dropped ? "2" : "12"));
+    CHECK(send_again(t.w["a"], a, failed[0].number).code() == errc::not_found);
+    for (const auto* key : {"k", "other"}) t.say("a", "done", key);
+    CHECK(t.bytes_at("a") == 0);
+  }
+}
+
+TEST_CASE("the late answer to a question reaches neither the object nor its successor") {
+  talkers t;
+  t.say("a", "ask b briefly");
   t.w.run_for(6000);
   CHECK(t.say("a", "") == "<in_doubt>");
-  t.w.restart("b");
-  t.w.run_for(40'000);
   CHECK(read_object(t.w["b"], id_of(t.w, "b"), "k")->promised.size() == 1);
   t.say("a", "done");
   t.more = [&](talk_object& o, const std::string& word) {

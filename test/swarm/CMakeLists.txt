@@ -1,4 +1,4 @@
-# The swarm test of durable engines.
+# The swarm tests of durable engines, and of their conversations.
 add_executable(swarm bank.cpp features.cpp judge.cpp main.cpp)
 target_include_directories(swarm PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(swarm PRIVATE hanse::test hanse_build_options)
@@ -7,6 +7,12 @@ add_test(NAME sim_swarm COMMAND swarm 30 1)
 set_tests_properties(sim_swarm PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 60)
 add_test(NAME sim_swarm_refused_pieces COMMAND swarm 1 2806968941345) # a node has no room for the pieces of its own message
 set_tests_properties(sim_swarm_refused_pieces PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+add_executable(conversations conversations.cpp)
+target_include_directories(conversations PRIVATE ${PROJECT_SOURCE_DIR}/test)
+target_link_libraries(conversations PRIVATE hanse::test hanse_build_options)
+hanse_compile_quickly(conversations)
+add_test(NAME sim_conversations COMMAND conversations 40 1)
+set_tests_properties(sim_conversations PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_swarm_new_seeds COMMAND swarm ${new_seeds} ${HANSE_FIRST_SEED})

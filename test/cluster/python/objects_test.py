@@ -75,6 +75,24 @@ class Door:
         door.state = 2 if is_open else 1
 
 
+class Tanks:
+    is_broken = False
+
+    def __init__(self, context):
+        context.hold_failed_objects()
+
+    def pour(self, caller, tank: hanse.Object[list[int]], amount: int):
+        if Tanks.is_broken and amount == 1:
+            raise OSError("the valve is stuck")
+        if amount < 0:
+            raise hanse.Error("bad_value", "it only pours in")
+        tank.state.append(amount)
+        return tank.state
+
+    def drain(self, caller, tank: hanse.Object[list[int]]):
+        return tank.state.pop() if tank.state else tank.wait_in_line()
+
+
 class Liar:
     def take(self, caller, key, amount):
         return "no"
@@ -138,6 +156,31 @@ class ObjectsTest(NodeTest):
         now, one, other = await supply.look()
         self.assertLess(abs(now - time.time()), 60)
         self.assertNotEqual(one, other)
+
+    async def test_a_failed_turn_holds_its_key_and_the_operator_sees_it(self):
+        tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
+        Tanks.is_broken = True
+        with self.assertLogs("hanse"):
+            self.assertEqual((await self.error_of(tanks.pour("north", -1))).code, "bad_value")
+            calls = [asyncio.ensure_future(tanks.pour("north", amount)) for amount in (1, 2)]
+            self.assertEqual(await tanks.pour("south", 3), [3])
+            self.assertRegex(await self.shell("engine", "failed", "tanks"), 'the valve is stuck.*holds the object "north"')
+            self.assertIn("failed turns hold objects of tanks", await self.shell("node", "doctor", fails=False))
+        Tanks.is_broken = False
+        self.assertEqual(await asyncio.gather(*calls), [[1], [1, 2]])
+
+    async def test_an_operator_exports_states_and_sets_them_which_wakes_those_in_line(self):
+        tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
+        calls = [asyncio.ensure_future(tanks.drain("north")) for _ in range(2)]
+        await tanks.pour("south", 2**63)
+        exported = await self.shell("engine", "states", "tanks")
+        self.assertEqual(exported, '{"key":"south","state":[9223372036854775808]}\n')
+        lines = '{"key": "north", "state": [1, 2, 3]}\n' + exported.replace("south", "west")
+        self.assertIn("line 3", await self.shell("engine", "set-states", "tanks", "-", given=lines + "{}", fails=True))
+        self.assertEqual(await self.shell("engine", "states", "tanks"), exported)
+        await self.shell("engine", "set-states", "tanks", "-", given=lines)
+        self.assertEqual(await asyncio.gather(*calls), [3, 2])
+        self.assertEqual(await tanks.drain("west"), 2**63)
 
     async def test_a_callers_question_for_a_description_is_no_undone_turn(self):
         await self.node.remote(await self.open_supply("stock")).look()

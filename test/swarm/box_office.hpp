@@ -1,0 +1,184 @@
+// The engines of conversations.cpp. Each visit at the desk is an object that locks a seat of the hall, and unlocks it
+// whatever the outcome was. Both engines book what they do in their stores.
+#pragma once
+
+#include <hanse/hanse.hpp>
+
+#include <set>
+
+namespace box_office {
+
+struct plan {
+  std::uint64_t number = 0;
+  hanse::identity hall;
+  std::string seat;
+  std::uint32_t timeout_ms = 0; ///< 0: the usual one
+  std::uint32_t stay_ms = 0;    ///< between the lock and the unlock
+  std::uint32_t luggage_bytes = 0;
+  bool takes_any = false; ///< it also asks for a standing place, and the first answer is enough
+
+  friend bool inspect(auto& f, plan& x) {
+    return f.object(x).fields(f.field("number", x.number), f.field("hall", x.hall), f.field("seat", x.seat),
+                              f.field("timeout_ms", x.timeout_ms), f.field("stay_ms", x.stay_ms),
+                              f.field("luggage_bytes", x.luggage_bytes), f.field("takes_any", x.takes_any));
+  }
+};
+
+} // namespace box_office
+
+CAF_BEGIN_TYPE_ID_BLOCK(box_office_types, caf::first_custom_type_id)
+CAF_ADD_TYPE_ID(box_office_types, (box_office::plan))
+CAF_ADD_ATOM(box_office_types, box_office, visit_atom)
+CAF_ADD_ATOM(box_office_types, box_office, lock_atom)
+CAF_ADD_ATOM(box_office_types, box_office, locked_atom)
+CAF_ADD_ATOM(box_office_types, box_office, leave_atom)
+CAF_ADD_ATOM(box_office_types, box_office, unlock_atom)
+CAF_ADD_ATOM(box_office_types, box_office, unlocked_atom)
+CAF_ADD_ATOM(box_office_types, box_office, stand_atom)
+CAF_ADD_ATOM(box_office_types, box_office, store_atom)
+CAF_ADD_ATOM(box_office_types, box_office, note_atom)
+CAF_ADD_ATOM(box_office_types, box_office, sweep_atom)
+CAF_ADD_ATOM(box_office_types, box_office, glance_atom)
+CAF_END_TYPE_ID_BLOCK(box_office_types)
+
+namespace box_office {
+
+using hall_actor = caf::typed_actor<
+    caf::result<void>(lock_atom, std::string, std::uint64_t, caf::byte_buffer),
+    caf::result<void>(unlock_atom, std::string, std::uint64_t), caf::result<void>(stand_atom),
+    caf::result<void>(store_atom, std::string, std::uint32_t), caf::result<void>(note_atom, std::string, std::uint64_t),
+    caf::result<void>(sweep_atom, std::string), caf::result<void>(glance_atom, std::string, std::uint64_t)>;
+using desk_actor =
+    caf::typed_actor<caf::result<void>(visit_atom, std::string, plan), caf::result<void>(store_atom, std::string, plan),
+                     caf::result<void>(note_atom, plan)>;
+
+} // namespace box_office
+
+HANSE_PROTOCOL(box_office::hall_actor, "hall/1.0")
+HANSE_PROTOCOL(box_office::desk_actor, "desk/1.0")
+
+namespace box_office {
+
+/// What the hall and the test share, outside of the turns.
+struct outside {
+  std::set<std::string> broken_seats; ///< their handlers throw
+  std::uint64_t lock_runs = 0, sweeps = 0;
+  std::set<std::uint64_t> glances;
+};
+
+struct seat {
+  std::uint64_t holder = 0, last_note = 0;
+  caf::byte_buffer stored;
+
+  friend bool inspect(auto& f, seat& x) {
+    return f.object(x).fields(f.field("holder", x.holder), f.field("last_note", x.last_note),
+                              f.field("stored", x.stored));
+  }
+};
+
+class hall {
+public:
+  hall(hall_actor::pointer, hanse::durable_context context, outside* world)
+      : context_(std::move(context)), world_(world) {}
+
+  hall_actor::behavior_type make_behavior() {
+    context_.hold_failed_objects();
+    using object = hanse::object<seat>;
+    return hanse::object_behavior<hall_actor>(
+        [this](object& s, lock_atom, std::uint64_t visit, const caf::byte_buffer&) {
+          ++world_->lock_runs;
+          touch(s);
+          if (s->holder != 0) return s.wait_in_line();
+          s->holder = visit;
+          book("locked/", visit);
+        },
+        [this](object& s, unlock_atom, std::uint64_t visit) {
+          touch(s);
+          if (s->holder == visit) s->holder = 0;
+        },
+        [](stand_atom) {}, [](object& s, store_atom, std::uint32_t size) { s->stored.resize(size); },
+        [this](object& s, note_atom, std::uint64_t number) {
+          touch(s);
+          book(number > s->last_note ? "noted/" : "noted late/", number);
+          s->last_note = number;
+        },
+        [this](object& s, sweep_atom) {
+          touch(s);
+          ++world_->sweeps;
+          s.set_timer("sweep", std::chrono::seconds{2}, sweep_atom_v);
+        },
+        [this](object& s, glance_atom, std::uint64_t number) {
+          if (s->holder != 0) return s.postpone();
+          world_->glances.insert(number);
+        });
+  }
+
+private:
+  void touch(const hanse::object<seat>& s) const {
+    if (world_->broken_seats.contains(s.key())) throw std::runtime_error{"the seat is broken"};
+  }
+
+  void book(const char* column, std::uint64_t number) const {
+    const auto key = hanse::numbered_key(column, number);
+    context_.store().put(key, context_.store().get<std::int64_t>(key, 0) + 1);
+  }
+
+  hanse::durable_context context_;
+  outside* world_;
+};
+
+class desk {
+public:
+  desk(desk_actor::pointer self, hanse::durable_context context, hanse::identity hall)
+      : self_(self), context_(std::move(context)), hall_(hall) {}
+
+  desk_actor::behavior_type make_behavior() {
+    using object = hanse::object<plan>;
+    using outcomes = std::vector<hanse::expected<hanse::unit>>;
+    return hanse::object_behavior<desk_actor>(
+        [this](object& v, visit_atom, const plan& p) {
+          begin(v, p);
+          auto asked = v.ask<hall_actor>(p.hall, lock_atom_v, p.seat, p.number, caf::byte_buffer(p.luggage_bytes));
+          if (p.takes_any) asked = v.enough(1, std::move(asked), v.ask<hall_actor>(p.hall, stand_atom_v));
+          if (p.timeout_ms != 0) asked = std::move(asked).within(std::chrono::milliseconds{p.timeout_ms});
+          std::move(asked).then(locked_atom_v);
+        },
+        [this](object& v, store_atom, const plan& p) {
+          begin(v, p);
+          v.ask<hall_actor>(p.hall, store_atom_v, p.seat, p.luggage_bytes).then(locked_atom_v);
+        },
+        [this](object& v, locked_atom, const outcomes& heard) {
+          const auto code = static_cast<std::int64_t>(heard.front().code());
+          context_.store().put(hanse::numbered_key("outcome/", v->number), code);
+          if (v->hall != hall_) return v.done();
+          v.set_timer("stay", std::chrono::milliseconds{heard.front() ? v->stay_ms : 0}, leave_atom_v);
+        },
+        [](object& v, leave_atom) {
+          v.ask<hall_actor>(v->hall, unlock_atom_v, v->seat, v->number).then(unlocked_atom_v);
+        },
+        [](object& v, unlocked_atom, const hanse::expected<hanse::unit>& unlocked) {
+          if (unlocked) return v.done();
+          v.set_timer("stay", std::chrono::seconds{1}, leave_atom_v);
+        },
+        [this](note_atom, const plan& p) {
+          context_.store().put(hanse::numbered_key("sent/", p.number), std::int64_t{1});
+          const auto order = context_.store().get<std::uint64_t>("last note", 0);
+          if (p.number < order) throw hanse::store_error{{hanse::errc::stale, "a later note has left"}};
+          context_.store().put("last note", p.number);
+          hanse::compat::send(self_, context_.remote<hall_actor>(p.hall, {.reliable = true}), note_atom_v, p.seat,
+                              p.number);
+        });
+  }
+
+private:
+  void begin(hanse::object<plan>& v, const plan& p) const {
+    *v = p;
+    context_.store().put(hanse::numbered_key("begun/", p.number), std::int64_t{1});
+  }
+
+  desk_actor::pointer self_;
+  hanse::durable_context context_;
+  hanse::identity hall_;
+};
+
+} // namespace box_office

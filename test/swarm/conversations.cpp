@@ -1,0 +1,352 @@
+// Swarm testing of conversations that are given up, and of turns that fail. Each seed draws some of the features below.
+// In the end the books of both engines must agree, and no lock, question or message is left.
+// Usage: conversations [SEEDS [FIRST]]
+#include "swarm/box_office.hpp"
+
+#include <hanse/actors/engine_copies.hpp>
+#include <hanse/actors/engine_data.hpp>
+#include <hanse/actors/given_up.hpp>
+#include <hanse/actors/object_data.hpp>
+#include <hanse/test/disk.hpp>
+#include <hanse/test/world.hpp>
+
+#include <caf/event_based_actor.hpp>
+
+#include <iostream>
+
+namespace box_office {
+namespace {
+
+using hanse::errc;
+using hanse::time_ms;
+
+constexpr int steps_per_seed = 12;
+constexpr std::uint64_t hall_quota_bytes = 4 << 20;
+constexpr time_ms recovery_ms = 70'000; ///< after a fault, links and retries are back to normal by then
+constexpr time_ms settling_ms = 600'000;
+constexpr std::uint32_t answerable_timeout_ms = 4000; ///< a quarter of it is enough for a recall and its answer
+const std::array<std::string, 2> seats{"1", "2"};
+
+using ledger = std::map<std::string, std::int64_t>;
+
+struct order {
+  plan what;
+  time_ms at_ms = 0;
+  bool stores = false;
+};
+
+class theatre {
+public:
+  explicit theatre(hanse::test::world& world) : w(world), random(w.random().next_u64()) {
+    is_tiny = random.below(2) == 0 && w.number_fault("tiny_limits");
+    if (is_tiny) w.use_tiny_limits(3);
+    w.start("client");
+    w.start("hall", [this](hanse::node& n) {
+      hanse::engine_options options{.key = w.key("hall engine")};
+      options.store_quota_bytes = hall_quota_bytes;
+      w.expect(n.spawn_engine<hall_actor, hall>(options, &world_).has_value(), "the hall starts");
+    });
+    w.start("desk", [this](hanse::node& n) {
+      w.expect(n.spawn_engine<desk_actor, desk>({.key = w.key("desk engine")}, id("hall")).has_value(),
+               "the desk starts");
+    });
+    w.run_for(5000);
+    w.expect(w.ask<void>(handle<hall_actor>("hall"), sweep_atom_v, seats[0]).has_value(), "the hall begins to sweep");
+  }
+  theatre(const theatre&) = delete;
+  theatre& operator=(const theatre&) = delete;
+  ~theatre() { w.crash("hall"); } // it points to `world_`
+
+  // --- features ---
+
+  void visit() {
+    auto p = any_plan();
+    p.timeout_ms = std::array<std::uint32_t, 4>{0, 0, below(500), answerable_timeout_ms + below(2000)}.at(below(4));
+    p.stay_ms = below(below(3) == 0 ? 12'000 : 300);
+    p.takes_any = below(6) == 0;
+    send(p);
+  }
+
+  void end_wait() {
+    repair();
+    const auto waiting = done(hanse::waiting_conversations(w["desk"], id("desk")));
+    if (waiting.empty()) return;
+    const auto& chosen = waiting.at(random.below(waiting.size()));
+    hurried_.insert(std::stoull(chosen.key));
+    const auto ended = hanse::end_conversation(w["desk"], id("desk"), chosen.number);
+    w.expect(ended || ended.code() == errc::not_found, "an operator ends a wait");
+  }
+
+  void crash() {
+    w.crash(below(2) == 0 ? "hall" : "desk");
+    is_impaired_ = true;
+  }
+
+  void partition() {
+    w.cut_off("hall");
+    is_impaired_ = true;
+  }
+
+  void outage() { world_.broken_seats.insert(any_seat()); }
+
+  void notes() {
+    for (auto count = 1 + below(4); count > 0; --count) {
+      const auto p = any_plan();
+      calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, p));
+      w.run_for(below(300));
+    }
+  }
+
+  void overfill() {
+    auto p = any_plan();
+    p.seat = "cloakroom " + std::to_string(p.number);
+    p.luggage_bytes = 900'000;
+    for (int i = 0; i < 2; ++i, p.number = next_number_++, p.seat += '+') {
+      orders_.push_back({p, w.now_ms(), true});
+      calls_.push_back(w.call<void>(handle<desk_actor>("desk"), store_atom_v, std::to_string(p.number), p));
+    }
+  }
+
+  /// Large questions go to engines that do not exist, until they find no room. A healthy hall must be reached
+  /// afterwards.
+  void ghosts() {
+    if (!is_tiny) return; // it would take 128 MiB
+    for (std::uint32_t i = 0; i < 40; ++i) {
+      auto p = any_plan();
+      p.hall = w.key("ghost " + std::to_string(i / 4)).identity();
+      p.timeout_ms = 1000;
+      p.luggage_bytes = 200'000 >> (i / 8);
+      send(p);
+      w.run_for(100);
+    }
+  }
+
+  /// No visit begins between the backup and its restore, because the desk would forget that it holds a seat.
+  void restore() {
+    repair();
+    send(any_plan());
+    if (!w.run_until([this] { return has_all_answers(); }, recovery_ms)) return;
+    const auto backup = w.disk_of("desk").tables;
+    w.run_for(below(15'000));
+    w.crash("desk");
+    w.disk_of("desk").tables = backup;
+    done(w.disk_of("desk").write({hanse::copy_mark()}));
+    w.restart("desk");
+    restored_ms_.push_back(w.now_ms());
+  }
+
+  /// A caller with a deadline looks at a seat that is held for longer.
+  void glance() {
+    auto p = any_plan();
+    p.stay_ms = 15'000;
+    send(p);
+    w.run_for(1000);
+    const auto number = next_number_++;
+    w.actors().spawn([to = handle<hall_actor>("hall"), p, number](caf::event_based_actor* self) {
+      hanse::request_within(self, to, std::chrono::seconds{1}, glance_atom_v, p.seat, number)
+          .then([] {}, [](const caf::error&) {});
+    });
+    w.run_for(8000); // its deadline, and as much as clocks may differ unnoticed
+    if (!world_.glances.contains(number)) left_.insert(number);
+  }
+
+  /// Many wait for one seat, while nothing else happens.
+  void rush() {
+    if (is_tiny) return;
+    settle();
+    constexpr std::uint64_t visitors = 40;
+    const auto before = world_.lock_runs;
+    for (std::uint64_t i = 0; i < visitors; ++i) send({next_number_++, id("hall"), "box"});
+    settle();
+    w.expect(world_.lock_runs - before <= 3 * visitors, "a hot key costs in proportion to its messages");
+  }
+
+  // --- the course of a run ---
+
+  void repair() {
+    w.heal();
+    for (const auto* node : {"hall", "desk"}) w.restart(node);
+    world_.broken_seats.clear();
+    if (std::exchange(is_impaired_, false)) repaired_ms_ = w.now_ms();
+  }
+
+  void judge() {
+    settle();
+    auto p = any_plan();
+    p.luggage_bytes = 20'000;
+    send(p);
+    const auto sweeps = world_.sweeps;
+    w.run_for(recovery_ms);
+    settle();
+    const auto at_hall = ledger_of("hall"), at_desk = ledger_of("desk");
+    const auto last = at_desk.find(hanse::numbered_key("outcome/", p.number));
+    w.expect(last != at_desk.end() && last->second == 0, "a visit to a healthy hall gets its seat");
+    w.expect(world_.sweeps > sweeps, "a periodic timer outlasts an outage");
+    for (const auto& o : orders_) judge(o, at_hall, at_desk);
+    judge_notes(at_hall, at_desk);
+    for (const auto number : left_) w.expect(!world_.glances.contains(number), "no request runs after its deadline");
+    for (const auto& key : seats) {
+      const auto found = hanse::read_object(w["hall"], id("hall"), key);
+      w.expect(!found || found->postponed.empty(), "no message is left at a seat");
+      w.expect(!found || found->state.empty() || holder_in(found->state) == 0, "no seat stays locked");
+    }
+    w.expect(is_tiny || done(hanse::given_up_messages(w["desk"], id("desk"))).empty(), "the desk gives nothing up");
+  }
+
+  hanse::test::world& w;
+  hanse::seeded_random random;
+  bool is_tiny = false;
+
+private:
+  template <class T>
+  T done(hanse::expected<T> result) {
+    w.expect(result.has_value(), result ? "" : "the test's own step fails: " + to_string(result.error()));
+    return *std::move(result);
+  }
+
+  std::uint32_t below(std::uint32_t end) { return static_cast<std::uint32_t>(random.below(end)); }
+  hanse::identity id(const std::string& engine) { return w.key(engine + " engine").identity(); }
+  const std::string& any_seat() { return seats.at(random.below(seats.size())); }
+  plan any_plan() { return {next_number_++, id("hall"), any_seat()}; }
+
+  template <class Interface>
+  Interface handle(const std::string& engine) {
+    w.work_for("client");
+    return w["client"].remote<Interface>(id(engine), {.reliable = true});
+  }
+
+  void send(const plan& p) {
+    orders_.push_back({p, w.now_ms()});
+    calls_.push_back(w.call<void>(handle<desk_actor>("desk"), visit_atom_v, std::to_string(p.number), p));
+  }
+
+  bool has_all_answers() const {
+    return std::ranges::all_of(calls_, [](const auto& answer) { return answer->has_value(); });
+  }
+
+  void settle() {
+    repair();
+    const auto is_quiet = [this] {
+      return has_all_answers() && done(hanse::object_keys(w["desk"], id("desk"))).empty();
+    };
+    for (const auto end_ms = w.now_ms() + settling_ms; w.now_ms() < end_ms && !is_quiet();) w.run_for(2000);
+    w.expect(is_quiet(), "every visit comes to an end");
+  }
+
+  ledger ledger_of(const std::string& engine) {
+    ledger entries;
+    for (const auto& [key, value] : done(hanse::stored_values(w[engine], id(engine), "", "", 10'000)))
+      entries[key] = hanse::msgpack_reader{value}.integer();
+    return entries;
+  }
+
+  static std::uint64_t holder_in(const hanse::bytes& state) {
+    hanse::msgpack_reader in{state};
+    in.array(3);
+    return in.unsigned_integer();
+  }
+
+  static std::int64_t count(const ledger& entries, const char* column, std::uint64_t number) {
+    const auto found = entries.find(hanse::numbered_key(column, number));
+    return found == entries.end() ? 0 : found->second;
+  }
+
+  /// Whether the hall had no time to say what had become of the question, or was not asked.
+  bool may_be_silent(const order& o) const {
+    const auto& p = o.what;
+    if (p.hall != orders_.back().what.hall || p.takes_any || hurried_.contains(p.number)) return true;
+    if (p.timeout_ms == 0) return false;
+    const auto is_later = [&o](time_ms at_ms) { return at_ms + recovery_ms >= o.at_ms; };
+    return is_tiny || p.timeout_ms < answerable_timeout_ms || (repaired_ms_ != 0 && is_later(repaired_ms_)) ||
+           std::ranges::any_of(restored_ms_, is_later);
+  }
+
+  void judge(const order& o, const ledger& at_hall, const ledger& at_desk) {
+    const auto number = o.what.number;
+    const auto locked = count(at_hall, "locked/", number);
+    const auto outcome = static_cast<errc>(count(at_desk, "outcome/", number));
+    const auto holds = [&](bool is_true, const char* what) {
+      if (!is_true)
+        w.note("the visit " + std::to_string(number) + " has ended with " + std::string{to_string(outcome)});
+      w.expect(is_true, what);
+    };
+    holds(locked <= count(at_desk, "begun/", number), "a question is handled at most once");
+    if (count(at_desk, "begun/", number) == 0) return;
+    holds(at_desk.contains(hanse::numbered_key("outcome/", number)), "each conversation goes on");
+    if (o.stores) return;
+    holds(outcome != errc::none || locked == 1, "a question with an answer was handled");
+    holds(outcome == errc::none || outcome == errc::in_doubt || locked == 0, "a withdrawn question has no effect");
+    holds(outcome != errc::in_doubt || may_be_silent(o), "only a silent engine leaves a question in doubt");
+  }
+
+  /// With tiny limits, a held seat has no room for all notes, and the desk gives some up.
+  void judge_notes(const ledger& at_hall, const ledger& at_desk) {
+    std::set<std::uint64_t> reported;
+    for (const auto& m : done(hanse::given_up_messages(w["desk"], id("desk"), 0, 1000)))
+      if (const auto note = hanse::decode_body<note_atom, std::string, std::uint64_t>(m.body))
+        reported.insert(std::get<std::uint64_t>(*note));
+    for (std::uint64_t number = 1; number < next_number_; ++number) {
+      w.expect(count(at_hall, "noted late/", number) == 0, "the messages of a key keep their order");
+      w.expect(count(at_hall, "noted/", number) == count(at_desk, "sent/", number) ||
+                   (is_tiny && reported.contains(number)),
+               "a message outlasts an outage");
+    }
+  }
+
+  outside world_;
+  std::vector<order> orders_;
+  std::vector<hanse::test::reply<void>> calls_;
+  std::set<std::uint64_t> hurried_; ///< visits whose wait an operator has ended
+  std::set<std::uint64_t> left_;    ///< glances whose caller has given up
+  std::vector<time_ms> restored_ms_;
+  std::uint64_t next_number_ = 1;
+  time_ms repaired_ms_ = 0;
+  bool is_impaired_ = false;
+};
+
+struct feature {
+  const char* name;
+  std::uint32_t permille; ///< of the seeds have it
+  void (theatre::*perform)();
+};
+
+constexpr std::array<feature, 11> features{{
+    {"visit", 1000, &theatre::visit},
+    {"end_wait", 400, &theatre::end_wait},
+    {"crash", 400, &theatre::crash},
+    {"partition", 300, &theatre::partition},
+    {"outage", 400, &theatre::outage},
+    {"notes", 400, &theatre::notes},
+    {"overfill", 150, &theatre::overfill},
+    {"ghosts", 150, &theatre::ghosts},
+    {"restore", 300, &theatre::restore},
+    {"glance", 200, &theatre::glance},
+    {"rush", 80, &theatre::rush},
+}};
+
+void conversations_end_at_both_ends(hanse::test::world& w) {
+  theatre t{w};
+  hanse::seeded_random plan{t.random.next_u64()};
+  std::vector<feature> chosen;
+  std::ranges::copy_if(features, std::back_inserter(chosen), [&](auto& f) { return plan.below(1000) < f.permille; });
+  for (int i = 0; i < steps_per_seed; ++i) {
+    t.random = hanse::seeded_random{plan.next_u64()}; // so that leaving out one step does not change the others
+    const auto& f = chosen.at(t.random.below(chosen.size()));
+    for (auto count = t.random.below(3); count > 0; --count) t.visit();
+    w.run_for(t.random.below(t.random.below(2) == 0 ? 150 : 3000));
+    if (w.number_fault(std::string{f.name} + " in step " + std::to_string(i))) (t.*f.perform)();
+    if (plan.below(3) == 0) t.repair();
+  }
+  t.judge();
+}
+
+} // namespace
+} // namespace box_office
+
+int main(int argc, char** argv) {
+  const hanse::system_config<caf::id_block::box_office_types> registers_the_types;
+  const std::uint64_t seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 100;
+  const std::uint64_t first = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1;
+  std::cout << "seeds from " << first << std::endl;
+  return hanse::test::search(box_office::conversations_end_at_both_ends, {.first = first, .seeds = seeds});
+}
