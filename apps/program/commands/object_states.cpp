@@ -1,10 +1,9 @@
 // See object_states.hpp.
 #include "hanse/program/commands/object_states.hpp"
 
-#include "hanse/actors/object_data.hpp"
-
 #include <fstream>
 #include <iostream>
+#include <map>
 
 namespace hanse::app {
 namespace {
@@ -12,6 +11,11 @@ namespace {
 using nlohmann::json;
 
 constexpr std::size_t state_bytes_per_request = 256 * 1024; ///< so that it fits a message to another node
+
+struct state_line {
+  std::string key;
+  bytes state;
+};
 
 struct set_states_options {
   std::string engine, file;
@@ -22,7 +26,7 @@ void print_states(command_context& c, const json& answer) {
 }
 
 /// The line does not pass through a JSON document, which would round its numbers.
-expected<object_state> state_in_line(const std::string& line) {
+expected<state_line> state_in_line(const std::string& line) {
   HANSE_TRY(const auto body, body_from_text('[' + line + ']'));
   std::optional<std::string> key;
   bytes state;
@@ -37,11 +41,11 @@ expected<object_state> state_in_line(const std::string& line) {
   }
   if (!in.finish() || !key || state.empty())
     return error{errc::bad_value, R"(write {"key": "…", "state": …}, as `hanse engine states` does)"};
-  return object_state{*std::move(key), std::move(state)};
+  return state_line{*std::move(key), std::move(state)};
 }
 
-expected<std::vector<object_state>> read_states(std::istream& lines) {
-  std::vector<object_state> states;
+expected<std::vector<state_line>> read_states(std::istream& lines) {
+  std::vector<state_line> states;
   std::map<std::string, std::size_t> line_of_key;
   std::size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
