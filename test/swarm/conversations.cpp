@@ -3,12 +3,12 @@
 // Usage: conversations [SEEDS [FIRST]]
 #include "swarm/box_office.hpp"
 
-#include <hanse/actors/engine_copies.hpp>
 #include <hanse/actors/engine_data.hpp>
 #include <hanse/actors/given_up.hpp>
 #include <hanse/actors/object_data.hpp>
 #include <hanse/test/disk.hpp>
 #include <hanse/test/world.hpp>
+#include <hanse/transport/router/router.hpp>
 
 #include <caf/event_based_actor.hpp>
 
@@ -51,7 +51,7 @@ public:
                "the desk starts");
     });
     w.run_for(5000);
-    w.expect(w.ask<void>(handle<hall_actor>("hall"), sweep_atom_v, seats[0]).has_value(), "the hall begins to sweep");
+    w.expect(!!w.ask<void>(handle<hall_actor>("hall"), sweep_atom_v, seats[0]), "the hall begins to sweep");
   }
   theatre(const theatre&) = delete;
   theatre& operator=(const theatre&) = delete;
