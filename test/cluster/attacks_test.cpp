@@ -276,6 +276,12 @@ struct bystander {
   }
 };
 
+/// Whether the adverts of both strangers that make them up have to wait at the process.
+bool has_throttled_strangers(const node_pair& attacked) {
+  const auto drops = attacked.ask("counters").at("drops");
+  return drops.value("rate_limited", 0) > 0 && drops.value("not_hosted", 0) > 100;
+}
+
 /// Checks that each attack of hostile_peer has reached the process, and that the process has kept its limits.
 void check_traces(const node_pair& attacked) {
   const auto drops = attacked.ask("counters").at("drops");
@@ -333,8 +339,12 @@ TEST_CASE("strangers and members who try everything at once do not stop honest t
                            to_string(attacked.caller), std::to_string(nobody.port), name, to_string(attacked.domain),
                            to_string(attacked.topic), to_string(attacked.honest->id()), std::to_string(attacked.epoch)},
                           attacked.folder() / "hostile.log");
-  CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
+  const auto open_attack = [&] {
+    CHECK(measure("while the attackers use up their allowances", 2s).first.answered >= 0.8);
+  };
+  open_attack();
   CHECK(attacked.ask("counters").at("drops").value("bad_signature", 0) < 250); // a full allowance lets in 300 at once
+  for (int step = 0; step < 10 && !has_throttled_strangers(attacked); ++step) open_attack(); // longer on a slow machine
   const auto published = attacked.member.topics->report(attacked.topic)->info.multicast.published;
   CHECK(eventually([&] { return attacked.topic_state().at("delivered") > published; })); // the liar's event, too
   attacked.subscribe();

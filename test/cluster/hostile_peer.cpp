@@ -14,6 +14,7 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <sys/resource.h>
 #include <thread>
 
 using namespace hanse;
@@ -224,6 +225,8 @@ int main(int argc, char** argv) {
   domain = *identity::parse(argv[6]);
   topic = *identity::parse(argv[7]);
   publisher = {*identity::parse(argv[8]), std::strtoull(argv[9], nullptr, 10)};
+  ::setpriority(PRIO_PROCESS, 0,
+                10); // an attacker signs on its own machine, and takes no time from its victim for that
   for (auto* attack : {hold_connections, repeat_an_advert, make_up_engines, invent_causes, write_to_nobody,
                        point_at_bystander, send_garbage, hide_behind_a_name, lie_in_topic, store_tiny_blocks})
     std::thread{attack}.detach();
