@@ -48,6 +48,7 @@ struct stored_object {
   std::vector<message> promised; ///< requests that it has yet to answer
   std::vector<message> postponed;
   std::optional<failed_object> failed = {};
+  std::string state_type = {}; ///< of a running engine in C++, as JSON (docs/reference/values.md); otherwise empty
 };
 
 /// Returns at most `limit` keys that begin with `prefix`, in order, starting at `from`.

@@ -2,6 +2,7 @@
 #include "hanse/actors/object_data.hpp"
 
 #include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
@@ -89,6 +90,8 @@ expected<stored_object> read_object(node& n, const identity& engine, std::string
   stored_object found;
   found.since_ms = head.born / 1000;
   found.state = std::move(head.state);
+  if (const auto read = running ? internal::state_reader_of(*running) : nullptr)
+    found.state_type = internal::describe_type(read);
   HANSE_TRY(const auto timers,
             rows.scan(internal::row_key(internal::row_kind::timer, internal::object_timer_prefix(key))));
   for (const auto& [row, value] : timers) {

@@ -123,6 +123,11 @@ struct handler_form<object<State>, Atom, Parameters...> {
     return signature_of(std::make_index_sequence<plain>{}, std::make_index_sequence<outcomes>{});
   }
 
+  static bool read_new_state(caf::deserializer& f) {
+    State value{};
+    return f.apply(value);
+  }
+
   template <class Handler>
   static expected<unit> run_own(Handler& handler, const object_message& message) {
     return run_own_with(handler, message, std::make_index_sequence<plain>{}, std::make_index_sequence<outcomes>{});
@@ -229,7 +234,8 @@ private:
   static void add_own(std::vector<object_handler>& own, const std::shared_ptr<Handler>& handler) {
     if constexpr (has_object<Handler>)
       own.push_back({form_of<Handler>::signature(),
-                     [handler](const object_message& m) { return form_of<Handler>::run_own(*handler, m); }});
+                     [handler](const object_message& m) { return form_of<Handler>::run_own(*handler, m); },
+                     form_of<Handler>::read_new_state});
   }
 
   template <class Handler>

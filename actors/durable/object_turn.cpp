@@ -130,7 +130,10 @@ caf::error error_for_caller(const error& why) {
 // --- an object's own messages ---
 
 void set_object_handlers(std::vector<object_handler> handlers) {
-  mailbox_of_turn().object_handlers = std::move(handlers);
+  auto& mailbox = mailbox_of_turn();
+  if (auto* engine = durable_engine::current(); engine && !handlers.empty())
+    set_state_reader(*engine, handlers.front().read_new_state);
+  mailbox.object_handlers = std::move(handlers);
 }
 
 void run_object_message(std::span<const object_handler> handlers, byte_view wire) {

@@ -284,20 +284,29 @@ struct fallback_finder {
   }
 };
 
-type_shape shape_of(caf::type_id_t type, shape_options options, const std::vector<const type_shape*>& around) {
+/// `read_new` reads a new value of the type.
+type_shape read_shape(const std::function<bool(caf::deserializer&)>& read_new, shape_options options,
+                      const std::vector<const type_shape*>& around) {
   type_shape shape;
-  if (type == caf::type_id_v<caf::byte_buffer>) shape.kind = "bytes"; // CAF has compiled it without body.hpp
-  const auto* functions = shape.kind == "any" ? internal::functions_of(type) : nullptr;
-  for (int reading = 0; functions && reading < shape_readings_max; ++reading) {
+  for (int reading = 0; reading < shape_readings_max; ++reading) {
     shape_reader reader{shape, options, around};
-    internal::any_value value{*functions};
     try {
-      if (functions->load(reader, value.get())) break;
+      if (read_new(reader)) break;
     } catch (const std::exception&) { // NOLINT(bugprone-empty-catch): another way to refuse a value
     }
     if (!reader.try_otherwise()) break;
   }
-  if (functions && options.with_fallbacks) fallback_finder{*functions, options, around, shape}.search(shape, {});
+  return shape;
+}
+
+type_shape shape_of(caf::type_id_t type, shape_options options, const std::vector<const type_shape*>& around) {
+  type_shape shape;
+  if (type == caf::type_id_v<caf::byte_buffer>) shape.kind = "bytes"; // CAF has compiled it without body.hpp
+  const auto* functions = shape.kind == "any" ? internal::functions_of(type) : nullptr;
+  if (!functions) return shape;
+  shape = read_shape([functions](auto& f) { return functions->load(f, internal::any_value{*functions}.get()); },
+                     options, around);
+  if (options.with_fallbacks) fallback_finder{*functions, options, around, shape}.search(shape, {});
   return shape;
 }
 
@@ -371,6 +380,10 @@ bool internal::asks_for_description(byte_view body) {
 
 std::string internal::describe_types(caf::type_id_list types, caf::actor_system* system) {
   return described_list{types, {system, false}}.text;
+}
+
+std::string internal::describe_type(bool (*read_new)(caf::deserializer&)) {
+  return json_of_shape(read_shape(read_new, {}, {})).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 std::string internal::describe_handlers(std::span<const handler_types> handlers, caf::actor_system* system) {

@@ -104,6 +104,8 @@ public:
     return work(*machine_);
   }
 
+  std::atomic<internal::new_state_reader> read_new_state = nullptr;
+
 private:
   /// Locks the machine for one input. At its end it performs the machine's effects without the lock. If another thread
   /// is performing effects, that thread takes these too, so that their order holds.
@@ -402,6 +404,15 @@ expected<unit> internal::change_objects(const node_core& core, const identity& i
     return done->code() == errc::not_found ? ok() : *done;
   }));
   return *done;
+}
+
+void internal::set_state_reader(durable_engine& engine, new_state_reader read) {
+  if (auto* shell = dynamic_cast<turn_shell*>(&engine)) shell->read_new_state = read;
+}
+
+internal::new_state_reader internal::state_reader_of(durable_engine& engine) {
+  const auto* shell = dynamic_cast<turn_shell*>(&engine);
+  return shell ? shell->read_new_state.load() : nullptr;
 }
 
 void internal::finish_engine(durable_engine& engine, std::function<void()> done) {

@@ -6,8 +6,13 @@
 namespace hanse::internal {
 namespace {
 
+/// No identity begins with 0xff.
+std::string failed_prefix() {
+  return row_key(row_kind::index, "\xff");
+}
+
 std::string failed_row(std::uint64_t number) {
-  return row_key(row_kind::failed, sortable(number));
+  return failed_prefix() + sortable(number);
 }
 
 } // namespace
@@ -25,7 +30,7 @@ expected<std::optional<failed_turn>> read_failed_turn(const turn_rows& rows, std
 }
 
 expected<std::vector<failed_turn>> scan_failed_turns(const turn_rows& rows, std::uint64_t after, std::size_t limit) {
-  HANSE_TRY(const auto stored, rows.scan(row_key(row_kind::failed), failed_row(after) + '\0', limit));
+  HANSE_TRY(const auto stored, rows.scan(failed_prefix(), failed_row(after) + '\0', limit));
   std::vector<failed_turn> all;
   for (const auto& [row, value] : stored) {
     std::string key;

@@ -71,6 +71,7 @@ ask_desk() { on b send desk --protocol desk/1.0 --body "$1" --reliable --expect-
 objects_go_on() {
   same 'key|number|handler|timeout_at_ms' waiting.json on b --json engine waiting desk
   until_says '"first;ring;"' ask_desk '["get", "bottom"]'
+  says '"is_closed":true,"papers":"first;ring;"' on b engine object desk bottom
   ask_desk '["open", "bottom"]' >/dev/null
   until_says '"heard heard first;ring;letter;parcel;"' ask_desk '["get", "top"]'
   says '"first;ring;letter;parcel;"' ask_desk '["get", "bottom"]'

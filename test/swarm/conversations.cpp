@@ -41,11 +41,7 @@ public:
     is_tiny = random.below(2) == 0 && w.number_fault("tiny_limits");
     if (is_tiny) w.use_tiny_limits(3);
     w.start("client");
-    w.start("hall", [this](hanse::node& n) {
-      hanse::engine_options options{.key = w.key("hall engine")};
-      options.store_quota_bytes = hall_quota_bytes;
-      w.expect(n.spawn_engine<hall_actor, hall>(options, &world_).has_value(), "the hall starts");
-    });
+    w.start("hall", [this](hanse::node& n) { open_hall(n); });
     w.start("desk", [this](hanse::node& n) {
       w.expect(n.spawn_engine<desk_actor, desk>({.key = w.key("desk engine")}, id("hall")).has_value(),
                "the desk starts");
@@ -84,6 +80,19 @@ public:
 
   void partition() {
     w.cut_off("hall");
+    is_impaired_ = true;
+  }
+
+  /// The hall is exported and imported as it is, also while its seats are broken.
+  void move() {
+    w.restart("hall");
+    w.work_for("hall");
+    auto& n = w["hall"];
+    advert_version_ = done(n.release(id("hall"), true)).advert_version;
+    auto rows = done(hanse::read_engine_data(n, id("hall"), {}, SIZE_MAX));
+    done(hanse::erase_engine_data(n, id("hall")));
+    done(hanse::write_engine_data(n, id("hall"), std::move(rows)));
+    open_hall(n);
     is_impaired_ = true;
   }
 
@@ -204,6 +213,12 @@ private:
     return *std::move(result);
   }
 
+  void open_hall(hanse::node& n) {
+    hanse::engine_options options{.key = w.key("hall engine"), .advert_version = advert_version_};
+    options.store_quota_bytes = hall_quota_bytes;
+    done(n.spawn_engine<hall_actor, hall>(options, &world_));
+  }
+
   std::uint32_t below(std::uint32_t end) { return static_cast<std::uint32_t>(random.below(end)); }
   hanse::identity id(const std::string& engine) { return w.key(engine + " engine").identity(); }
   const std::string& any_seat() { return seats.at(random.below(seats.size())); }
@@ -299,7 +314,7 @@ private:
   std::set<std::uint64_t> hurried_; ///< visits whose wait an operator has ended
   std::set<std::uint64_t> left_;    ///< glances whose caller has given up
   std::vector<time_ms> restored_ms_;
-  std::uint64_t next_number_ = 1;
+  std::uint64_t next_number_ = 1, advert_version_ = 0;
   time_ms repaired_ms_ = 0;
   bool is_impaired_ = false;
 };
@@ -310,11 +325,12 @@ struct feature {
   void (theatre::*perform)();
 };
 
-constexpr std::array<feature, 11> features{{
+constexpr std::array<feature, 12> features{{
     {"visit", 1000, &theatre::visit},
     {"end_wait", 400, &theatre::end_wait},
     {"crash", 400, &theatre::crash},
     {"partition", 300, &theatre::partition},
+    {"move", 250, &theatre::move},
     {"outage", 400, &theatre::outage},
     {"notes", 400, &theatre::notes},
     {"overfill", 150, &theatre::overfill},

@@ -15,6 +15,9 @@ std::string describe_handlers(std::span<const handler_types> handlers, caf::acto
 /// The same for an operator, with the member "continuations": the handlers that only the engine's objects reach.
 std::string describe_for_operator(std::span<const handler_types> handlers, caf::actor_system* system);
 
+/// Returns the JSON for a type that needs no type id. `read_new` reads a new value of it.
+std::string describe_type(bool (*read_new)(caf::deserializer&));
+
 /// Returns these types for people: ("add", job{text: text, priority?: int32}).
 std::string describe_types(caf::type_id_list types, caf::actor_system* system);
 

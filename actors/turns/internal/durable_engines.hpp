@@ -61,6 +61,11 @@ expected<unit> run_chore(const node_core& core, const identity& engine,
 expected<unit> change_objects(const node_core& core, const identity& engine,
                               std::function<expected<unit>(turn_objects&)> change);
 
+/// An engine in C++ leaves a function that reads a new state of its objects. Any other engine has none.
+using new_state_reader = bool (*)(caf::deserializer&);
+void set_state_reader(durable_engine& engine, new_state_reader read);
+new_state_reader state_reader_of(durable_engine& engine);
+
 /// See turn_machine::finish. `done` is called from any thread.
 void finish_engine(durable_engine& engine, std::function<void()> done);
 

@@ -73,7 +73,7 @@ void print_conversations(command_context& c, const json& answer) {
 }
 
 void print_object(command_context& c, const json& answer) {
-  c.out << "state: " << answer.at("state").dump() << '\n';
+  c.out << "state: " << answer.value("fields", answer.at("state")).dump() << '\n';
   if (const auto failed = answer.find("failed"); failed != answer.end())
     c.out << "is held by the message " << field(*failed, "number") << "; " << tries_in(*failed) << "; "
           << field(*failed, "reason") << '\n';

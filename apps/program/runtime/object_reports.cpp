@@ -19,6 +19,25 @@ json describe_conversation(const waiting_conversation& c) {
   return HANSE_MEMBERS(c, number, key, handler, since_ms, timeout_at_ms, waits_for, unreached);
 }
 
+/// C++ stores a struct as the list of its fields. A part that does not fit its type stays as it is.
+json with_field_names(json value, const json& type) {
+  if (!value.is_array() || !type.is_object()) return value;
+  if (type.contains("list"))
+    for (auto& item : value) item = with_field_names(std::move(item), type["list"]);
+  if (type.contains("map"))
+    for (auto& pair : value) pair = with_field_names(std::move(pair), {{"tuple", type["map"]}});
+  if (type.contains("tuple"))
+    for (std::size_t i = 0; i < std::min(value.size(), type["tuple"].size()); ++i)
+      value[i] = with_field_names(std::move(value[i]), type["tuple"][i]);
+  if (!type.contains("fields") || type["fields"].size() < value.size()) return value;
+  auto named = json::object();
+  for (std::size_t i = 0; i < value.size(); ++i) {
+    const auto& field = type["fields"][i];
+    named[field["name"].get<std::string>()] = with_field_names(value[i], field["type"]);
+  }
+  return named.size() == value.size() ? named : value;
+}
+
 json describe_kept(const std::vector<stored_object::message>& messages) {
   auto list = json::array();
   for (const auto& m : messages) list.push_back(HANSE_MEMBERS(m, sender, since_ms));
@@ -70,6 +89,7 @@ control_result show_object(node& n, const identity& engine, const std::string& k
               {"postponed", describe_kept(found.postponed)}};
   if (!found.state.empty()) {
     HANSE_TRY(answer["state"], body_to_json(found.state));
+    if (!found.state_type.empty()) answer["fields"] = with_field_names(answer["state"], json::parse(found.state_type));
   }
   if (found.failed) answer["failed"] = describe_failed(*found.failed);
   for (const auto& t : found.timers) answer["timers"].push_back(HANSE_MEMBERS(t, name, handler, due_ms));

@@ -1,8 +1,8 @@
 // The turn of an object that has failed, and holds its key until a later try succeeds. Its message is among the
 // object's postponed ones, and the timer that tries these again is due at its next try.
 //
-//   the object's part `failed`    [number, tries, fault]
-//   row_kind::failed, number      [key], so that an operator finds all of them
+//   the object's part `failed`       [number, tries, fault]
+//   row_kind::index, 0xff, number    [key], so that an operator finds all of them
 #pragma once
 
 #include "hanse/protocols/turn/internal/engine_state.hpp"

@@ -2,7 +2,7 @@
 // or an object has postponed. A row is [id, node, envelope], and its key ends with a number that rises with time.
 //
 // The question of an object can also be found by its id, through an empty row whose key is
-//   row_kind::kept_question, asker, conversation, index, the key of the message's row
+//   row_kind::index, asker, conversation, index, the key of the message's row
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"

@@ -11,9 +11,8 @@
 
 namespace hanse::internal {
 
-/// The letters are stored.
+/// The letters are stored. Nodes import only rows from 'a' to 'z'.
 enum class row_kind : char {
-  failed = 'F',       ///< see failed_turns.hpp
   header = 'a',       ///< engine_header
   given_up = 'b',     ///< number -> time, reason, envelope
   cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
@@ -39,7 +38,7 @@ enum class row_kind : char {
   waiting_caller = 'w', ///< request, caller -> node, envelope
   set_aside = 'x',      ///< slot -> set_aside_message
   given_answer = 'y',   ///< see given_answers.hpp
-  kept_question = 'z',  ///< see kept_messages.hpp
+  index = 'z',          ///< finds a question (kept_messages.hpp) or a failed turn (failed_turns.hpp)
 };
 
 inline std::string row_key(row_kind kind, std::string_view rest = {}) {
