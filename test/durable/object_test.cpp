@@ -287,7 +287,7 @@ TEST_CASE("among a thousand that wait in line, a handover runs three handlers") 
   };
   t.say("a", "first ");
   for (int node = 0, waiting = 0; waiting < 1000; ++node) { // each node gets half of the free places
-    const auto name = "caller " + std::to_string(node);
+    const auto name = "caller" + std::to_string(node);
     const auto to = t.w.start(name).node->remote<talker_actor>(id_of(t.w, "a"), reliably);
     for (const auto end = std::min(waiting + (512 >> node), 1000); waiting < end; ++waiting)
       compat::anon_send(to, run_atom_v, "k", std::to_string(waiting) + ' ');
@@ -622,6 +622,7 @@ TEST_CASE("an operator sees for whom an object waits, and ends the wait or the o
   CHECK(t.w.wall_ms() - waiting[0].since_ms < 2000);
   CHECK(read_object(t.w["b"], b, "k")->promised.at(0).sender == a);
   REQUIRE(end_conversation(t.w["a"], a, waiting[0].number));
+  t.w.run_for(1000);
   CHECK(t.say("a", "") == "<in_doubt>");
   CHECK(end_conversation(t.w["a"], a, waiting[0].number).code() == errc::not_found);
   const auto postponed = t.call("b", "when open x");
