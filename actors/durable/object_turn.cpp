@@ -140,7 +140,7 @@ void run_object_message(std::span<const object_handler> handlers, byte_view wire
   const auto message = decode_object_message(wire);
   if (!message) throw store_error{message.error()};
   std::string why = "the engine has no such handler any more";
-  for (const auto& [signature, run] : handlers) {
+  for (const auto& [signature, run, read_new_state] : handlers) {
     if (handler_name_in(signature.arguments) != message->handler) continue;
     const bool has_its_outcomes = signature.takes_list || signature.answers.size() == message->outcomes.size();
     const auto done = has_its_outcomes ? run(*message) : error{errc::schema_mismatch, "it takes other outcomes"};
