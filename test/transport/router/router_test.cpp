@@ -858,6 +858,18 @@ TEST_CASE("a limited number of adverts from a stranger is passed on, and all fro
   CHECK(passed_on(here.other) == shared_adverts_max + 10);
 }
 
+TEST_CASE("a flood of adverts is passed on in small parts, so that calls wait behind only a few") {
+  time_us clock = 1'700'000'000'000'000;
+  advert_listener here{clock};
+  std::size_t largest = 0;
+  for (int i = 0; i < 200; ++i) {
+    here.known.learn(here.invent(4), here.stranger);
+    here.pass(10);
+    for (const auto& news : here.node.machine.finish().adverts) largest = std::max(largest, news.wires.size());
+  }
+  CHECK(largest == gathered_news_max);
+}
+
 TEST_CASE("a member that has left is forgotten, and comes back with its last advert but not with an older one") {
   time_us clock = 1'700'000'000'000'000;
   advert_listener here{clock};
