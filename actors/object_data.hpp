@@ -13,7 +13,7 @@ struct waiting_conversation {
   std::string handler;      ///< that continues it
   time_ms since_ms = 0, timeout_at_ms = 0;
   std::vector<identity> waits_for;      ///< the engines that have not answered yet
-  std::vector<identity> unreached = {}; ///< those among them that have not taken their question, if the engine runs
+  std::vector<identity> unreached = {}; ///< those of them that a running engine fails to reach
 };
 
 /// A turn that holds its key. `send_again` and `drop_given_up` of given_up.hpp take its number.

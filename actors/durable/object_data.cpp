@@ -40,7 +40,8 @@ expected<unit> add_conversation(std::vector<waiting_conversation>& to, const int
   if (!running) return ok();
   return internal::with_machine(*running, [&](const internal::turn_machine& machine) {
     for (std::uint32_t i = 0; i < row.asked.size(); ++i)
-      if (machine.outbox().has_question(row.asked[i], {number, i})) to.back().unreached.push_back(row.asked[i]);
+      if (machine.outbox().has_question(row.asked[i], {number, i}) && machine.outbox().is_failing(row.asked[i]))
+        to.back().unreached.push_back(row.asked[i]);
     return ok();
   });
 }

@@ -285,6 +285,11 @@ bool turn_outbox::has_question(const identity& asked, const question_id& questio
   return parts_.contains({asked, question, role::question});
 }
 
+bool turn_outbox::is_failing(const identity& destination) const {
+  const auto found = lanes_.find(destination);
+  return found != lanes_.end() && found->second.pause_ms != 0;
+}
+
 bool turn_outbox::has_answer(const identity& asker, const question_id& question) const {
   return parts_.contains({asker, question, role::answer});
 }

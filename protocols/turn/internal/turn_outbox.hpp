@@ -94,6 +94,7 @@ public:
   bool expects_answer(const identity& caller, message_id request) const;
 
   bool has_question(const identity& asked, const question_id& question) const;
+  bool is_failing(const identity& destination) const; ///< the last try to reach it has failed
   bool has_answer(const identity& asker, const question_id& question) const;
 
   /// Sends a question no more, and frees its room. Returns whether it may have arrived. If it turns out later that it
