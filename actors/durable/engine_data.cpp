@@ -134,7 +134,8 @@ expected<unit> write_engine_data(node& n, const identity& engine, std::vector<ke
     brought.emplace();
   std::vector<record> records;
   for (auto& [key, value] : rows) {
-    if (key.empty() || key.front() < std::byte{'a'} || key.front() > std::byte{'z'})
+    const auto kind = key.empty() ? '\0' : static_cast<char>(key.front());
+    if ((kind < 'a' || kind > 'z') && kind != static_cast<char>(row_kind::ordered))
       return error{errc::bad_value, "a row is not one that read_engine_data has returned"};
     if (as_text(key) == internal::row_key(row_kind::generation) && value)
       brought = std::move(value);

@@ -18,6 +18,8 @@ constexpr time_ms engine_tick_max_ms = 60'000; ///< on an idle node, nothing els
 
 static_assert(set_aside_max == set_aside_slots);
 
+constexpr time_ms chore_patience_ms = 5000; ///< less than a command waits for its node
+
 void tell_outcome(const receiver& handle, answer outcome) {
   if (handle)
     compat::deliver(handle.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
@@ -375,10 +377,12 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
     return error{errc::engine_down, "the engine " + to_short_string(id) + " does not run here; start it first"};
   struct outcome {
     expected<unit> done = ok();
+    std::atomic<bool> is_taken = false; ///< by its turn, or by the caller that gives up
     std::atomic<bool> is_final = false;
   };
   const auto shared = std::make_shared<outcome>();
   const auto reporting = [shared, chore = std::move(chore)](turn_machine& machine) {
+    if (shared->is_taken.exchange(true)) return ok();
     shared->done = chore(machine);
     if (shared->done)
       machine.defer([shared] { shared->is_final = true; });
@@ -387,7 +391,11 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
     return shared->done;
   };
   HANSE_CHECK(with_machine(*engine, [&](turn_machine& machine) { return machine.run_between_turns(reporting); }));
-  for (;;) {
+  for (const auto give_up_ms = core.services->now_ms() + chore_patience_ms;;) {
+    if (core.services->now_ms() >= give_up_ms && !shared->is_taken.exchange(true))
+      return error{errc::timed_out, "a handler of the engine has not returned for " +
+                                        std::to_string(chore_patience_ms / 1000) +
+                                        " s, so nothing was changed; try again, or restart its program"};
     const auto before = engine->state();
     HANSE_CHECK(core.durable->write_and_wait(core, {}));
     if (shared->is_final) return shared->done;

@@ -17,7 +17,8 @@ std::optional<object_row_name> parse_after(char mark, std::string_view name) {
 } // namespace
 
 std::string object_row(std::string_view key, object_part part, std::string_view rest) {
-  return (row_key(row_kind::object, key) + '\0' + static_cast<char>(part)).append(rest);
+  const auto kind = part == object_part::in_line || part == object_part::failed ? row_kind::ordered : row_kind::object;
+  return (row_key(kind, key) + '\0' + static_cast<char>(part)).append(rest);
 }
 
 std::string object_timer_prefix(std::string_view key) {
@@ -29,7 +30,8 @@ std::string object_timer(std::string_view key, object_part part, std::string_vie
 }
 
 std::optional<object_row_name> parse_object_row(std::string_view row) {
-  return parse_after(static_cast<char>(row_kind::object), row);
+  const auto ordered = parse_after(static_cast<char>(row_kind::ordered), row);
+  return ordered ? ordered : parse_after(static_cast<char>(row_kind::object), row);
 }
 
 std::optional<object_row_name> parse_object_timer(std::string_view name) {

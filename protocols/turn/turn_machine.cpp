@@ -798,7 +798,7 @@ void turn_machine::undo_writes() {
 /// Undoing an object's turn does not restart the engine, because the object has all its state in rows.
 void turn_machine::abort(const error& why, bool may_retry) {
   if (!turn_) return;
-  const auto key = objects_.key_to_hold(may_retry);
+  const auto key = objects_.key_to_hold(why, may_retry);
   auto undone = *std::exchange(turn_, std::nullopt);
   const bool restarts = !objects_.has_turn();
   undo_writes();

@@ -31,6 +31,14 @@ post late_answer_to(const envelope& request, const question_outcome& outcome, co
   return question ? as_stored_answer(p, question) : p;
 }
 
+error beyond_deadline() {
+  return {errc::expired, "the request was postponed beyond its deadline"};
+}
+
+const identity& sender_of(const inbound& in) {
+  return in.peer ? in.peer : in.message.source;
+}
+
 /// A repetition with an idempotency key may still wait for the answer.
 bool is_past_deadline(const kept_message& kept, time_ms now) {
   const auto& m = kept.in.message;
@@ -293,22 +301,50 @@ expected<unit> turn_objects::postpone(bool in_line) {
   return ok();
 }
 
+/// It reads all that the object has postponed, so an engine does it at most once a second.
+expected<unit> turn_objects::erase_expired(open_object& object) {
+  const auto now = now_us_ / 1000;
+  if (now < expired_erased_ms_ + 1000) return ok();
+  expired_erased_ms_ = now;
+  for (std::uint64_t after = 0;;) {
+    HANSE_TRY(const auto kept, next_waiting_message(rows_, object.key, after));
+    if (!kept) return ok();
+    after = kept->number;
+    if (!is_past_deadline(*kept, now)) continue;
+    refuse(kept->in.message, beyond_deadline());
+    HANSE_CHECK(erase_postponed(object.key, *kept));
+    --object.head.postponed;
+    object.is_dirty = true;
+  }
+}
+
+/// A durable sender repeats a one-way message that is refused with `table_full`, and holds up its later ones. That is
+/// right only for a key that is held, because nothing that it sends could release the key.
+expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
+  const bool is_established = !in.sender_node.node || in.sender_node.established;
+  const auto fits = [&](std::uint32_t held) {
+    return fits_share(postponed_max_.size(), object.head.postponed, held, 1, is_established);
+  };
+  HANSE_TRY(auto held, count_postponed(object.key, sender_of(in), 0));
+  if (fits(held)) return ok();
+  postponed_max_.note_reached();
+  HANSE_CHECK(erase_expired(object));
+  HANSE_TRY(held, count_postponed(object.key, sender_of(in), 0));
+  if (fits(held)) return ok();
+  HANSE_TRY(const auto failed, read_failed_turn(rows_, object.key));
+  return error{failed ? errc::table_full : errc::rate_limited,
+               "too many messages wait for the object \"" + object.key + "\", " + std::to_string(held) + " of " +
+                   std::to_string(object.head.postponed) + " from the node " + to_short_string(sender_of(in)) +
+                   "; try again later"};
+}
+
 /// Returns the number of the message.
 expected<std::uint64_t> turn_objects::keep_postponed(open_object& object, object_part part) {
   const auto& in = *turn_.message;
-  const auto sender = in.peer ? in.peer : in.message.source;
-  HANSE_TRY(const auto held, count_postponed(object.key, sender, 0));
-  // A durable sender would repeat a message that is refused with `queue_full`, and hold up its later ones.
-  const bool is_established = !in.sender_node.node || in.sender_node.established;
-  if (!turn_.is_own && !fits_share(postponed_max_.size(), object.head.postponed, held, 1, is_established)) {
-    postponed_max_.note_reached();
-    return error{errc::rate_limited, "too many messages wait for the object \"" + object.key + "\", " +
-                                         std::to_string(held) + " of " + std::to_string(object.head.postponed) +
-                                         " from the node " + to_short_string(sender) + "; try again later"};
-  }
+  if (!turn_.is_own) HANSE_CHECK(make_room(object, in));
   const auto number = header_.next_number(now_us_);
   HANSE_CHECK(keep_message(state_, object_row(object.key, part), number, in));
-  HANSE_CHECK(count_postponed(object.key, sender, +1));
+  HANSE_CHECK(count_postponed(object.key, sender_of(in), +1));
   if (turn_.is_own) {
     HANSE_TRY(const auto own, decode_object_message(in.message.body.view()));
     if (own.timer)
@@ -352,7 +388,7 @@ expected<std::optional<inbound>> turn_objects::next_postponed(std::string_view k
   HANSE_CHECK(retry_postponed(key, turn_.retried->number));
   const auto& in = turn_.retried->in;
   if (is_past_deadline(*turn_.retried, now_us_ / 1000)) {
-    refuse(in.message, {errc::expired, "the request was postponed beyond its deadline"});
+    refuse(in.message, beyond_deadline());
     return std::optional<inbound>{};
   }
   if (!is_object_message(in.message)) return std::optional{in};
@@ -377,21 +413,21 @@ expected<std::string> turn_objects::row_of_postponed_timer(const kept_message& k
 expected<unit> turn_objects::erase_postponed(std::string_view key, const kept_message& kept) {
   HANSE_TRY(auto timer_row, row_of_postponed_timer(kept));
   if (!timer_row.empty()) HANSE_CHECK(state_.write(std::move(timer_row), {}));
-  HANSE_CHECK(count_postponed(key, kept.in.peer ? kept.in.peer : kept.in.message.source, -1));
+  HANSE_CHECK(count_postponed(key, sender_of(kept.in), -1));
   HANSE_CHECK(release(key, kept.number));
-  return erase_kept_message(state_, kept);
+  HANSE_CHECK(erase_kept_message(state_, kept));
+  if (turn_.retried || !kept.row.starts_with(object_row(key, object_part::in_line))) return ok();
+  HANSE_TRY(const auto failed, read_failed_turn(rows_, key));
+  return failed ? ok() : retry_postponed(key, 0); // the next in line may not have to wait
 }
 
-/// The next in line may not have to wait.
 expected<unit> turn_objects::take_back(std::string_view key, const kept_message& kept) {
   HANSE_CHECK(erase_postponed(key, kept));
   HANSE_TRY(auto object, load(key));
   if (object.head.postponed == 0) return uncounted_message();
   --object.head.postponed;
   store(object);
-  if (turn_.retried || !kept.row.starts_with(object_row(key, object_part::in_line))) return ok();
-  HANSE_TRY(const auto failed, read_failed_turn(rows_, key));
-  return failed ? ok() : retry_postponed(key, 0);
+  return ok();
 }
 
 expected<unit> turn_objects::finish_turn() {
@@ -406,8 +442,9 @@ expected<unit> turn_objects::finish_turn() {
 
 // --- failed turns ---
 
-std::optional<std::string> turn_objects::key_to_hold(bool is_unforeseen) const {
-  if (!holds_failed_ || !turn_.message || !(is_unforeseen || turn_.is_own)) return std::nullopt;
+std::optional<std::string> turn_objects::key_to_hold(const error& why, bool is_unforeseen) const {
+  const bool is_misfit = turn_.object && why.code == errc::schema_mismatch;
+  if (!holds_failed_ || !turn_.message || !(is_unforeseen || turn_.is_own || is_misfit)) return std::nullopt;
   if (turn_.retried) return turn_.retried_key;
   if (turn_.object) return turn_.object->key;
   const auto own = turn_.is_own ? decode_object_message(turn_.message->message.body.view()) : errc::not_found;
@@ -420,8 +457,9 @@ expected<unit> turn_objects::hold(const std::string& key, const error& why) {
   if (!turn_.retried) {
     if (!turn_.is_own && state_.exceeds_quota()) return errc::table_full;
     HANSE_TRY(auto object, load(key));
-    HANSE_TRY(failed.number, keep_postponed(object, object_part::postponed));
-    store(object);
+    const auto number = keep_postponed(object, object_part::postponed);
+    if (object.is_dirty) store(object);
+    HANSE_TRY(failed.number, number);
   }
   turn_.is_postponed = turn_.has_failed = true;
   if (earlier && earlier->number != failed.number) return ok(); // it could not even wait behind that one

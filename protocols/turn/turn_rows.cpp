@@ -9,8 +9,8 @@ namespace {
 constexpr std::uint64_t engine_header_version = 1;
 constexpr std::size_t rows_per_read = 1024;
 constexpr std::size_t recent_bytes_max = 256 * 1024, recent_value_max = 1024, recent_row_overhead = 128;
-constexpr std::array recent_kinds{row_kind::value, row_kind::object, row_kind::timer, row_kind::conversation,
-                                  row_kind::outcome};
+constexpr std::array recent_kinds{row_kind::value, row_kind::object,       row_kind::ordered,
+                                  row_kind::timer, row_kind::conversation, row_kind::outcome};
 
 /// Returns the lowest key above all that begin with `prefix`. No row_kind is 0xff.
 std::string end_of_prefix(std::string_view prefix) {

@@ -161,9 +161,8 @@ public:
           v.set_timer("stay", std::chrono::seconds{1}, leave_atom_v);
         },
         [this](note_atom, const plan& p) {
+          if (p.number < context_.store().get<std::uint64_t>("last note", 0)) return; // the client has repeated it
           context_.store().put(hanse::numbered_key("sent/", p.number), std::int64_t{1});
-          const auto order = context_.store().get<std::uint64_t>("last note", 0);
-          if (p.number < order) throw hanse::store_error{{hanse::errc::stale, "a later note has left"}};
           context_.store().put("last note", p.number);
           hanse::compat::send(self_, context_.remote<hall_actor>(p.hall, {.reliable = true}), note_atom_v, p.seat,
                               p.number);

@@ -98,8 +98,23 @@ public:
 
   void outage() { world_.broken_seats.insert(any_seat()); }
 
+  /// A seat has a state that the hall cannot read, as after an upgrade that went wrong.
+  void misfit() {
+    const auto& key = any_seat();
+    repair();
+    w.cut_off("hall"); // so that no turn changes the state in between
+    w.run_for(1000);
+    const auto state = done(hanse::read_object_state(w["hall"], id("hall"), key));
+    if (!state.empty()) {
+      done(hanse::write_object_states(w["hall"], id("hall"), {{key, {std::byte{7}}}}));
+      misfit_ = {key, state};
+    }
+    w.heal();
+    is_impaired_ = true;
+  }
+
   void notes() {
-    for (auto count = 1 + below(4); count > 0; --count) {
+    for (auto count = 1 + below(below(3) == 0 ? 20 : 4); count > 0; --count) {
       const auto p = any_plan();
       calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, p));
       w.run_for(below(300));
@@ -150,13 +165,25 @@ public:
     p.stay_ms = 15'000;
     send(p);
     w.run_for(1000);
-    const auto number = next_number_++;
-    w.actors().spawn([to = handle<hall_actor>("hall"), p, number](caf::event_based_actor* self) {
-      hanse::request_within(self, to, std::chrono::seconds{1}, glance_atom_v, p.seat, number)
-          .then([] {}, [](const caf::error&) {});
-    });
+    const auto number = glance_at(p.seat);
     w.run_for(8000); // its deadline, and as much as clocks may differ unnoticed
     if (!world_.glances.contains(number)) left_.insert(number);
+  }
+
+  /// Callers that have left must not keep the places of those that come.
+  void impatience() {
+    if (!is_tiny) return;
+    settle();
+    send({next_number_++, id("hall"), "box", 0, 40'000});
+    w.run_for(2000);
+    for (int i = 0; i < 40; ++i) {
+      glance_at("box");
+      w.run_for(20);
+    }
+    w.run_for(8000);
+    const auto last = glance_at("box", std::chrono::seconds{60});
+    settle();
+    w.expect(world_.glances.contains(last), "an expired request gives its place to a new one");
   }
 
   /// Many wait for one seat, while nothing else happens.
@@ -176,6 +203,8 @@ public:
     w.heal();
     for (const auto* node : {"hall", "desk"}) w.restart(node);
     world_.broken_seats.clear();
+    if (const auto mended = std::exchange(misfit_, std::nullopt))
+      done(hanse::write_object_states(w["hall"], id("hall"), {*mended}));
     if (std::exchange(is_impaired_, false)) repaired_ms_ = w.now_ms();
   }
 
@@ -199,7 +228,7 @@ public:
       w.expect(!found || found->postponed.empty(), "no message is left at a seat");
       w.expect(!found || found->state.empty() || holder_in(found->state) == 0, "no seat stays locked");
     }
-    w.expect(is_tiny || done(hanse::given_up_messages(w["desk"], id("desk"))).empty(), "the desk gives nothing up");
+    w.expect(done(hanse::given_up_messages(w["desk"], id("desk"))).empty(), "the desk gives nothing up");
   }
 
   hanse::test::world& w;
@@ -233,6 +262,14 @@ private:
   void send(const plan& p) {
     orders_.push_back({p, w.now_ms()});
     calls_.push_back(w.call<void>(handle<desk_actor>("desk"), visit_atom_v, std::to_string(p.number), p));
+  }
+
+  std::uint64_t glance_at(const std::string& key, std::chrono::seconds patience = std::chrono::seconds{1}) {
+    const auto number = next_number_++;
+    w.actors().spawn([to = handle<hall_actor>("hall"), key, number, patience](caf::event_based_actor* self) {
+      hanse::request_within(self, to, patience, glance_atom_v, key, number).then([] {}, [](const caf::error&) {});
+    });
+    return number;
   }
 
   bool has_all_answers() const {
@@ -294,21 +331,15 @@ private:
     holds(outcome != errc::in_doubt || may_be_silent(o), "only a silent engine leaves a question in doubt");
   }
 
-  /// With tiny limits, a held seat has no room for all notes, and the desk gives some up.
   void judge_notes(const ledger& at_hall, const ledger& at_desk) {
-    std::set<std::uint64_t> reported;
-    for (const auto& m : done(hanse::given_up_messages(w["desk"], id("desk"), 0, 1000)))
-      if (const auto note = hanse::decode_body<note_atom, std::string, std::uint64_t>(m.body))
-        reported.insert(std::get<std::uint64_t>(*note));
     for (std::uint64_t number = 1; number < next_number_; ++number) {
       w.expect(count(at_hall, "noted late/", number) == 0, "the messages of a key keep their order");
-      w.expect(count(at_hall, "noted/", number) == count(at_desk, "sent/", number) ||
-                   (is_tiny && reported.contains(number)),
-               "a message outlasts an outage");
+      w.expect(count(at_hall, "noted/", number) == count(at_desk, "sent/", number), "a message outlasts an outage");
     }
   }
 
   outside world_;
+  std::optional<hanse::object_state> misfit_; ///< what a seat had before
   std::vector<order> orders_;
   std::vector<hanse::test::reply<void>> calls_;
   std::set<std::uint64_t> hurried_; ///< visits whose wait an operator has ended
@@ -325,13 +356,15 @@ struct feature {
   void (theatre::*perform)();
 };
 
-constexpr std::array<feature, 12> features{{
+constexpr std::array<feature, 14> features{{
     {"visit", 1000, &theatre::visit},
     {"end_wait", 400, &theatre::end_wait},
     {"crash", 400, &theatre::crash},
     {"partition", 300, &theatre::partition},
     {"move", 250, &theatre::move},
     {"outage", 400, &theatre::outage},
+    {"misfit", 200, &theatre::misfit},
+    {"impatience", 100, &theatre::impatience},
     {"notes", 400, &theatre::notes},
     {"overfill", 150, &theatre::overfill},
     {"ghosts", 150, &theatre::ghosts},

@@ -52,8 +52,8 @@ caf::strong_actor_ptr make_sink(caf::actor_system& system, std::function<void(ca
 /// Errors: those of `work`, and `unsupported_protocol` if a program has implemented the engine itself.
 expected<unit> with_machine(durable_engine& engine, const std::function<expected<unit>(turn_machine&)>& work);
 
-/// Runs `chore` between two turns of an engine, and waits for its commit. Errors: `engine_down`, and that of the chore,
-/// which is then undone.
+/// Runs `chore` between two turns of an engine, and waits for its commit. Errors: `engine_down`, `timed_out` (the open
+/// turn does not end, and the chore never runs), and that of the chore, which is then undone.
 expected<unit> run_chore(const node_core& core, const identity& engine,
                          std::function<expected<unit>(turn_machine&)> chore);
 

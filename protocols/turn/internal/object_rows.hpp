@@ -3,10 +3,10 @@
 //   row_kind::object, key, 0, 'h'           its object_head
 //                             'a', number   a request that it has promised to answer (kept_messages.hpp)
 //                             'p', number   a message that it has postponed (likewise)
-//                             'l', number   the same, if it waits in line
-//                             'f'           the one among these whose turn has failed (failed_turns.hpp)
 //                             'c', sender   how many of those are from this sender
 //                             't', name     the number of the message of this timer, while that is postponed
+//   row_kind::ordered, key, 0, 'l', number  a postponed message that waits in line
+//                              'f'          the postponed message whose turn has failed (failed_turns.hpp)
 //   a timer named 0xff, key, 0, 't', name   an object_message; no name of a user's timer begins with 0xff
 //                             'w', number   the same for a conversation, which is due at its timeout
 //                             'r'           the last postponed message that was tried again since the state changed

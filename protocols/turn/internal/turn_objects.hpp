@@ -72,12 +72,12 @@ public:
   bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
   bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed; }
 
-  /// Returns the key that the open turn holds if it fails. A caller gets an error that was foreseen at once, but nobody
-  /// waits for that of a timer or a continuation.
-  std::optional<std::string> key_to_hold(bool is_unforeseen) const;
+  /// Returns the key that the open turn holds if it fails. A caller gets an error that was foreseen at once. But nobody
+  /// waits for that of a timer or a continuation, and a state that does not fit its type is not the message's fault.
+  std::optional<std::string> key_to_hold(const error& why, bool is_unforeseen) const;
 
-  /// Keeps the message of a turn that has failed before, and is open again. If this fails with `rate_limited` or
-  /// `table_full`, it has written nothing.
+  /// Keeps the message of a turn that has failed before, and is open again. Errors: `rate_limited` and
+  /// `table_full`, after which the turn can go on.
   expected<unit> hold(const std::string& key, const error& why);
 
   /// Erases a message that waits for the object with this key.
@@ -124,6 +124,8 @@ private:
   void store(const open_object& object);
   expected<open_object*> living();
   object_message message_of(const open_object& object, std::string handler, bytes arguments) const;
+  expected<unit> make_room(open_object& object, const inbound& in);
+  expected<unit> erase_expired(open_object& object);
   expected<std::uint64_t> keep_postponed(open_object& object, object_part part);
   expected<std::uint32_t> count_postponed(std::string_view key, const identity& sender, int change);
   expected<std::optional<kept_message>> next_to_try(std::string_view key, std::uint64_t after) const;
@@ -143,6 +145,7 @@ private:
   const limit postponed_max_;
   const std::function<void(post)> send_;
   bool holds_failed_ = false;
+  time_ms expired_erased_ms_ = 0;
   object_turn turn_;
 };
 

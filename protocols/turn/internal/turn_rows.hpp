@@ -11,8 +11,9 @@
 
 namespace hanse::internal {
 
-/// The letters are stored. Nodes import only rows from 'a' to 'z'.
+/// The letters are stored. A node of 0.5 refuses to import an engine that has a row with a capital.
 enum class row_kind : char {
+  ordered = 'J',      ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
   header = 'a',       ///< engine_header
   given_up = 'b',     ///< number -> time, reason, envelope
   cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
