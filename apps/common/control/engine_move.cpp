@@ -14,6 +14,9 @@ expected<unit> copy_engine_data(const node_asker& from, const node_asker& to, co
         to({{"command", "import_data"}, {"engine", engine}, {"part", part}, {"data", std::move(read["data"])}});
     if (is_unknown_to_node(written))
       return error{errc::unsupported_version, "the other node cannot store the data of engines; upgrade it"};
+    if (!written && written.error().detail.starts_with("a row is not one")) // as a node of 0.5 says
+      return error{errc::unsupported_version, "the other node would not keep the order of the messages that wait in "
+                                              "line, or behind a failed turn; upgrade it"};
     HANSE_CHECK(written);
   }
 }
