@@ -71,8 +71,7 @@ time_ms delay_in_ms(std::chrono::milliseconds delay) {
 void durable_context::hold_failed_objects() const {
   const auto done = internal::with_machine(*engine_, [](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
-    objects->hold_failed();
-    return ok();
+    return objects->hold_failed();
   });
   if (!done) throw store_error{done.error()};
 }

@@ -73,7 +73,7 @@ expected<bool> conversations::take_outcome(const question_id& question, const id
   put_outcome(c, i, outcome);
   if (c.row.at == stage::waits && c.row.is_complete()) {
     c.row.at = stage::has_enough;
-    recall_open_questions(c);
+    follow_open_questions(c, question_notice::parting);
   }
   store(c);
   if (!c.row.is_complete()) return true;
@@ -84,15 +84,15 @@ expected<bool> conversations::take_outcome(const question_id& question, const id
 
 // --- the end of a wait ---
 
-/// Returns whether any engine will answer.
-bool conversations::recall_open_questions(const open_conversation& c) {
-  bool is_any_recalled = false;
+/// Returns whether it has sent any notice.
+bool conversations::follow_open_questions(const open_conversation& c, question_notice what) {
+  bool has_sent = false;
   for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
     if (c.row.outcomes[i] != heard::nothing || deaf_engines_.contains(c.row.asked[i])) continue;
-    send_first_(notice_about(c.row.asked[i], {c.number, i}, question_notice::recall));
-    is_any_recalled = true;
+    send_first_(notice_about(c.row.asked[i], {c.number, i}, what));
+    has_sent = true;
   }
-  return is_any_recalled;
+  return has_sent;
 }
 
 /// The outbox is no part of a turn, so the turn must be one that cannot be undone.
@@ -104,7 +104,8 @@ expected<unit> conversations::withdraw(open_conversation c, stage why, byte_view
   }
   c.row.at = why;
   store(c);
-  if (!recall_open_questions(c) || c.row.is_complete()) return timers_.set_at_once(c.timer(), continuation);
+  if (!follow_open_questions(c, question_notice::recall) || c.row.is_complete())
+    return timers_.set_at_once(c.timer(), continuation);
   const auto waited_ms = now() - std::min(now(), c.number / 1000);
   return timers_.set(c.timer(), std::clamp(waited_ms / 4, recall_wait_min_ms, recall_wait_max_ms), continuation);
 }
@@ -130,7 +131,8 @@ expected<std::optional<std::vector<question_outcome>>> conversations::finish(std
 /// An object that ends in the turn of its questions has never waited for them, and they are not sent yet.
 expected<unit> conversations::abandon(std::uint64_t number) {
   HANSE_TRY(const auto c, load(number));
-  if (c.row.at == stage::waits && !rows_.turn.contains(conversation_key(number))) recall_open_questions(c);
+  if (c.row.at == stage::waits && !rows_.turn.contains(conversation_key(number)))
+    follow_open_questions(c, question_notice::parting);
   HANSE_CHECK(erase(c));
   return ok();
 }

@@ -78,6 +78,20 @@ expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, 
   return std::optional{std::move(kept)};
 }
 
+expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question) {
+  const auto row = question_row(question.in.message, question.row);
+  HANSE_CHECK(state.write(row, {}));
+  state.replace(row, 0, encode_array(true)); // even beyond the quota
+  return ok();
+}
+
+expected<bool> is_unawaited(const turn_rows& rows, const kept_message& kept) {
+  const auto row = question_row(kept.in.message, kept.row);
+  if (row.empty()) return false;
+  HANSE_TRY(const auto stored, rows.get(row));
+  return stored == encode_array(true);
+}
+
 expected<unit> erase_kept_message(engine_state& state, const kept_message& kept) {
   auto stored = kept.in.message;
   stored.id = kept.number;

@@ -23,7 +23,7 @@ question_notice notice_in(const envelope& message, const call_header& header) {
   if (header.kind != call_kind::answer || message.kind != message_kind::tell ||
       message.protocol.name != actors_protocol().name)
     return question_notice::none;
-  const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::placeholder);
+  const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::parting);
   return is_known ? static_cast<question_notice>(header.handler) : question_notice::inquiry;
 }
 

@@ -375,6 +375,8 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   if (!notice.question || outbox_.has_answer(asker, notice.question)) return ok();
   if (what == question_notice::placeholder) return reply({withdrawal()}, true);
   HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
+  const bool is_awaited = what != question_notice::parting;
+  if (!kept && !is_awaited) return ok();
   if (!kept) {
     HANSE_TRY(const auto given, given_.recollect(asker, notice.question));
     return given ? reply(*given, false) : ok();
@@ -382,7 +384,12 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   if (what == question_notice::inquiry) return ok();
   const auto of_object = parse_object_row(kept->row);
   if (of_object && of_object->part == object_part::promise)
-    return reply({fault_of({errc::in_doubt, "the question was handled, but has no answer yet"})}, false);
+    return is_awaited ? reply({fault_of({errc::in_doubt, "the question was handled, but has no answer yet"})}, false)
+                      : ok();
+  if (of_object && !is_awaited) {
+    HANSE_TRY(const auto may_be_untried, objects_.may_be_untried(*of_object));
+    if (may_be_untried) return mark_as_unawaited(state_, *kept);
+  }
   HANSE_CHECK(of_object ? objects_.take_back(of_object->key, *kept) : erase_kept_message(state_, *kept));
   return reply({withdrawal()}, true);
 }

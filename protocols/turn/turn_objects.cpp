@@ -291,9 +291,12 @@ expected<unit> turn_objects::postpone(bool in_line) {
     return error{errc::permission_denied, "only an object that is not done can postpone a message"};
   const auto part = in_line ? object_part::in_line : object_part::postponed;
   const auto prefix = object_row(turn_.object->key, part);
+  if (turn_.retried) {
+    HANSE_TRY(turn_.is_withdrawn, is_unawaited(rows_, *turn_.retried));
+  }
   if (!turn_.retried) {
     HANSE_CHECK(keep_postponed(*turn_.object, part));
-  } else if (!turn_.retried->row.starts_with(prefix)) {
+  } else if (!turn_.is_withdrawn && !turn_.retried->row.starts_with(prefix)) {
     HANSE_CHECK(erase_kept_message(state_, *turn_.retried));
     HANSE_CHECK(keep_message(state_, prefix, turn_.retried->number, turn_.retried->in));
   }
@@ -319,7 +322,8 @@ expected<unit> turn_objects::erase_expired(open_object& object) {
 }
 
 /// A durable sender repeats a one-way message that is refused with `table_full`, and holds up its later ones. That is
-/// right only for a key that is held, because nothing that it sends could release the key.
+/// right only for a key that is held, because nothing that it sends could release the key. Nobody repeats an event, so
+/// those wait for such a key while half of the quota is free.
 expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
   const bool is_established = !in.sender_node.node || in.sender_node.established;
   const auto fits = [&](std::uint32_t held) {
@@ -332,6 +336,7 @@ expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
   HANSE_TRY(held, count_postponed(object.key, sender_of(in), 0));
   if (fits(held)) return ok();
   HANSE_TRY(const auto failed, read_failed_turn(rows_, object.key));
+  if (failed && !in.peer && state_.stays_half_free(in.message.body.size())) return ok();
   return error{failed ? errc::table_full : errc::rate_limited,
                "too many messages wait for the object \"" + object.key + "\", " + std::to_string(held) + " of " +
                    std::to_string(object.head.postponed) + " from the node " + to_short_string(sender_of(in)) +
@@ -421,6 +426,12 @@ expected<unit> turn_objects::erase_postponed(std::string_view key, const kept_me
   return failed ? ok() : retry_postponed(key, 0); // the next in line may not have to wait
 }
 
+expected<bool> turn_objects::may_be_untried(const object_row_name& kept) const {
+  if (kept.part != object_part::postponed) return false;
+  HANSE_TRY(const auto retry, state_.read_timer(object_timer(kept.key, object_part::retry)));
+  return retry.due_ms != 0;
+}
+
 expected<unit> turn_objects::take_back(std::string_view key, const kept_message& kept) {
   HANSE_CHECK(erase_postponed(key, kept));
   HANSE_TRY(auto object, load(key));
@@ -434,13 +445,24 @@ expected<unit> turn_objects::finish_turn() {
   if (turn_.object && !turn_.object->is_closed)
     return error{errc::permission_denied, "the turn has not stored its object"};
   if (!turn_.retried || turn_.has_failed) return ok();
-  if (turn_.is_postponed) return release(turn_.retried_key, turn_.retried->number);
+  if (turn_.is_withdrawn)
+    send_(late_answer_to(turn_.retried->in.message, {withdrawal()}, {}));
+  else if (turn_.is_postponed)
+    return release(turn_.retried_key, turn_.retried->number);
   HANSE_CHECK(take_back(turn_.retried_key, *turn_.retried));
   turn_.retried.reset();
   return ok();
 }
 
 // --- failed turns ---
+
+expected<unit> turn_objects::hold_failed() {
+  constexpr std::size_t tried_at_once = 4096; // the others keep their pauses
+  if (std::exchange(holds_failed_, true)) return ok();
+  HANSE_TRY(const auto earlier, scan_failed_turns(rows_, 0, tried_at_once));
+  for (const auto& failed : earlier) HANSE_CHECK(retry_postponed(failed.key, 0));
+  return ok();
+}
 
 std::optional<std::string> turn_objects::key_to_hold(const error& why, bool is_unforeseen) const {
   const bool is_misfit = turn_.object && why.code == errc::schema_mismatch;

@@ -319,7 +319,7 @@ TEST_CASE("a failed turn holds its key through a restart, until it succeeds or a
     CHECK(t.say("a", "+x", "other") == "x");
     const auto failed = *failed_objects(t.w["a"], a);
     REQUIRE(failed.size() == 1);
-    CHECK(failed[0].tries == 11);
+    CHECK(failed[0].tries == 12); // one at the restart
     CHECK(failed[0].next_try_ms > t.w.wall_ms() + 30'000);
     CHECK(mentions(read_object(t.w["a"], a, "k")->failed->why.detail, "a bug"));
     is_mended = true;

@@ -50,7 +50,7 @@ using hall_actor = caf::typed_actor<
     caf::result<void>(sweep_atom, std::string), caf::result<void>(glance_atom, std::string, std::uint64_t)>;
 using desk_actor =
     caf::typed_actor<caf::result<void>(visit_atom, std::string, plan), caf::result<void>(store_atom, std::string, plan),
-                     caf::result<void>(note_atom, plan)>;
+                     caf::result<void>(note_atom, plan), caf::result<void>(note_atom, std::string, plan)>;
 
 } // namespace box_office
 
@@ -160,16 +160,28 @@ public:
           if (unlocked) return v.done();
           v.set_timer("stay", std::chrono::seconds{1}, leave_atom_v);
         },
+        [this](object& v, note_atom, const plan& p) {
+          if (!book_note(p)) return;
+          v.enough(1, v.ask<hall_actor>(p.hall, note_atom_v, p.seat, p.number), v.ask<hall_actor>(p.hall, stand_atom_v))
+              .then(stand_atom_v);
+        },
+        [](object& v, stand_atom, const outcomes&) { v.done(); },
         [this](note_atom, const plan& p) {
-          if (p.number < context_.store().get<std::uint64_t>("last note", 0)) return; // the client has repeated it
-          context_.store().put(hanse::numbered_key("sent/", p.number), std::int64_t{1});
-          context_.store().put("last note", p.number);
+          if (!book_note(p)) return;
           hanse::compat::send(self_, context_.remote<hall_actor>(p.hall, {.reliable = true}), note_atom_v, p.seat,
                               p.number);
         });
   }
 
 private:
+  /// Returns false if a later note has overtaken this one on the client's way.
+  bool book_note(const plan& p) const {
+    if (p.number < context_.store().get<std::uint64_t>("last note", 0)) return false;
+    context_.store().put(hanse::numbered_key("sent/", p.number), std::int64_t{1});
+    context_.store().put("last note", p.number);
+    return true;
+  }
+
   void begin(hanse::object<plan>& v, const plan& p) const {
     *v = p;
     context_.store().put(hanse::numbered_key("begun/", p.number), std::int64_t{1});

@@ -68,6 +68,7 @@ public:
     const auto waiting = done(hanse::waiting_conversations(w["desk"], id("desk")));
     if (waiting.empty()) return;
     const auto& chosen = waiting.at(random.below(waiting.size()));
+    if (chosen.handler == "stand") return; // an operator may withdraw a note
     hurried_.insert(std::stoull(chosen.key));
     const auto ended = hanse::end_conversation(w["desk"], id("desk"), chosen.number);
     w.expect(ended || ended.code() == errc::not_found, "an operator ends a wait");
@@ -119,6 +120,14 @@ public:
       calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, p));
       w.run_for(below(300));
     }
+  }
+
+  /// A note goes as a question, and the desk goes on with another answer. It must arrive all the same.
+  void quorum_note() {
+    if (is_tiny) return; // it could be refused, and nobody would hear of that
+    const auto p = any_plan();
+    calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, std::to_string(p.number), p));
+    w.run_for(below(300));
   }
 
   void overfill() {
@@ -356,7 +365,7 @@ struct feature {
   void (theatre::*perform)();
 };
 
-constexpr std::array<feature, 14> features{{
+constexpr std::array<feature, 15> features{{
     {"visit", 1000, &theatre::visit},
     {"end_wait", 400, &theatre::end_wait},
     {"crash", 400, &theatre::crash},
@@ -366,6 +375,7 @@ constexpr std::array<feature, 14> features{{
     {"misfit", 200, &theatre::misfit},
     {"impatience", 100, &theatre::impatience},
     {"notes", 400, &theatre::notes},
+    {"quorum_note", 300, &theatre::quorum_note},
     {"overfill", 150, &theatre::overfill},
     {"ghosts", 150, &theatre::ghosts},
     {"restore", 300, &theatre::restore},

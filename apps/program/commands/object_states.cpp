@@ -1,6 +1,9 @@
 // See object_states.hpp.
 #include "hanse/program/commands/object_states.hpp"
 
+#include "hanse/common/json/json_document.hpp"
+#include "hanse/protocols/turn/object_message.hpp"
+
 #include <fstream>
 #include <iostream>
 #include <map>
@@ -25,12 +28,15 @@ void print_states(command_context& c, const json& answer) {
   for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
 }
 
-/// The line does not pass through a JSON document, which would round its numbers.
+/// The state does not come from a JSON document, which would round its numbers.
 expected<state_line> state_in_line(const std::string& line) {
+  HANSE_CHECK(parse_json(line));
   HANSE_TRY(const auto body, body_from_text('[' + line + ']'));
   std::optional<std::string> key;
   bytes state;
-  msgpack_reader in{body};
+  if (body.size() > body_size_max)
+    return error{errc::too_long, "a key with its state has at most " + std::to_string(body_size_max) + " bytes"};
+  msgpack_reader in{body, SIZE_MAX};
   in.array_exactly(1);
   for (auto members = in.map(2); members > 0; --members) {
     const auto name = in.text(codec_size_max);
@@ -41,6 +47,9 @@ expected<state_line> state_in_line(const std::string& line) {
   }
   if (!in.finish() || !key || state.empty())
     return error{errc::bad_value, R"(write {"key": "…", "state": …}, as `hanse engine states` does)"};
+  if (key->size() > object_key_size_max || key->find('\0') != key->npos)
+    return error{errc::bad_value, "a key has at most " + std::to_string(object_key_size_max) + " bytes, and no zero"};
+  HANSE_CHECK(check_values(state));
   return state_line{*std::move(key), std::move(state)};
 }
 
@@ -50,9 +59,12 @@ expected<std::vector<state_line>> read_states(std::istream& lines) {
   std::size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
     const auto place = "line " + std::to_string(++number);
+    if (number == 1 && line.starts_with("\xef\xbb\xbf")) line.erase(0, 3); // a byte order mark
     if (line.find_first_not_of(" \t\r") == line.npos) continue;
     auto state = state_in_line(line);
-    if (!state) return error{state.code(), place + ": " + state.error().detail};
+    if (!state)
+      return error{state.code(),
+                   place + ": " + (state.error().detail.empty() ? "the state is too large" : state.error().detail)};
     if (const auto [first, is_new] = line_of_key.try_emplace(state->key, number); !is_new)
       return error{errc::bad_value, place + " has the same key as line " + std::to_string(first->second)};
     states.push_back(*std::move(state));

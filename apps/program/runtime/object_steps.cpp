@@ -54,8 +54,7 @@ struct object_step {
 
   expected<unit> hold_failed() const {
     HANSE_CHECK(check_keys(step, {"do"}));
-    objects.hold_failed();
-    return ok();
+    return objects.hold_failed();
   }
 
   expected<unit> promise() const {

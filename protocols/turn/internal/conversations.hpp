@@ -2,9 +2,10 @@
 // the timeout, and is brought forward when enough outcomes are there. So a continuation runs exactly once, and is tried
 // again or given up, for the same reasons as any timer.
 //
-// However a wait ends, its open questions are recalled (stored_answers.hpp). A recall is ahead of all that the object
-// sends later, so none of that overtakes a question that is postponed. After a timeout, the questions also leave the
-// outbox, and the continuation waits a moment for the word of the asked engines.
+// However a wait ends, a notice follows each open question (stored_answers.hpp). It is ahead of all that the object
+// sends later, so none of that overtakes a question that is postponed. After a timeout it is a recall: the questions
+// also leave the outbox, and the continuation waits a moment for the word of the asked engines. Otherwise it is a
+// parting.
 //
 // A backup can lack an answer that its engine had taken. So an engine inquires after its accepted questions when it
 // starts, and then ever more rarely.
@@ -69,7 +70,7 @@ private:
   expected<open_conversation> load(std::uint64_t number) const;
   void store(const open_conversation& c);
   void put_outcome(open_conversation& c, std::size_t index, const question_outcome& outcome);
-  bool recall_open_questions(const open_conversation& c);
+  bool follow_open_questions(const open_conversation& c, question_notice what);
   expected<unit> withdraw(open_conversation c, conversation_row::stage why, byte_view continuation);
   expected<std::vector<question_outcome>> erase(const open_conversation& c);
 

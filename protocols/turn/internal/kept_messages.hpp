@@ -1,7 +1,8 @@
 // Messages that a turn has taken from their senders and stored without handling them: those that an engine has skipped
 // or an object has postponed. A row is [id, node, envelope], and its key ends with a number that rises with time.
 //
-// The question of an object can also be found by its id, through an empty row whose key is
+// The question of an object can also be found by its id, through a row that is [], or [true] once nobody waits for
+// its answer. The key of that row is
 //   row_kind::index, asker, conversation, index, the key of the message's row
 #pragma once
 
@@ -30,6 +31,10 @@ expected<kept_message> read_kept_message(const turn_rows& rows, std::string row,
 /// Errors: those of the disk.
 expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, const identity& asker,
                                                          const question_id& question);
+
+/// Errors of these two: those of the disk.
+expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question);
+expected<bool> is_unawaited(const turn_rows& rows, const kept_message& kept);
 
 /// Errors: those of the disk.
 expected<unit> erase_kept_message(engine_state& state, const kept_message& kept);

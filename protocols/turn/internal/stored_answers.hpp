@@ -20,6 +20,7 @@ enum class question_notice : std::uint8_t {
   inquiry = 1,     ///< asks for the answer again, if the engine has given one
   recall = 2,      ///< the same, and withdraws the question if it is postponed or skipped
   placeholder = 3, ///< has the number of a question that was withdrawn on its way, and stands in for it
+  parting = 4,     ///< nobody waits for the answer, so the question may be handled, but no handler may postpone it
 };
 
 /// Only an inquiry is not reliable, because the asker repeats it.

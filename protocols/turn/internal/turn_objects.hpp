@@ -42,8 +42,9 @@ public:
   /// Errors: as above, `rate_limited`, `table_full`.
   expected<unit> postpone(bool in_line = false);
 
-  /// From now on, a turn that fails holds its key.
-  void hold_failed() noexcept { holds_failed_ = true; }
+  /// From now on, a turn that fails holds its key. Those that have failed before this start are tried at once, because
+  /// the start may have mended them.
+  expected<unit> hold_failed();
 
   /// `close` erases the object with its timers and conversations, and breaks its promises.
   expected<unit> done();
@@ -79,6 +80,9 @@ public:
   /// Keeps the message of a turn that has failed before, and is open again. Errors: `rate_limited` and
   /// `table_full`, after which the turn can go on.
   expected<unit> hold(const std::string& key, const error& why);
+
+  /// Whether a message may wait only behind others, so that no handler has postponed it yet.
+  expected<bool> may_be_untried(const object_row_name& kept) const;
 
   /// Erases a message that waits for the object with this key.
   expected<unit> take_back(std::string_view key, const kept_message& kept);
@@ -118,6 +122,7 @@ private:
     std::optional<kept_message> retried = {}; ///< the postponed message that this turn tries again
     std::string retried_key = {};
     bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false, has_failed = false;
+    bool is_withdrawn = false; ///< the handler has postponed a question for which nobody waits
   };
 
   expected<open_object> load(std::string_view key) const;

@@ -3,6 +3,7 @@
 import asyncio
 import dataclasses
 import hashlib
+import json
 import time
 import unittest
 
@@ -80,6 +81,10 @@ class Tanks:
 
     def __init__(self, context):
         context.hold_failed_objects()
+        self.context = context
+
+    def listen(self, caller, topic: str):
+        self.context.subscribe(topic)
 
     def pour(self, caller, tank: hanse.Object[list[int]], amount: int):
         if Tanks.is_broken and amount == 1:
@@ -169,6 +174,23 @@ class ObjectsTest(NodeTest):
         Tanks.is_broken = False
         self.assertEqual(await asyncio.gather(*calls), [[1], [1, 2]])
 
+    async def test_more_events_wait_for_a_held_key_than_it_may_postpone(self):
+        topic = await (await self.node.create_domain("farm")).topic("rain")
+        tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
+        await tanks.listen(topic.identity)
+        Tanks.is_broken = True
+        with self.assertLogs("hanse"):
+            for amount in range(1, 601):
+                await topic.publish("pour", "north", amount)
+            async with asyncio.timeout(60):
+                while (await self.shell("engine", "object", "tanks", "north")).count("has postponed") < 600:
+                    pass
+        Tanks.is_broken = False
+        async with asyncio.timeout(60):
+            while "has postponed" in await self.shell("engine", "object", "tanks", "north"):
+                pass
+        self.assertEqual(await tanks.pour("north", 601), list(range(1, 602)))
+
     async def test_an_operator_exports_states_and_sets_them_which_wakes_those_in_line(self):
         tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
         calls = [asyncio.ensure_future(tanks.drain("north")) for _ in range(2)]
@@ -176,9 +198,10 @@ class ObjectsTest(NodeTest):
         exported = await self.shell("engine", "states", "tanks")
         self.assertEqual(exported, '{"key":"south","state":[9223372036854775808]}\n')
         lines = '{"key": "north", "state": [1, 2, 3]}\n' + exported.replace("south", "west")
-        self.assertIn("line 3", await self.shell("engine", "set-states", "tanks", "-", given=lines + "{}", fails=True))
+        for wrong in ("{}", "[", json.dumps({"key": "k" * 257, "state": []}), json.dumps({"key": "k", "state": "x" * 2**21})):
+            self.assertIn("line 3", await self.shell("engine", "set-states", "tanks", "-", given=lines + wrong, fails=True))
         self.assertEqual(await self.shell("engine", "states", "tanks"), exported)
-        await self.shell("engine", "set-states", "tanks", "-", given=lines)
+        await self.shell("engine", "set-states", "tanks", "-", given="\ufeff" + lines)
         self.assertEqual(await asyncio.gather(*calls), [3, 2])
         self.assertEqual(await tanks.drain("west"), 2**63)
 
