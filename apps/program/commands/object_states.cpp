@@ -37,6 +37,7 @@ expected<state_line> state_in_line(const std::string& line) {
   if (body.size() > body_size_max)
     return error{errc::too_long, "a key with its state has at most " + std::to_string(body_size_max) + " bytes"};
   msgpack_reader in{body, SIZE_MAX};
+  in.allow_arguments();
   in.array_exactly(1);
   for (auto members = in.map(2); members > 0; --members) {
     const auto name = in.text(codec_size_max);
