@@ -37,12 +37,6 @@ fault_body withdrawal() {
   return fault_of({errc::cancelled, "the wait has ended, so the question was withdrawn before it was handled"});
 }
 
-question_id question_id_of(const envelope& message) {
-  if (message.kind != message_kind::ask) return {};
-  const auto call = read_call(message.body.view());
-  return call ? call->header.question : question_id{};
-}
-
 question_id arrived_question_of(const envelope& message, const call_header& header) {
   if (message.kind != message_kind::ask || !message.stream || message.in_reply_to != 0) return {};
   return header.kind == call_kind::call && header.position.number != 0 ? header.question : question_id{};

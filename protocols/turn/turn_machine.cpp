@@ -596,7 +596,7 @@ void turn_machine::send(post message) {
 
 void turn_machine::send_first(post message) {
   send(std::move(message));
-  if (check_turn()) std::ranges::rotate(turn_->outputs, turn_->outputs.end() - 1);
+  if (check_turn()) std::rotate(turn_->outputs.begin(), turn_->outputs.end() - 1, turn_->outputs.end());
 }
 
 void turn_machine::defer(turn_action action) {

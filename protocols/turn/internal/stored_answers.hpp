@@ -31,9 +31,6 @@ bool is_notice(const envelope& message);
 /// The outcome of a question that no handler has taken, and none will.
 fault_body withdrawal();
 
-/// Returns the id in the header of a request, whether it is on its way or not. It is empty for any other message.
-question_id question_id_of(const envelope& message);
-
 /// Returns the id of a question that has arrived. It is empty unless the sender's outbox has sent the question.
 question_id arrived_question_of(const envelope& message, const call_header& header);
 
