@@ -23,10 +23,9 @@ internal::turn_mailbox& mailbox_of_turn() {
   return *mailbox;
 }
 
-/// `work` takes the objects and the machine of this thread's turn.
+/// `work` takes the objects and the machine of the engine, by default that of this thread's turn.
 template <class Work>
-void use_objects(const Work& work) {
-  auto* engine = durable_engine::current();
+void use_objects(const Work& work, durable_engine* engine = durable_engine::current()) {
   if (!engine) refuse_outside_of_turn();
   const auto done = internal::with_machine(*engine, [&work](turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
@@ -69,11 +68,7 @@ time_ms delay_in_ms(std::chrono::milliseconds delay) {
 } // namespace
 
 void durable_context::hold_failed_objects() const {
-  const auto done = internal::with_machine(*engine_, [](turn_machine& machine) -> expected<unit> {
-    HANSE_TRY(auto* objects, machine.objects());
-    return objects->hold_failed();
-  });
-  if (!done) throw store_error{done.error()};
+  use_objects([](turn_objects& objects, turn_machine&) { return objects.hold_failed(); }, &*engine_);
 }
 
 // --- conversations ---

@@ -255,8 +255,8 @@ void link_shell::hand_over_if_due(link_effects& effects) {
   if (has_received_last_) link_.finish({errc::duplicate_link, std::string{internal::handover_detail}}, now, effects);
 }
 
-/// Gives the router the next adverts, and then the messages that have waited for them. A link that has ended gives it
-/// all at once.
+/// Gives the router the next adverts, and then the messages that have waited for them. After the link has ended, it
+/// hands over everything without waiting for the router.
 void link_shell::pass_on_waiting() {
   while (!unlearned_.empty() && (!is_router_learning_ || ended_)) {
     auto [wires, charged] = std::move(unlearned_.front());

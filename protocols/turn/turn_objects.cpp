@@ -321,9 +321,11 @@ expected<unit> turn_objects::erase_expired(open_object& object) {
   }
 }
 
-/// A durable sender repeats a one-way message that is refused with `table_full`, and holds up its later ones. That is
-/// right only for a key that is held, because nothing that it sends could release the key. Nobody repeats an event, so
-/// those wait for such a key while half of the quota is free.
+/// Fails if the object has no room to postpone the message. If a failed turn holds the key, the error is `table_full`,
+/// so that a durable sender repeats the message and keeps its order. Otherwise it is `rate_limited`, because the
+/// sender's next message may be the one that the object waits for.
+///
+/// Nobody repeats an event. So a held key takes events beyond its limit, until half of the engine's quota is used.
 expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
   const bool is_established = !in.sender_node.node || in.sender_node.established;
   const auto fits = [&](std::uint32_t held) {

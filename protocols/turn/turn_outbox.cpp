@@ -206,7 +206,7 @@ void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
   if (u.paid.to == &outbox_shares_) limits_.unsent_messages.charge(u.holder.node, 1);
 }
 
-/// A peer may have asked twice with one id.
+/// Removes the message from `parts_`, unless a later message with the same question id has replaced it there.
 void turn_outbox::forget_part(unsent& u) {
   const auto found = u.part ? parts_.find(*u.part) : parts_.end();
   if (found != parts_.end() && found->second == u.message.message.id) parts_.erase(found);

@@ -174,7 +174,7 @@ public:
   }
 
 private:
-  /// Returns false if a later note has overtaken this one on the client's way.
+  /// Returns false if the desk has already sent a note with a higher number.
   bool book_note(const plan& p) const {
     if (p.number < context_.store().get<std::uint64_t>("last note", 0)) return false;
     context_.store().put(hanse::numbered_key("sent/", p.number), std::int64_t{1});

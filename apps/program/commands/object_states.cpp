@@ -28,7 +28,8 @@ void print_states(command_context& c, const json& answer) {
   for (const auto& line : answer.at("states")) c.out << line.dump() << '\n';
 }
 
-/// The state does not come from a JSON document, which would round its numbers.
+/// Reads the state with `body_from_text`, which refuses a number that would change. `parse_json` only checks the
+/// syntax, so that an error names the right column.
 expected<state_line> state_in_line(const std::string& line) {
   HANSE_CHECK(parse_json(line));
   HANSE_TRY(const auto body, body_from_text('[' + line + ']'));

@@ -20,8 +20,8 @@ public:
   /// Takes a stored answer that was delivered.
   expected<unit> remember(const envelope& answer, time_ms now);
 
-  /// Returns what to tell an asker whose question is neither kept nor in the outbox. Returns none if the question may
-  /// be one that Hanse 0.5 has kept, because `find_kept_question` does not find those.
+  /// Returns the answer that was given to a question, or `in_doubt` if there is no record of it. Returns none if the
+  /// question may date from Hanse 0.5, because such a question can still be open without `find_kept_question` knowing.
   expected<std::optional<question_outcome>> recollect(const identity& asker, const question_id& question) const;
 
   /// Erases the answers that are too many, or older than `durable_memory_ms`.

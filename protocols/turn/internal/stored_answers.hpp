@@ -6,7 +6,7 @@
 // conversation takes only the first one.
 //
 // The asker can send *notices* about a question. They look like stored answers without an outcome, so a node of 0.5
-// ignores them. They meet the engine's rules like calls.
+// ignores them. The gate checks a notice against the engine's rules, as it checks a call.
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"

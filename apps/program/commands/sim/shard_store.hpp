@@ -32,8 +32,8 @@ inline constexpr std::size_t shard_result_size_max = 1 << 30;
 inline constexpr std::size_t shard_depth_max = 2 * json_depth_max; ///< a result contains scenarios
 inline constexpr std::uint32_t shards_max = 10'000;
 
-/// Returns a hash of the "settings", and one for each of the "files". The same work has the same hashes on every
-/// machine. Results in the folder `out` do not count. Errors: those of `hash_file`.
+/// Returns a JSON object with the hash of the work's settings in "settings", and the hash of each file in "files". It
+/// is the same on every machine, and leaves out the results in the folder `out`. Errors: those of `hash_file`.
 expected<nlohmann::json> hash_work(const shared_work& work, const std::filesystem::path& out);
 
 /// Owns shard-I-of-N.jsonl, which has a line for each run, and shard-I-of-N.json, which replaces it at the end. Work
