@@ -51,6 +51,22 @@ struct stored_object {
   std::string state_type = {}; ///< of a running engine in C++, as JSON (docs/reference/values.md); otherwise empty
 };
 
+/// How far an engine is with the last change of the engines that share its keys.
+struct spread_progress {
+  struct moving_key {
+    std::string key;
+    identity at, to;
+    bool has_two_objects = false; ///< only the engine `to` knows that
+  };
+
+  std::vector<identity> from, to; ///< empty if the engine has never had a change
+  bool has_begun = false;
+  bool is_finished = false;
+  std::vector<identity> waits_for = {}; ///< the engines that lack the change, or have not offered all their keys yet
+  std::vector<moving_key> keys = {};    ///< some of those that have not arrived yet
+  std::size_t open_questions = 0;       ///< that it has passed on, and whose answers it has to send; at most 1024
+};
+
 /// Returns at most `limit` keys that begin with `prefix`, in order, starting at `from`.
 expected<std::vector<std::string>> object_keys(node& n, const identity& engine, std::string_view prefix = {},
                                                std::string_view from = {}, std::size_t limit = 128);
@@ -70,7 +86,8 @@ expected<std::vector<failed_object>> failed_objects(node& n, const identity& eng
 expected<bytes> read_object_state(node& n, const identity& engine, std::string_view key);
 
 /// Replaces the states of these objects, or makes the objects, in one turn. No handler runs, but their postponed
-/// messages are tried again. Errors: `engine_down`, `bad_value`, `too_long`, `table_full`.
+/// messages are tried again. Errors: `engine_down`, `bad_value`, `too_long`, `table_full`, and
+/// `permission_denied` if another engine has one of the keys.
 expected<unit> write_object_states(node& n, const identity& engine, std::vector<object_state> states);
 
 /// Lets a conversation go on as after its timeout, and returns when that is durable.
@@ -79,5 +96,14 @@ expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t n
 
 /// Erases an object as if it were done, and with its postponed messages. No handler runs. Errors: as above.
 expected<unit> erase_object(node& n, const identity& engine, const std::string& key);
+
+/// Tells an engine that the keys which `engine_for` has spread over the engines `from` now belong to the engines `to`.
+/// When each engine of both lists has been told, the objects move while calls go on. Repeating a change does nothing.
+/// Errors: `engine_down`, `bad_value`, `stale` (the last change has not finished, or has not ended with `from`),
+/// `permission_denied` (the engine subscribes to a topic).
+expected<unit> spread_keys(node& n, const identity& engine, std::vector<identity> from, std::vector<identity> to);
+
+/// Lists at most `limit` keys. Errors: `engine_down`.
+expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit = 16);
 
 } // namespace hanse

@@ -149,7 +149,8 @@ private:
 
 /// Returns the engine that has the object with this key, among a list of identities or a map such as
 /// `context.peers()`. All callers with the same engines get the same one. Adding an engine changes the result only for
-/// the keys that it takes over, but moves no object. Without engines, the identity is empty.
+/// the keys that it takes over; `spread_keys` in object_data.hpp moves their objects. Without engines, the identity is
+/// empty.
 template <class Engines>
 identity engine_for(std::string_view key, const Engines& engines) {
   std::vector<identity> all;

@@ -134,8 +134,7 @@ expected<unit> write_engine_data(node& n, const identity& engine, std::vector<ke
     brought.emplace();
   std::vector<record> records;
   for (auto& [key, value] : rows) {
-    const auto kind = key.empty() ? '\0' : static_cast<char>(key.front());
-    if ((kind < 'a' || kind > 'z') && kind != static_cast<char>(row_kind::ordered))
+    if (!internal::is_row_key(as_text(key)))
       return error{errc::bad_value, "a row is not one that read_engine_data has returned"};
     if (as_text(key) == internal::row_key(row_kind::generation) && value)
       brought = std::move(value);

@@ -141,8 +141,12 @@ expected<unit> write_object_states(node& n, const identity& engine, std::vector<
       return error{errc::bad_value,
                    "the state of \"" + key + "\" is not one msgpack value: " + to_string(read.error())};
   }
-  return internal::change_objects(*n.core(), engine, [states = std::move(states)](auto& objects) -> expected<unit> {
-    for (const auto& [key, state] : states) HANSE_CHECK(objects.set_state(key, state));
+  return internal::run_chore(*n.core(), engine, [states = std::move(states)](auto& machine) -> expected<unit> {
+    HANSE_TRY(auto* objects, machine.objects());
+    for (const auto& [key, state] : states) {
+      HANSE_CHECK(machine.moves().check_here(key));
+      HANSE_CHECK(objects->set_state(key, state));
+    }
     return ok();
   });
 }
@@ -171,6 +175,33 @@ expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t n
 
 expected<unit> erase_object(node& n, const identity& engine, const std::string& key) {
   return internal::change_objects(*n.core(), engine, [key](auto& objects) { return objects.erase(key); });
+}
+
+expected<unit> spread_keys(node& n, const identity& engine, std::vector<identity> from, std::vector<identity> to) {
+  return internal::run_chore(*n.core(), engine, [from = std::move(from), to = std::move(to)](auto& machine) {
+    return machine.moves().change(from, to);
+  });
+}
+
+expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit) {
+  using mark = internal::key_mark::kind;
+  using stage = internal::key_spread::stage;
+  const auto found = std::make_shared<spread_progress>();
+  HANSE_CHECK(internal::run_chore(*n.core(), engine, [=](internal::turn_machine& machine) -> expected<unit> {
+    const auto& spread = machine.moves().spread();
+    if (!spread) return ok();
+    const auto& unheard = machine.moves().unheard();
+    *found = {spread->from, spread->to, spread->at != stage::greeting, spread->at == stage::finished};
+    found->waits_for = found->has_begun ? spread->unfinished : std::vector(unheard.begin(), unheard.end());
+    HANSE_TRY(const auto* rows, machine.rows());
+    HANSE_TRY(const auto marks, internal::scan_key_marks(*rows, {}, limit));
+    for (const auto& [key, is, other] : marks)
+      found->keys.push_back(
+          {key, is == mark::kept ? engine : other, is == mark::kept ? other : engine, is == mark::disputed});
+    HANSE_TRY(found->open_questions, internal::count_passed_questions(*rows, 1024));
+    return ok();
+  }));
+  return *found;
 }
 
 } // namespace hanse

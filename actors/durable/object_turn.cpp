@@ -106,12 +106,6 @@ void conversation::begin(internal::own_call continuation) {
 
 namespace hanse::internal {
 
-identity rendezvous(std::string_view key, std::span<const identity> engines) {
-  std::pair<digest, identity> best;
-  for (const auto& engine : engines) best = std::max(best, {blake2b_256({engine.wire(), as_byte_view(key)}), engine});
-  return best.second;
-}
-
 error error_of_outcome(const question_outcome& outcome, const error& unreadable) {
   if (outcome.fault) return to_hanse(to_caf(*outcome.fault));
   return {errc::in_doubt, "the question was handled, but its answer cannot be read: " + to_string(unreadable)};
@@ -180,8 +174,8 @@ object_turn::object_turn(std::string key, std::optional<caf::type_id_list> resul
 
 bool object_turn::open(const state_reader& read, const state_writer& write, const state_reader& upgrade) {
   std::optional<bytes> stored;
-  use_objects([&](turn_objects& objects, turn_machine&) -> expected<unit> {
-    HANSE_TRY(stored, objects.open(key_));
+  use_objects([&](turn_objects&, turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(stored, machine.moves().open(key_));
     return ok();
   });
   if (!stored) {

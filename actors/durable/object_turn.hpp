@@ -28,9 +28,6 @@ const identity& identity_in(const std::pair<Name, identity>& peer) noexcept {
   return peer.second;
 }
 
-/// Returns the engine for which BLAKE2b-256 of its 33 bytes and the key is highest (Thaler and Ravishankar, 1998).
-identity rendezvous(std::string_view key, std::span<const identity> engines);
-
 /// A message of an object to itself.
 struct own_call {
   caf::type_id_list types; ///< with the atom
@@ -89,8 +86,8 @@ public:
   /// `results`: what the caller expects, if the message has one.
   object_turn(std::string key, std::optional<caf::type_id_list> results);
 
-  /// Returns false if the handler must not run, because its message waits behind postponed ones. `upgrade` gets a
-  /// stored state that `read` cannot read whole.
+  /// Returns false if the handler must not run, because its message waits or has gone to another engine. `upgrade` gets
+  /// a stored state that `read` cannot read whole.
   bool open(const state_reader& read, const state_writer& write, const state_reader& upgrade = {});
   void close(const state_writer& write);
 

@@ -7,19 +7,6 @@
 namespace hanse::internal {
 namespace {
 
-/// The body of a request for a signed answer is [this as binary, the body of the question].
-constexpr std::string_view sign_request_mark = "hanse-sign-answer-v1";
-
-const bytes& sign_request_head() {
-  static const auto head = [] {
-    msgpack_writer out;
-    out.array(2);
-    out.blob(as_byte_view(sign_request_mark));
-    return std::move(out).take();
-  }();
-  return head;
-}
-
 /// The answers of a group's members to one question.
 class answer_tally {
 public:
@@ -159,12 +146,6 @@ expected<signer_group> decode_group(byte_view wire) {
 expected<bytes> question_of(const caf::message& content, std::span<const handler_types> handlers) {
   const without_handles scope;
   return for_handler(hanse::encode_message(content), content.types(), handlers);
-}
-
-std::optional<byte_view> question_in(byte_view body) {
-  const auto& head = sign_request_head();
-  if (body.size() <= head.size() || !equal(body.first(head.size()), head)) return std::nullopt;
-  return body.subspan(head.size());
 }
 
 expected<bytes> sign_answer(const key_pair& key, const protocol_id& protocol, byte_view question, byte_view results) {

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/engine/interface.hpp"
 #include "hanse/protocols/signed/sealed_record.hpp"
+#include "hanse/protocols/wire/sign_request.hpp"
 
 namespace hanse {
 
@@ -87,9 +88,6 @@ struct group_question {
 
 /// Encodes a message as the members get it.
 expected<bytes> question_of(const caf::message& content, std::span<const handler_types> handlers);
-
-/// Returns the question in the body of a request that asks for a signed answer.
-std::optional<byte_view> question_in(byte_view body);
 
 /// Returns the body of the answer to such a request. Errors: those of evidence::sign.
 expected<bytes> sign_answer(const key_pair& key, const protocol_id& protocol, byte_view question, byte_view results);

@@ -125,7 +125,7 @@ visit visit_of(const envelope& message, const identity& node, const expected<che
   if (!call) return {.signer = signer, .flaw = call.error()};
   auto v = visit_of(call->header, signer);
   v.arguments = call->arguments;
-  if (is_stored_answer(message, call->header)) v.what = purpose::answer;
+  if (is_stored_answer(message, call->header) || is_sibling_message(message, call->header)) v.what = purpose::answer;
   return v;
 }
 

@@ -17,7 +17,7 @@ inline constexpr std::uint16_t hops_max = 256;
 enum class purpose : std::uint8_t {
   call,             ///< run a handler, read the description, or wait for the mailbox
   send_piece,       ///< store a piece of a large call or answer
-  answer,           ///< answer the question of a durable object, which takes it only from the party that it has asked
+  answer,           ///< answer the question of a durable object, or move keys; the engine itself checks the sender
   supervise,        ///< end the engine or link to it
   keep_books,       ///< hold or release references, or report the end of an actor
   use_service,      ///< publish in a topic, or speak another protocol of the node itself

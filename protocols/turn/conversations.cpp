@@ -89,7 +89,7 @@ bool conversations::follow_open_questions(const open_conversation& c, question_n
   bool has_sent = false;
   for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
     if (c.row.outcomes[i] != heard::nothing || deaf_engines_.contains(c.row.asked[i])) continue;
-    send_first_(notice_about(c.row.asked[i], {c.number, i}, what));
+    send_first_(notice_about(c.row.asked[i], {c.number, i}, what), c.row.key);
     has_sent = true;
   }
   return has_sent;

@@ -112,6 +112,12 @@ expected<unit> engine_state::write(std::string row, bytes value) {
   return ok();
 }
 
+expected<unit> engine_state::overwrite(std::string row, bytes value) {
+  HANSE_TRY(const auto old, rows_.get(row));
+  replace(std::move(row), old.size(), std::move(value));
+  return ok();
+}
+
 void engine_state::replace(std::string row, std::size_t old_size, bytes value) {
   if (old_size == 0 && value.empty()) return;
   added_bytes_ += row_growth(row, old_size, value.size());

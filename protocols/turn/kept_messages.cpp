@@ -80,9 +80,7 @@ expected<std::optional<kept_message>> find_kept_question(const turn_rows& rows, 
 
 expected<unit> mark_as_unawaited(engine_state& state, const kept_message& question) {
   const auto row = question_row(question.in.message, question.row);
-  HANSE_CHECK(state.write(row, {}));
-  state.replace(row, 0, encode_array(true)); // even beyond the quota
-  return ok();
+  return row.empty() ? ok() : state.overwrite(row, encode_array(true));
 }
 
 expected<bool> is_unawaited(const turn_rows& rows, const kept_message& kept) {

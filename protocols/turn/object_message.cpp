@@ -6,6 +6,12 @@
 
 namespace hanse::internal {
 
+identity rendezvous(std::string_view key, std::span<const identity> engines) {
+  std::pair<digest, identity> best;
+  for (const auto& engine : engines) best = std::max(best, {blake2b_256({engine.wire(), as_byte_view(key)}), engine});
+  return best.second;
+}
+
 bytes encode(const question_outcome& outcome) {
   return encode_array(outcome.fault ? hanse::encode(*outcome.fault) : bytes{}, outcome.results);
 }

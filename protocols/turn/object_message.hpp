@@ -14,6 +14,9 @@ inline constexpr time_ms conversation_timeout_ms = 7 * 24 * 3'600'000; ///< unle
 
 namespace internal {
 
+/// Returns the engine for which BLAKE2b-256 of its 33 bytes and the key is highest (Thaler and Ravishankar, 1998).
+identity rendezvous(std::string_view key, std::span<const identity> engines);
+
 /// What has become of one question.
 struct question_outcome {
   std::optional<fault_body> fault = {};

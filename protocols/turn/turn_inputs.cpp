@@ -28,6 +28,7 @@ void turn_input::read_header() {
   const auto call = read_call(in.message.body.view());
   if (!call) return;
   is_answer = is_stored_answer(in.message, call->header);
+  is_from_sibling = !in.was_kept && is_sibling_message(in.message, call->header);
   notice = notice_in(in.message, call->header);
   question = notice == question_notice::none ? arrived_question_of(in.message, call->header) : call->header.question;
   if (in.delivery) position = call->header.position;

@@ -59,6 +59,7 @@ expected<unit> turn_machine::load() {
   HANSE_CHECK(marks_.load());
   HANSE_CHECK(callers_.load());
   HANSE_CHECK(given_.load(now()));
+  HANSE_CHECK(moves_.load());
   reopen_keys();
   HANSE_CHECK(outbox_.load());
   return inputs_.load();
@@ -124,7 +125,8 @@ void turn_machine::refuse_at_end(turn_input input) {
   const auto& in = input.in;
   if (!input.timer.empty()) inputs_.timer_was_set(input.made_ms);
   if (!in.delivery) return refuse(in, {errc::engine_down, "the engine has ended"});
-  if (input.is_answer || !is_settled_without_turn(input)) after_commit(handled{*in.delivery, errc::engine_down});
+  if (input.is_answer || input.is_from_sibling || !is_settled_without_turn(input))
+    after_commit(handled{*in.delivery, errc::engine_down});
 }
 
 bool turn_machine::revive(std::uint64_t quota_bytes) {
@@ -222,6 +224,7 @@ void turn_machine::tick() {
       inquiry.message.source = config_.engine;
       ready_.effects.emplace_back(std::move(inquiry));
     }
+    if (moves_.begin_sweep()) chores_.emplace_back([](turn_machine& m) { return m.moves_.sweep(); });
   }
   flush();
   woken_ms_ = now();
@@ -256,7 +259,8 @@ void turn_machine::audit() const {
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), outbox_.next_timer());
-  if (life_ == life::open) due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms()});
+  if (life_ == life::open)
+    due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms(), moves_.next_sweep_ms()});
   if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
@@ -319,6 +323,7 @@ bool turn_machine::lacks_members() const {
 /// Returns false while the try of a suspect input is on its way to the disk.
 bool turn_machine::is_cleared(turn_input& input) {
   if (suspect_ != suspect::none) return false;
+  if (input.is_from_sibling && !moves_.is_sibling(input.in.message.source)) return true;
   if (!inputs_.is_suspect(input) || inputs_.tries(input) >= turn_tries_max) return true;
   if (input.in.delivery && (input.is_answer || marks_.screen(input.in, input.position, now()))) return true;
   if (inputs_.tries(input) > 0 && suspect_ms_ == 0) suspect_ms_ = now() + random_.below(suspect_jitter_ms);
@@ -362,22 +367,36 @@ void turn_machine::take_stored_answer(const inbound& in) {
   end_turn();
 }
 
+/// A notice that follows its question to another engine needs room, like any message.
+void turn_machine::take_notice() {
+  auto done = answer_notice(*turn_->input);
+  if (!objects_.has_turn()) {
+    if (survives(done) && survives(finish_handling())) end_turn();
+    return;
+  }
+  if (done) done = commit();
+  if (!done) abort(done.error(), false);
+}
+
 /// Only a withdrawal is stored, because it is the question's answer. The other replies repeat what the rows say.
 expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   const auto& asker = notice.in.message.source;
+  const auto& asked = notice.in.message.destination;
   const auto reply = [&](const question_outcome& outcome, bool is_stored) {
-    auto p = stored_answer(config_.engine, asker, notice.question, outcome);
+    auto p = stored_answer(moves_.is_sibling(asked) ? asked : config_.engine, asker, notice.question, outcome);
     p.reliable = is_stored;
     send(std::move(p));
     return ok();
   };
-  const auto what = notice.position.number != 0 ? notice.notice : question_notice::inquiry;
+  const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
+  const auto what = is_numbered ? notice.notice : question_notice::inquiry;
   if (!notice.question || outbox_.has_answer(asker, notice.question)) return ok();
   if (what == question_notice::placeholder) return reply({withdrawal()}, true);
   HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
   const bool is_awaited = what != question_notice::parting;
-  if (!kept && !is_awaited) return ok();
   if (!kept) {
+    HANSE_TRY(const auto has_gone, moves_.follow_question(notice.question));
+    if (has_gone || !is_awaited) return ok();
     HANSE_TRY(const auto given, given_.recollect(asker, notice.question));
     return given ? reply(*given, false) : ok();
   }
@@ -395,6 +414,7 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
 }
 
 expected<inbound> turn_machine::for_handlers(inbound in, const admission&) const {
+  if (moves_.is_sibling(in.message.destination)) in.message.destination = config_.engine;
   if (is_actor_) return in;
   if (in.message.protocol.name == actors_protocol().name)
     return error{errc::unsupported_protocol, "only a C++ engine takes this message"};
@@ -408,17 +428,17 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
     take_stored_answer(input.in);
     return std::nullopt;
   }
+  if (input.is_from_sibling && is_refused_as_sibling(input)) return std::nullopt;
   if (input.in.delivery && is_settled_without_turn(input)) return std::nullopt;
-  if (input.notice != question_notice::none) {
-    turn_ = open_turn{};
-    if (survives(answer_notice(turn_->input.emplace(std::move(input))))) end_turn();
-    return std::nullopt;
-  }
   if (!input.is_counted && inputs_.tries(input) >= turn_tries_max) {
     set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
   }
   if (!open_with(std::move(input))) return std::nullopt;
+  if (turn_->input->notice != question_notice::none) {
+    take_notice();
+    return std::nullopt;
+  }
   const auto decided = judge_again();
   if (!decided) return std::nullopt;
   auto in = for_handlers(turn_->input->in, decided.admitted());
@@ -435,7 +455,7 @@ expected<bool> turn_machine::consume_source(turn_input& input) {
     HANSE_TRY(const auto stored, rows_.get(input.skipped));
     if (stored.empty()) return false;
     HANSE_TRY(auto kept, read_kept_message(rows_, input.skipped, stored));
-    if (is_object_message(kept.in.message) && objects_.check_alive(kept.in.message.body.view()).code() == errc::stale) {
+    if (is_object_message(kept.in.message) && moves_.check_alive(kept.in.message.body.view()).code() == errc::stale) {
       HANSE_CHECK(erase_kept_message(state_, kept));
       return false;
     }
@@ -456,10 +476,44 @@ expected<bool> turn_machine::consume_source(turn_input& input) {
   return true;
 }
 
+/// A stranger leaves no mark. The repetition of a sibling's message is confirmed, whatever has happened since.
+bool turn_machine::is_refused_as_sibling(const turn_input& input) {
+  const auto& in = input.in;
+  const auto refusal = moves_.screen(in.message);
+  if (!refusal) halt(refusal.error());
+  if (!refusal || !*refusal || !in.delivery) return !refusal || *refusal;
+  if (!moves_.is_sibling(in.message.source) || !is_settled_without_turn(input))
+    after_commit(handled{*in.delivery, **refusal});
+  return true;
+}
+
+/// Takes the message of a sibling. Returns true, with an open turn, if that has carried a message for an object.
+bool turn_machine::open_with_carried(turn_input input) {
+  auto carried = moves_.take(input.in.message);
+  if (!survives(ok())) return false;
+  if (!carried) {
+    undo_writes();
+    discard(std::exchange(turn_->outputs, {}));
+    turn_->result = carried.code();
+    ready_.effects.emplace_back(turn_report{"message_refused", carried.error(), true, input.in.message.source});
+  }
+  auto& opened = turn_->input.emplace(std::move(input));
+  if (!carried || !*carried) {
+    fit_promised_answers({});
+    end_turn();
+    return false;
+  }
+  opened.carrier = std::make_shared<const inbound>(std::exchange(opened.in, **std::move(carried)));
+  opened.read_header();
+  objects_.begin_turn(&opened.in);
+  return true;
+}
+
 /// Opens a turn that consumes the input. Returns false, with no turn open, if the input has no message.
 bool turn_machine::open_with(turn_input input) {
   assert_that(!turn_, "an engine has one turn at a time");
   turn_ = open_turn{};
+  if (input.is_from_sibling) return open_with_carried(std::move(input));
   const auto has_message = consume_source(input);
   if (!has_message) halt(has_message.error());
   if (!has_message) return false;
@@ -548,6 +602,10 @@ expected<unit> turn_machine::cancel_timer(std::string_view name) {
 
 expected<bool> turn_machine::subscribe(const identity& topic, time_ms since_ms) {
   HANSE_CHECK(check_turn());
+  if (moves_.spread())
+    return error{errc::permission_denied,
+                 "an engine that shares its keys cannot subscribe, because an object that moves "
+                 "could get an event twice; let another engine subscribe and send the messages"};
   return inputs_.subscribe(topic, since_ms);
 }
 
@@ -594,9 +652,11 @@ void turn_machine::send(post message) {
   turn_->outputs.emplace_back(std::move(message));
 }
 
-void turn_machine::send_first(post message) {
+void turn_machine::send_first(post message, std::string_view key) {
   send(std::move(message));
-  if (check_turn()) std::rotate(turn_->outputs.begin(), turn_->outputs.end() - 1, turn_->outputs.end());
+  if (!check_turn()) return;
+  std::rotate(turn_->outputs.begin(), turn_->outputs.end() - 1, turn_->outputs.end());
+  turn_->object = object_tag(key);
 }
 
 void turn_machine::defer(turn_action action) {
@@ -682,7 +742,8 @@ turn_cause turn_machine::cause() const {
   if (!turn_->input) return {};
   const auto& in = turn_->input->in;
   turn_cause c;
-  if (turn_->input->position.number != 0 || !turn_->input->cursor.empty()) c.payer = in.message.source;
+  if (turn_->input->position.number != 0 || !turn_->input->cursor.empty())
+    c.payer = turn_->input->delivered().message.source;
   if (const auto& node = in.sender_node.node ? in.sender_node.node : in.peer; node && node != config_.node)
     c.node = {node, config_.limits.unsent_bytes.is_established(node)};
   return c;
@@ -748,11 +809,14 @@ void turn_machine::fit_promised_answers(std::vector<const post*> others) {
 
 void turn_machine::end_turn() {
   assert_that(turn_.has_value(), "only an open turn ends");
-  const auto caused_by = cause();
+  auto caused_by = cause();
+  const auto key = turn_->outputs.empty() ? std::nullopt : objects_.key_of_turn();
+  caused_by.object = key ? object_tag(*key) : turn_->object;
   auto ended = *std::exchange(turn_, std::nullopt);
   const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
   objects_.end_turn();
-  const auto* marked = ended.input && ended.input->in.delivery ? &ended.input->in : nullptr;
+  moves_.end_turn();
+  const auto* marked = ended.input && ended.input->delivered().delivery ? &ended.input->delivered() : nullptr;
   const auto is_reliable = [](const turn_effect& output) {
     const auto* p = std::get_if<post>(&output);
     return p && p->reliable;
@@ -766,6 +830,7 @@ void turn_machine::end_turn() {
   if (marked) {
     // A durable sender would take such a code for the network's, repeat the message, and hear that it was handled.
     if (ended.input->position.number != 0 && may_pass(ended.result)) ended.result = errc::engine_error;
+    if (ended.input->carrier) ended.result = errc::none; // this engine keeps a carried message that fails
     marks_.advance(*marked, ended.input->position, ended.result, now());
   }
   if (ended.input && ended.input->in.message.kind == message_kind::ask) end_request(ended, is_kept, caused_by);
@@ -784,13 +849,28 @@ void turn_machine::end_turn() {
 void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by) {
   const auto& in = ended.input->in;
   const auto& question = ended.input->question;
+  const bool is_carried = moves_.is_sibling(in.message.destination);
+  const auto is_its_answer = [&in](const turn_effect& output) {
+    const auto* p = std::get_if<post>(&output);
+    return p && answers_request(*p, in.message) && !p->message.body.empty();
+  };
+  if (is_carried && !is_kept && std::ranges::none_of(ended.outputs, is_its_answer)) {
+    auto doubt =
+        refusal_for(in.message, {errc::in_doubt, "the request was handled, but its key has moved, and an answer "
+                                                 "of this size comes only from " +
+                                                     to_string(config_.engine)});
+    doubt.reliable = is_reliable_request(in.message);
+    ended.outputs.emplace_back(std::move(doubt));
+  }
   bool is_answered = false;
-  for (auto& output : ended.outputs)
-    if (auto* p = std::get_if<post>(&output); p && answers_request(*p, in.message) && !p->message.body.empty()) {
-      is_answered = true;
-      if (question) *p = as_stored_answer(*p, question);
-    }
-  if (is_kept && !question) callers_.add(in, now());
+  for (auto& output : ended.outputs) {
+    if (!is_its_answer(output)) continue;
+    auto& p = std::get<post>(output);
+    is_answered = true;
+    if (is_carried) p.message.source = in.message.destination;
+    if (question) p = as_stored_answer(p, question);
+  }
+  if (is_kept && !question && !is_carried) callers_.add(in, now());
   if (!is_kept && !is_answered && is_reliable_request(in.message))
     outbox_.expect_answer(in.message, question, caused_by, now_us_);
   if (question && in.delivery) ended.outputs.emplace_back(acceptance_of(config_.engine, in.message));
@@ -798,6 +878,7 @@ void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause&
 
 void turn_machine::undo_writes() {
   objects_.end_turn();
+  moves_.end_turn();
   rows_.turn.clear();
   state_.end_turn(false);
 }
@@ -808,6 +889,11 @@ void turn_machine::abort(const error& why, bool may_retry) {
   const auto key = objects_.key_to_hold(why, may_retry);
   auto undone = *std::exchange(turn_, std::nullopt);
   const bool restarts = !objects_.has_turn();
+  undone.lacks_room |= moves_.is_too_early();
+  if (undone.input && undone.input->carrier) {
+    undone.input->in = *std::exchange(undone.input->carrier, nullptr);
+    undone.input->is_from_sibling = true;
+  }
   undo_writes();
   discard(std::move(undone.outputs));
   if (!survives(ok())) return;
@@ -909,7 +995,7 @@ void turn_machine::answer_turn(post p) {
 expected<unit> turn_machine::prepare(post& p) const {
   if (!p.reliable) return ok();
   auto& e = p.message;
-  e.source = config_.engine;
+  if (!is_relayed(e)) e.source = config_.engine;
   e.id = 1;
   if (!e.destination || !is_protocol_name(e.protocol.name))
     return error{errc::bad_value, "a reliable message needs a destination and a protocol"};
@@ -933,7 +1019,16 @@ void turn_machine::send_between_turns(post message) {
   flush();
 }
 
+/// Whether the message answers a request that a sibling has got first, and so must send.
+bool turn_machine::is_relayed(const envelope& e) const {
+  return moves_.is_sibling(e.source) && is_any_answer(e);
+}
+
 void turn_machine::send_after_commit(post p, const turn_cause& caused_by) {
+  if (is_relayed(p.message)) {
+    for (auto& part : moves_.relay(p)) send_after_commit(std::move(part), caused_by);
+    return;
+  }
   if (is_answer_kind(p.message)) callers_.answered(p.message);
   if (!keys_.empty() && is_answer_kind(p.message)) {
     auto [repetitions, change] = keys_.answered(p.message);
@@ -1074,7 +1169,7 @@ expected<turn_machine::stored_given_up> turn_machine::read_given_up(std::uint64_
 }
 
 expected<unit> turn_machine::check_repeatable(const stored_given_up& kept) const {
-  return kept.is_for_object() ? objects_.check_alive(kept.message.message.body.view()) : ok();
+  return kept.is_for_object() ? moves_.check_alive(kept.message.message.body.view()) : ok();
 }
 
 expected<unit> turn_machine::take_given_up(std::uint64_t number, bool sends_again) {

@@ -31,19 +31,8 @@ post late_answer_to(const envelope& request, const question_outcome& outcome, co
   return question ? as_stored_answer(p, question) : p;
 }
 
-error beyond_deadline() {
-  return {errc::expired, "the request was postponed beyond its deadline"};
-}
-
 const identity& sender_of(const inbound& in) {
   return in.peer ? in.peer : in.message.source;
-}
-
-/// A repetition with an idempotency key may still wait for the answer.
-bool is_past_deadline(const kept_message& kept, time_ms now) {
-  const auto& m = kept.in.message;
-  if (m.kind != message_kind::ask || m.in_reply_to != 0 || !ttl_is_deadline(m)) return false;
-  return now >= std::min(kept.number / 1000 + m.ttl_ms, m.expires_ms() + static_cast<time_ms>(clock_difference_min_ms));
 }
 
 std::optional<kept_message> earlier_of(std::optional<kept_message> a, std::optional<kept_message> b) {
@@ -125,7 +114,7 @@ expected<unit> turn_objects::close(std::optional<bytes> state) {
   object.is_closed = true;
   // If a turn that postpones counted as a change, its message could be tried for ever.
   if (has_changed && object.head.postponed > 0 && !turn_.is_postponed) HANSE_CHECK(retry_postponed(object.key, 0));
-  return state_.check_quota("the object \"" + object.key + '"');
+  return turn_.has_no_limits || turn_.has_let_go ? ok() : state_.check_quota("the object \"" + object.key + '"');
 }
 
 /// Postponed messages stay, and go to the object's successor.
@@ -198,6 +187,16 @@ void turn_objects::refuse(const envelope& kept, const error& why) const {
   auto refusal = late_answer_to(kept, {fault_of(why)}, {});
   refusal.reliable = false; // a stored one would take room again
   send_(std::move(refusal));
+}
+
+/// A repetition with an idempotency key may still wait for the answer.
+bool turn_objects::refuse_if_late(const envelope& kept, time_ms since_ms) const {
+  if (kept.kind != message_kind::ask || kept.in_reply_to != 0 || !ttl_is_deadline(kept)) return false;
+  const auto deadline_ms =
+      std::min(since_ms + kept.ttl_ms, kept.expires_ms() + static_cast<time_ms>(clock_difference_min_ms));
+  if (now_us_ / 1000 < deadline_ms) return false;
+  refuse(kept, {errc::expired, "the request was postponed beyond its deadline"});
+  return true;
 }
 
 // --- timers and conversations ---
@@ -313,15 +312,14 @@ expected<unit> turn_objects::erase_expired(open_object& object) {
     HANSE_TRY(const auto kept, next_waiting_message(rows_, object.key, after));
     if (!kept) return ok();
     after = kept->number;
-    if (!is_past_deadline(*kept, now)) continue;
-    refuse(kept->in.message, beyond_deadline());
+    if (!refuse_if_late(kept->in.message, kept->number / 1000)) continue;
     HANSE_CHECK(erase_postponed(object.key, *kept));
     --object.head.postponed;
     object.is_dirty = true;
   }
 }
 
-/// Fails if the object has no room to postpone the message. If a failed turn holds the key, the error is `table_full`,
+/// Fails if the object has no room to postpone the message. If the key is held, the error is `table_full`,
 /// so that a durable sender repeats the message and keeps its order. Otherwise it is `rate_limited`, because the
 /// sender's next message may be the one that the object waits for.
 ///
@@ -339,7 +337,8 @@ expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
   if (fits(held)) return ok();
   HANSE_TRY(const auto failed, read_failed_turn(rows_, object.key));
   if (failed && !in.peer && state_.stays_half_free(in.message.body.size())) return ok();
-  return error{failed ? errc::table_full : errc::rate_limited,
+  HANSE_TRY(const auto retry, state_.read_timer(object_timer(object.key, object_part::retry)));
+  return error{failed || retry.due_ms != 0 ? errc::table_full : errc::rate_limited,
                "too many messages wait for the object \"" + object.key + "\", " + std::to_string(held) + " of " +
                    std::to_string(object.head.postponed) + " from the node " + to_short_string(sender_of(in)) +
                    "; try again later"};
@@ -347,19 +346,26 @@ expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
 
 /// Returns the number of the message.
 expected<std::uint64_t> turn_objects::keep_postponed(open_object& object, object_part part) {
-  const auto& in = *turn_.message;
-  if (!turn_.is_own) HANSE_CHECK(make_room(object, in));
+  auto in = *turn_.message;
+  if (turn_.has_no_limits) in.sender_node = {};
+  if (!turn_.is_own && !turn_.has_no_limits) HANSE_CHECK(make_room(object, in));
+  HANSE_TRY(const auto kept, add_postponed(object, part, std::move(in)));
+  return kept.number;
+}
+
+expected<kept_message> turn_objects::add_postponed(open_object& object, object_part part, inbound in) {
   const auto number = header_.next_number(now_us_);
-  HANSE_CHECK(keep_message(state_, object_row(object.key, part), number, in));
+  const auto prefix = object_row(object.key, part);
+  HANSE_CHECK(keep_message(state_, prefix, number, in));
   HANSE_CHECK(count_postponed(object.key, sender_of(in), +1));
-  if (turn_.is_own) {
+  if (is_object_message(in.message)) {
     HANSE_TRY(const auto own, decode_object_message(in.message.body.view()));
     if (own.timer)
-      HANSE_CHECK(state_.write(object_row(object.key, object_part::timer, *own.timer), encode_array(number)));
+      HANSE_CHECK(state_.overwrite(object_row(object.key, object_part::timer, *own.timer), encode_array(number)));
   }
   ++object.head.postponed;
   object.is_dirty = true;
-  return number;
+  return kept_message{prefix + sortable(number), number, std::move(in)};
 }
 
 /// Returns the number of postponed messages from one node, after the change.
@@ -394,16 +400,17 @@ expected<std::optional<inbound>> turn_objects::next_postponed(std::string_view k
   turn_.retried_key = key;
   HANSE_CHECK(retry_postponed(key, turn_.retried->number));
   const auto& in = turn_.retried->in;
-  if (is_past_deadline(*turn_.retried, now_us_ / 1000)) {
-    refuse(in.message, beyond_deadline());
-    return std::optional<inbound>{};
-  }
-  if (!is_object_message(in.message)) return std::optional{in};
-  HANSE_TRY(const auto message, decode_object_message(in.message.body.view()));
+  if (refuse_if_late(in.message, turn_.retried->number / 1000)) return std::optional<inbound>{};
+  HANSE_TRY(const auto is_void, is_cancelled(key, *turn_.retried));
+  return is_void ? std::nullopt : std::optional{in};
+}
+
+expected<bool> turn_objects::is_cancelled(std::string_view key, const kept_message& kept) const {
+  if (!is_object_message(kept.in.message)) return false;
+  HANSE_TRY(const auto message, decode_object_message(kept.in.message.body.view()));
   HANSE_TRY(const auto object, load(key));
-  HANSE_TRY(const auto timer_row, row_of_postponed_timer(*turn_.retried));
-  const bool is_cancelled = object.head.born != message.born || (message.timer && timer_row.empty());
-  return is_cancelled ? std::nullopt : std::optional{in};
+  HANSE_TRY(const auto timer_row, row_of_postponed_timer(kept));
+  return object.head.born != message.born || (message.timer && timer_row.empty());
 }
 
 /// Returns no row if the message is not that of a timer, or the timer was cancelled or set again since.
@@ -423,7 +430,8 @@ expected<unit> turn_objects::erase_postponed(std::string_view key, const kept_me
   HANSE_CHECK(count_postponed(key, sender_of(kept.in), -1));
   HANSE_CHECK(release(key, kept.number));
   HANSE_CHECK(erase_kept_message(state_, kept));
-  if (turn_.retried || !kept.row.starts_with(object_row(key, object_part::in_line))) return ok();
+  const bool is_tried = turn_.retried && turn_.retried->number == kept.number;
+  if (is_tried || !kept.row.starts_with(object_row(key, object_part::in_line))) return ok();
   HANSE_TRY(const auto failed, read_failed_turn(rows_, key));
   return failed ? ok() : retry_postponed(key, 0); // the next in line may not have to wait
 }
@@ -456,6 +464,35 @@ expected<unit> turn_objects::finish_turn() {
   return ok();
 }
 
+// --- keys that move ---
+
+std::optional<std::string> turn_objects::key_of_turn() const {
+  if (turn_.retried) return turn_.retried_key;
+  return turn_.object ? std::optional{turn_.object->key} : std::nullopt;
+}
+
+expected<bool> turn_objects::let_go() {
+  turn_.has_let_go = true;
+  return turn_.retried ? is_unawaited(rows_, *turn_.retried) : false;
+}
+
+expected<unit> turn_objects::hold_back(std::string_view key, time_ms delay_ms) {
+  return timers_.set(object_timer(key, object_part::retry), delay_ms, encode_array(0U));
+}
+
+expected<unit> turn_objects::go_on(std::string_view key) {
+  HANSE_TRY(const auto object, load(key));
+  if (object.head.postponed > 0) return retry_postponed(key, 0);
+  return state_.cancel_timer(object_timer(key, object_part::retry));
+}
+
+expected<unit> turn_objects::put_back(std::string_view key, const inbound& in, bool is_unawaited) {
+  HANSE_TRY(auto object, load(key));
+  HANSE_TRY(const auto kept, add_postponed(object, object_part::postponed, in));
+  store(object);
+  return is_unawaited ? mark_as_unawaited(state_, kept) : ok();
+}
+
 // --- failed turns ---
 
 expected<unit> turn_objects::hold_failed() {
@@ -469,8 +506,7 @@ expected<unit> turn_objects::hold_failed() {
 std::optional<std::string> turn_objects::key_to_hold(const error& why, bool is_unforeseen) const {
   const bool is_misfit = turn_.object && why.code == errc::schema_mismatch;
   if (!holds_failed_ || !turn_.message || !(is_unforeseen || turn_.is_own || is_misfit)) return std::nullopt;
-  if (turn_.retried) return turn_.retried_key;
-  if (turn_.object) return turn_.object->key;
+  if (auto key = key_of_turn()) return key;
   const auto own = turn_.is_own ? decode_object_message(turn_.message->message.body.view()) : errc::not_found;
   return own ? std::optional{own->key} : std::nullopt;
 }
@@ -488,7 +524,7 @@ expected<unit> turn_objects::hold(const std::string& key, const error& why) {
   turn_.is_postponed = turn_.has_failed = true;
   if (earlier && earlier->number != failed.number) return ok(); // it could not even wait behind that one
   HANSE_CHECK(write_failed_turn(state_, failed));
-  return timers_.set(object_timer(key, object_part::retry), failed.pause_ms(), encode_array(0U));
+  return hold_back(key, failed.pause_ms());
 }
 
 /// Lets the key's other messages go on, if this one has held them.

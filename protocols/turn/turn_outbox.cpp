@@ -92,7 +92,7 @@ expected<unit> turn_outbox::load() {
       const auto number = p.message.id;
       HANSE_TRY(const auto cause, rows_.get(cause_key(number)));
       HANSE_TRY(const auto node, cause.empty() ? identity{} : identity::decode_unchecked(cause));
-      insert(std::move(p), {.node = {node, limits_.unsent_bytes.is_established(node)}});
+      insert(std::move(p), {.node = {node, limits_.unsent_bytes.is_established(node)}, .object = any_object});
       unsent_.at(number).may_be_handled = true;
       unsent_.at(number).has_cause_row = !cause.empty();
       wait(number, 0);
@@ -182,12 +182,16 @@ void turn_outbox::insert(post message, const turn_cause& cause) {
   u.is_numbered = !is_any_answer(e);
   if (u.is_numbered) l.calls.insert(number);
   if (e.kind == message_kind::ask || e.protocol.name == actors_protocol().name)
-    if (const auto call = read_call(e.body.view()); call && call->header.question) {
+    if (const auto call = read_call(e.body.view()); call) {
       const auto& question = call->header.question;
+      u.is_for_sibling = is_sibling_message(e, call->header);
       if (e.kind == message_kind::ask) u.part = {e.destination, question, role::question};
       if (is_stored_answer(e, call->header)) u.part = {e.destination, question, role::answer};
       if (notice_in(e, call->header) == question_notice::recall) u.part = {e.destination, question, role::recall};
+      if (!question) u.part.reset();
     }
+  if (u.is_numbered) u.object = u.is_for_sibling ? tag_of_sibling(e.destination) : cause.object;
+  if (u.object != 0) ++senders_[u.object];
   if (u.part) parts_[*u.part] = number;
   pay_for(u, cause);
 }
@@ -238,6 +242,7 @@ void turn_outbox::erase(std::uint64_t number) {
   const auto& to = gone.message.message.destination;
   give_back(gone);
   forget_part(gone);
+  if (gone.object != 0 && --senders_.at(gone.object) == 0) senders_.erase(gone.object);
   auto& l = lanes_.at(to);
   l.calls.erase(number);
   if (--l.size != 0) return;
@@ -288,6 +293,11 @@ bool turn_outbox::has_question(const identity& asked, const question_id& questio
 bool turn_outbox::is_failing(const identity& destination) const {
   const auto found = lanes_.find(destination);
   return found != lanes_.end() && found->second.pause_ms != 0;
+}
+
+std::size_t turn_outbox::count_to(const identity& destination) const {
+  const auto found = lanes_.find(destination);
+  return found == lanes_.end() ? 0 : found->second.size;
 }
 
 bool turn_outbox::has_answer(const identity& asker, const question_id& question) const {
@@ -482,7 +492,7 @@ void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out)
   std::set<identity> destinations;
   for (auto next = unsent_.begin(); next != unsent_.end() && out.read_bytes < limits_.lane_window_bytes.size();) {
     auto& [number, u] = *next++;
-    if (u.holder.node != holder && u.paid.cause != holder) continue;
+    if (u.is_for_sibling || (u.holder.node != holder && u.paid.cause != holder)) continue;
     if (u.at != stage::waiting && u.at != stage::under_way) continue;
     auto& l = lanes_.at(*destinations.insert(u.message.message.destination).first);
     if (u.at == stage::under_way) leave_window(u);
@@ -503,6 +513,7 @@ std::vector<post> turn_outbox::clear() {
   retries_.clear();
   open_requests_.clear();
   parts_.clear();
+  senders_.clear();
   return all;
 }
 

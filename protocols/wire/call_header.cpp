@@ -126,7 +126,7 @@ expected<call_header> decode_call_header(byte_view header) {
   msgpack_reader in{header};
   call_header h;
   const auto count = in.array(call_field_count_max);
-  h.kind = static_cast<call_kind>(in.unsigned_integer(static_cast<std::uint8_t>(call_kind::answer)));
+  h.kind = static_cast<call_kind>(in.unsigned_integer(static_cast<std::uint8_t>(call_kind::sibling)));
   h.target = read_reference(in);
   if (in.peek() == token_kind::blob) {
     HANSE_TRY(const auto at, identity::decode_unchecked(in.blob_exactly(identity::size_bytes)));

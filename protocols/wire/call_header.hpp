@@ -40,12 +40,13 @@ enum class call_kind : std::uint8_t {
   barrier = 3, ///< is answered when the actor has handled all earlier messages
   link = 4,
   unlink = 5,
-  exit = 6,    ///< the reason
-  hold = 7,    ///< references that the sending node uses
-  release = 8, ///< references that it has stopped using
-  down = 9,    ///< the reason why `target` has ended
-  piece = 10,  ///< an offset, and that part of the message `transfer`
-  answer = 11, ///< the outcome of `question`; in a reply: that outcome follows in a message of its own
+  exit = 6,     ///< the reason
+  hold = 7,     ///< references that the sending node uses
+  release = 8,  ///< references that it has stopped using
+  down = 9,     ///< the reason why `target` has ended
+  piece = 10,   ///< an offset, and that part of the message `transfer`
+  answer = 11,  ///< the outcome of `question`; in a reply: that outcome follows in a message of its own
+  sibling = 12, ///< what durable engines that share keys tell each other
 };
 
 /// Where a reliable message stands among those that a durable engine has sent. It stays when the message is repeated.
@@ -119,6 +120,13 @@ expected<unit> remove_header(envelope& e, const checked_call& call);
 /// message reaches no handler, so the gate lets it pass.
 inline bool is_stored_answer(const envelope& message, const call_header& header) {
   return header.kind == call_kind::answer && header.handler == 0 && message.kind == message_kind::tell &&
+         message.protocol.name == actors_protocol().name;
+}
+
+/// Whether the message is one of protocols/turn/internal/sibling_messages.hpp. The gate lets it pass, too, because an
+/// engine takes it only from the engines that its operator has named.
+inline bool is_sibling_message(const envelope& message, const call_header& header) {
+  return header.kind == call_kind::sibling && message.kind == message_kind::tell &&
          message.protocol.name == actors_protocol().name;
 }
 } // namespace internal

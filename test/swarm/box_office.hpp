@@ -15,12 +15,14 @@ struct plan {
   std::uint32_t timeout_ms = 0; ///< 0: the usual one
   std::uint32_t stay_ms = 0;    ///< between the lock and the unlock
   std::uint32_t luggage_bytes = 0;
-  bool takes_any = false; ///< it also asks for a standing place, and the first answer is enough
+  bool takes_any = false;    ///< it also asks for a standing place, and the first answer is enough
+  bool is_for_ghost = false; ///< its hall does not exist
 
   friend bool inspect(auto& f, plan& x) {
     return f.object(x).fields(f.field("number", x.number), f.field("hall", x.hall), f.field("seat", x.seat),
                               f.field("timeout_ms", x.timeout_ms), f.field("stay_ms", x.stay_ms),
-                              f.field("luggage_bytes", x.luggage_bytes), f.field("takes_any", x.takes_any));
+                              f.field("luggage_bytes", x.luggage_bytes), f.field("takes_any", x.takes_any),
+                              f.field("is_for_ghost", x.is_for_ghost));
   }
 };
 
@@ -39,6 +41,9 @@ CAF_ADD_ATOM(box_office_types, box_office, store_atom)
 CAF_ADD_ATOM(box_office_types, box_office, note_atom)
 CAF_ADD_ATOM(box_office_types, box_office, sweep_atom)
 CAF_ADD_ATOM(box_office_types, box_office, glance_atom)
+CAF_ADD_ATOM(box_office_types, box_office, watch_atom)
+CAF_ADD_ATOM(box_office_types, box_office, watched_atom)
+CAF_ADD_ATOM(box_office_types, box_office, patrol_atom)
 CAF_END_TYPE_ID_BLOCK(box_office_types)
 
 namespace box_office {
@@ -47,7 +52,8 @@ using hall_actor = caf::typed_actor<
     caf::result<void>(lock_atom, std::string, std::uint64_t, caf::byte_buffer),
     caf::result<void>(unlock_atom, std::string, std::uint64_t), caf::result<void>(stand_atom),
     caf::result<void>(store_atom, std::string, std::uint32_t), caf::result<void>(note_atom, std::string, std::uint64_t),
-    caf::result<void>(sweep_atom, std::string), caf::result<void>(glance_atom, std::string, std::uint64_t)>;
+    caf::result<void>(sweep_atom, std::string), caf::result<void>(glance_atom, std::string, std::uint64_t),
+    caf::result<std::uint64_t>(watch_atom, std::string, std::uint32_t), caf::result<void>(patrol_atom, std::string)>;
 using desk_actor =
     caf::typed_actor<caf::result<void>(visit_atom, std::string, plan), caf::result<void>(store_atom, std::string, plan),
                      caf::result<void>(note_atom, plan), caf::result<void>(note_atom, std::string, plan)>;
@@ -64,15 +70,19 @@ struct outside {
   std::set<std::string> broken_seats; ///< their handlers throw
   std::uint64_t lock_runs = 0, sweeps = 0;
   std::set<std::uint64_t> glances;
+  bool is_closing = false; ///< patrols end
 };
 
 struct seat {
   std::uint64_t holder = 0, last_note = 0;
   caf::byte_buffer stored;
+  std::uint64_t watches = 0;
+  std::map<std::uint64_t, hanse::promise<std::uint64_t>> watchers; ///< by the number of their watch
 
   friend bool inspect(auto& f, seat& x) {
     return f.object(x).fields(f.field("holder", x.holder), f.field("last_note", x.last_note),
-                              f.field("stored", x.stored));
+                              f.field("stored", x.stored), f.field("watches", x.watches),
+                              f.field("watchers", x.watchers));
   }
 };
 
@@ -110,10 +120,32 @@ public:
         [this](object& s, glance_atom, std::uint64_t number) {
           if (s->holder != 0) return s.postpone();
           world_->glances.insert(number);
+        },
+        [](object& s, watch_atom, std::uint32_t delay_ms) {
+          const auto number = ++s->watches;
+          s->watchers[number] = s.answer_later<std::uint64_t>();
+          s.set_timer(std::to_string(number), std::chrono::milliseconds{delay_ms}, watched_atom_v, number);
+        },
+        [](object& s, watched_atom, std::uint64_t number) {
+          s->watchers.at(number).send(number);
+          s->watchers.erase(number);
+        },
+        [this](object& s, patrol_atom) {
+          if (s->holder == 0) patrol(s);
+          s->holder = 1;
+        },
+        [this](object& s, patrol_atom, const hanse::expected<std::uint64_t>&) {
+          if (world_->is_closing) return s.done();
+          patrol(s);
         });
   }
 
 private:
+  /// A patrol is always in a conversation.
+  void patrol(hanse::object<seat>& s) const {
+    s.ask<hall_actor>(context_.id(), watch_atom_v, "tower", std::uint32_t{3000}).then(patrol_atom_v);
+  }
+
   void touch(const hanse::object<seat>& s) const {
     if (world_->broken_seats.contains(s.key())) throw std::runtime_error{"the seat is broken"};
   }
@@ -129,8 +161,7 @@ private:
 
 class desk {
 public:
-  desk(desk_actor::pointer self, hanse::durable_context context, hanse::identity hall)
-      : self_(self), context_(std::move(context)), hall_(hall) {}
+  desk(desk_actor::pointer self, hanse::durable_context context) : self_(self), context_(std::move(context)) {}
 
   desk_actor::behavior_type make_behavior() {
     using object = hanse::object<plan>;
@@ -150,7 +181,7 @@ public:
         [this](object& v, locked_atom, const outcomes& heard) {
           const auto code = static_cast<std::int64_t>(heard.front().code());
           context_.store().put(hanse::numbered_key("outcome/", v->number), code);
-          if (v->hall != hall_) return v.done();
+          if (v->is_for_ghost) return v.done();
           v.set_timer("stay", std::chrono::milliseconds{heard.front() ? v->stay_ms : 0}, leave_atom_v);
         },
         [](object& v, leave_atom) {
@@ -189,7 +220,6 @@ private:
 
   desk_actor::pointer self_;
   hanse::durable_context context_;
-  hanse::identity hall_;
 };
 
 } // namespace box_office

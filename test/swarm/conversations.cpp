@@ -1,13 +1,10 @@
-// Swarm testing of conversations that are given up, and of turns that fail. Each seed draws some of the features below.
-// In the end the books of both engines must agree, and no lock, question or message is left.
+// Swarm testing of conversations that are given up, of turns that fail, and of keys that move. Each seed draws some
+// of the features below. In the end the books of all engines must agree, and no lock, question or message is left.
 // Usage: conversations [SEEDS [FIRST]]
-#include "swarm/box_office.hpp"
+#include "swarm/halls.hpp"
 
-#include <hanse/actors/engine_data.hpp>
 #include <hanse/actors/given_up.hpp>
-#include <hanse/actors/object_data.hpp>
 #include <hanse/test/disk.hpp>
-#include <hanse/test/world.hpp>
 #include <hanse/transport/router/router.hpp>
 
 #include <caf/event_based_actor.hpp>
@@ -21,7 +18,6 @@ using hanse::errc;
 using hanse::time_ms;
 
 constexpr int steps_per_seed = 12;
-constexpr std::uint64_t hall_quota_bytes = 4 << 20;
 constexpr time_ms recovery_ms = 70'000; ///< after a fault, links and retries are back to normal by then
 constexpr time_ms settling_ms = 600'000;
 constexpr std::uint32_t answerable_timeout_ms = 4000; ///< a quarter of it is enough for a recall and its answer
@@ -41,17 +37,18 @@ public:
     is_tiny = random.below(2) == 0 && w.number_fault("tiny_limits");
     if (is_tiny) w.use_tiny_limits(3);
     w.start("client");
-    w.start("hall", [this](hanse::node& n) { open_hall(n); });
+    halls_.emplace(w, &world_);
     w.start("desk", [this](hanse::node& n) {
-      w.expect(n.spawn_engine<desk_actor, desk>({.key = w.key("desk engine")}, id("hall")).has_value(),
-               "the desk starts");
+      w.expect(n.spawn_engine<desk_actor, desk>({.key = w.key("desk engine")}).has_value(), "the desk starts");
     });
     w.run_for(5000);
     w.expect(!!w.ask<void>(handle<hall_actor>("hall"), sweep_atom_v, seats[0]), "the hall begins to sweep");
   }
   theatre(const theatre&) = delete;
   theatre& operator=(const theatre&) = delete;
-  ~theatre() { w.crash("hall"); } // it points to `world_`
+  ~theatre() {
+    for (const auto& hall : halls_->running()) w.crash(hall.node); // they point to `world_`
+  }
 
   // --- features ---
 
@@ -75,26 +72,45 @@ public:
   }
 
   void crash() {
-    w.crash(below(2) == 0 ? "hall" : "desk");
+    w.crash(below(2) == 0 ? any_hall_node() : "desk");
     is_impaired_ = true;
   }
 
   void partition() {
-    w.cut_off("hall");
+    w.cut_off(any_hall_node());
     is_impaired_ = true;
   }
 
-  /// The hall is exported and imported as it is, also while its seats are broken.
   void move() {
-    w.restart("hall");
-    w.work_for("hall");
-    auto& n = w["hall"];
-    advert_version_ = done(n.release(id("hall"), true)).advert_version;
-    auto rows = done(hanse::read_engine_data(n, id("hall"), {}, SIZE_MAX));
-    done(hanse::erase_engine_data(n, id("hall")));
-    done(hanse::write_engine_data(n, id("hall"), std::move(rows)));
-    open_hall(n);
+    halls_->move();
     is_impaired_ = true;
+  }
+
+  /// The keys get other halls. Sometimes the operator is slow to tell them all.
+  void spread() {
+    repair();
+    const auto next = halls_->draw_list(random);
+    if (halls_->drops_hall(next) || !halls_->is_finished()) settle();
+    halls_->begin_change(next);
+    const bool is_slow = below(3) == 0;
+    halls_->tell(is_slow ? below(3) : SIZE_MAX);
+    is_impaired_ |= is_slow;
+    watch();
+  }
+
+  /// Callers that are not durable get promises, which timers keep. Each answer is the number of its watch.
+  void watch() {
+    for (auto count = 1 + below(12); count > 0; --count) {
+      const auto key = "balcony " + std::to_string(below(6));
+      watches_.emplace_back(key, w.call<std::uint64_t>(handle<hall_actor>(entry_for(key)), watch_atom_v, key,
+                                                       below(below(2) == 0 ? 10 : 5000)));
+      w.run_for(below(below(2) == 0 ? 10 : 200));
+    }
+  }
+
+  void patrol() {
+    const auto key = "corridor " + std::to_string(below(3));
+    calls_.push_back(w.call<void>(handle<hall_actor>(entry_for(key)), patrol_atom_v, key));
   }
 
   void outage() { world_.broken_seats.insert(any_seat()); }
@@ -103,7 +119,8 @@ public:
   void misfit() {
     const auto& key = any_seat();
     repair();
-    w.cut_off("hall"); // so that no turn changes the state in between
+    if (halls_->has_annex) return; // the operator would have to find the seat
+    w.cut_off("hall");             // so that no turn changes the state in between
     w.run_for(1000);
     const auto state = done(hanse::read_object_state(w["hall"], id("hall"), key));
     if (!state.empty()) {
@@ -116,7 +133,7 @@ public:
 
   void notes() {
     for (auto count = 1 + below(below(3) == 0 ? 20 : 4); count > 0; --count) {
-      const auto p = any_plan();
+      const auto p = any_note();
       calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, p));
       w.run_for(below(300));
     }
@@ -125,7 +142,7 @@ public:
   /// A note goes as a question, and the desk goes on with another answer. It must arrive all the same.
   void quorum_note() {
     if (is_tiny) return; // it could be refused, and nobody would hear of that
-    const auto p = any_plan();
+    const auto p = any_note();
     calls_.push_back(w.call<void>(handle<desk_actor>("desk"), note_atom_v, std::to_string(p.number), p));
     w.run_for(below(300));
   }
@@ -134,7 +151,9 @@ public:
     auto p = any_plan();
     p.seat = "cloakroom " + std::to_string(p.number);
     p.luggage_bytes = 900'000;
+    is_overfilled_ = true;
     for (int i = 0; i < 2; ++i, p.number = next_number_++, p.seat += '+') {
+      p.hall = entry_for(p.seat);
       orders_.push_back({p, w.now_ms(), true});
       calls_.push_back(w.call<void>(handle<desk_actor>("desk"), store_atom_v, std::to_string(p.number), p));
     }
@@ -147,6 +166,7 @@ public:
     for (std::uint32_t i = 0; i < 40; ++i) {
       auto p = any_plan();
       p.hall = w.key("ghost " + std::to_string(i / 4)).identity();
+      p.is_for_ghost = true;
       p.timeout_ms = 1000;
       p.luggage_bytes = 200'000 >> (i / 8);
       send(p);
@@ -183,7 +203,7 @@ public:
   void impatience() {
     if (!is_tiny) return;
     settle();
-    send({next_number_++, id("hall"), "box", 0, 40'000});
+    send({next_number_++, entry_for("box"), "box", 0, 40'000});
     w.run_for(2000);
     for (int i = 0; i < 40; ++i) {
       glance_at("box");
@@ -201,7 +221,7 @@ public:
     settle();
     constexpr std::uint64_t visitors = 40;
     const auto before = world_.lock_runs;
-    for (std::uint64_t i = 0; i < visitors; ++i) send({next_number_++, id("hall"), "box"});
+    for (std::uint64_t i = 0; i < visitors; ++i) send({next_number_++, entry_for("box"), "box"});
     settle();
     w.expect(world_.lock_runs - before <= 3 * visitors, "a hot key costs in proportion to its messages");
   }
@@ -210,7 +230,9 @@ public:
 
   void repair() {
     w.heal();
-    for (const auto* node : {"hall", "desk"}) w.restart(node);
+    for (const auto& hall : halls_->running()) w.restart(hall.node);
+    w.restart("desk");
+    halls_->tell();
     world_.broken_seats.clear();
     if (const auto mended = std::exchange(misfit_, std::nullopt))
       done(hanse::write_object_states(w["hall"], id("hall"), {*mended}));
@@ -223,9 +245,12 @@ public:
     p.luggage_bytes = 20'000;
     send(p);
     const auto sweeps = world_.sweeps;
+    world_.is_closing = true;
     w.run_for(recovery_ms);
     settle();
-    const auto at_hall = ledger_of("hall"), at_desk = ledger_of("desk");
+    ledger at_hall, at_desk;
+    for (const auto& hall : halls_->running()) add_ledger(at_hall, hall.node, hall.id);
+    add_ledger(at_desk, "desk", id("desk"));
     const auto last = at_desk.find(hanse::numbered_key("outcome/", p.number));
     w.expect(last != at_desk.end() && last->second == 0, "a visit to a healthy hall gets its seat");
     w.expect(world_.sweeps > sweeps, "a periodic timer outlasts an outage");
@@ -233,11 +258,13 @@ public:
     judge_notes(at_hall, at_desk);
     for (const auto number : left_) w.expect(!world_.glances.contains(number), "no request runs after its deadline");
     for (const auto& key : seats) {
-      const auto found = hanse::read_object(w["hall"], id("hall"), key);
+      const auto found = object_with(key);
       w.expect(!found || found->postponed.empty(), "no message is left at a seat");
       w.expect(!found || found->state.empty() || holder_in(found->state) == 0, "no seat stays locked");
     }
     w.expect(done(hanse::given_up_messages(w["desk"], id("desk"))).empty(), "the desk gives nothing up");
+    judge_watches();
+    for (const auto& hall : halls_->running()) judge_keys(hall);
   }
 
   hanse::test::world& w;
@@ -247,25 +274,37 @@ public:
 private:
   template <class T>
   T done(hanse::expected<T> result) {
-    w.expect(result.has_value(), result ? "" : "the test's own step fails: " + to_string(result.error()));
-    return *std::move(result);
-  }
-
-  void open_hall(hanse::node& n) {
-    hanse::engine_options options{.key = w.key("hall engine"), .advert_version = advert_version_};
-    options.store_quota_bytes = hall_quota_bytes;
-    done(n.spawn_engine<hall_actor, hall>(options, &world_));
+    return box_office::done(w, std::move(result));
   }
 
   std::uint32_t below(std::uint32_t end) { return static_cast<std::uint32_t>(random.below(end)); }
   hanse::identity id(const std::string& engine) { return w.key(engine + " engine").identity(); }
   const std::string& any_seat() { return seats.at(random.below(seats.size())); }
-  plan any_plan() { return {next_number_++, id("hall"), any_seat()}; }
+  std::string any_hall_node() { return halls_->has_annex && below(2) == 0 ? "annex" : "hall"; }
+  hanse::identity entry_for(const std::string& key) { return halls_->entry_for(key, below(2) == 0); }
+
+  plan any_plan() {
+    const auto& key = any_seat();
+    return {next_number_++, entry_for(key), key};
+  }
+
+  /// Only the messages to one engine have an order.
+  plan any_note() { return {next_number_++, id("hall"), any_seat()}; }
 
   template <class Interface>
-  Interface handle(const std::string& engine) {
+  Interface handle(const hanse::identity& engine) {
     w.work_for("client");
-    return w["client"].remote<Interface>(id(engine), {.reliable = true});
+    return w["client"].remote<Interface>(engine, {.reliable = true});
+  }
+
+  template <class Interface>
+  Interface handle(const char* engine) {
+    return handle<Interface>(id(engine));
+  }
+
+  hanse::expected<hanse::stored_object> object_with(const std::string& key) {
+    const auto& owner = halls_->owner_of(key);
+    return hanse::read_object(w[owner.node], owner.id, key);
   }
 
   void send(const plan& p) {
@@ -275,7 +314,7 @@ private:
 
   std::uint64_t glance_at(const std::string& key, std::chrono::seconds patience = std::chrono::seconds{1}) {
     const auto number = next_number_++;
-    w.actors().spawn([to = handle<hall_actor>("hall"), key, number, patience](caf::event_based_actor* self) {
+    w.actors().spawn([to = handle<hall_actor>(entry_for(key)), key, number, patience](caf::event_based_actor* self) {
       hanse::request_within(self, to, patience, glance_atom_v, key, number).then([] {}, [](const caf::error&) {});
     });
     return number;
@@ -288,22 +327,31 @@ private:
   void settle() {
     repair();
     const auto is_quiet = [this] {
-      return has_all_answers() && done(hanse::object_keys(w["desk"], id("desk"))).empty();
+      if (halls_->has_annex) clear_cloakrooms();
+      return has_all_answers() && done(hanse::object_keys(w["desk"], id("desk"))).empty() && halls_->is_finished();
     };
     for (const auto end_ms = w.now_ms() + settling_ms; w.now_ms() < end_ms && !is_quiet();) w.run_for(2000);
-    w.expect(is_quiet(), "every visit comes to an end");
+    w.expect(is_quiet(), "every visit and every move of keys comes to an end");
   }
 
-  ledger ledger_of(const std::string& engine) {
-    ledger entries;
-    for (const auto& [key, value] : done(hanse::stored_values(w[engine], id(engine), "", "", 10'000)))
-      entries[key] = hanse::msgpack_reader{value}.integer();
-    return entries;
+  /// Those of three halls may not fit into one.
+  void clear_cloakrooms() {
+    for (const auto& [node, hall] : halls_->running())
+      for (const auto& key : done(hanse::object_keys(w[node], hall, "cloakroom")))
+        if (const auto state = done(hanse::read_object_state(w[node], hall, key)); !state.empty()) {
+          const auto erased = hanse::erase_object(w[node], hall, key);
+          w.expect(erased || erased.code() == errc::not_found, "an operator erases an object");
+        }
+  }
+
+  void add_ledger(ledger& entries, const std::string& node, const hanse::identity& engine) {
+    for (const auto& [key, value] : done(hanse::stored_values(w[node], engine, "", "", 10'000)))
+      entries[key] += hanse::msgpack_reader{value}.integer();
   }
 
   static std::uint64_t holder_in(const hanse::bytes& state) {
     hanse::msgpack_reader in{state};
-    in.array(3);
+    in.array(5);
     return in.unsigned_integer();
   }
 
@@ -315,7 +363,7 @@ private:
   /// Whether the hall had no time to say what had become of the question, or was not asked.
   bool may_be_silent(const order& o) const {
     const auto& p = o.what;
-    if (p.hall != orders_.back().what.hall || p.takes_any || hurried_.contains(p.number)) return true;
+    if (p.is_for_ghost || p.takes_any || hurried_.contains(p.number)) return true;
     if (p.timeout_ms == 0) return false;
     const auto is_later = [&o](time_ms at_ms) { return at_ms + recovery_ms >= o.at_ms; };
     return is_tiny || p.timeout_ms < answerable_timeout_ms || (repaired_ms_ != 0 && is_later(repaired_ms_)) ||
@@ -347,7 +395,29 @@ private:
     }
   }
 
+  void judge_watches() {
+    std::set<std::pair<std::string, std::uint64_t>> answers;
+    for (const auto& [key, answer] : watches_) {
+      w.expect(answer->has_value(), "every watch gets an outcome");
+      const auto& outcome = **answer;
+      if (!outcome) w.note("a watch of " + key + " has ended with " + to_string(outcome.error()));
+      w.expect(outcome || is_tiny || is_overfilled_ || repaired_ms_ != 0, "calls go on while keys move");
+      w.expect(!outcome || answers.emplace(key, *outcome).second, "no key begins again, or has two objects");
+    }
+  }
+
+  void judge_keys(const halls::place& hall) {
+    for (const auto& key : done(hanse::object_keys(w[hall.node], hall.id))) {
+      w.expect(halls_->owner_of(key).id == hall.id, "each object is at the engine of its key");
+      w.expect(done(object_with(key)).promised.empty(), "no promise is left");
+    }
+    w.expect(done(hanse::progress_of_spread(w[hall.node], hall.id)).open_questions == 0, "no question is left");
+    w.expect(done(hanse::given_up_messages(w[hall.node], hall.id)).empty(), "no hall gives anything up");
+  }
+
   outside world_;
+  std::optional<halls> halls_;
+  std::vector<std::pair<std::string, hanse::test::reply<std::uint64_t>>> watches_;
   std::optional<hanse::object_state> misfit_; ///< what a seat had before
   std::vector<order> orders_;
   std::vector<hanse::test::reply<void>> calls_;
@@ -356,7 +426,7 @@ private:
   std::vector<time_ms> restored_ms_;
   std::uint64_t next_number_ = 1, advert_version_ = 0;
   time_ms repaired_ms_ = 0;
-  bool is_impaired_ = false;
+  bool is_impaired_ = false, is_overfilled_ = false;
 };
 
 struct feature {
@@ -365,12 +435,15 @@ struct feature {
   void (theatre::*perform)();
 };
 
-constexpr std::array<feature, 15> features{{
+constexpr std::array<feature, 18> features{{
     {"visit", 1000, &theatre::visit},
     {"end_wait", 400, &theatre::end_wait},
     {"crash", 400, &theatre::crash},
     {"partition", 300, &theatre::partition},
     {"move", 250, &theatre::move},
+    {"spread", 500, &theatre::spread},
+    {"watch", 300, &theatre::watch},
+    {"patrol", 200, &theatre::patrol},
     {"outage", 400, &theatre::outage},
     {"misfit", 200, &theatre::misfit},
     {"impatience", 100, &theatre::impatience},

@@ -26,7 +26,7 @@ bash "$work/ask" "$work" >"$work/bash_said"
 diff "$work/bash_said" - <<'SAID'
 node
 init run schema status reload stop doctor holders drain backup restore check
-spawn stop resume delete list keys get objects waiting object states set-states failed retry drop move export import restore describe fits
+spawn stop resume delete list keys get objects waiting object states set-states spread failed retry drop move export import restore describe fits
 --no-passphrase
 --relay-at --relay
 
@@ -35,7 +35,7 @@ SAID
 echo "bash completes"
 if command -v fish >/dev/null; then
   said=$(fish --no-config -c "source $work/fish; complete -C 'hanse node i'; complete -C 'hanse --socket x engine s'" | cut -f1 | tr '\n' ' ')
-  [ "$said" = "init set-states spawn states stop " ] || { echo "fish said: $said"; exit 1; }
+  [ "$said" = "init set-states spawn spread states stop " ] || { echo "fish said: $said"; exit 1; }
   echo "fish completes"
 else
   echo "not tried: fish is not here"

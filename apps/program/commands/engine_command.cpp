@@ -8,6 +8,7 @@
 #include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/object_states.hpp"
 #include "hanse/program/commands/request_command.hpp"
+#include "hanse/program/commands/spread_command.hpp"
 
 namespace hanse::app {
 namespace {
@@ -241,6 +242,7 @@ void add_engine_commands(CLI::App& program, command_context& context) {
       ->excludes("--end-waiting");
 
   add_object_state_commands(e, context);
+  add_spread_command(e, context);
 
   request_command failed(e, context, "failed", "List the messages that have failed, or that an engine has given up",
                          "hanse engine failed bank", "list the messages", {{"command", "engine_set_aside"}},

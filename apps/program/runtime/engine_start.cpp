@@ -2,6 +2,7 @@
 
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/runtime_moves.hpp"
+#include "hanse/program/runtime/staged_restore.hpp"
 
 namespace hanse::app {
 
@@ -65,6 +66,9 @@ expected<unit> start_engines(engine_host& h, node& n, std::vector<engine_config>
   std::map<identity, key_pair> keys;
   HANSE_CHECK(record_configured_engines(h, configured, keys));
   HANSE_CHECK(adopt_earlier_moves(h));
+  if (const auto settled = settle_staged_rows(n); !settled) // an engine with a part of its data does not start
+    n.services().log(log_level::error, "engine_needs_help",
+                     {{"reason", "a restore cannot be completed; repeat it: " + to_string(settled.error())}});
   for (const auto& [id, before] : std::map{h.records().all()}) {
     auto done = complete_move(h, id);
     const auto e = *h.records().find(id);

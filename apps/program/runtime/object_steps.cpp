@@ -20,6 +20,7 @@ namespace {
 /// The objects of a turn, and the step that the program has sent.
 struct object_step {
   internal::turn_objects& objects;
+  internal::key_moves& moves;
   const envelope* message;
   const json& step;
   json& values; ///< that the step reads
@@ -33,7 +34,7 @@ struct object_step {
 
   expected<unit> open() const {
     HANSE_CHECK(check_keys(step, {"do", "key"}));
-    HANSE_TRY(const auto state, objects.open(text("key")));
+    HANSE_TRY(const auto state, moves.open(text("key")));
     if (state) values.push_back({{"msgpack", to_hex(*state)}});
     return ok();
   }
@@ -143,7 +144,7 @@ expected<json> take_object_step(durable_engine& engine, const std::string& kind,
   auto values = json::array();
   HANSE_CHECK(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
     HANSE_TRY(auto* objects, machine.objects());
-    return (object_step{*objects, machine.message(), step, values}.*object_steps().at(kind))();
+    return (object_step{*objects, machine.moves(), machine.message(), step, values}.*object_steps().at(kind))();
   }));
   return values;
 }

@@ -82,7 +82,7 @@ void runtime_backend::add_commands() {
        {node_commands(parts_, config_, life_), engine_commands(parts_, engines_), move_commands(engines_, *this, life_),
         domain_commands(parts_, life_), value_commands(parts_, life_), topic_commands(parts_, program_subscriptions_),
         block_commands(parts_, life_), holder_commands(parts_), upkeep_commands(parts_, config_, life_, engines_),
-        others})
+        spread_commands(parts_), others})
     for (const auto& [name, run] : table)
       commands[name].answer = [this, run = run](control_request& request) { return life_.run(run, request); };
   for (const auto* name : for_programs) commands.at(name).for_programs = true;

@@ -25,6 +25,7 @@ command_table value_commands(const node_parts& n, const node_life& life);
 command_table topic_commands(const node_parts& n, program_subscriptions& subscriptions);
 command_table block_commands(const node_parts& n, const node_life& life);
 command_table engine_commands(const node_parts& n, guarded_engines& engines);
+command_table spread_commands(const node_parts& n);
 command_table upkeep_commands(const node_parts& n, const node_config& config, node_life& life,
                               guarded_engines& engines);
 

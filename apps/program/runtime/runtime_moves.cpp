@@ -7,6 +7,7 @@
 #include "hanse/common/control/engine_file.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
+#include "hanse/program/runtime/staged_restore.hpp"
 
 namespace hanse::app {
 
@@ -246,10 +247,11 @@ control_result resume_engine(guarded_engines& engines, control_request& r) {
   return answer;
 }
 
-/// Replaces the data of an engine with rows from a backup. Part 0 stops the engine, and the last one lets it take over.
+/// Replaces the data of an engine with rows from a backup. The engine runs until the last part has come.
 control_result restore_engine(guarded_engines& engines, control_request& r) {
   const auto name = r.in.required_text("engine");
-  const auto is_first = r.in.number("part", 0, INT64_MAX, 0) == 0, is_last = r.in.flag("last");
+  const auto part = r.in.number("part", 0, INT64_MAX, 0);
+  const auto is_last = r.in.flag("last");
   std::vector<key_value_write> rows;
   r.in.each("rows", [&rows](object_reader& row) {
     auto key = from_hex(row.required_text("key")), value = from_hex(row.required_text("value"));
@@ -266,10 +268,10 @@ control_result restore_engine(guarded_engines& engines, control_request& r) {
     HANSE_TRY(const auto has_data, h->is_running(id) ? expected<bool>{true} : has_engine_data(host, id));
     if (!has_data) return h->records().find(name).error();
   }
-  if (is_first && h->is_running(id)) HANSE_CHECK(host.release(id, true));
-  HANSE_CHECK(restore_engine_data(host, id, std::move(rows), is_first));
+  HANSE_CHECK(stage_rows(host, id, part, std::move(rows)));
   if (!is_last) return json::object();
-  HANSE_TRY(const auto generation, take_over(host, id));
+  if (h->is_running(id)) HANSE_CHECK(host.release(id, true));
+  HANSE_TRY(const auto generation, restore_staged_rows(host, id));
   json answer{{"identity", id}, {"state", "stopped"}};
   if (e) {
     HANSE_TRY(answer, take_back(*h, *e));

@@ -223,7 +223,7 @@ class ObjectHandlers(Handlers):
     def _run(self, key: str, declared: Any, handle: Callable[[Object[Any]], Any]) -> Any:
         turn = Turn.current()
         found = turn.ask({"do": "open_object", "key": key})
-        if not found:  # the message waits behind postponed ones
+        if not found:  # the message waits, or has gone to another engine
             return None
         state = StoredState(key, declared, bytes.fromhex(found[0]["msgpack"]))
         o = Object(key, state.value, self)

@@ -5,6 +5,8 @@
 #include "hanse/crypto/keys.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 
+#include <optional>
+
 namespace hanse::internal {
 
 struct child_row {

@@ -25,9 +25,9 @@ inline constexpr std::size_t deaf_engines_max = 1024;
 /// All functions write to the open turn, and can fail with the errors of the disk. Not thread-safe.
 class conversations {
 public:
-  /// `send_first` puts a message before all others of the open turn.
+  /// `send_first` puts a message of the object with this key before all others of the open turn.
   conversations(turn_rows& rows, engine_state& state, turn_timers& timers, turn_outbox& outbox, const time_us& now,
-                std::function<void(post)> send_first)
+                std::function<void(post, std::string_view key)> send_first)
       : rows_(rows), state_(state), timers_(timers), outbox_(outbox), now_us_(now), send_first_(std::move(send_first)) {
   }
 
@@ -79,7 +79,7 @@ private:
   turn_timers& timers_;
   turn_outbox& outbox_;
   const time_us& now_us_;
-  const std::function<void(post)> send_first_;
+  const std::function<void(post, std::string_view key)> send_first_;
   std::set<identity> deaf_engines_; ///< they are not durable, or run on a node of 0.5
 
   time_ms inquiry_ms_ = 0, inquiry_pause_ms_ = inquiry_pause_min_ms;

@@ -45,7 +45,10 @@ public:
   /// Writes another kind of row that counts for the quota. Errors: `table_full`, those of the disk.
   expected<unit> write(std::string row, bytes value);
 
-  /// The same for a row whose size the caller knows, even beyond the quota.
+  /// The same, even beyond the quota. Errors: those of the disk.
+  expected<unit> overwrite(std::string row, bytes value);
+
+  /// The same for a row whose size the caller knows.
   void replace(std::string row, std::size_t old_size, bytes value);
 
   /// Fails with `table_full` if the open turn has taken the engine beyond its quota, or further beyond it.

@@ -20,6 +20,7 @@
 #include "hanse/protocols/turn/internal/commit_queue.hpp"
 #include "hanse/protocols/turn/internal/engine_state.hpp"
 #include "hanse/protocols/turn/internal/given_answers.hpp"
+#include "hanse/protocols/turn/internal/key_moves.hpp"
 #include "hanse/protocols/turn/internal/sender_marks.hpp"
 #include "hanse/protocols/turn/internal/turn_inputs.hpp"
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
@@ -93,6 +94,7 @@ public:
   expected<unit> put_child(const identity& child, const child_row& row);
   expected<std::optional<child_row>> child(const identity& child) const;
   expected<turn_objects*> objects();
+  key_moves& moves() noexcept { return moves_; } ///< handlers open their objects through it
   const envelope* message() const noexcept { return turn_ && turn_->input ? &turn_->input->in.message : nullptr; }
   bool is_starting() const noexcept { return turn_ && turn_->is_start; }
 
@@ -142,6 +144,7 @@ private:
     errc result = errc::none;
     error spoiled;
     std::optional<fault_body> given_up; ///< why its input is kept as a given-up message
+    std::size_t object = 0;             ///< the tag of the object whose wait it has ended
     bool is_start = false;              ///< it constructs the engine
     bool has_new_key = false;           ///< its request is the first with its idempotency key
     bool lacks_room = false;            ///< in the outbox
@@ -171,7 +174,10 @@ private:
   bool is_cleared(turn_input& input);
   bool is_settled_without_turn(const turn_input& input);
   void take_stored_answer(const inbound& in);
+  void take_notice();
   expected<unit> answer_notice(const turn_input& notice);
+  bool is_refused_as_sibling(const turn_input& input);
+  bool open_with_carried(turn_input input);
   expected<inbound> for_handlers(inbound in, const admission&) const;
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input input);
@@ -196,7 +202,8 @@ private:
   void answer_turn(post p);
 
   expected<unit> prepare(post& p) const;
-  void send_first(post message);
+  void send_first(post message, std::string_view key);
+  bool is_relayed(const envelope& e) const;
   void send_after_commit(post p, const turn_cause& caused_by = {});
   void after_commit(commit_queue::item later);
   void release(commit_queue::item item);
@@ -225,11 +232,24 @@ private:
   turn_outbox outbox_{rows_, header_, now(), config_.limits,
                       [this](const identity& asker) { return account_of_asker(asker); }};
   turn_timers timers_{state_, inputs_, now_us_};
-  conversations waits_{rows_, state_, timers_, outbox_, now_us_, [this](post p) { send_first(std::move(p)); }};
+  conversations waits_{rows_,   state_,  timers_,
+                       outbox_, now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
   turn_objects objects_{
       rows_, header_, state_, timers_, waits_, now_us_, config_.limits.postponed_messages, [this](post p) {
         send(std::move(p));
       }};
+  key_moves moves_{config_.engine,
+                   config_.node,
+                   config_.limits,
+                   {rows_,
+                    header_,
+                    state_,
+                    objects_,
+                    {rows_, header_, state_, timers_, objects_},
+                    outbox_,
+                    now_us_,
+                    [this](post p) { send(std::move(p)); },
+                    [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); }}};
   given_answers given_{rows_, config_.quota_bytes};
   waiting_callers callers_{rows_, config_.limits.waiting_callers};
   sender_marks marks_{rows_, config_.limits.durable_senders};

@@ -71,7 +71,8 @@ public:
   void end_turn() { turn_ = {}; }
 
   bool has_turn() const noexcept { return turn_.is_for_object || turn_.is_own; } ///< the open turn is that of an object
-  bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed; }
+  bool keeps_message() const noexcept { return turn_.is_promised || turn_.is_postponed || turn_.has_let_go; }
+  std::optional<std::string> key_of_turn() const;
 
   /// Returns the key that the open turn holds if it fails. A caller gets an error that was foreseen at once. But nobody
   /// waits for that of a timer or a continuation, and a state that does not fit its type is not the message's fault.
@@ -86,6 +87,30 @@ public:
 
   /// Erases a message that waits for the object with this key.
   expected<unit> take_back(std::string_view key, const kept_message& kept);
+
+  // --- for key_moves ---
+
+  const inbound* message() const noexcept { return turn_.message; }
+  bool has_new_own_message() const noexcept { return turn_.is_own && !turn_.retried; }
+
+  /// The turn may postpone its message beyond the limits and the quota.
+  void waive_limits() noexcept { turn_.has_no_limits = true; }
+
+  /// Another engine answers the turn's message. Returns whether it is a question for which nobody waits.
+  expected<bool> let_go();
+
+  /// The postponed messages of the key wait for so long, or until `go_on`, and new ones wait behind them.
+  expected<unit> hold_back(std::string_view key, time_ms delay_ms);
+  expected<unit> go_on(std::string_view key);
+
+  /// Postpones a message that was postponed before, beyond any limit.
+  expected<unit> put_back(std::string_view key, const inbound& in, bool is_unawaited);
+
+  /// Whether a postponed message is a timer that was cancelled or set again, or belongs to an object that has ended.
+  expected<bool> is_cancelled(std::string_view key, const kept_message& kept) const;
+
+  /// Refuses a request whose deadline has passed, and returns whether it has. It has been waiting since `since_ms`.
+  bool refuse_if_late(const envelope& kept, time_ms since_ms) const;
 
   // --- for operators ---
 
@@ -123,6 +148,7 @@ private:
     std::string retried_key = {};
     bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false, has_failed = false;
     bool is_withdrawn = false; ///< the handler has postponed a question for which nobody waits
+    bool has_let_go = false, has_no_limits = false;
   };
 
   expected<open_object> load(std::string_view key) const;
@@ -132,6 +158,7 @@ private:
   expected<unit> make_room(open_object& object, const inbound& in);
   expected<unit> erase_expired(open_object& object);
   expected<std::uint64_t> keep_postponed(open_object& object, object_part part);
+  expected<kept_message> add_postponed(open_object& object, object_part part, inbound in);
   expected<std::uint32_t> count_postponed(std::string_view key, const identity& sender, int change);
   expected<std::optional<kept_message>> next_to_try(std::string_view key, std::uint64_t after) const;
   expected<std::optional<inbound>> next_postponed(std::string_view key, byte_view cursor);

@@ -42,10 +42,16 @@ bool may_pass(errc code);
 /// The largest body of a reliable message, which is smaller under a small bound on memory.
 std::size_t unsent_size_max(const capacity& limits);
 
+/// Stands for the key of an object. Keys may share one.
+inline std::size_t object_tag(std::string_view key) {
+  return std::hash<std::string_view>{}(key) | 2;
+}
+
 /// Who has caused the messages of a turn.
 struct turn_cause {
-  identity payer = {}; ///< the sender whose share of the reserve they may use, if any
-  account node = {};   ///< none: this node
+  identity payer = {};    ///< the sender whose share of the reserve they may use, if any
+  account node = {};      ///< none: this node
+  std::size_t object = 0; ///< the tag of the object that sends them, if any
 };
 
 /// A message that is not sent again.
@@ -96,6 +102,11 @@ public:
   bool has_question(const identity& asked, const question_id& question) const;
   bool is_failing(const identity& destination) const; ///< the last try to reach it has failed
   bool has_answer(const identity& asker, const question_id& question) const;
+  std::size_t count_to(const identity& destination) const;
+
+  /// Whether calls or notices of the object with this tag may be undelivered. After a start, those of any object count.
+  bool has_calls_of(std::size_t object) const { return senders_.contains(object) || senders_.contains(any_object); }
+  bool has_sibling_messages_to(const identity& sibling) const { return senders_.contains(tag_of_sibling(sibling)); }
 
   /// Sends a question no more, and frees its room. Returns whether it may have arrived. If it turns out later that it
   /// has not, it ends with `withdrawal`. Errors: those of the disk.
@@ -126,6 +137,9 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
+  static constexpr std::size_t any_object = 1; ///< the tag of loaded messages
+  static std::size_t tag_of_sibling(const identity& sibling) { return object_tag(as_text(sibling.wire())); }
+
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
   enum class role : std::uint8_t { question, answer, recall };
   struct question_part {
@@ -156,7 +170,9 @@ private:
     std::size_t piece_bytes = 0;  ///< the same for `sent_piece_bytes`
     bool is_dropped = false;      ///< by an operator
     bool has_cause_row = false;
-    bool is_needless = false; ///< a recall whose question has never arrived
+    bool is_for_sibling = false; ///< it may have the only copy of an object
+    std::size_t object = 0;      ///< its tag in `senders_`
+    bool is_needless = false;    ///< a recall whose question has never arrived
     /// A placeholder remains the question until the last copy of that has an outcome.
     std::optional<question_part> part = {};
   };
@@ -204,6 +220,8 @@ private:
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
   std::map<question_part, std::uint64_t> parts_; ///< their numbers
   std::map<identity, caused_calls> caused_;      ///< by node
+  std::map<std::size_t, std::size_t>
+      senders_; ///< the number of numbered messages, by the tag of their object or sibling
   quota<> outbox_shares_, reserve_;
 };
 

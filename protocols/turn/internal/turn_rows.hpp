@@ -14,6 +14,7 @@ namespace hanse::internal {
 /// The letters are stored. A node of 0.5 refuses to import an engine that has a row with a capital.
 enum class row_kind : char {
   ordered = 'J',      ///< the parts of an object whose order 0.5 would not keep; see object_rows.hpp
+  spread = 'K',       ///< see key_spread.hpp and sibling_messages.hpp
   header = 'a',       ///< engine_header
   given_up = 'b',     ///< number -> time, reason, envelope
   cursor = 'c',       ///< topic, publisher, epoch -> the last event that was handled
@@ -41,6 +42,12 @@ enum class row_kind : char {
   given_answer = 'y',   ///< see given_answers.hpp
   index = 'z',          ///< finds a question (kept_messages.hpp) or a failed turn (failed_turns.hpp)
 };
+
+/// Whether a key begins with a row_kind, or with a letter that any release accepts.
+inline bool is_row_key(std::string_view key) {
+  const auto kind = static_cast<row_kind>(key.empty() ? '\0' : key.front());
+  return (kind >= row_kind::header && kind <= row_kind::index) || kind == row_kind::ordered || kind == row_kind::spread;
+}
 
 inline std::string row_key(row_kind kind, std::string_view rest = {}) {
   return static_cast<char>(kind) + std::string{rest};

@@ -7,14 +7,17 @@
 
 namespace hanse::internal {
 
-/// Neither function checks the name or the quota. Errors: `too_long`, those of the disk. Not thread-safe.
+/// No function checks the name or the quota. Errors: `too_long`, those of the disk. Not thread-safe.
 class turn_timers {
 public:
   turn_timers(engine_state& state, turn_inputs& inputs, const time_us& now)
       : state_(state), inputs_(inputs), now_us_(now) {}
 
   expected<unit> set(std::string_view name, time_ms delay_ms, byte_view body) {
-    const auto due_ms = now() + std::min(delay_ms, wire_number_max - now());
+    return set_at(name, now() + std::min(delay_ms, wire_number_max - now()), body);
+  }
+
+  expected<unit> set_at(std::string_view name, time_ms due_ms, byte_view body) {
     HANSE_CHECK(state_.set_timer(name, due_ms, body));
     inputs_.timer_was_set(due_ms);
     return ok();

@@ -1,0 +1,152 @@
+// How keys move between engines while calls go on. An operator tells each engine the same change: the list of engines
+// that have the keys, and the list of those that shall have them. `rendezvous` picks a key's engine from either list.
+//
+// An engine that gets a message for a key of another one passes it on, and sends the answer in its own name. So callers
+// may use either list. Only a key's new engine starts its move, in these words of sibling_messages.hpp:
+//
+//   old engine                       new engine
+//   offer                     ->     the key's messages wait from now on; they also do if one comes before any offer
+//                             <-     claim
+//   object, or stays          ->     the messages run, or go to the old engine until its next offer
+//
+// Messages between two engines keep their order. So all that the new engine has passed on arrives before its claim, and
+// all that the old one passes on arrives after the object.
+//
+// An object stays while it has a conversation or undelivered messages. Only its old engine can take the answers and
+// withdraw the questions, and nothing that the object sends later may overtake those.
+#pragma once
+
+#include "hanse/protocols/turn/internal/key_spread.hpp"
+#include "hanse/protocols/turn/internal/packed_objects.hpp"
+#include "hanse/protocols/turn/internal/sibling_messages.hpp"
+
+namespace hanse::internal {
+
+/// Functions that return an `expected` write to the open turn, and can fail with the errors of the disk.
+/// Not thread-safe.
+class key_moves {
+public:
+  /// The parts of the turn_machine that it works with.
+  struct parts {
+    turn_rows& rows;
+    engine_header& header;
+    engine_state& state;
+    turn_objects& objects;
+    object_packer packer;
+    const turn_outbox& outbox;
+    const time_us& now_us;
+    std::function<void(post)> send; ///< takes what the turn sends
+    std::function<void(turn_report)> report;
+  };
+
+  /// `limits` must outlive it.
+  key_moves(const identity& engine, const identity& node, const capacity& limits, parts of_machine)
+      : engine_(engine), node_(node), limits_(limits), m_(std::move(of_machine)) {}
+
+  expected<unit> load();
+
+  // --- for operators ---
+
+  /// Errors: those of `next_spread`, and `permission_denied` if the engine subscribes to a topic.
+  expected<unit> change(std::vector<identity> from, std::vector<identity> to);
+
+  const std::optional<key_spread>& spread() const noexcept { return spread_; }
+  const std::set<identity>& unheard() const noexcept { return unheard_; } ///< they have not said that they have it
+
+  /// Errors: `permission_denied` if another engine has the key, or may have it.
+  expected<unit> check_here(std::string_view key) const;
+
+  /// As that of turn_objects. An object that has moved away counts as alive, because only its next engine knows.
+  expected<unit> check_alive(byte_view message) const;
+
+  // --- for the turn_machine ---
+
+  /// As `turn_objects::open`. It also returns none if it has passed the turn's message on, or if that waits for its
+  /// object. Errors: also `table_full` before the change has begun, which `is_too_early` tells from other causes.
+  expected<std::optional<bytes>> open(std::string_view key);
+  bool is_too_early() const noexcept { return turn_.is_too_early; }
+
+  bool is_sibling(const identity& engine) const {
+    return spread_ && std::ranges::binary_search(spread_->siblings, engine);
+  }
+
+  /// Returns the result for the sender if a message of a sibling cannot be taken.
+  expected<std::optional<errc>> screen(const envelope& message) const;
+
+  /// Takes a message that has passed `screen`. Returns the message that it carries for an object, if any.
+  /// Errors: also those of its decoders.
+  expected<std::optional<inbound>> take(const envelope& message);
+
+  /// Sends the turn's notice after its question, if that has gone to another engine. Returns whether it has gone.
+  expected<bool> follow_question(const question_id& question);
+
+  /// Returns the messages that bring an answer to the sibling that is its source.
+  std::vector<post> relay(const post& answer);
+
+  void end_turn() { turn_ = {}; }
+
+  /// Greets the other engines, or offers them some keys.
+  expected<unit> sweep();
+  bool begin_sweep(); ///< returns true once for each time that `sweep` is due
+  time_ms next_sweep_ms() const noexcept { return sweep_ms_; }
+
+private:
+  struct place {
+    enum class kind : std::uint8_t {
+      here,
+      leaving,   ///< here, and offered
+      elsewhere, ///< `engine` has the key, or knows where it is
+      claimed,   ///< from `engine`
+      unclaimed, ///< `engine` may have the key
+      unsettled, ///< the same, but the change has not begun
+    };
+    kind is = kind::here;
+    identity engine = {};
+  };
+  struct open_turn {
+    identity carrier = {}; ///< the sibling that has passed the turn's message on
+    std::optional<std::string> key = {};
+    bool is_too_early = false;
+  };
+
+  time_ms now() const noexcept { return m_.now_us / 1000; }
+  expected<object_head> head_of_key(std::string_view key) const;
+  expected<place> place_of(std::string_view key) const;
+  expected<unit> reach(key_spread::stage next);
+  expected<unit> check_finished();
+  void tell(const identity& sibling, sibling_word word, std::string_view key = {}, byte_view payload = {});
+
+  expected<unit> send_away(std::string_view key, const place& to);
+  expected<unit> pass_on(std::string_view key, const identity& to);
+  expected<unit> prepare_to_leave(std::string_view key, inbound& in);
+  expected<unit> settle_in(inbound& in, time_ms behind_ms);
+  bool may_leave(const inbound& in) const;
+  expected<bool> is_idle(std::string_view key) const;
+
+  bool is_ready() const;
+  expected<unit> take_greeting(const identity& from, sibling_word word);
+  expected<unit> take_offer(const identity& from, std::string_view key);
+  expected<unit> claim(const identity& from, std::string_view key);
+  expected<unit> take_claim(const identity& from, std::string_view key);
+  expected<unit> take_object(std::string_view key, byte_view wire, time_ms behind_ms);
+  expected<unit> take_refusal(const identity& from, std::string_view key);
+  expected<unit> take_conflict(const identity& from, std::string_view key);
+  expected<std::optional<inbound>> take_carried(const identity& from, std::string key, byte_view wire, time_ms behind);
+  expected<unit> take_answer(byte_view wire);
+
+  expected<unit> offer_next_objects();
+  expected<unit> offer_again();
+  bool is_congested(const identity& sibling) const;
+
+  const identity engine_, node_;
+  const capacity& limits_;
+  parts m_;
+  std::optional<key_spread> spread_;
+  digest name_; ///< of `spread_`
+  std::set<identity> unheard_;
+  open_turn turn_;
+  std::string swept_; ///< the key at which the sweep goes on
+  time_ms sweep_ms_ = UINT64_MAX, sweep_pause_ms_ = 0;
+};
+
+} // namespace hanse::internal

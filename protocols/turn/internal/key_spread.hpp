@@ -1,0 +1,73 @@
+// What an engine stores about the engines with which it shares its keys (key_moves.hpp).
+//
+//   row_kind::spread, 's'                                a key_spread
+//                     'k', key                           a key_mark, while the key is on its way
+//                     'q', asker, conversation, index    [key] of a question that the engine has passed on
+#pragma once
+
+#include "hanse/protocols/turn/internal/engine_state.hpp"
+#include "hanse/protocols/wire/call_header.hpp"
+
+namespace hanse::internal {
+
+inline constexpr std::size_t spread_engines_max = 256;
+
+/// The last change of the engines that share the keys. All lists ascend.
+struct key_spread {
+  /// The numbers are stored.
+  enum class stage : std::uint8_t {
+    greeting, ///< no key moves before all engines have the change
+    offering,
+    offered,
+    finished, ///< this engine has all of its keys and no others
+  };
+
+  std::vector<identity> from = {}, to = {};
+  stage at = stage::greeting;
+  std::vector<identity> unfinished = {}; ///< the other engines that have not offered all their keys
+  std::vector<identity> siblings = {};   ///< the other engines of this change and of all earlier ones
+  digest earlier = {};                   ///< the name of the change before
+
+  digest name() const;
+
+  /// Returns the engines of both lists without `self`.
+  std::vector<identity> others(const identity& self) const;
+};
+
+/// Returns what an engine has after it has been told of a change. Errors: `bad_value`, and `stale` if the change cannot
+/// follow the one that the engine has.
+expected<key_spread> next_spread(const std::optional<key_spread>& present, const identity& self,
+                                 std::vector<identity> from, std::vector<identity> to);
+
+struct key_mark {
+  /// The numbers are stored.
+  enum class kind : std::uint8_t {
+    kept,     ///< the key belongs to `other`, but is still here
+    lent,     ///< the key belongs here, but `other` still has it and gets its messages
+    claimed,  ///< the key belongs here, and its messages wait for the answer of `other`
+    disputed, ///< both this engine and `other` have an object with the key
+  };
+
+  std::string key;
+  kind is = kind::kept;
+  identity other = {};
+};
+
+// All of these can fail with the errors of the disk. They write to the open turn, even beyond the quota.
+
+expected<std::optional<key_spread>> read_spread(const turn_rows& rows);
+expected<unit> write_spread(engine_state& state, const key_spread& spread);
+
+expected<std::optional<key_mark>> read_key_mark(const turn_rows& rows, std::string_view key);
+expected<std::vector<key_mark>> scan_key_marks(const turn_rows& rows, std::string_view from, std::size_t limit);
+expected<unit> write_key_mark(engine_state& state, const key_mark& mark);
+expected<unit> erase_key_mark(engine_state& state, std::string_view key);
+
+expected<std::optional<std::string>> key_of_passed_question(const turn_rows& rows, const identity& asker,
+                                                            const question_id& question);
+expected<std::size_t> count_passed_questions(const turn_rows& rows, std::size_t limit);
+expected<unit> note_passed_question(engine_state& state, const identity& asker, const question_id& question,
+                                    std::string_view key);
+expected<unit> forget_passed_question(engine_state& state, const identity& asker, const question_id& question);
+
+} // namespace hanse::internal

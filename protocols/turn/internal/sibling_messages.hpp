@@ -1,0 +1,50 @@
+// What engines that share a set of keys, *siblings*, tell each other (key_moves.hpp). A message of any size travels in
+// parts that fit an envelope, so that an engine of any language can take it. Its receiver stores the parts:
+//
+//   row_kind::spread, 'p', sender, number, index    [the part's bytes]
+#pragma once
+
+#include "hanse/protocols/routing/local_messages.hpp"
+#include "hanse/protocols/turn/internal/engine_state.hpp"
+
+namespace hanse::internal {
+
+/// The numbers travel. Only the first two are not reliable.
+enum class sibling_word : std::uint8_t {
+  hello = 0,       ///< the sender has the change, and asks whether the receiver has it
+  welcome = 1,     ///< it has
+  offer = 2,       ///< the sender has a key that belongs to the receiver
+  offered_all = 3, ///< it has offered each such key once
+  claim = 4,       ///< the sender wants the key, and passes on no more of its messages
+  object = 5,      ///< answers a claim with a packed_object, which is empty for a key that is new
+  stays = 6,       ///< answers a claim: the object cannot move now
+  conflict = 7,    ///< answers an offer: the sender has an object with this key, too
+  message = 8,     ///< a carried_message for the key
+  answer = 9,      ///< [is_reliable, carried_message], which the receiver sends in its own name
+};
+
+struct sibling_message {
+  sibling_word word = sibling_word::hello;
+  digest change = {}; ///< names the sender's lists of engines
+  std::string key = {};
+};
+
+struct sibling_part {
+  sibling_message of;
+  std::uint64_t number = 0; ///< the same for all parts of a message
+  std::uint32_t index = 0, count = 1;
+  byte_view payload = {};
+};
+
+std::vector<post> sibling_posts(const identity& from, const identity& to, const sibling_message& message,
+                                std::uint64_t number, byte_view payload);
+
+/// The result has a view of the envelope's body. Errors: those of read_call and msgpack_reader, `bad_value`.
+expected<sibling_part> read_sibling_part(const envelope& e);
+
+/// Returns the payload of a message if this is its last missing part. Otherwise, stores the part in the open turn.
+/// Errors: those of the disk.
+expected<std::optional<bytes>> join_sibling_parts(const turn_rows& rows, engine_state& state, const identity& from,
+                                                  const sibling_part& part);
+
+} // namespace hanse::internal

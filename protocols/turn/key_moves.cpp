@@ -1,0 +1,464 @@
+// See internal/key_moves.hpp.
+#include "hanse/protocols/turn/internal/key_moves.hpp"
+
+#include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "hanse/protocols/wire/sign_request.hpp"
+
+namespace hanse::internal {
+namespace {
+
+using spread_stage = key_spread::stage;
+
+constexpr time_ms hello_pause_ms = 1000;
+constexpr std::size_t keys_swept_at_once = 64;
+constexpr std::size_t congested_lane_size = 256;                         ///< then a sweep slows down
+constexpr time_ms congested_pause_ms = 20;                               ///< for each key
+constexpr time_ms sweep_pause_min_ms = 250, sweep_pause_max_ms = 30'000; ///< between two offers of a key that stays
+constexpr time_ms claim_patience_ms = 1000; ///< a continuation waits so long for a claim, so that it can move, too
+
+question_id question_of_request(const envelope& message) {
+  const auto call = read_call(message.body.view());
+  return call ? arrived_question_of(message, call->header) : question_id{};
+}
+
+/// Returns by how much the sender's clock is behind. A link has corrected the time of a message, but not its id.
+time_ms lag_of_sender(const envelope& message) {
+  return message.sent_ms - std::min(message.sent_ms, message.id / 1000);
+}
+
+bool is_about_change(sibling_word word) {
+  return word != sibling_word::message && word != sibling_word::answer;
+}
+
+} // namespace
+
+// --- the change ---
+
+expected<unit> key_moves::load() {
+  HANSE_TRY(spread_, read_spread(m_.rows));
+  if (!spread_) return ok();
+  name_ = spread_->name();
+  const auto others = spread_->at == spread_stage::greeting ? spread_->others(engine_) : std::vector<identity>{};
+  unheard_ = {others.begin(), others.end()};
+  swept_.clear();
+  sweep_pause_ms_ = sweep_pause_min_ms;
+  sweep_ms_ = spread_->at == spread_stage::offered ? now() + sweep_pause_ms_ : 0;
+  return ok();
+}
+
+expected<unit> key_moves::change(std::vector<identity> from, std::vector<identity> to) {
+  HANSE_TRY(const auto topics, m_.rows.scan(row_key(row_kind::subscription), {}, 1));
+  if (!topics.empty())
+    return error{errc::permission_denied, "the engine subscribes to a topic, so an object that moves could get an "
+                                          "event twice; let another engine subscribe and send the messages"};
+  HANSE_TRY(const auto next, next_spread(spread_, engine_, std::move(from), std::move(to)));
+  if (spread_ && next.name() == name_) return ok();
+  HANSE_CHECK(write_spread(m_.state, next));
+  return load();
+}
+
+expected<unit> key_moves::reach(spread_stage next) {
+  if (spread_->at >= next) return ok();
+  spread_->at = next;
+  HANSE_CHECK(write_spread(m_.state, *spread_));
+  return load();
+}
+
+expected<unit> key_moves::check_finished() {
+  if (spread_->at != spread_stage::offered || !spread_->unfinished.empty()) return ok();
+  HANSE_TRY(const auto marks, scan_key_marks(m_.rows, {}, 1));
+  return marks.empty() ? reach(spread_stage::finished) : ok();
+}
+
+void key_moves::tell(const identity& sibling, sibling_word word, std::string_view key, byte_view payload) {
+  const auto number = m_.header.next_number(m_.now_us);
+  for (auto& p : sibling_posts(engine_, sibling, {word, name_, std::string{key}}, number, payload))
+    m_.send(std::move(p));
+}
+
+// --- where a key is ---
+
+expected<object_head> key_moves::head_of_key(std::string_view key) const {
+  HANSE_TRY(const auto stored, m_.rows.get(object_row(key, object_part::head)));
+  return decode_object_head(stored);
+}
+
+expected<key_moves::place> key_moves::place_of(std::string_view key) const {
+  using enum place::kind;
+  if (!spread_) return place{};
+  const auto at = spread_->at;
+  if (at == spread_stage::offering || at == spread_stage::offered) {
+    HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
+    if (mark && mark->is == key_mark::kind::kept) return place{leaving, mark->other};
+    if (mark && mark->is == key_mark::kind::disputed) return place{};
+    if (mark) return place{mark->is == key_mark::kind::lent ? elsewhere : claimed, mark->other};
+  }
+  const auto owner = rendezvous(key, at == spread_stage::greeting ? spread_->from : spread_->to);
+  const auto former = spread_->unfinished.empty() ? engine_ : rendezvous(key, spread_->from);
+  if (owner == engine_ && !std::ranges::binary_search(spread_->unfinished, former)) return place{};
+  HANSE_TRY(const auto head, head_of_key(key));
+  if (head.born != 0 || head.postponed != 0) return place{};
+  if (at == spread_stage::greeting) return place{unsettled, owner};
+  return owner == engine_ ? place{unclaimed, former} : place{elsewhere, owner};
+}
+
+expected<unit> key_moves::check_here(std::string_view key) const {
+  HANSE_TRY(const auto at, place_of(key));
+  if (at.is == place::kind::here || at.is == place::kind::leaving) return ok();
+  return error{errc::permission_denied, "the key \"" + std::string{key} + "\" is not at this engine; turn to " +
+                                            to_string(at.engine) + ", or see `hanse engine spread`"};
+}
+
+expected<unit> key_moves::check_alive(byte_view message) const {
+  const auto here = m_.objects.check_alive(message);
+  if (here.code() != errc::stale) return here;
+  HANSE_TRY(const auto own, decode_object_message(message));
+  HANSE_TRY(const auto at, place_of(own.key));
+  return at.is == place::kind::elsewhere ? ok() : here;
+}
+
+// --- messages for objects ---
+
+expected<std::optional<bytes>> key_moves::open(std::string_view key) {
+  if (!spread_) return m_.objects.open(key);
+  HANSE_TRY(const auto at, place_of(key));
+  if (at.is == place::kind::claimed && at.engine == turn_.carrier) m_.objects.waive_limits(); // its answer is behind
+  HANSE_TRY(auto state, m_.objects.open(key));
+  if (!state || at.is == place::kind::here) return state;
+  if (at.is != place::kind::leaving) {
+    HANSE_CHECK(send_away(key, at));
+    return std::optional<bytes>{};
+  }
+  // An object that goes from one conversation to the next can move only now.
+  if (!m_.objects.has_new_own_message() || m_.outbox.is_failing(at.engine)) return state;
+  HANSE_TRY(const auto may_move, is_idle(key));
+  if (!may_move) return state;
+  tell(at.engine, sibling_word::offer, key);
+  m_.objects.waive_limits();
+  HANSE_CHECK(m_.objects.hold_back(key, claim_patience_ms));
+  HANSE_CHECK(m_.objects.postpone());
+  HANSE_CHECK(m_.objects.close(std::nullopt));
+  return std::optional<bytes>{};
+}
+
+/// Ends the turn of an open object that is not here.
+expected<unit> key_moves::send_away(std::string_view key, const place& to) {
+  turn_.is_too_early = to.is == place::kind::unsettled;
+  if (turn_.is_too_early)
+    return error{errc::table_full, "the key \"" + std::string{key} + "\" is at " + to_short_string(to.engine) +
+                                       ", and no key moves before `hanse engine spread` has reached every engine"};
+  if (!m_.objects.message()) return check_here(key);
+  if (to.is == place::kind::unclaimed) HANSE_CHECK(claim(to.engine, key));
+  HANSE_CHECK(to.is == place::kind::elsewhere ? pass_on(key, to.engine) : m_.objects.postpone());
+  return m_.objects.close(std::nullopt);
+}
+
+expected<unit> key_moves::pass_on(std::string_view key, const identity& to) {
+  carried_message carried{*m_.objects.message()};
+  const auto& e = carried.in.message;
+  if (question_in(e.body.view()))
+    return error{errc::permission_denied, "the key has moved, and only its engine can sign; ask " + to_string(to)};
+  if (!may_leave(carried.in))
+    return error{errc::permission_denied, "the key has moved on since this engine's last change; ask " + to_string(to)};
+  HANSE_TRY(const auto has_no_asker, m_.objects.let_go());
+  HANSE_CHECK(prepare_to_leave(key, carried.in));
+  tell(to, sibling_word::message, key, encode(carried));
+  if (!has_no_asker) return ok();
+  carried.in.message.body = notice_about({}, question_of_request(e), question_notice::parting).message.body;
+  carried.in.message.kind = message_kind::tell;
+  carried.in.message.protocol = actors_protocol();
+  tell(to, sibling_word::message, key, encode(carried));
+  return ok();
+}
+
+expected<unit> key_moves::prepare_to_leave(std::string_view key, inbound& in) {
+  auto& e = in.message;
+  if (is_sibling(e.destination)) return ok();
+  e.destination = engine_; // it may have been a domain
+  const auto question = question_of_request(e);
+  return question ? note_passed_question(m_.state, e.source, question, key) : ok();
+}
+
+/// Makes a carried message one of this engine.
+expected<unit> key_moves::settle_in(inbound& in, time_ms behind_ms) {
+  auto& e = in.message;
+  if (is_answer_kind(e) || !in.peer) return error{errc::bad_value, "only the call of a node can be passed on"};
+  e.sent_ms = std::min(e.sent_ms + behind_ms, wire_number_max);
+  if (e.id == 0) { // a timer or a continuation
+    e.source = e.destination = engine_;
+    in.peer = node_;
+  }
+  if (e.destination != engine_ && !is_sibling(e.destination))
+    return error{errc::untrusted, "the message has come through an engine that has never shared keys with this one"};
+  const auto question = e.destination == engine_ ? question_of_request(e) : question_id{};
+  return question ? forget_passed_question(m_.state, e.source, question) : ok();
+}
+
+expected<bool> key_moves::follow_question(const question_id& question) {
+  if (!spread_) return false;
+  const auto& notice = m_.objects.message()->message;
+  auto key = turn_.key ? turn_.key : m_.objects.key_of_turn();
+  if (!is_sibling(notice.destination)) {
+    HANSE_TRY(key, key_of_passed_question(m_.rows, notice.source, question));
+  }
+  if (!key) return is_sibling(notice.destination);
+  HANSE_TRY(auto at, place_of(*key));
+  if (at.is == place::kind::here || at.is == place::kind::leaving) return true; // its answer is on its way
+  if (at.is == place::kind::unsettled) at.is = place::kind::elsewhere;
+  if (!notice.stream && at.is != place::kind::elsewhere) return true; // the asker repeats an inquiry
+  if (at.engine == turn_.carrier) m_.objects.waive_limits();
+  HANSE_TRY(const auto may_go_on, m_.objects.open(*key));
+  if (may_go_on) HANSE_CHECK(send_away(*key, at));
+  return true;
+}
+
+std::vector<post> key_moves::relay(const post& answer) {
+  const auto payload = encode_array(answer.reliable, encode(carried_message{{answer.message}}));
+  return sibling_posts(engine_, answer.message.source, {sibling_word::answer, name_}, m_.header.next_number(m_.now_us),
+                       payload);
+}
+
+// --- what siblings say ---
+
+/// `queue_full` lets a sender wait until the operator has told this engine of the change.
+expected<std::optional<errc>> key_moves::screen(const envelope& message) const {
+  using result = std::optional<errc>;
+  if (!is_sibling(message.source)) return result{errc::queue_full};
+  const auto part = read_sibling_part(message);
+  if (!part) return result{part.code()};
+  const auto& [word, change, key] = part->of;
+  if (is_about_change(word) && change != name_ && change != spread_->earlier) return result{errc::queue_full};
+  if (word != sibling_word::object || part->payload.empty()) return result{};
+  HANSE_TRY(const auto head, head_of_key(key));
+  return head.born == 0 ? result{} : result{errc::already_exists}; // only after a restore; its sender keeps it
+}
+
+expected<std::optional<inbound>> key_moves::take(const envelope& message) {
+  using enum sibling_word;
+  const auto& from = message.source;
+  HANSE_TRY(auto part, read_sibling_part(message));
+  auto& [word, change, key] = part.of;
+  HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
+  const bool is_present = change == name_;
+  if (!payload) return std::optional<inbound>{};
+  if (is_present && word > welcome) HANSE_CHECK(reach(spread_stage::offering)); // the sender has heard from all
+  if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
+  if (word == answer) HANSE_CHECK(take_answer(*payload));
+  if (word == object) HANSE_CHECK(take_object(key, *payload, lag_of_sender(message)));
+  if (!is_present) {
+    if (word == sibling_word::claim) // it has crossed `offered_all`
+      m_.send(sibling_posts(engine_, from, {object, change, key}, 0, {}).front());
+    return std::optional<inbound>{};
+  }
+  if (word == hello || word == welcome) HANSE_CHECK(take_greeting(from, word));
+  if (word == offer) HANSE_CHECK(take_offer(from, key));
+  if (word == sibling_word::claim) HANSE_CHECK(take_claim(from, key));
+  if (word == stays) HANSE_CHECK(take_refusal(from, key));
+  if (word == conflict) HANSE_CHECK(take_conflict(from, key));
+  if (word == offered_all && std::erase(spread_->unfinished, from) > 0) HANSE_CHECK(write_spread(m_.state, *spread_));
+  HANSE_CHECK(check_finished());
+  return std::optional<inbound>{};
+}
+
+/// A change must not begin before all that this engine has passed on for the last one has arrived. Later messages take
+/// another way, and would overtake it.
+bool key_moves::is_ready() const {
+  const auto is_behind = [this](const identity& sibling) { return m_.outbox.has_sibling_messages_to(sibling); };
+  return spread_->at != spread_stage::greeting || std::ranges::none_of(spread_->from, is_behind);
+}
+
+expected<unit> key_moves::take_greeting(const identity& from, sibling_word word) {
+  if (!is_ready()) return ok();
+  if (word == sibling_word::hello) tell(from, sibling_word::welcome);
+  // An engine that was restored from a backup greets again.
+  if (word == sibling_word::hello && spread_->at >= spread_stage::offered && !is_congested(from))
+    tell(from, sibling_word::offered_all);
+  unheard_.erase(from);
+  return unheard_.empty() ? reach(spread_stage::offering) : ok();
+}
+
+expected<unit> key_moves::take_offer(const identity& from, std::string_view key) {
+  HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
+  if (mark && (mark->is == key_mark::kind::claimed || mark->other != from)) return ok();
+  if (spread_->at == spread_stage::finished) { // the sender was restored from a backup
+    spread_->at = spread_stage::offered;
+    HANSE_CHECK(write_spread(m_.state, *spread_));
+  }
+  HANSE_TRY(const auto head, head_of_key(key));
+  if ((!mark || mark->is == key_mark::kind::disputed) && (head.born != 0 || head.postponed != 0)) {
+    tell(from, sibling_word::conflict, key);
+    return write_key_mark(m_.state, {std::string{key}, key_mark::kind::disputed, from});
+  }
+  if (!m_.state.exceeds_quota()) return claim(from, key);
+  if (!mark) m_.report({"key_stays", {errc::table_full, "the quota has no room for \"" + std::string{key} + '"'}});
+  return write_key_mark(m_.state, {std::string{key}, key_mark::kind::lent, from});
+}
+
+expected<unit> key_moves::claim(const identity& from, std::string_view key) {
+  tell(from, sibling_word::claim, key);
+  HANSE_CHECK(write_key_mark(m_.state, {std::string{key}, key_mark::kind::claimed, from}));
+  return m_.objects.hold_back(key, wire_number_max);
+}
+
+expected<bool> key_moves::is_idle(std::string_view key) const {
+  HANSE_TRY(const auto is_asking, m_.packer.has_conversation(key));
+  return !is_asking && !m_.outbox.has_calls_of(object_tag(key));
+}
+
+/// The next engine cannot sign in the name of this one, and sends answers only through the engines that it knows.
+bool key_moves::may_leave(const inbound& in) const {
+  const auto& first = in.message.destination;
+  const auto is_in = [&first](const std::vector<identity>& list) { return std::ranges::binary_search(list, first); };
+  return !question_in(in.message.body.view()) && in.peer &&
+         (!is_sibling(first) || is_in(spread_->from) || is_in(spread_->to));
+}
+
+expected<unit> key_moves::take_claim(const identity& from, std::string_view key) {
+  if (rendezvous(key, spread_->to) != from) return error{errc::bad_value, "an engine claims the key of another one"};
+  HANSE_TRY(const auto may_move, is_idle(key));
+  HANSE_TRY(auto packed, m_.packer.pack(key, may_move ? 2 * unsent_size_max(limits_) : 0));
+  HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
+  const bool is_new = packed && packed->born == 0 && packed->waiting.empty();
+  const auto can_leave = [this](const carried_message& m) { return may_leave(m.in); };
+  if (!packed || (!may_move && (mark || !is_new)) || !std::ranges::all_of(packed->promised, can_leave) ||
+      !std::ranges::all_of(packed->waiting, can_leave)) {
+    tell(from, sibling_word::stays, key);
+    return write_key_mark(m_.state, {std::string{key}, key_mark::kind::kept, from});
+  }
+  for (auto* messages : {&packed->promised, &packed->waiting})
+    for (auto& m : *messages) HANSE_CHECK(prepare_to_leave(key, m.in));
+  tell(from, sibling_word::object, key, is_new ? bytes{} : encode(*packed));
+  HANSE_CHECK(m_.packer.erase(key));
+  return erase_key_mark(m_.state, key);
+}
+
+expected<unit> key_moves::take_object(std::string_view key, byte_view wire, time_ms behind_ms) {
+  if (!wire.empty()) {
+    HANSE_TRY(auto packed, decode_packed_object(wire));
+    for (auto* messages : {&packed.promised, &packed.waiting})
+      for (auto& m : *messages) HANSE_CHECK(settle_in(m.in, behind_ms));
+    HANSE_CHECK(m_.packer.unpack(key, packed));
+  }
+  HANSE_CHECK(erase_key_mark(m_.state, key));
+  return m_.objects.go_on(key);
+}
+
+expected<unit> key_moves::take_refusal(const identity& from, std::string_view key) {
+  HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
+  if (!mark || mark->is != key_mark::kind::claimed) return ok();
+  HANSE_CHECK(write_key_mark(m_.state, {std::string{key}, key_mark::kind::lent, from}));
+  return m_.objects.go_on(key);
+}
+
+expected<unit> key_moves::take_conflict(const identity& from, std::string_view key) {
+  HANSE_TRY(const auto head, head_of_key(key));
+  if (head.born == 0 && head.postponed == 0) {
+    tell(from, sibling_word::object, key);
+    return erase_key_mark(m_.state, key);
+  }
+  m_.report({"key_has_two_objects",
+             {errc::already_exists, "both engines have an object \"" + std::string{key} +
+                                        "\"; compare them, and erase one with `hanse engine object --erase`"},
+             true,
+             from});
+  return ok();
+}
+
+expected<std::optional<inbound>> key_moves::take_carried(const identity& from, std::string key, byte_view wire,
+                                                         time_ms behind) {
+  HANSE_TRY(auto carried, decode_carried_message(wire));
+  auto& in = carried.in;
+  HANSE_CHECK(settle_in(in, behind));
+  in.sender_node = {in.peer, limits_.unsent_bytes.is_established(in.peer) || in.peer == node_};
+  if (m_.objects.refuse_if_late(in.message, now())) return std::optional<inbound>{};
+  if (is_object_message(in.message)) HANSE_CHECK(check_alive(in.message.body.view()));
+  turn_ = {from, std::move(key)};
+  return std::optional{std::move(in)};
+}
+
+expected<unit> key_moves::take_answer(byte_view wire) {
+  post p;
+  byte_view message;
+  msgpack_reader in{wire, SIZE_MAX};
+  read_array(in, p.reliable, field(message, wire.size()));
+  HANSE_CHECK(in.finish());
+  HANSE_TRY(auto carried, decode_carried_message(message));
+  auto& e = p.message = std::move(carried.in.message);
+  if (!is_any_answer(e) || e.source != engine_ || e.body.size() > body_size_max)
+    return error{errc::bad_value, "only an answer can be sent in the name of another engine"};
+  e.transport.patient = e.ttl_ms >= ttl_default_ms;
+  if (const auto stored = is_answer_kind(e) ? errc::bad_type : read_stored_answer(e))
+    HANSE_CHECK(forget_passed_question(m_.state, e.destination, stored->first));
+  m_.send(std::move(p));
+  return ok();
+}
+
+// --- the sweep ---
+
+bool key_moves::begin_sweep() {
+  if (now() < sweep_ms_) return false;
+  sweep_ms_ = UINT64_MAX;
+  return true;
+}
+
+expected<unit> key_moves::sweep() {
+  switch (spread_->at) {
+  case spread_stage::greeting:
+    sweep_ms_ = now() + (is_ready() ? hello_pause_ms : congested_pause_ms);
+    if (!is_ready()) return ok();
+    for (const auto& sibling : unheard_) tell(sibling, sibling_word::hello);
+    return unheard_.empty() ? reach(spread_stage::offering) : ok();
+  case spread_stage::offering:
+    return offer_next_objects();
+  case spread_stage::offered:
+    return offer_again();
+  case spread_stage::finished:
+    break;
+  }
+  return ok();
+}
+
+bool key_moves::is_congested(const identity& sibling) const {
+  return m_.outbox.count_to(sibling) >= congested_lane_size;
+}
+
+expected<unit> key_moves::offer_next_objects() {
+  sweep_ms_ = now() + 1;
+  for (std::size_t count = 0; count < keys_swept_at_once; ++count) {
+    HANSE_TRY(const auto next, m_.rows.scan(row_key(row_kind::object), row_key(row_kind::object, swept_), 1));
+    if (next.empty()) {
+      for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::offered_all);
+      HANSE_CHECK(reach(spread_stage::offered));
+      return check_finished();
+    }
+    const auto& row = next.front().first;
+    const auto key = row.substr(1, row.find('\0') - 1);
+    const auto owner = rendezvous(key, spread_->to);
+    if (owner != engine_ && is_congested(owner)) {
+      sweep_ms_ = now() + congested_pause_ms;
+      if (count > 0 || m_.outbox.is_failing(owner)) break;
+    }
+    swept_ = key + '\1';
+    if (owner == engine_) continue;
+    HANSE_CHECK(write_key_mark(m_.state, {key, key_mark::kind::kept, owner}));
+    tell(owner, sibling_word::offer, key);
+  }
+  return ok();
+}
+
+expected<unit> key_moves::offer_again() {
+  HANSE_TRY(const auto marks, scan_key_marks(m_.rows, swept_, keys_swept_at_once));
+  for (const auto& [key, is, other] : marks) {
+    if (is != key_mark::kind::kept || is_congested(other) || m_.outbox.is_failing(other)) continue;
+    HANSE_TRY(const auto may_move, is_idle(key));
+    if (may_move) tell(other, sibling_word::offer, key);
+  }
+  const bool is_at_end = marks.size() < keys_swept_at_once;
+  swept_ = is_at_end ? std::string{} : marks.back().key + '\1';
+  sweep_ms_ = now() + (is_at_end ? sweep_pause_ms_ : congested_pause_ms);
+  if (is_at_end) sweep_pause_ms_ = std::min(2 * sweep_pause_ms_, sweep_pause_max_ms);
+  return check_finished();
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,143 @@
+// See internal/key_spread.hpp.
+#include "hanse/protocols/turn/internal/key_spread.hpp"
+
+#include "hanse/protocols/turn/object_message.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+namespace hanse::internal {
+namespace {
+
+constexpr auto spread_fields = [](auto& s, const auto& f) {
+  f(list_of(s.from, spread_engines_max), list_of(s.to, spread_engines_max), field(s.at, key_spread::stage::finished),
+    list_of(s.unfinished, 2 * spread_engines_max), list_of(s.siblings, codec_tokens_max), s.earlier);
+};
+
+std::string key_mark_row(std::string_view key) {
+  return row_key(row_kind::spread, "k").append(key);
+}
+
+std::string passed_question_row(const identity& asker, const question_id& question) {
+  return row_key(row_kind::spread, "q").append(as_text(asker.wire())) + sortable(question.conversation) +
+         sortable(question.index);
+}
+
+expected<key_mark> decode_key_mark(std::string key, byte_view value) {
+  key_mark mark{std::move(key)};
+  msgpack_reader in{value};
+  read_array(in, field(mark.is, key_mark::kind::disputed), mark.other);
+  HANSE_CHECK(in.finish());
+  return mark;
+}
+
+std::vector<identity> united(std::vector<identity> a, const std::vector<identity>& b) {
+  a.insert(a.end(), b.begin(), b.end());
+  std::ranges::sort(a);
+  a.erase(std::unique(a.begin(), a.end()), a.end());
+  return a;
+}
+
+} // namespace
+
+digest key_spread::name() const {
+  return blake2b_256(encode_array(from, to));
+}
+
+std::vector<identity> key_spread::others(const identity& self) const {
+  auto all = united(from, to);
+  std::erase(all, self);
+  return all;
+}
+
+expected<key_spread> next_spread(const std::optional<key_spread>& present, const identity& self,
+                                 std::vector<identity> from, std::vector<identity> to) {
+  key_spread next{united(std::move(from), {}), united(std::move(to), {})};
+  const auto has_self = [&self](const std::vector<identity>& list) { return std::ranges::binary_search(list, self); };
+  for (const auto* list : {&next.from, &next.to})
+    if (list->empty() || list->size() > spread_engines_max || std::ranges::count(*list, identity{}) > 0)
+      return error{errc::bad_value, "each list has 1 to " + std::to_string(spread_engines_max) + " engines"};
+  if (!has_self(next.from) && !has_self(next.to)) return error{errc::bad_value, "the engine is in neither list"};
+  next.unfinished = next.siblings = next.others(self);
+  if (!present) return next;
+  if (present->name() == next.name()) return *present;
+  const bool has_begun = present->at != key_spread::stage::greeting;
+  if (has_begun && present->at != key_spread::stage::finished)
+    return error{errc::stale, "keys are still moving for the last change; wait until that has finished"};
+  const auto& owners = has_begun ? present->to : present->from;
+  const bool is_first = !has_begun && present->earlier == digest{};
+  if (!is_first && owners != next.from && (has_self(owners) || has_self(next.from))) {
+    std::string names;
+    for (const auto& engine : owners) names += ' ' + to_string(engine);
+    return error{errc::stale, "a change begins with the engines that have the keys now, which are" + names};
+  }
+  if (!is_first) next.siblings = united(next.siblings, present->siblings);
+  next.earlier = has_begun ? present->name() : present->earlier;
+  return next;
+}
+
+expected<std::optional<key_spread>> read_spread(const turn_rows& rows) {
+  HANSE_TRY(const auto stored, rows.get(row_key(row_kind::spread, "s")));
+  if (stored.empty()) return std::optional<key_spread>{};
+  key_spread spread;
+  msgpack_reader in{stored};
+  transfer(in, spread, spread_fields);
+  HANSE_CHECK(in.finish());
+  return std::optional{std::move(spread)};
+}
+
+expected<unit> write_spread(engine_state& state, const key_spread& spread) {
+  msgpack_writer out;
+  transfer(out, spread, spread_fields);
+  return state.overwrite(row_key(row_kind::spread, "s"), std::move(out).take());
+}
+
+expected<std::optional<key_mark>> read_key_mark(const turn_rows& rows, std::string_view key) {
+  HANSE_TRY(const auto stored, rows.get(key_mark_row(key)));
+  if (stored.empty()) return std::optional<key_mark>{};
+  HANSE_TRY(auto mark, decode_key_mark(std::string{key}, stored));
+  return std::optional{std::move(mark)};
+}
+
+expected<std::vector<key_mark>> scan_key_marks(const turn_rows& rows, std::string_view from, std::size_t limit) {
+  const auto prefix = key_mark_row({});
+  HANSE_TRY(const auto stored, rows.scan(prefix, key_mark_row(from), limit));
+  std::vector<key_mark> marks;
+  for (const auto& [row, value] : stored) {
+    HANSE_TRY(marks.emplace_back(), decode_key_mark(row.substr(prefix.size()), value));
+  }
+  return marks;
+}
+
+expected<unit> write_key_mark(engine_state& state, const key_mark& mark) {
+  return state.overwrite(key_mark_row(mark.key), encode_array(mark.is, mark.other));
+}
+
+expected<unit> erase_key_mark(engine_state& state, std::string_view key) {
+  return state.overwrite(key_mark_row(key), {});
+}
+
+expected<std::optional<std::string>> key_of_passed_question(const turn_rows& rows, const identity& asker,
+                                                            const question_id& question) {
+  HANSE_TRY(const auto stored, rows.get(passed_question_row(asker, question)));
+  if (stored.empty()) return std::optional<std::string>{};
+  std::string key;
+  msgpack_reader in{stored};
+  read_array(in, field(key, object_key_size_max));
+  HANSE_CHECK(in.finish());
+  return std::optional{std::move(key)};
+}
+
+expected<std::size_t> count_passed_questions(const turn_rows& rows, std::size_t limit) {
+  HANSE_TRY(const auto stored, rows.scan(row_key(row_kind::spread, "q"), {}, limit));
+  return stored.size();
+}
+
+expected<unit> note_passed_question(engine_state& state, const identity& asker, const question_id& question,
+                                    std::string_view key) {
+  return state.overwrite(passed_question_row(asker, question), encode_array(key));
+}
+
+expected<unit> forget_passed_question(engine_state& state, const identity& asker, const question_id& question) {
+  return state.overwrite(passed_question_row(asker, question), {});
+}
+
+} // namespace hanse::internal
