@@ -85,22 +85,22 @@ expected<object_head> key_moves::head_of_key(std::string_view key) const {
 }
 
 expected<key_moves::place> key_moves::place_of(std::string_view key) const {
-  using enum place::kind;
+  using kind = place::kind;
   if (!spread_) return place{};
   const auto at = spread_->at;
   if (at == spread_stage::offering || at == spread_stage::offered) {
     HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
-    if (mark && mark->is == key_mark::kind::kept) return place{leaving, mark->other};
+    if (mark && mark->is == key_mark::kind::kept) return place{kind::leaving, mark->other};
     if (mark && mark->is == key_mark::kind::disputed) return place{};
-    if (mark) return place{mark->is == key_mark::kind::lent ? elsewhere : claimed, mark->other};
+    if (mark) return place{mark->is == key_mark::kind::lent ? kind::elsewhere : kind::claimed, mark->other};
   }
   const auto owner = rendezvous(key, at == spread_stage::greeting ? spread_->from : spread_->to);
   const auto former = spread_->unfinished.empty() ? engine_ : rendezvous(key, spread_->from);
   if (owner == engine_ && !std::ranges::binary_search(spread_->unfinished, former)) return place{};
   HANSE_TRY(const auto head, head_of_key(key));
   if (head.born != 0 || head.postponed != 0) return place{};
-  if (at == spread_stage::greeting) return place{unsettled, owner};
-  return owner == engine_ ? place{unclaimed, former} : place{elsewhere, owner};
+  if (at == spread_stage::greeting) return place{kind::unsettled, owner};
+  return owner == engine_ ? place{kind::unclaimed, former} : place{kind::elsewhere, owner};
 }
 
 expected<unit> key_moves::check_here(std::string_view key) const {
@@ -235,30 +235,43 @@ expected<std::optional<errc>> key_moves::screen(const envelope& message) const {
 }
 
 expected<std::optional<inbound>> key_moves::take(const envelope& message) {
-  using enum sibling_word;
   const auto& from = message.source;
   HANSE_TRY(auto part, read_sibling_part(message));
   auto& [word, change, key] = part.of;
   HANSE_TRY(const auto payload, join_sibling_parts(m_.rows, m_.state, from, part));
-  const bool is_present = change == name_;
   if (!payload) return std::optional<inbound>{};
-  if (is_present && word > welcome) HANSE_CHECK(reach(spread_stage::offering)); // the sender has heard from all
+  const bool is_present = change == name_;
+  if (is_present && word > sibling_word::welcome) HANSE_CHECK(reach(spread_stage::offering)); // its sender has begun
   if (word == sibling_word::message) return take_carried(from, std::move(key), *payload, lag_of_sender(message));
-  if (word == answer) HANSE_CHECK(take_answer(*payload));
-  if (word == object) HANSE_CHECK(take_object(key, *payload, lag_of_sender(message)));
-  if (!is_present) {
-    if (word == sibling_word::claim) // it has crossed `offered_all`
-      m_.send(sibling_posts(engine_, from, {object, change, key}, 0, {}).front());
-    return std::optional<inbound>{};
+  if (word == sibling_word::answer) {
+    HANSE_CHECK(take_answer(*payload));
+  } else if (is_present) {
+    HANSE_CHECK(take_word(message, part.of, *payload));
+    HANSE_CHECK(check_finished());
+  } else if (word == sibling_word::claim) { // of the last change; it has crossed `offered_all`
+    m_.send(sibling_posts(engine_, from, {sibling_word::object, change, key}, 0, {}).front());
   }
-  if (word == hello || word == welcome) HANSE_CHECK(take_greeting(from, word));
-  if (word == offer) HANSE_CHECK(take_offer(from, key));
-  if (word == sibling_word::claim) HANSE_CHECK(take_claim(from, key));
-  if (word == stays) HANSE_CHECK(take_refusal(from, key));
-  if (word == conflict) HANSE_CHECK(take_conflict(from, key));
-  if (word == offered_all && std::erase(spread_->unfinished, from) > 0) HANSE_CHECK(write_spread(m_.state, *spread_));
-  HANSE_CHECK(check_finished());
   return std::optional<inbound>{};
+}
+
+expected<unit> key_moves::take_word(const envelope& message, const sibling_message& said, byte_view payload) {
+  const auto& from = message.source;
+  switch (said.word) {
+  case sibling_word::offer:
+    return take_offer(from, said.key);
+  case sibling_word::offered_all:
+    return std::erase(spread_->unfinished, from) > 0 ? write_spread(m_.state, *spread_) : ok();
+  case sibling_word::claim:
+    return take_claim(from, said.key);
+  case sibling_word::object:
+    return take_object(said.key, payload, lag_of_sender(message));
+  case sibling_word::stays:
+    return take_refusal(from, said.key);
+  case sibling_word::conflict:
+    return take_conflict(from, said.key);
+  default:
+    return take_greeting(from, said.word);
+  }
 }
 
 /// A change must not begin before all that this engine has passed on for the last one has arrived. Later messages take

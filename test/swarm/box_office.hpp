@@ -143,7 +143,7 @@ public:
 private:
   /// A patrol is always in a conversation.
   void patrol(hanse::object<seat>& s) const {
-    s.ask<hall_actor>(context_.id(), watch_atom_v, "tower", std::uint32_t{3000}).then(patrol_atom_v);
+    s.ask<hall_actor>(context_.self(), watch_atom_v, "tower", std::uint32_t{3000}).then(patrol_atom_v);
   }
 
   void touch(const hanse::object<seat>& s) const {

@@ -424,7 +424,7 @@ private:
   std::set<std::uint64_t> hurried_; ///< visits whose wait an operator has ended
   std::set<std::uint64_t> left_;    ///< glances whose caller has given up
   std::vector<time_ms> restored_ms_;
-  std::uint64_t next_number_ = 1, advert_version_ = 0;
+  std::uint64_t next_number_ = 1;
   time_ms repaired_ms_ = 0;
   bool is_impaired_ = false, is_overfilled_ = false;
 };

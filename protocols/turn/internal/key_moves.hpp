@@ -123,6 +123,7 @@ private:
   bool may_leave(const inbound& in) const;
   expected<bool> is_idle(std::string_view key) const;
 
+  expected<unit> take_word(const envelope& message, const sibling_message& said, byte_view payload);
   bool is_ready() const;
   expected<unit> take_greeting(const identity& from, sibling_word word);
   expected<unit> take_offer(const identity& from, std::string_view key);
