@@ -2,5 +2,6 @@
 // <hanse/hanse.hpp>, which adds durable engines, domains, topics and content.
 #pragma once
 
+#include "hanse/actors/engine/outcomes.hpp"
 #include "hanse/actors/node.hpp"
 #include "hanse/actors/system_config.hpp"

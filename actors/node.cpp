@@ -235,6 +235,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   directory.trust = std::move(options.trust);
   directory.share_adverts = tuning.share_adverts;
   directory.flooded_nodes = options.limits.flooded_nodes;
+  directory.order_through_others = options.order_through_others;
   directory.addresses = pool.addresses;
   directory.schemes = std::move(tuning.schemes);
   directory.policies = internal::with_logged_exceptions(std::move(options.routing), core->services);
@@ -251,7 +252,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   HANSE_CHECK(internal::start_handles(*core));
 
   node_advert advert{
-      self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), actors_protocol()}, options.name};
+      self, version, {}, {node_protocol(), monitor_protocol(), unicast_protocol(), outcomes_protocol()}, options.name};
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   if (tuning.share_adverts && advert.protocols.size() < protocol_count_max)
     advert.protocols.push_back(lookup_protocol());

@@ -120,6 +120,8 @@ struct remote_options {
   /// The sender of a one-way message that fails gets the caf::error, which ends a CAF actor that does not handle it.
   /// Otherwise the node logs a warning.
   bool reports_failures = false;
+  /// Whether `ttl_ms` stands still while a slow link makes progress. None: only with the default `ttl_ms`.
+  std::optional<bool> is_patient = {};
   friend bool operator==(const remote_options&, const remote_options&) = default;
 };
 

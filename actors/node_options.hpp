@@ -92,6 +92,9 @@ struct node_options {
   /// Transports of your own (transport/transport.hpp). If you set `schemes`, add their schemes there.
   std::vector<std::shared_ptr<basic_transport>> transports = {};
   routing_policies routing = {}; ///< a policy that has only a name comes from a plug-in
+  /// Whether the reliable messages of this node's engines keep their order behind those that other nodes have named.
+  /// Turn it off among replicas that may lie, because a named message that never comes holds up the later ones.
+  bool order_through_others = true;
 
   /// Returns the addresses in `listen` that have this scheme, such as "spool".
   std::vector<std::string> listen_at(std::string_view scheme) const {

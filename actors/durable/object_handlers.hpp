@@ -169,6 +169,7 @@ private:
     auto arguments = decode_body<parameter<I>...>(message.arguments);
     if (!arguments) return arguments.error();
     object_turn turn{message.key, std::nullopt};
+    turn.set_outcomes(message.outcomes);
     run(turn, [&](object<State>& o) {
       static_cast<void>(handler(o, Atom{}, std::get<I>(*arguments)...,
                                 outcome_parameter<parameter<plain + K>>::read(message.outcomes, K)...));

@@ -95,6 +95,9 @@ public:
   bool keeps_message() const noexcept { return keeps_message_; }
   [[noreturn]] void throw_unanswered() const;
 
+  void set_outcomes(std::span<const question_outcome> outcomes) noexcept { outcomes_ = outcomes; }
+  call_outcome outcome_of_question(std::size_t index) const;
+
   void done();
   void postpone(bool in_line);
   stored_promise promise(caf::type_id_list results);
@@ -107,6 +110,7 @@ private:
 
   const std::string key_;
   const std::optional<caf::type_id_list> results_;
+  std::span<const question_outcome> outcomes_;
   bytes state_before_;
   bool keeps_message_ = false, is_done_ = false;
 };

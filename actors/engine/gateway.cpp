@@ -115,9 +115,9 @@ private:
 
     /// The request takes over the credits and the delivery.
     open_request as_request() const {
-      open_request r{in.message, std::exchange(credits, {}), std::move(in.delivery), !to.encoded.empty(),
+      open_request r{{in.message, std::exchange(credits, {}), in.delivery, in.peer, payload.size(), in.deadline_ms},
+                     !to.encoded.empty(),
                      to.header && to.header->types};
-      r.deadline_ms = in.deadline_ms;
       r.message.id = id;
       r.message.body = {};
       return r;
@@ -256,7 +256,7 @@ private:
     const bool keeps_up = !is_for_references() && !options_.durable && requests.size() == 0;
     if (keeps_up && (bytes_on_trust_ += tells.size_bytes) <= bytes_on_trust_max) return;
     bytes_on_trust_ = 0;
-    answer_after_mailbox(tells.receiver, {.credits = std::move(tells.credits)}, host);
+    answer_after_mailbox(tells.receiver, {{.credits = std::move(tells.credits)}}, host);
   }
 
   void answer_after_mailbox(const caf::strong_actor_ptr& receiver, open_request r, compat::host_type* host) {
@@ -264,6 +264,15 @@ private:
       if (const auto alive = gateway.lock())
         static_cast<engine_gateway*>(alive->get())
             ->requests.answered(number, {}, is_handled ? alive : nullptr, nullptr);
+    };
+    internal::after_mailbox(receiver, std::move(done), host);
+  }
+
+  /// See open_calls.hpp.
+  void mark_long_polls(const caf::strong_actor_ptr& receiver, std::uint64_t mark, compat::host_type* host) {
+    auto done = [gateway = caf::weak_actor_ptr{ctrl()}, mark](bool is_reached) {
+      const auto alive = gateway.lock();
+      if (alive && is_reached) static_cast<engine_gateway*>(alive->get())->requests.reach(mark);
     };
     internal::after_mailbox(receiver, std::move(done), host);
   }
@@ -291,7 +300,7 @@ private:
     if (why.code == errc::permission_denied) why.detail += refused_error_in_words(a);
     table_->services().refuse("call_refused", a.to.who.id, why);
     if (a.is_awaited())
-      requests.fail(a.as_request(), why, host);
+      requests.fail(a.as_request(), fault_of(why), host);
     else if (why.code != errc::engine_down)
       table_->warn("message_refused", a.to.who.id, to_string(why));
   }
@@ -324,6 +333,7 @@ private:
       deliver_unless_late(to.receiver, std::move(element), host);
     else
       to.receiver->get()->enqueue(std::move(element), host);
+    if (const auto mark = requests.take_mark()) mark_long_polls(to.receiver, mark, host);
     if (large.room)
       internal::after_mailbox(
           to.receiver, [room = std::move(large.room)](bool) {}, host);

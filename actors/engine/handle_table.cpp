@@ -308,7 +308,8 @@ void handle_table::down(const actor_address& address, const caf::error& reason, 
   for (const auto& handle : ending) as_remote(handle).end(reason, {}, host); // its node still answers their requests
 }
 
-void handle_table::gone(const identity& at, const caf::error& reason, const caf::error& why, compat::host_type* host) {
+void handle_table::gone(const identity& at, const caf::error& reason, const caf::error& why, bool may_return,
+                        compat::host_type* host) {
   std::unique_lock guard{mutex_};
   places_.erase(at);
   const auto ending = take_ending(at, [](entry& e, const auto&) {
@@ -316,8 +317,13 @@ void handle_table::gone(const identity& at, const caf::error& reason, const caf:
     return true;
   });
   guard.unlock();
-  for (const auto& handle : ending) // the router will learn the outcome of reliable requests
-    as_remote(handle).end(reason, as_remote(handle).is_reliable() ? caf::error{} : why, host);
+  for (const auto& handle : ending) {
+    auto& remote = as_remote(handle);
+    if (may_return)
+      remote.lose_touch(reason, host);
+    else // the router will learn the outcome of reliable requests
+      remote.end(reason, remote.is_reliable() ? caf::error{} : why, host);
+  }
 }
 
 void handle_table::reached(const identity& at) {
@@ -377,7 +383,7 @@ void handle_table::sweep() {
       plan_sweep();
   }
   const auto why = to_caf(error{errc::unreachable, "the actor is not advertised, or its node cannot be reached"});
-  for (const auto& handle : unreached) as_remote(handle).end(why, {}, nullptr);
+  for (const auto& handle : unreached) as_remote(handle).lose_touch(why, nullptr); // it may be durable
 }
 
 /// Returns whether a representative remains that has not ended.

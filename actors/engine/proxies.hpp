@@ -5,11 +5,11 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/protocols/routing/gate.hpp"
+#include "hanse/protocols/routing/open_calls.hpp"
 
 namespace hanse {
 
 inline constexpr std::size_t proxy_pending_max = 65'536; ///< unanswered requests of one handle
-inline constexpr std::size_t kept_requests_max = 1024;   ///< per caller, kept for longer than their ttl
 
 struct gateway_options {
   std::vector<identity> supervisors = {};       ///< as in engine_options

@@ -38,6 +38,14 @@ caf::error error_of(const fault_body& fault, std::span<const error_type> errors)
   return to_caf(fault);
 }
 
+/// Gives an error of the node a text, by which outcome_notes can find it.
+caf::error with_context(const caf::error& why) {
+  if (why == caf::sec::request_receiver_down)
+    return caf::make_error(caf::sec::request_receiver_down, "its handle has ended");
+  if (why.category() != caf::type_id_v<errc>) return why;
+  return caf::make_error(static_cast<errc>(why.code()), std::string{});
+}
+
 bytes joined(byte_view header, byte_view arguments) {
   bytes body;
   body.reserve(header.size() + arguments.size());
@@ -86,6 +94,7 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
 
 void remote_actor::kill_proxy(compat::host_type* host, caf::error reason) {
   const auto why = reason;
+  may_return_ = false;
   end(std::move(reason), why, host);
 }
 
@@ -99,8 +108,17 @@ void remote_actor::end(caf::error reason, const caf::error& why, compat::host_ty
       if (entry->second.message.request) lost.push_back(std::move(pending_.extract(entry).mapped().message));
     }
   }
-  for (auto& message : lost) fail(std::move(message), why, host);
+  for (auto& message : lost) fail(std::move(message), why, host, call_outcome::in_doubt);
   cleanup(std::move(reason), host);
+}
+
+void remote_actor::lose_touch(caf::error reason, compat::host_type* host) {
+  may_return_ = !where.ref;
+  end(std::move(reason), {}, host);
+}
+
+outcome_notes& remote_actor::outcomes() const {
+  return table_->outcomes;
 }
 
 // The other node links its actor to a representative of ours. So each side learns of the other's end as a monitor does.
@@ -139,7 +157,7 @@ const remote_actor::binding& remote_actor::bind(const engine_interface& interfac
     p.message.protocol = options_.protocol.value_or(*own);
   p.message.routing = options_.routing;
   p.message.transport = options_.transport;
-  p.message.transport.patient |= options_.ttl_ms == ttl_default_ms; // a ttl that the program has chosen holds exactly
+  p.message.transport.patient |= options_.is_patient.value_or(options_.ttl_ms == ttl_default_ms);
   p.reliable = options_.reliable;
   p.traced = options_.traced;
   ++binding_count_;
@@ -237,11 +255,11 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     await_departures(std::move(message.done));
     return true;
   }
-  if (has_ended_ && (message.request || message.done)) {
+  if (is_gone() && (message.request || message.done)) {
     fail(std::move(message), caf::make_error(caf::sec::request_receiver_down), host);
     return false;
   }
-  if (has_ended_ && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
+  if (is_gone() && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
   handle_scope scope{*table_, source_};
   scope.knows_references = reader_ != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
@@ -273,7 +291,7 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
 void remote_actor::await_departures(callback done) {
   auto report = [this, alive = caf::strong_actor_ptr{ctrl()}, done = std::move(done)] {
     if (table_->posts().is_closed()) return done(to_caf(error{errc::cancelled, "the node has stopped"}), nullptr);
-    done(has_ended_ ? caf::make_error(caf::sec::request_receiver_down) : caf::error{}, nullptr);
+    done(is_gone() ? caf::make_error(caf::sec::request_receiver_down) : caf::error{}, nullptr);
   };
   departures_->when_gone(
       [&services = table_->services(), report = std::move(report)]() mutable { services.run_soon(std::move(report)); });
@@ -444,14 +462,17 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
   guard.unlock();
   if (found.empty()) return;
   auto& entry = found.mapped();
-  if (a.fault) return fail(std::move(entry.message), error_of(*a.fault, entry.by->interface.errors), host);
+  if (a.fault)
+    return fail(std::move(entry.message), error_of(*a.fault, entry.by->interface.errors), host, outcome_of(*a.fault));
   if (entry.message.done) return entry.message.done({}, host);
   if (!entry.message.request) return;
   auto results = read_answer(entry, a);
+  if (results && results->match_elements<caf::error>())
+    return fail(std::move(entry.message), results->get_as<caf::error>(0), host, call_outcome::failed);
   if (results) return respond(std::move(entry.message.request), std::move(*results), host);
   const error why{errc::in_doubt,
                   "the request was handled, but its answer cannot be read: " + to_string(results.error())};
-  fail(std::move(entry.message), to_caf(why), host);
+  fail(std::move(entry.message), to_caf(why), host, call_outcome::in_doubt);
 }
 
 expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a) {
@@ -479,8 +500,12 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
 
 /// An unexpected error ends a CAF actor. So the sender of a one-way message gets it only if it has asked for that, or
 /// has tried to end the receiver.
-void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host) {
-  if (message.request) return respond(std::move(message.request), caf::make_message(std::move(why)), host);
+void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host, call_outcome outcome) {
+  if (message.request) {
+    if (outcome != call_outcome::failed && why && why.context().empty()) why = with_context(why);
+    table_->outcomes.add(id(), why, outcome);
+    return respond(std::move(message.request), caf::make_message(std::move(why)), host);
+  }
   if (message.done) return message.done(why, host);
   const bool is_call = message.kind == call_kind::call;
   if (!is_call && (why == errc::engine_down || why == errc::cancelled)) return; // it has ended anyway

@@ -11,23 +11,6 @@
 namespace hanse::internal {
 namespace {
 
-post answer_post(const identity& self, const envelope& request, message_kind kind, bytes body) {
-  auto p = reply_to(self, request, shared_bytes{std::move(body)});
-  p.message.kind = kind;
-  p.reliable = request.stream.has_value() && !p.message.body.empty(); // not the notice that the engine is working
-  return p;
-}
-
-post fault_post(const identity& self, const envelope& request, const fault_body& fault) {
-  return answer_post(self, request, message_kind::fault, encode(fault));
-}
-
-/// Any other error would tell the caller that its request was not handled.
-post answer_lost_post(const identity& self, const envelope& request, const error& why) {
-  const error lost{errc::in_doubt, "the request was handled, but its answer cannot be sent: " + to_string(why)};
-  return fault_post(self, request, fault_of(lost));
-}
-
 void send_answer(handle_table& table, durable_engine* durable, post p, compat::host_type* host) {
   if (!durable)
     table.posts().add(std::move(p), host);
@@ -41,47 +24,52 @@ void send_answer(handle_table& table, durable_engine* durable, post p, compat::h
 
 std::uint64_t request_book::open(open_request r) {
   static std::atomic<std::uint64_t> last{0};
-  const auto number = ++last;
-  r.expires_ms = table_->services().now_ms() + r.message.ttl_ms;
+  const auto now = table_->services().now_ms();
   const std::lock_guard guard{mutex_};
-  open_.emplace_hint(open_.end(), number, std::move(r));
+  const auto number = ++last;
+  // The commit of its turn gives a durable engine's message its result.
+  if (const auto mark = open_.open(number, std::move(r), now); mark != 0 && !durable_) mark_ = mark;
   if (!std::exchange(is_ticking_, true)) tick_later();
   return number;
 }
 
+void request_book::reach(std::uint64_t mark) {
+  const std::lock_guard guard{mutex_};
+  for (const auto& result : open_.reach(mark)) table_->posts().add(result, nullptr);
+}
+
 void request_book::forget(std::uint64_t number) {
   const std::lock_guard guard{mutex_};
-  open_.erase(number);
-  given_up_.erase(number);
+  open_.take(number);
 }
 
 std::optional<time_ms> request_book::time_left_ms(std::uint64_t number) {
   const std::lock_guard guard{mutex_};
-  const auto found = open_.find(number);
-  if (found == open_.end()) return given_up_.contains(number) ? std::optional<time_ms>{0} : std::nullopt;
-  const auto deadline_ms = found->second.deadline_ms;
-  if (deadline_ms == 0) return std::nullopt;
-  return deadline_ms - std::min(deadline_ms, table_->services().now_ms());
+  const auto* r = open_.find(number);
+  if (r && r->is_given_up) return 0;
+  if (!r || r->deadline_ms == 0) return std::nullopt;
+  return r->deadline_ms - std::min(r->deadline_ms, table_->services().now_ms());
 }
 
 /// Under overload, the oldest request always has almost no time left. If only expired requests were refused, every
 /// answer would come just too late. So a request needs time for its handler and its way back, but at most half of all.
 bool request_book::begin(std::uint64_t number, bool may_refuse) {
   std::unique_lock guard{mutex_};
-  const auto found = open_.find(number);
-  if (found == open_.end()) return !may_refuse || given_up_.erase(number) == 0;
+  auto* r = open_.find(number);
+  if (!r || (r->is_given_up && !may_refuse)) return true;
   const auto now = table_->services().now_ms();
-  const time_ms timeout_ms = found->second.message.ttl_ms;
+  const time_ms timeout_ms = r->message.ttl_ms;
   const auto needed_ms = std::min(timeout_ms / 2, static_cast<time_ms>(2 * usual_ms_) + timeout_ms / 10);
-  if (!may_refuse || now + needed_ms < found->second.deadline_ms) {
-    found->second.began_ms = now;
+  if (!r->is_given_up && (!may_refuse || now + needed_ms < r->deadline_ms)) {
+    r->began_ms = now;
     return true;
   }
-  auto late = std::move(open_.extract(found).mapped());
+  const auto late = *open_.take(number);
   guard.unlock();
+  if (late.is_given_up) return false;
   if (!late.credits.empty() && late.credits.back()) late.credits.back()->add_cost(1); // see backlog_table::charge
   table_->services().counters.drop(errc::expired);
-  fail(late, {errc::expired, "the engine is behind, and would not have answered in time"}, nullptr);
+  fail(late, fault_of({errc::expired, "the engine is behind, and would not have answered in time"}), nullptr);
   return false;
 }
 
@@ -92,14 +80,14 @@ void request_book::keep_until_commit(open_request& r) {
 }
 
 void request_book::abandon(compat::host_type* host) {
-  std::vector<open_request> unanswered;
-  {
-    const std::lock_guard guard{mutex_};
-    for (auto i = open_.begin(); i != open_.end();)
-      if (const auto here = i++; here->second.message.kind == message_kind::ask && !here->second.message.stream)
-        unanswered.push_back(std::move(open_.extract(here).mapped()));
+  std::unique_lock guard{mutex_};
+  auto unanswered =
+      open_.take_if([](const open_request& r) { return r.is_request() && (!r.message.stream || r.has_left_stream); });
+  guard.unlock();
+  for (auto& r : unanswered) {
+    r.message.stream.reset(); // the node sends an unreliable answer in place of a removed engine
+    fail(r, fault_of(engine_removed()), host);
   }
-  for (const auto& r : unanswered) fail(r, engine_removed(), host);
 }
 
 std::size_t request_book::size() {
@@ -110,13 +98,13 @@ std::size_t request_book::size() {
 void request_book::answered(std::uint64_t number, const caf::message& content, const caf::strong_actor_ptr& by,
                             compat::host_type* host) {
   std::unique_lock guard{mutex_};
-  const auto found = open_.extract(number);
-  if (found.empty()) return void(given_up_.erase(number));
-  auto& r = found.mapped();
+  auto found = open_.take(number);
+  if (!found || found->is_given_up) return guard.unlock();
+  auto& r = *found;
   if (r.began_ms != 0) usual_ms_ += (static_cast<double>(table_->services().now_ms() - r.began_ms) - usual_ms_) / 4;
   guard.unlock();
   keep_until_commit(r);
-  if (!by) return fail(r, {errc::engine_down, "the engine has ended"}, host);
+  if (!by) return fail(r, fault_of({errc::engine_down, "the engine has ended"}), host);
   if (!r.result_to || (r.withholds_error && content.match_elements<caf::error>())) return finish(r, content, host);
   if (!content.empty() && !content.match_elements<caf::unit_t>())
     compat::deliver(r.result_to, by, caf::make_message_id(), content, host);
@@ -133,9 +121,9 @@ void request_book::finish(const open_request& r, const caf::message& content, co
   report_handled(r, is_from_handler ? result_of_handler(code) : code, host);
 }
 
-void request_book::fail(const open_request& r, const error& why, compat::host_type* host) {
+void request_book::fail(const open_request& r, const fault_body& why, compat::host_type* host) {
   const bool is_ask = r.message.kind == message_kind::ask;
-  if (is_ask) send_answer(*table_, durable_.get(), fault_post(self_, r.message, fault_of(why)), host);
+  if (is_ask) send_answer(*table_, durable_.get(), fault_post(self_, r.message, why), host);
   report_handled(r, is_ask ? errc::none : why.code, host); // the caller of a request gets the error in the answer
 }
 
@@ -151,11 +139,11 @@ void request_book::reply(const open_request& r, const caf::message& content, com
     const auto encoded = encode_error(why);
     auto body = encode(call_header{.kind = call_kind::failure, .passed = std::move(scope.passed)});
     append(body, encoded);
-    return send(answer_post(self_, r.message, message_kind::reply, std::move(body)));
+    return send(answer_post(self_, r.message, shared_bytes{std::move(body)}));
   }
   auto results = hanse::encode_message(content);
   if (results && r.sign) results = r.sign(*results);
-  if (!results) return send(answer_lost_post(self_, r.message, results.error()));
+  if (!results) return send(fault_post(self_, r.message, lost_answer(results.error())));
   call_header header;
   if (r.wants_types) header.types = names_of(content.types(), ";");
   if (r.has_header) header.passed = std::move(scope.passed);
@@ -163,18 +151,18 @@ void request_book::reply(const open_request& r, const caf::message& content, com
   auto body = needs_header ? encode(header) : bytes{};
   if (body.size() + results->size() <= body_size_max) {
     if (needs_header) append(body, *results);
-    send(answer_post(self_, r.message, message_kind::reply, std::move(needs_header ? body : *results)));
+    send(answer_post(self_, r.message, shared_bytes{std::move(needs_header ? body : *results)}));
   } else if (!r.has_header) {
     const error why{errc::too_long, "it has " + std::to_string(results->size()) + " bytes, and this caller takes " +
                                         std::to_string(body_size_max)};
-    send(answer_lost_post(self_, r.message, why));
+    send(fault_post(self_, r.message, lost_answer(why)));
   } else {
     auto proceed = [table = table_, durable = durable_, self = self_, request = r.message,
                     header](const expected<reference>& transfer, compat::host_type* later) mutable {
       if (transfer) header.transfer = *transfer;
       send_answer(*table, durable.get(),
-                  transfer ? answer_post(self, request, message_kind::reply, encode(header))
-                           : answer_lost_post(self, request, transfer.error()),
+                  transfer ? answer_post(self, request, shared_bytes{encode(header)})
+                           : fault_post(self, request, lost_answer(transfer.error())),
                   later);
     };
     auto begin = [table = table_, like = reply_to(self_, r.message, {}).message, arguments = std::move(*results),
@@ -198,34 +186,17 @@ void request_book::tick_later() {
   table_->services().tick_later(caf::weak_actor_ptr{gateway_}, 1000);
 }
 
-/// Lets callers wait for as long as the engine works. After half of a request's time, its caller is told that the
-/// engine is working on it, and the time begins again. Gives up requests beyond kept_requests_max. Their
-/// credits stay until the engine has handled them, because they still take its memory.
 void request_book::expire(bool is_working, compat::host_type* host) {
-  std::vector<open_request> expired;
-  std::vector<post> notices;
-  {
-    const std::lock_guard guard{mutex_};
-    const auto now = table_->services().now_ms();
-    std::map<identity, std::size_t> kept;
-    for (auto i = open_.begin(); i != open_.end();) {
-      const auto here = i++;
-      auto& r = here->second;
-      if (r.may_stay_unread) r.credits.clear();
-      if (r.expires_ms > now + r.message.ttl_ms / 2) continue;
-      if (is_working && r.message.kind == message_kind::ask && ++kept[r.message.source] <= kept_requests_max) {
-        notices.push_back(answer_post(self_, r.message, message_kind::fault, {}));
-        r.expires_ms = now + r.message.ttl_ms;
-      } else if (r.expires_ms <= now) {
-        if (!r.credits.empty()) given_up_.emplace(here->first, std::move(r.credits));
-        expired.push_back(std::move(open_.extract(here).mapped()));
-      }
-    }
-    is_ticking_ = !open_.empty();
-    if (is_ticking_) tick_later();
-  }
+  std::unique_lock guard{mutex_};
+  open_.for_each([](open_request& r) {
+    if (r.may_stay_unread) r.credits.clear();
+  });
+  auto [notices, given_up] = open_.tick(self_, is_working, table_->services().now_ms());
+  is_ticking_ = open_.size() != 0;
+  if (is_ticking_) tick_later();
+  guard.unlock();
   for (auto& notice : notices) table_->posts().add(std::move(notice), host);
-  for (const auto& r : expired) fail(r, {errc::in_doubt, "the engine did not answer in time"}, host);
+  for (const auto& r : given_up) fail(r, open_.too_late(), host);
 }
 
 } // namespace hanse::internal

@@ -299,7 +299,8 @@ void router_shell::finish() {
   for (auto& round : out.earlier) deliver(std::move(round));
   deliver({std::move(out.deliveries), std::move(out.answers)});
   for (auto& end : out.gone)
-    tell_handles(engine_ended_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)});
+    tell_handles(engine_ended_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)},
+                 end.may_return);
   for (const auto& gateway : out.released)
     compat::send(self_, actor_of<gateway_actor>(gateway), stop_atom_v, caf::error{});
   if (const auto changes = router_.known().changes(); changes != told_changes_ && !followers_.empty()) {

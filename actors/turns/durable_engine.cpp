@@ -18,8 +18,6 @@ constexpr time_ms engine_tick_max_ms = 60'000; ///< on an idle node, nothing els
 
 static_assert(set_aside_max == set_aside_slots);
 
-constexpr time_ms chore_patience_ms = 5000; ///< less than a command waits for its node
-
 void tell_outcome(const receiver& handle, answer outcome) {
   if (handle)
     compat::deliver(handle.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
@@ -251,7 +249,7 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
         const auto handle = p.reply_to;
         const auto token = p.token;
         if (!core || !core->posts->add(std::move(p), &host))
-          tell_outcome(handle, failed(token, fault_of({errc::cancelled, "the node has stopped"})));
+          tell_outcome(handle, failed(token, {errc::cancelled, "the node has stopped", 0, {}, call_outcome::in_doubt}));
       },
       [&](handled& result) { results.push_back(result); },
       [&](turn_outcome& told) { tell_outcome(told.handle, std::move(told.outcome)); },
@@ -370,7 +368,7 @@ expected<unit> internal::with_machine(durable_engine& engine,
 }
 
 expected<unit> internal::run_chore(const node_core& core, const identity& id,
-                                   std::function<expected<unit>(turn_machine&)> chore) {
+                                   std::function<expected<unit>(turn_machine&)> chore, time_ms patience_ms) {
   HANSE_CHECK(check_may_wait());
   const auto engine = core.durable->find(id);
   if (!engine || engine->state().is_closed)
@@ -391,16 +389,24 @@ expected<unit> internal::run_chore(const node_core& core, const identity& id,
     return shared->done;
   };
   HANSE_CHECK(with_machine(*engine, [&](turn_machine& machine) { return machine.run_between_turns(reporting); }));
-  for (const auto give_up_ms = core.services->now_ms() + chore_patience_ms;;) {
+  for (const auto give_up_ms = core.services->now_ms() + patience_ms;;) {
     if (core.services->now_ms() >= give_up_ms && !shared->is_taken.exchange(true))
       return error{errc::timed_out, "a handler of the engine has not returned for " +
-                                        std::to_string(chore_patience_ms / 1000) +
+                                        std::to_string(patience_ms / 1000) +
                                         " s, so nothing was changed; try again, or restart its program"};
     const auto before = engine->state();
     HANSE_CHECK(core.durable->write_and_wait(core, {}));
     if (shared->is_final) return shared->done;
     if (before.is_closed && before.is_idle) return error{errc::engine_down, "the engine has stopped"};
   }
+}
+
+expected<unit> internal::pause_between_turns(const node_core& core, const identity& id, time_ms patience_ms) {
+  const auto pause = [](turn_machine& machine) {
+    machine.pause();
+    return ok();
+  };
+  return run_chore(core, id, pause, patience_ms);
 }
 
 expected<unit> internal::change_objects(const node_core& core, const identity& id,

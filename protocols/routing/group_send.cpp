@@ -123,10 +123,11 @@ void group_send::failed(std::size_t member, fault_body fault, time_ms now, group
   if (done_ || member >= leaves_.size()) return;
   auto& m = leaves_[member];
   if (m.now != state::waiting && m.now != state::late) return;
-  const bool may_try = is_transient(fault.code) && m.tries < group_tries_max;
+  const bool is_of_handler = outcome_of(fault) == call_outcome::failed;
+  const bool may_try = !is_of_handler && is_transient(fault.code) && m.tries < group_tries_max;
   m.now = may_try ? state::again : state::failed;
   m.due_ms = now + group_retry_ms * m.tries;
-  const bool final = one_needed_ && fault.code == errc::engine_error;
+  const bool final = one_needed_ && is_of_handler;
   // An engine's refusal tells the caller more than the members that have no such engine.
   const auto is_refusal = [](errc c) {
     return c == errc::permission_denied || c == errc::expired || c == errc::queue_full || c == errc::table_full ||
@@ -134,7 +135,8 @@ void group_send::failed(std::size_t member, fault_body fault, time_ms now, group
   };
   const bool says_less = fault.code == errc::engine_down && is_refusal(last_fault_.code);
   const bool says_more = last_fault_.code == errc::engine_down && is_refusal(fault.code);
-  if (!last_from_ || says_more || (!is_silence(fault.code) && !says_less && last_fault_.code != errc::in_doubt)) {
+  if (!last_from_ || final || says_more ||
+      (!is_silence(fault.code) && !says_less && last_fault_.code != errc::in_doubt)) {
     last_fault_ = std::move(fault);
     last_from_ = m.destination;
   }

@@ -44,7 +44,7 @@ using group_effects = std::vector<group_effect>;
 ///   * success with the first answer, when the weights of all answers reach the threshold;
 ///   * a fault, when too few members are left or the message has expired. If one receiver was needed, this is its own
 ///     fault (`timed_out` if it said nothing), otherwise `threshold_not_met` with the last member's fault in its text;
-///   * `engine_error`, if one receiver was needed and the handler of its engine returned an error.
+///   * the error of a handler, if one receiver was needed.
 /// So anycast and quorumcast may reach more members than the threshold requires. A route has at most 64 members.
 class group_send {
 public:

@@ -18,6 +18,7 @@ shared_bytes doubt(std::string detail) {
 bool was_handled(const envelope& answer) {
   if (answer.kind == message_kind::reply) return true;
   const auto fault = decode_fault(answer.body.view());
+  if (fault && fault->outcome) return fault->outcome != call_outcome::unhandled;
   return !fault || fault->code == errc::engine_error || fault->code == errc::in_doubt;
 }
 
@@ -85,7 +86,7 @@ expected<idempotency_table::verdict> idempotency_table::take(const envelope& req
 }
 
 std::pair<std::vector<message_id>, std::optional<record>> idempotency_table::answered(const envelope& answer) {
-  if (answer.body.size() == 0) return {}; // the engine is still working
+  if (is_working_notice(answer)) return {};
   const auto found = open_.extract(std::pair{answer.destination, answer.in_reply_to});
   if (!found) return {};
   const auto i = entries_.find(found.mapped());

@@ -101,9 +101,12 @@ inline answer failed(std::uint64_t token, fault_body fault) {
   return a;
 }
 
-/// Turns an error of this node into a fault that can be sent.
+/// Turns an error of this node into a fault that can be sent. It must not be the error of a handler.
 inline fault_body fault_of(const error& e) {
-  return {e.code, e.detail.substr(0, fault_detail_size_max), 0, {}};
+  const auto outcome = e.code == errc::in_doubt || e.code == errc::timed_out ? call_outcome::in_doubt
+                       : e.code == errc::engine_error                        ? call_outcome::failed
+                                                                             : call_outcome::unhandled;
+  return {e.code, e.detail.substr(0, fault_detail_size_max), 0, {}, outcome};
 }
 
 /// A one-way message of the node `self` to a node, domain, topic or engine.
@@ -129,11 +132,27 @@ inline post reply_to(const identity& self, const envelope& request, shared_bytes
   return p;
 }
 
-/// The refusal of an ask, in place of a reply.
-inline post refusal_of(const identity& self, const envelope& request, const error& why) {
-  auto p = reply_to(self, request, shared_bytes{encode(fault_of(why))});
+/// The fault of an ask, in place of a reply.
+inline post failure_of(const identity& self, const envelope& request, const fault_body& fault) {
+  auto p = reply_to(self, request, shared_bytes{encode_with_outcome(fault)});
   p.message.kind = message_kind::fault;
   return p;
+}
+
+/// The same for an error of this node.
+inline post refusal_of(const identity& self, const envelope& request, const error& why) {
+  return failure_of(self, request, fault_of(why));
+}
+
+/// Tells a caller that the engine is working on its request. It travels as a fault without a body.
+inline post working_notice(const identity& self, const envelope& request) {
+  auto p = reply_to(self, request, {});
+  p.message.kind = message_kind::fault;
+  return p;
+}
+
+inline bool is_working_notice(const envelope& e) {
+  return e.kind == message_kind::fault && e.body.empty();
 }
 
 /// The outcome of a request whose engine was removed while it had the request.
@@ -201,8 +220,8 @@ struct engine_entry {
   engine_copy copy = {};
   std::function<void(const error&)> halt = {}; ///< lets no more turns begin, because another copy has been found
   std::vector<identity> supervisors = {};      ///< as in engine_options
-  bool is_in_program = false;  ///< it runs in a program at a socket; its gateway answers barriers without a sender
-  engine_backlog backlog = {}; ///< only in the list of a node's engines
+  bool is_in_program = false;                  ///< it runs in a program at a socket
+  engine_backlog backlog = {};                 ///< only in the list of a node's engines
 };
 
 /// The last protocol in the advert of a durable engine. Senders repeat their messages to it across its moves.

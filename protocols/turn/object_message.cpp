@@ -1,5 +1,5 @@
-// See object_message.hpp. An outcome is [fault, results]. A message is [key, handler, arguments, outcomes, born,
-// timer].
+// See object_message.hpp. An outcome is [none, results], or [fault, [call_outcome] or none]. A message is [key,
+// handler, arguments, outcomes, born, timer].
 #include "hanse/protocols/turn/object_message.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -13,7 +13,9 @@ identity rendezvous(std::string_view key, std::span<const identity> engines) {
 }
 
 bytes encode(const question_outcome& outcome) {
-  return encode_array(outcome.fault ? hanse::encode(*outcome.fault) : bytes{}, outcome.results);
+  const auto& fault = outcome.fault;
+  if (!fault) return encode_array(bytes{}, outcome.results);
+  return encode_array(hanse::encode(*fault), fault->outcome ? encode_array(*fault->outcome) : bytes{});
 }
 
 bytes encode(const object_message& m) {
@@ -31,6 +33,12 @@ expected<question_outcome> decode_question_outcome(byte_view wire) {
   HANSE_CHECK(in.finish());
   if (fault.empty()) return outcome;
   HANSE_TRY(outcome.fault, decode_fault(fault));
+  const auto stated = std::exchange(outcome.results, {});
+  if (stated.empty()) return outcome;
+  msgpack_reader of_fault{stated};
+  read_array(of_fault, field(outcome.fault->outcome.emplace(), call_outcome::in_doubt));
+  HANSE_CHECK(of_fault.finish());
+  if (outcome.fault->outcome == call_outcome::answered) return errc::bad_value;
   return outcome;
 }
 

@@ -50,7 +50,9 @@ std::optional<question_outcome> outcome_of_reply(byte_view body) {
   if (call->header.kind == call_kind::failure) { // [fault, the error as CAF has it]
     msgpack_reader in{results};
     in.array_exactly(2);
-    return outcome_of_fault(in.blob(codec_size_max));
+    auto outcome = outcome_of_fault(in.blob(codec_size_max));
+    if (!outcome.fault->outcome) outcome.fault->outcome = call_outcome::failed;
+    return outcome;
   }
   if (call->header.transfer || results.size() > stored_answer_size_max)
     return unusable_answer("has more than " + std::to_string(stored_answer_size_max) + " bytes");

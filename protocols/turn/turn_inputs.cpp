@@ -51,7 +51,7 @@ expected<unit> turn_inputs::load() {
   return ok();
 }
 
-void turn_inputs::add(inbound in) {
+const turn_input& turn_inputs::add(inbound in, time_ms now) {
   turn_input input{std::move(in), next_arrival()};
   input.read_header();
   if (const auto& m = input.in.message; input.in.delivery) {
@@ -59,7 +59,8 @@ void turn_inputs::add(inbound in) {
     input.name = row_key(row_kind::mark, as_text(m.source.wire())) + sortable(number != 0 ? number : m.id);
     input.made_ms = number != 0 ? number / 1000 : m.sent_ms;
   }
-  queue_.push_back(std::move(input));
+  if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) input.heard_ms = now;
+  return queue_.emplace_back(std::move(input));
 }
 
 expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) {

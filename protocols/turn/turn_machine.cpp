@@ -2,6 +2,7 @@
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/internal/given_up_rows.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
@@ -10,6 +11,7 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms suspect_jitter_ms = 200; ///< so that one engine's crashes are not counted for the others' inputs
+constexpr time_ms notice_pause_ms = 1000;
 constexpr time_ms key_sweep_ms = 60'000;
 constexpr time_ms members_poll_ms = 20; ///< how often an engine looks whether its node has loaded its domains
 
@@ -35,8 +37,7 @@ void replace_by_doubt(post& answer, const error& why) {
   const auto stored =
       is_answer_kind(e) ? expected<std::pair<question_id, question_outcome>>{errc::bad_type} : read_stored_answer(e);
   e.kind = message_kind::fault;
-  e.body = shared_bytes{hanse::encode(
-      fault_of({errc::in_doubt, "the request was handled, but its answer cannot be sent: " + why.detail}))};
+  e.body = shared_bytes{hanse::encode(lost_answer(why))};
   if (stored) answer = as_stored_answer(answer, stored->first);
 }
 
@@ -175,10 +176,10 @@ void turn_machine::push(std::vector<inbound> messages) {
   for (auto& in : messages) {
     if (life_ == life::paused && !in.delivery)
       refuse(in, {errc::engine_down, "the engine has stopped"});
-    else if (in.count == 1)
-      inputs_.add(std::move(in));
-    else
-      for (auto& one : singles_of(std::move(in))) inputs_.add(std::move(one));
+    else if (in.count != 1)
+      for (auto& one : singles_of(std::move(in))) inputs_.add(std::move(one), now());
+    else if (inputs_.add(std::move(in), now()).heard_ms != 0)
+      notices_ms_ = std::min(notices_ms_, now() + notice_pause_ms);
   }
   while (life_ == life::ending && inputs_.front()) refuse_at_end(inputs_.pop());
   ready_.wakes = true;
@@ -218,6 +219,7 @@ void turn_machine::tick() {
   follow(std::move(effects));
   if (is_started_ && life_ == life::open) {
     for (auto& notice : callers_.tick(now())) ready_.effects.emplace_back(std::move(notice));
+    tell_of_work();
     auto inquiries = waits_.inquire();
     if (!inquiries) return halt(inquiries.error());
     for (auto& inquiry : *inquiries) {
@@ -260,7 +262,7 @@ time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), outbox_.next_timer());
   if (life_ == life::open)
-    due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms(), moves_.next_sweep_ms()});
+    due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms(), moves_.next_sweep_ms(), notices_ms_});
   if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
@@ -431,6 +433,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
   if (input.is_from_sibling && is_refused_as_sibling(input)) return std::nullopt;
   if (input.in.delivery && is_settled_without_turn(input)) return std::nullopt;
   if (!input.is_counted && inputs_.tries(input) >= turn_tries_max) {
+    input.outcome = call_outcome::failed;
     set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
   }
@@ -442,7 +445,10 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
   const auto decided = judge_again();
   if (!decided) return std::nullopt;
   auto in = for_handlers(turn_->input->in, decided.admitted());
-  if (!in) abort(in.error(), false);
+  if (!in) {
+    set_outcome(call_outcome::unhandled);
+    abort(in.error(), false);
+  }
   if (!in || !is_first_with_its_key()) return std::nullopt;
   return *std::move(in);
 }
@@ -678,6 +684,12 @@ void turn_machine::spoil(error why) {
   if (turn_) turn_->spoiled = std::move(why);
 }
 
+void turn_machine::set_outcome(std::optional<call_outcome> outcome) {
+  if (!turn_ || !turn_->input) return;
+  turn_->has_outcome = true;
+  turn_->input->outcome = outcome;
+}
+
 expected<unit> turn_machine::drop_holdings(const identity& holder) {
   const error why{errc::cancelled, "an operator has dropped the messages of this node"};
   HANSE_TRY(const auto kept_bytes, state_.held_by(holder));
@@ -844,21 +856,21 @@ void turn_machine::end_turn() {
   if (life_ != life::open || (!is_actor_ && !inputs_.front()) || commits_.is_old(now_us_)) flush();
 }
 
-/// Makes sure that the request of a turn gets an answer, whatever happens after the turn. A fault without a body is
-/// no answer, but says that the engine is working.
+/// Makes sure that the request of a turn gets an answer, whatever happens after the turn.
 void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause& caused_by) {
   const auto& in = ended.input->in;
   const auto& question = ended.input->question;
   const bool is_carried = moves_.is_sibling(in.message.destination);
   const auto is_its_answer = [&in](const turn_effect& output) {
     const auto* p = std::get_if<post>(&output);
-    return p && answers_request(*p, in.message) && !p->message.body.empty();
+    return p && answers_request(*p, in.message) && !is_working_notice(p->message);
   };
   if (is_carried && !is_kept && std::ranges::none_of(ended.outputs, is_its_answer)) {
-    auto doubt =
-        refusal_for(in.message, {errc::in_doubt, "the request was handled, but its key has moved, and an answer "
-                                                 "of this size comes only from " +
-                                                     to_string(config_.engine)});
+    auto doubt = refusal_for(in.message,
+                             {errc::in_doubt, "the request was handled, but its key has moved, and an answer "
+                                              "of this size comes only from " +
+                                                  to_string(config_.engine)},
+                             call_outcome::in_doubt);
     doubt.reliable = is_reliable_request(in.message);
     ended.outputs.emplace_back(std::move(doubt));
   }
@@ -889,6 +901,10 @@ void turn_machine::abort(const error& why, bool may_retry) {
   const auto key = objects_.key_to_hold(why, may_retry);
   auto undone = *std::exchange(turn_, std::nullopt);
   const bool restarts = !objects_.has_turn();
+  if (undone.input && !undone.has_outcome) {
+    const bool lacks_any_room = why.code == errc::table_full || why.code == errc::rate_limited;
+    undone.input->outcome = lacks_any_room ? call_outcome::unhandled : call_outcome::failed;
+  }
   undone.lacks_room |= moves_.is_too_early();
   if (undone.input && undone.input->carrier) {
     undone.input->in = *std::exchange(undone.input->carrier, nullptr);
@@ -922,7 +938,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
 }
 
 void turn_machine::fail(turn_input input, const error& why, bool may_retry) {
-  if (input.name.empty()) return refuse(input.in, why);
+  if (input.name.empty()) return refuse(input.in, why, input.outcome);
   // Its sender keeps it until there is room. But an asker can deal with a full quota, and may have more to ask.
   if (input.position.number != 0 && why.code == errc::table_full && (has_lacked_room_ || !input.question)) {
     inputs_.forget_tries(input.name);
@@ -960,7 +976,7 @@ void turn_machine::set_aside(turn_input input, const error& why) {
 void turn_machine::end_without_handler(const error& why) {
   keep_input(why);
   if (const auto& m = turn_->input->in.message; m.kind == message_kind::ask)
-    answer_turn(refusal_for(m, {why.code, "the message was set aside: " + why.detail}));
+    answer_turn(refusal_for(m, {why.code, "the message was set aside: " + why.detail}, turn_->input->outcome));
   else
     turn_->result = why.code;
   if (survives(finish_handling())) end_turn();
@@ -1046,17 +1062,30 @@ void turn_machine::send_after_commit(post p, const turn_cause& caused_by) {
   after_commit(outbox_.add(std::move(p), caused_by, now_us_));
 }
 
-post turn_machine::refusal_for(const envelope& request, const error& why) const {
-  auto p = refusal_of(config_.engine, request, why);
-  if (why.code != errc::engine_error) return p;
-  auto fault = config_.exception;
+post turn_machine::refusal_for(const envelope& request, const error& why, std::optional<call_outcome> outcome) const {
+  auto fault = why.code == errc::engine_error ? config_.exception : fault_of(why);
   fault.detail = why.detail;
-  p.message.body = shared_bytes{hanse::encode(fault)};
-  return p;
+  fault.outcome = outcome;
+  return failure_of(config_.engine, request, fault);
 }
 
-void turn_machine::refuse(const inbound& in, const error& why) {
-  if (in.message.kind == message_kind::ask) send_after_commit(refusal_for(in.message, why));
+void turn_machine::refuse(const inbound& in, const error& why, std::optional<call_outcome> outcome) {
+  if (in.message.kind == message_kind::ask) send_after_commit(refusal_for(in.message, why, outcome));
+}
+
+/// The callers of requests that wait for their turn, or are in it, hear that the engine is working.
+void turn_machine::tell_of_work() {
+  if (now() < notices_ms_) return;
+  notices_ms_ = UINT64_MAX;
+  const auto tell = [this](turn_input& input) {
+    if (input.heard_ms == 0) return;
+    notices_ms_ = now() + notice_pause_ms;
+    if (now() < input.heard_ms + input.in.message.ttl_ms / 2) return;
+    input.heard_ms = now();
+    ready_.effects.emplace_back(working_notice(config_.engine, input.in.message));
+  };
+  if (turn_ && turn_->input) tell(*turn_->input);
+  std::ranges::for_each(inputs_.all(), tell);
 }
 
 void turn_machine::follow(outbox_effects effects) {
@@ -1115,7 +1144,7 @@ void turn_machine::forget(const post& p) {
   answer outcome;
   outcome.token = p.token;
   if (p.message.kind == message_kind::ask)
-    outcome.fault = fault_of({errc::cancelled, "its engine has restarted or stopped"});
+    outcome.fault = {errc::cancelled, "its engine has restarted or stopped", 0, {}, call_outcome::in_doubt};
   ready_.effects.emplace_back(turn_outcome{p.reply_to, std::move(outcome)});
 }
 

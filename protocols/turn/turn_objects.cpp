@@ -21,7 +21,7 @@ error uncounted_message() {
 
 post late_answer_to(const envelope& request, const question_outcome& outcome, const std::string& types) {
   const auto call = read_call(request.body.view());
-  auto body = outcome.fault ? hanse::encode(*outcome.fault) : bytes{};
+  auto body = outcome.fault ? encode_with_outcome(*outcome.fault) : bytes{};
   if (!outcome.fault && call && call->header.types) body = hanse::encode(call_header{.types = types});
   append(body, outcome.results);
   auto p = reply_to(request.destination, request, shared_bytes{std::move(body)});

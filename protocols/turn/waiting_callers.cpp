@@ -77,8 +77,7 @@ std::vector<post> waiting_callers::tick(time_ms now) {
       continue;
     }
     if (due_ms <= now) {
-      notices.push_back(reply_to(request.destination, request, {}));
-      notices.back().message.kind = message_kind::fault;
+      notices.push_back(working_notice(request.destination, request));
       due_ms = next_notice_ms(request, now);
     }
     ++caller;

@@ -70,7 +70,8 @@ void reliable_unicast::give_up(const identity& source, const identity& destinati
 }
 
 expected<unit> reliable_unicast::receive(envelope message, time_ms now, unicast_effects& out, const account& from) {
-  if (from.node && !from.established && message.stream)
+  const auto& only = impl_->config.only_dependencies_from;
+  if (from.node && (only ? from.node != only : !from.established) && message.stream)
     std::erase_if(message.stream->deps, [&](const auto& d) { return d.destination != message.destination; });
   return impl_->receiver.receive(std::move(message), now, out, from);
 }

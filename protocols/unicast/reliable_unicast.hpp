@@ -77,6 +77,9 @@ struct reliable_config {
   std::uint32_t handled_lazy_ms = 1000; ///< then handled marks are written, unless another commit took them along
   std::uint32_t idle_ms = 60'000;       ///< the sender closes a stream that had nothing under way for this long
 
+  /// If set, engines take over only the dependencies of messages from this node, and not of all established ones.
+  identity only_dependencies_from = {};
+
   std::function<bool(const identity&)> is_durable = {}; ///< whether an engine of another node is known to be durable
 
   /// Returns the path to the node of a destination. Empty: nothing is known about any path.

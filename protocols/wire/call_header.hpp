@@ -18,6 +18,13 @@ inline const protocol_id& actors_protocol() {
   return p;
 }
 
+/// A node that advertises `actors_protocol` with this version reads the outcomes of faults, and tells the size of its
+/// window for one-way messages.
+inline const protocol_id& outcomes_protocol() {
+  static const protocol_id p{actors_protocol().name, 1, 1};
+  return p;
+}
+
 /// A random name that only its receivers know. All zero means none.
 struct reference {
   std::array<std::byte, 16> bytes{};

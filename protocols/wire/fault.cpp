@@ -28,23 +28,43 @@ std::string cleaned(std::string_view text, std::size_t size_max) {
   return clean;
 }
 
-} // namespace
-
-bytes encode(const fault_body& f) {
+bytes encode_fault(const fault_body& f, const auto&... outcome) {
   [[maybe_unused]] const bool of_engine = f.code == errc::engine_error;
   assert(f.code != errc::none && (of_engine || (f.engine_code == 0 && f.engine_category.empty())));
   return internal::encode_array(fault_version, f.code, cleaned(f.detail, fault_detail_size_max), f.engine_code,
-                                cleaned(f.engine_category, fault_category_size_max));
+                                cleaned(f.engine_category, fault_category_size_max), outcome...);
+}
+
+} // namespace
+
+bytes encode(const fault_body& f) {
+  return encode_fault(f);
+}
+
+/// An outcome that the code implies is left out, so that Hanse 0.5 can take over most stored answers.
+bytes encode_with_outcome(const fault_body& f) {
+  const bool is_implied = f.code == errc::engine_error
+                              ? f.outcome == call_outcome::failed
+                              : f.code == errc::in_doubt && f.outcome == call_outcome::in_doubt;
+  return !f.outcome || is_implied ? encode(f) : encode_fault(f, *f.outcome);
+}
+
+std::string_view to_string(call_outcome outcome) noexcept {
+  constexpr std::array<std::string_view, 4> names{"answered", "failed", "unhandled", "in_doubt"};
+  return names.at(static_cast<std::size_t>(outcome));
 }
 
 expected<fault_body> decode_fault(byte_view body) {
   msgpack_reader in{body, fault_size_max};
   fault_body f;
-  internal::read_head(in, fault_field_count, fault_version);
+  const bool has_outcome = msgpack_reader{body}.array(codec_tokens_max) == fault_field_count + 1;
+  internal::read_head(in, fault_field_count + (has_outcome ? 1 : 0), fault_version);
   internal::read_values(in, f.code, internal::field(f.detail, fault_detail_size_max), f.engine_code,
                         internal::field(f.engine_category, fault_category_size_max));
+  if (has_outcome) f.outcome = internal::read_number<call_outcome>(in, call_outcome::in_doubt);
   HANSE_CHECK(in.finish());
-  if (f.code == errc::none) return error{errc::bad_value, "a fault without an error"};
+  if (f.code == errc::none || f.outcome == call_outcome::answered)
+    return error{errc::bad_value, "a fault without an error"};
   if (f.code != errc::engine_error && (f.engine_code != 0 || !f.engine_category.empty()))
     return error{errc::bad_value, "an engine's code without an engine's error"};
   return f;

@@ -10,6 +10,7 @@ namespace {
 
 constexpr time_ms backlog_look_ms = 1000;
 constexpr std::uint64_t watched_messages_min = 8; ///< fewer may be calls that the engine answers late on purpose
+constexpr std::size_t kept_barriers_max = 16;     ///< of one peer for one receiver, which needs four
 constexpr std::size_t idle_shares_min = 1024;     ///< are kept, so that a call does not make and erase its entries
 
 } // namespace
@@ -65,6 +66,7 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
     if (link.credits.empty() || link.credits.back() != in.credit) link.credits.push_back(in.credit);
   }
   for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) t->bytes[k] += size;
+  if (k == one_way) s->arrived_one_way_bytes += size;
   if (in.needs_outcome) ++e.all->outcomes[k];
   e.arrived += in.count;
   // A sender on this node has no window. It is paced by the life of its messages' bodies instead.
@@ -81,6 +83,43 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
       });
   if (e.arrived - e.seen_finished > 1 || e.all->total() >= busy_backlog_bytes) watched_.insert(to);
   return ok();
+}
+
+expected<bool> backlog_table::keep_barrier(const std::vector<actor_address>& receivers, const inbound& barrier,
+                                           time_ms now) {
+  kept_barrier kept{{.message = barrier.message, .peer = barrier.peer}, now + barrier.message.ttl_ms, {}};
+  kept.barrier.message.body = {};
+  std::optional<share_key> first;
+  for (const auto& to : receivers) {
+    const auto found = shares_.find({to, barrier.peer});
+    if (found == shares_.end() || found->second->own.bytes[one_way] == 0) continue;
+    kept.marks.emplace_back(found->second, found->second->arrived_one_way_bytes);
+    if (!first) first = found->first;
+  }
+  if (!first) return false;
+  auto& waiting = barriers_[*first];
+  if (waiting.size() >= kept_barriers_max) return error{errc::queue_full, "too many barriers wait for the engine"};
+  waiting.push_back(std::move(kept));
+  return true;
+}
+
+/// A barrier that expires gets no answer, and its sender sends another one.
+std::vector<inbound> backlog_table::take_passed_barriers(time_ms now) {
+  const auto is_handled = [](const auto& mark) {
+    return mark.first->arrived_one_way_bytes - mark.first->own.bytes[one_way] >= mark.second;
+  };
+  std::vector<inbound> passed;
+  for (auto i = barriers_.begin(); i != barriers_.end();) {
+    auto& waiting = i->second;
+    for (; !waiting.empty(); waiting.pop_front()) {
+      if (std::ranges::all_of(waiting.front().marks, is_handled))
+        passed.push_back(std::move(waiting.front().barrier));
+      else if (now < waiting.front().expires_ms)
+        break;
+    }
+    i = waiting.empty() ? barriers_.erase(i) : std::next(i);
+  }
+  return passed;
 }
 
 std::shared_ptr<backlog_table::share>& backlog_table::share_of(const share_key& key) {
@@ -132,7 +171,8 @@ std::size_t backlog_table::bytes_of(const identity& peer) const {
 }
 
 bool backlog_table::owes_outcomes() const {
-  return std::ranges::any_of(engines_, [](const auto& e) { return e.second.all->outcomes[request] != 0; });
+  return std::ranges::any_of(
+      engines_, [](const auto& e) { return e.second.all->outcomes[request] + e.second.all->outcomes[reliable] != 0; });
 }
 
 void backlog_table::tick(time_ms now, std::vector<std::pair<identity, engine_backlog>>& reports) {
@@ -157,7 +197,7 @@ void backlog_table::tick(time_ms now, std::vector<std::pair<identity, engine_bac
 }
 
 std::optional<time_ms> backlog_table::next_timer() const {
-  if (!stalled_.empty()) return polled_ms_ + backlog_poll_ms;
+  if (!stalled_.empty() || !barriers_.empty()) return polled_ms_ + backlog_poll_ms;
   if (!watched_.empty()) return looked_ms_ + backlog_look_ms;
   return std::nullopt;
 }

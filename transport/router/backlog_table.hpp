@@ -3,13 +3,15 @@
 // A message that is delivered to an engine exchanges the credit of its link for one of this table, and keeps that until
 // it is handled. So a link goes on reading beside a busy engine. Three kinds of messages have limits of their own:
 //   requests          are refused beyond the peer's share
-//   one-way messages  wait at their sender (send_windows.hpp). If a peer sends more than its share anyway, its link
-//                     keeps the credit and so stops reading. If the engine is stuck, they are refused instead.
+//   one-way messages  wait at their sender (send_windows.hpp). This table says when a barrier has passed. If a peer
+//                     sends more than its share anyway, its link keeps the credit and so stops reading. If the engine
+//                     is stuck, they are refused instead.
 //   reliable messages are only counted, because their streams limit them
 #pragma once
 
 #include "hanse/protocols/routing/local_messages.hpp"
 
+#include <deque>
 #include <map>
 #include <set>
 
@@ -34,9 +36,15 @@ public:
   /// `is_local`: it comes from this node, whose one-way messages are never refused.
   expected<unit> charge(const actor_address& to, inbound& in, const account& from, bool is_local, time_ms now);
 
+  /// Keeps a barrier until these receivers have handled the one-way messages that its peer has sent so far. Returns
+  /// false, and keeps nothing, if they have. Error: `queue_full`.
+  expected<bool> keep_barrier(const std::vector<actor_address>& receivers, const inbound& barrier, time_ms now);
+  std::vector<inbound> take_passed_barriers(time_ms now);
+  std::size_t window_bytes() const { return one_way_max_.size() / 2; } ///< that a peer should leave unconfirmed
+
   engine_backlog of(const identity& engine, time_ms now) const;
   std::size_t bytes_of(const identity& peer) const; ///< for all engines
-  bool owes_outcomes() const; ///< whether a request with `needs_outcome` but no stream is not handled yet
+  bool owes_outcomes() const;                       ///< whether a message with `needs_outcome` is not handled yet
 
   /// Lets links read on, and reports the engines that are behind or have just caught up.
   void tick(time_ms now, std::vector<std::pair<identity, engine_backlog>>& reports);
@@ -56,6 +64,12 @@ private:
   struct share {
     tally own;
     std::shared_ptr<tally> of_engine, of_peer, of_all;
+    std::uint64_t arrived_one_way_bytes = 0; ///< so far
+  };
+  struct kept_barrier {
+    inbound barrier;
+    time_ms expires_ms = 0;
+    std::vector<std::pair<std::shared_ptr<share>, std::uint64_t>> marks; ///< with their `arrived_one_way_bytes`
   };
   struct entry {
     std::shared_ptr<tally> all = std::make_shared<tally>();
@@ -83,8 +97,9 @@ private:
   std::map<share_key, std::shared_ptr<share>> shares_;
   std::map<identity, std::shared_ptr<tally>> peers_;
   std::map<share_key, stalled_link> stalled_;
-  std::set<actor_address> watched_; ///< engines that may be behind
-  std::size_t forget_at_ = 0;       ///< the number of shares at which idle ones are erased
+  std::map<share_key, std::deque<kept_barrier>> barriers_; ///< by their first receiver with a backlog
+  std::set<actor_address> watched_;                        ///< engines that may be behind
+  std::size_t forget_at_ = 0;                              ///< the number of shares at which idle ones are erased
   time_ms polled_ms_ = 0, looked_ms_ = 0;
 };
 

@@ -34,7 +34,8 @@ struct directory_options {
   /// Reads and verifies adverts. The simulator does it once for all nodes.
   std::function<expected<any_signed_advert>(const bytes&)> read_advert = decode_any_advert;
   routing_policies policies = {};
-  std::size_t flooded_nodes = 256; ///< in a larger network, nodes look adverts up; see internal/advert_flood.hpp
+  std::size_t flooded_nodes = 256;  ///< in a larger network, nodes look adverts up; see internal/advert_flood.hpp
+  bool order_through_others = true; ///< as in node_options
 };
 
 inline constexpr std::size_t domains_max = 4096;       ///< known at once
@@ -112,6 +113,7 @@ public:
   expected<route> decide(route_request request);
   expected<route> route_of(const envelope& message); ///< cached until something changes, if possible
   route_explanation explain(route_request request) const;
+  bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
   identity host_of(const identity& engine) const { return store_.node_of(engine); }
 

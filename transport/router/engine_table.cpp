@@ -47,6 +47,14 @@ expected<identity> engine_table::serving(const identity& domain, const protocol_
   return first.code != errc::none ? first : refusal;
 }
 
+std::vector<actor_address> engine_table::all_serving(const identity& domain) const {
+  std::vector<actor_address> all;
+  if (const auto found = serving_.find(domain); found != serving_.end())
+    for (const auto& engine : found->second) all.push_back({engine});
+  std::ranges::sort(all);
+  return all;
+}
+
 void engine_table::next_turn(const identity& domain) {
   auto& all = serving_.at(domain);
   std::rotate(all.begin(), all.begin() + 1, all.end());

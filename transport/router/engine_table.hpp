@@ -23,6 +23,7 @@ public:
   expected<identity> serving(const identity& domain, const protocol_id& protocol,
                              const std::function<expected<unit>(const engine_entry&)>& admits = {}) const;
   bool serves(const identity& domain) const { return serving_.contains(domain); }
+  std::vector<actor_address> all_serving(const identity& domain) const;
   void next_turn(const identity& domain); ///< precondition: `serves(domain)`
 
 private:

@@ -23,17 +23,19 @@ std::optional<reputation_event> reputation_of(const answer& a) {
 
 /// The outcome of a reliable message whose copy may have been handled, and has failed.
 answer outcome_after_delivery(answer a) {
-  if (!a.from || a.fault->code == errc::engine_down) // the engine has not said what became of it
-    a.fault = fault_of({errc::in_doubt, a.fault->detail + "; it may have been handled"});
+  const bool is_unsaid = a.fault->code == errc::engine_down && a.fault->outcome != call_outcome::failed;
+  if (!a.from || is_unsaid) a.fault = fault_of({errc::in_doubt, a.fault->detail + "; it may have been handled"});
   return a;
 }
 
-/// Whether another member should get a call after this error of an engine. Any other error is its handler's answer.
-bool may_pass_on(errc code) {
+/// Whether another member should get an unreliable call after this fault of an engine. An engine on a node of Hanse 0.5
+/// states no outcome, so its handler's errors with these codes are taken for refusals.
+bool may_pass_on(const fault_body& fault) {
   constexpr std::array refusals{errc::engine_down,     errc::in_doubt,   errc::expired,
                                 errc::queue_full,      errc::table_full, errc::permission_denied,
                                 errc::schema_mismatch, errc::bad_type,   errc::unsupported_version};
-  return std::ranges::find(refusals, code) != refusals.end();
+  if (fault.outcome) return fault.outcome != call_outcome::failed;
+  return std::ranges::find(refusals, fault.code) != refusals.end();
 }
 
 /// Whether the answer is an error of the handler that did not fit a fault.
@@ -185,13 +187,13 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   const bool is_from_node = a.from == (copy.node ? copy.node : scope_.self);
   if (g.is_to_domain && std::exchange(copy.is_open, false)) note_load(g, copy, a);
   g.may_be_handled |= !a.fault || a.fault->code == errc::in_doubt;
+  const bool is_refused = a.fault && outcome_of(*a.fault) == call_outcome::unhandled;
+  g.is_unhandled &= is_refused;
   if (g.is_for_one_member()) {
     if (!a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
-    if (a.fault && has_left && (!is_from_node || a.fault->code == errc::in_doubt))
-      return end(group, outcome_after_delivery(std::move(a)));
+    if (a.fault && has_left && !(is_refused && a.from)) return end(group, outcome_after_delivery(std::move(a)));
   }
-  if (g.is_to_domain && a.fault && a.from && !is_from_node && !may_pass_on(a.fault->code))
-    return end(group, std::move(a));
+  if (g.is_to_domain && a.fault && a.from && !is_from_node && !may_pass_on(*a.fault)) return end(group, std::move(a));
   group_effects effects;
   if (a.fault)
     g.machine->failed(member, std::move(*a.fault), scope_.now(), effects);
@@ -255,15 +257,19 @@ void group_table::end(message_id id, answer a) {
     const bool goes_on =
         r && r->reliable && scope_.now() < r->expires_ms && a.fault && a.fault->code != errc::cancelled;
     g.may_be_handled |= goes_on || (r && r->may_be_handled); // its stream still repeats it
+    g.is_unhandled = false;
   }
   if (g.is_to_domain) note_unanswered(g);
   // Only the error of a handler, and `in_doubt`, leave open that a reliable message was handled.
-  const bool says_unhandled = a.fault && a.fault->code != errc::engine_error && a.fault->code != errc::in_doubt;
+  const bool has_failed = a.fault && outcome_of(*a.fault) == call_outcome::failed;
+  const bool says_unhandled = a.fault && !has_failed && a.fault->code != errc::in_doubt;
   if (says_unhandled && g.original.reliable && g.may_be_handled)
     a.fault =
         fault_of({errc::in_doubt, to_string(error{a.fault->code, a.fault->detail}) + "; a member may have handled it"});
   if (says_unhandled && g.is_trial && !g.may_be_handled)
     scope_.observer.dropped(&g.original.message, {a.fault->code, a.fault->detail});
+  if (a.fault && !has_failed)
+    a.fault->outcome = g.is_unhandled && says_unhandled ? call_outcome::unhandled : call_outcome::in_doubt;
   a.token = g.original.token;
   a.id = id;
   scope_.trace(g.original.message, a.fault ? "fault" : "reply",

@@ -59,6 +59,7 @@ private:
     std::map<std::size_t, sent_copy> last;    ///< of each member that was sent a copy
     bool is_to_domain = false, is_trial = false;
     bool may_be_handled = false; ///< by a member whose copy has ended
+    bool is_unhandled = true;    ///< every copy so far was refused
     time_ms since_ms = 0;
     time_ms timer_ms = 0; ///< 0: not set
 

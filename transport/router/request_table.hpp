@@ -22,6 +22,7 @@ struct pending_request {
   bool ends_with_link = false;   ///< see post
   bool reliable = false;         ///< its stream repeats it until its outcome is known
   bool may_be_handled = false;   ///< reliable: a copy has gone to a link, a carrier or an engine here
+  bool is_confirmed = false;     ///< reliable: its stream has ended it, so the engine has begun it
   std::uint32_t copies = 0;      ///< reliable: copies that were sent and did not come back as unsent
   std::optional<envelope> retry; ///< sent again if the engine has moved meanwhile
   identity handed_to;            ///< the node it went to last, which is the only one that may answer for the engine

@@ -53,6 +53,7 @@ router::router(const key_pair& key, directory_options options, pool_config pool,
                         .pending_bytes_max = limits.held_stream_bytes.size(),
                         .open_max = limits.open_stream_messages.size(),
                         .ack_every = stream_window_max / 2, // an ack that only says "held" costs a signature
+                        .only_dependencies_from = directory_.keeps_order_through_others() ? identity{} : scope_.self,
                         .is_durable = [this](const identity& engine) { return is_durable(engine); },
                         .path_to = [this](const identity& destination) { return path_to(destination); },
                         .books = limits}),
@@ -173,6 +174,7 @@ void router::tick() {
   run<pool_effects>([&](auto& fx) { pool_.tick(now, fx); });
   directory_.tick();
   backlogs_.tick(now, scope_.out.backlogs);
+  for (const auto& barrier : backlogs_.take_passed_barriers(now)) answer_barrier(barrier);
   groups_.tick();
   send_copies();
   for (auto& r : requests_.take_retries(now)) {
@@ -220,7 +222,7 @@ void router::tend() {
 void router::wind_down() {
   last_.wound_down_ms = scope_.now();
   unicast_.wind_down();
-  send_held({}, {});
+  send_held({});
 }
 
 bool router::may_stop(bool posts_wait) const {
@@ -241,7 +243,7 @@ std::size_t router::undelivered() const {
 void router::stop() {
   const error why{errc::cancelled, "the node stops"};
   groups_.stop(why);
-  for (auto& p : windows_.take({}, {}, scope_.now())) drop_post(std::move(p), why);
+  for (auto& p : windows_.take({}, scope_.now())) drop_post(std::move(p), why);
   for (const auto id : requests_.all()) settle_unheard(id, why);
   for (const auto& p : std::exchange(without_id_, {})) fail_post(p, why);
 }
@@ -313,8 +315,9 @@ void router::perform(unicast_effects effects) {
     } else if (const auto* confirmed = std::get_if<unicast_confirmed>(&effect)) {
       answer done;
       done.acknowledged = true;
-      if (const auto* r = requests_.find(confirmed->id); r && r->acknowledgement)
-        settle(confirmed->id, std::move(done));
+      auto* r = requests_.find(confirmed->id);
+      if (r) r->is_confirmed = true;
+      if (r && r->acknowledgement) settle(confirmed->id, std::move(done));
     } else if (const auto* lost = std::get_if<unicast_failed>(&effect)) {
       scope_.drop(lost->why);
       const auto* r = requests_.find(lost->id);
@@ -388,7 +391,7 @@ void router::retire() {
 
 expected<engine_entry> router::remove_engine(const identity& engine, const error& reason, bytes exit_reason) {
   if (!engines_.contains(engine)) return error{errc::not_found, "no such engine on this node"};
-  send_held(engine, {}); // ahead of the news of its end
+  send_held(engine); // ahead of the news of its end
   // This needs the engine, which is removed below. Messages that it has not finished are in doubt.
   run<unicast_effects>([&](auto& fx) {
     if (engines_.find(engine)->is_durable && reason.code == errc::none) {
@@ -471,7 +474,7 @@ void router::watch_at(const identity& engine, const identity& node) {
 
 void router::engine_is_down(const identity& engine, const error& why, bytes exit_reason) {
   watches_.unwatch(engine);
-  scope_.out.gone.push_back({engine, why, std::move(exit_reason)});
+  scope_.out.gone.push_back({engine, why, std::move(exit_reason), why.code == errc::unreachable && is_durable(engine)});
 }
 
 } // namespace hanse

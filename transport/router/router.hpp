@@ -199,6 +199,7 @@ private:
   void hand_to_link(const identity& node, envelope&& e, bool dials = true, std::size_t count = 1);
   std::optional<outbound> make_outbound(const identity& node, envelope&& e, bool leaves);
   void refuse(const envelope& e, const error& why);
+  bool waits_for_return(const envelope& e, const error& why);
   void give_up(message_id id, const error& why);
   void refused_there(message_id id, const fault_body& fault);
   void settle(message_id id, answer a);
@@ -207,6 +208,7 @@ private:
                     const transport_preferences& transport = {});
   void tell_monitor(const identity& node, monitor_message m);
   bool reads_call_headers(const identity& node) const;
+  bool reads_outcomes(const identity& node) const;
   bool is_durable(const identity& engine) const;
   const key_pair* key_of(const identity& source) const;
 
@@ -238,11 +240,14 @@ private:
   bool is_own_reliable_request(const inbound& in);
   expected<unit> charge(const actor_address& to, inbound& in, bool has_deadline);
   expected<unit> charge_actors_message(const identity& at, inbound& in, const reading& call);
+  void take_barrier(const std::vector<actor_address>& receivers, const inbound& in, const call_header& header);
+  void answer_barrier(const inbound& barrier);
   void send_or_hold(post p);
+  void send_or_hold_copy(post copy);
   void send_counted(post p);
-  void send_held(const identity& source, const identity& destination);
+  void send_held(const identity& source);
   void send_barrier(post barrier);
-  void send_released(const identity& destination);
+  void send_released(const internal::window_receiver& to);
   void follow_barriers();
   void tend_windows();
   void drop_post(post p, const error& why);

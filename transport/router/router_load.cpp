@@ -1,5 +1,6 @@
 // How the router keeps a busy engine from delaying others: it charges what it delivers (backlog_table.hpp), and lets
 // one-way messages to other nodes wait (send_windows.hpp).
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/router/router.hpp"
 
 namespace hanse {
@@ -37,6 +38,20 @@ expected<unit> router::charge_actors_message(const identity& at, inbound& in, co
   return call && call->header.target ? charge({at, call->header.target}, in, has_deadline) : ok();
 }
 
+/// A peer learns only whether its own messages are handled.
+void router::take_barrier(const std::vector<actor_address>& receivers, const inbound& in, const call_header& header) {
+  const bool waits = header.handler != internal::asks_for_window_size;
+  const auto is_kept = waits ? backlogs_.keep_barrier(receivers, in, scope_.now()) : false;
+  if (!is_kept) return reject(in, is_kept.error());
+  if (!*is_kept) answer_barrier(in);
+}
+
+void router::answer_barrier(const inbound& barrier) {
+  const auto& m = barrier.message;
+  accept(reply_to(directory_.domain(m.destination) ? scope_.self : m.destination, m,
+                  shared_bytes{internal::encode_array(backlogs_.window_bytes())}));
+}
+
 std::vector<peer_info> router::peers_with_backlogs() const {
   auto all = directory_.peers();
   for (auto& p : all) p.backlog_bytes = backlogs_.bytes_of(p.id);
@@ -52,13 +67,22 @@ std::vector<engine_entry> router::engines_with_backlogs() const {
 // --- as sender ---
 
 /// Sends a post of an engine or service, or lets it wait. An answer does not wait, because the busy engine may need it
-/// to go on. It takes the earlier messages of its source along, so that their order holds.
+/// to go on. It takes the earlier messages of its source along, as far as their receiver has room.
 void router::send_or_hold(post p) {
   const auto& e = p.message;
   if (windows_.holds_any() && !e.body.empty() && (e.kind == message_kind::reply || e.kind == message_kind::fault))
-    send_held(e.source, e.destination);
+    for (auto& earlier : windows_.make_way(e, scope_.now())) send_counted(std::move(earlier));
   if (last_.wound_down_ms != 0 || !windows_.must_wait(p)) return send_counted(std::move(p));
   if (const auto held = windows_.hold(p, scope_.now()); !held) drop_post(std::move(p), held.error());
+}
+
+/// A copy that has to wait has found its member. It leaves the table of groups, which all domains share.
+void router::send_or_hold_copy(post copy) {
+  if (copy.message.kind != message_kind::tell || copy.reliable) return accept(std::move(copy));
+  if (!copy.next_hop && directory_.domain(copy.message.destination)) return accept(std::move(copy)); // it stays here
+  if (last_.wound_down_ms == 0 && windows_.must_wait(copy))
+    groups_.ended(std::exchange(copy.group, 0), copy.member, {});
+  send_or_hold(std::move(copy));
 }
 
 void router::send_counted(post p) {
@@ -70,16 +94,19 @@ void router::send_counted(post p) {
   if (barrier) send_barrier(*std::move(barrier));
 }
 
-/// Sends held messages whatever their windows say. None stands for any source or destination.
-void router::send_held(const identity& source, const identity& destination) {
-  for (auto& p : windows_.take(source, destination, scope_.now())) send_counted(std::move(p));
+/// Sends held messages whatever their windows say. None stands for any source.
+void router::send_held(const identity& source) {
+  for (auto& p : windows_.take(source, scope_.now())) send_counted(std::move(p));
 }
 
-/// Only an engine at the other end of a link has a window. For other destinations, the barrier is confirmed at once.
+/// Only a receiver at the other end of a link has a window. For others, the barrier is confirmed at once.
 void router::send_barrier(post barrier) {
-  const auto& to = barrier.message.destination;
-  const auto host = directory_.host_of(to);
-  if (host == to || !links_.contains(host) || !reads_call_headers(host)) {
+  const auto [to, member, ref] = internal::window_receiver_of(barrier);
+  const auto host = member ? member : ref ? to : directory_.host_of(to);
+  const bool is_for_node = host == to && !ref;
+  const auto header = internal::read_call(barrier.message.body.view())->header;
+  const bool is_understood = member || header.handler != 0 ? reads_outcomes(host) : reads_call_headers(host);
+  if (is_for_node || !links_.contains(host) || !is_understood) {
     answer confirmed;
     confirmed.token = barrier.token;
     windows_.settle(confirmed);
@@ -89,8 +116,8 @@ void router::send_barrier(post barrier) {
   accept(std::move(barrier));
 }
 
-void router::send_released(const identity& destination) {
-  while (auto p = windows_.next(destination, scope_.now())) send_counted(*std::move(p));
+void router::send_released(const internal::window_receiver& to) {
+  while (auto p = windows_.next(to, scope_.now())) send_counted(*std::move(p));
 }
 
 void router::follow_barriers() {
@@ -101,9 +128,9 @@ void router::tend_windows() {
   auto [expired, barriers] = windows_.tick(scope_.now());
   for (auto& p : expired) drop_post(std::move(p), {errc::timed_out, "it has waited too long for a busy engine"});
   for (auto& barrier : barriers) {
-    const auto destination = barrier.message.destination;
+    const auto to = internal::window_receiver_of(barrier);
     send_barrier(std::move(barrier));
-    send_released(destination);
+    send_released(to);
   }
 }
 

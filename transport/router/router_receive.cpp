@@ -10,9 +10,9 @@ namespace hanse {
 namespace {
 
 /// Whether the message is a barrier of send_windows.hpp.
-bool is_window_barrier(const envelope& e, const call_header& header) {
-  return header.kind == call_kind::barrier && !header.sender && e.kind == message_kind::ask &&
-         e.protocol.name == actors_protocol().name;
+bool is_window_barrier(const envelope& e, const expected<internal::checked_call>& call) {
+  return call && call->header.kind == call_kind::barrier && !call->header.sender && e.kind == message_kind::ask &&
+         !e.stream && e.protocol.name == actors_protocol().name;
 }
 
 } // namespace
@@ -178,6 +178,8 @@ void router::to_engine(inbound&& in) {
   const auto call = internal::read_call(m.body.view());
   auto target = m.destination;
   if (directory_.domain(target)) {
+    if (is_window_barrier(m, call) && engines_.serves(target))
+      return take_barrier(engines_.all_serving(target), in, call->header);
     const auto serving = serving_engine(m, [&](const engine_entry& e) { return ask_gate(e, in, call); });
     if (!serving) return reject(in, serving.error());
     if (last_.wound_down_ms != 0 && m.kind == message_kind::ask)
@@ -189,12 +191,12 @@ void router::to_engine(inbound&& in) {
   if (!engine) return refuse_it({errc::wrong_recipient, "no such engine on this node"}, errc::engine_down);
   const auto decided = ask_gate(*engine, in, call);
   if (!decided) return refuse_it(decided.why, decided.why.code);
+  if (is_window_barrier(m, call)) return take_barrier({{target}}, in, call->header);
   const bool is_for_actors = m.protocol.name == actors_protocol().name;
   const auto room =
       is_for_actors ? charge_actors_message(target, in, call) : charge({target}, in, call && call->has_deadline());
   if (!room) return refuse_it(room.error(), room.code());
-  const bool keeps_header =
-      engine->reads_call_headers || (engine->is_in_program && call && is_window_barrier(m, call->header));
+  const bool keeps_header = engine->reads_call_headers;
   if (engine->is_in_program && !engine->is_durable && in.delivery && call) in.position = call->header.position;
   if (!keeps_header && !remove_header(in, call)) return;
   const bool has_ended = engine->is_durable && engine->protocols.empty() && !engine->engine; // its marks still count
@@ -257,6 +259,8 @@ void router::to_service(const receiver& service, inbound in) {
   const auto decided = ask_gate_of_services(in, call);
   if (!decided) return reject(in, decided.why);
   if (!is_for_actors && !remove_header(in, call)) return;
+  if (is_for_actors && is_window_barrier(in.message, call))
+    return take_barrier({{scope_.self, call->header.target}}, in, call->header);
   if (const auto room = is_for_actors ? charge_actors_message(scope_.self, in, call) : ok(); !room)
     return reject(in, room.error());
   scope_.trace(in.message, "deliver");
@@ -314,14 +318,17 @@ void router::take_answer(inbound in) {
   if (!r || r->source != m.destination) return scope_.drop(errc::not_found); // the request has ended, or never existed
   const bool from_asked = r->destination == m.source || (r->any_at_node && in.peer && in.peer == r->handed_to);
   const bool fault = m.kind == message_kind::fault;
-  if (fault && from_asked && m.body.empty()) { // no failure: the engine is working
+  if (from_asked && is_working_notice(m)) {
     if (r->is_patient) r->expires_ms = scope_.now() + m.ttl_ms;
     return;
   }
   answer a;
   if (fault) {
     auto body = decode_fault(m.body.view());
-    a.fault = body ? *body : fault_of({errc::schema_mismatch, "the fault cannot be read"});
+    a.fault = body ? *body : fault_body{errc::schema_mismatch, "the fault cannot be read", 0, {}};
+    // A node that answers for another destination runs no handler, whatever its release.
+    if (body && !body->outcome && m.source == in.peer && m.source != r->destination)
+      a.fault->outcome = fault_of({body->code}).outcome;
   }
   if (!from_asked) {
     // Only the node that was thought to host the engine may say that it does not. The node that hosts it now does not

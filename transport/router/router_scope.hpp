@@ -63,7 +63,8 @@ struct peer_change {
 struct engine_gone {
   identity engine;
   error why;
-  bytes exit_reason = {}; ///< of its actor, as its node has encoded it; empty if unknown
+  bytes exit_reason = {};  ///< of its actor, as its node has encoded it; empty if unknown
+  bool may_return = false; ///< it is durable, and only its node is away
 };
 
 /// Deliveries, and the answers that follow them.

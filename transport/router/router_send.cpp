@@ -119,7 +119,7 @@ void router::accept(post p) {
 /// request has done so.
 void router::answer_for_removed(const post& p) {
   const auto& e = p.message;
-  const bool is_answer = e.kind == message_kind::reply || (e.kind == message_kind::fault && !e.body.empty());
+  const bool is_answer = e.kind == message_kind::reply || (e.kind == message_kind::fault && !is_working_notice(e));
   if (!is_answer || p.reliable) return;
   post instead;
   instead.message = e;
@@ -138,7 +138,7 @@ void router::admit(post&& p) {
     return fail_post(p, fine.error());
   }
   const bool spreads = e.destination.kind() == identity_kind::composite || directory_.domain(e.destination);
-  if (!p.group && spreads && (!is_here(e) || e.routing.key != 0)) return start_group(std::move(p));
+  if (!p.group && !p.next_hop && spreads && (!is_here(e) || e.routing.key != 0)) return start_group(std::move(p));
   e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
   const auto asker = asker_of(p);
@@ -258,7 +258,7 @@ void router::send_copies() {
       fail_post(*copy, served ? error{errc::engine_down} : served.error());
       continue;
     }
-    accept(std::move(*copy));
+    send_or_hold_copy(*std::move(copy));
   }
 }
 
@@ -399,6 +399,8 @@ std::optional<outbound> router::make_outbound(const identity& node, envelope&& e
       return std::nullopt;
     }
   }
+  if (e.kind == message_kind::fault && !reads_outcomes(node))
+    if (const auto fault = decode_fault(e.body.view()); fault && fault->outcome) e.body = shared_bytes{encode(*fault)};
   if (auto* r = requests_.find(e.id)) {
     r->handed_to = node;
     r->may_be_handled |= leaves;
@@ -417,12 +419,21 @@ std::optional<outbound> router::make_outbound(const identity& node, envelope&& e
 /// Handles a message of this node that cannot be sent: counts it and tells its sender. A reliable one is sent again by
 /// its stream if its node may come back, or if earlier copies may still arrive.
 void router::refuse(const envelope& e, const error& why) {
+  if (waits_for_return(e, why)) return requests_.retry_later(e.id, scope_.now());
   scope_.observer.dropped(&e, why);
   if (!e.stream) return settle(e.id, failed(0, fault_of(why)));
   const bool is_temporary =
       why.code == errc::no_address || why.code == errc::unreachable || why.code == errc::queue_full;
   if (const auto* r = requests_.find(e.id); r && r->copies == 0 && !r->may_be_handled && !is_temporary)
     give_up(e.id, why);
+}
+
+/// An unreliable request to a durable engine waits while the engine's node is away, unless a copy may have arrived.
+bool router::waits_for_return(const envelope& e, const error& why) {
+  if (e.stream || (why.code != errc::unreachable && why.code != errc::no_address)) return false;
+  const auto* r = requests_.find(e.id);
+  return r && r->retry && !r->ends_with_link && !r->may_be_handled && r->copies == 0 && is_durable(e.destination) &&
+         scope_.now() + 2 * resolve_again_ms < r->expires_ms;
 }
 
 /// Ends a reliable message of this node with `why`. Its stream does not send it again.
@@ -434,6 +445,7 @@ void router::give_up(message_id id, const error& why) {
 /// The destination's node reports that no engine there got a reliable message. That ends the message if there was only
 /// one copy. Otherwise, the engine may have handled an earlier copy before it ended.
 void router::refused_there(message_id id, const fault_body& fault) {
+  if (requests_.find(id)->is_confirmed && fault.code == errc::in_doubt) return settle(id, failed(0, fault));
   const bool no_engine = fault.code == errc::engine_down || fault.code == errc::wrong_recipient;
   if (no_engine && is_durable(requests_.find(id)->destination)) return; // it is moving or starting, with its marks
   if (requests_.find(id)->copies <= 1)
@@ -446,7 +458,10 @@ void router::refused_there(message_id id, const fault_body& fault) {
 void router::settle_unheard(message_id id, error why) {
   const auto* r = requests_.find(id);
   if (r && r->reliable && r->may_be_handled) why = {errc::in_doubt, why.detail + "; it may have been handled"};
-  settle(id, failed(0, fault_of(why)));
+  auto fault = fault_of(why);
+  if (r && r->reliable && r->copies > 0) fault.outcome = call_outcome::in_doubt;
+  if (r && r->reliable && r->copies == 0 && !r->may_be_handled) fault.outcome = call_outcome::unhandled;
+  settle(id, failed(0, std::move(fault)));
 }
 
 void router::settle(message_id id, answer a) {
@@ -454,6 +469,9 @@ void router::settle(message_id id, answer a) {
   if (!r) return;
   a.token = r->token;
   a.id = id;
+  // The stream of a reliable message knows better.
+  if (a.fault && !a.from && !r->reliable && (r->may_be_handled || r->copies > 0))
+    a.fault->outcome = call_outcome::in_doubt;
   if (!r->group) return scope_.answer_to(r->reply_to, std::move(a));
   groups_.ended(r->group, r->member, std::move(a), r->may_be_handled);
   send_copies();
@@ -513,6 +531,13 @@ bool router::reads_call_headers(const identity& node) const {
   if (!advert) return true;
   const auto& spoken = advert->value.protocols;
   return std::ranges::find(spoken, actors_protocol().name, &protocol_id::name) != spoken.end();
+}
+
+bool router::reads_outcomes(const identity& node) const {
+  const auto* advert = directory_.adverts().node(node);
+  return advert && std::ranges::any_of(advert->value.protocols, [](const protocol_id& p) {
+           return p.name == outcomes_protocol().name && p.minor >= outcomes_protocol().minor;
+         });
 }
 
 } // namespace hanse

@@ -6,11 +6,12 @@ namespace hanse::internal {
 
 namespace {
 
-constexpr std::size_t barriers_per_window = 4; ///< more: more signatures
-constexpr std::size_t idle_windows_min = 4096; ///< are kept, with their counts
+constexpr std::size_t barriers_per_window = 4;                                 ///< more: more signatures
+constexpr std::size_t unasked_bytes = 64 * 1024, first_window_bytes = 1 << 20; ///< before the question, and its answer
+constexpr std::size_t idle_windows_min = 4096;                                 ///< are kept, with their counts
 
 bool uses_window(const post& p) {
-  return p.message.kind == message_kind::tell && !p.reliable && !p.message.transport.datagrams && !p.next_hop;
+  return p.message.kind == message_kind::tell && !p.reliable && !p.message.transport.datagrams;
 }
 
 std::size_t memory_of(const post& p) {
@@ -19,20 +20,34 @@ std::size_t memory_of(const post& p) {
 
 } // namespace
 
+window_receiver window_receiver_of(const post& p) {
+  const auto& e = p.message;
+  if (e.protocol.name != actors_protocol().name) return {e.destination, p.next_hop};
+  const auto first = p.count == 1 ? e.body.view() : msgpack_reader{e.body.view()}.blob(body_size_max);
+  const auto call = read_call(first); // the messages of a burst have one receiver
+  const bool is_for_actor = call && call->header.kind != call_kind::down;
+  return {e.destination, p.next_hop, is_for_actor ? call->header.target : reference{}};
+}
+
+std::size_t send_windows::size_of(const window& w) const {
+  return std::min(window_bytes_, w.size != 0 ? w.size : first_window_bytes);
+}
+
 bool send_windows::must_wait(const post& p) const {
   const bool is_request = p.message.kind == message_kind::ask && !p.reliable;
   if (!uses_window(p) && (!is_request || holding_.empty())) return false;
-  const auto found = windows_.find(p.message.destination);
+  const auto found = windows_.find(window_receiver_of(p));
   if (found == windows_.end()) return false;
   const auto& w = found->second;
   return is_request ? w.held_by_source.contains(p.message.source) : is_full(w) || !w.held.empty();
 }
 
 expected<unit> send_windows::hold(post& p, time_ms now) {
-  auto& w = windows_.at(p.message.destination);
+  const auto to = window_receiver_of(p);
+  auto& w = windows_.at(to);
   if (!w.held.empty() && held_max_.is_reached_by(w.held_bytes + memory_of(p) - 1))
     return error{errc::queue_full, "too many messages wait for a busy engine; pace them with hanse::when_sent"};
-  holding_.insert(p.message.destination);
+  holding_.insert(to);
   w.held_bytes += memory_of(p);
   ++w.held_by_source[p.message.source];
   w.held.push_back({std::move(p), now});
@@ -45,68 +60,97 @@ std::optional<post> send_windows::count(const post& p) {
     std::erase_if(windows_, [](const auto& w) { return w.second.barriers == 0 && w.second.held.empty(); });
     forget_at_ = 2 * windows_.size() + idle_windows_min;
   }
-  auto& w = windows_[p.message.destination];
+  const auto to = window_receiver_of(p);
+  auto& w = windows_[to];
   w.sent += backlog_cost(p.message, p.count);
-  if (w.sent - w.marked < window_bytes_ / barriers_per_window) return std::nullopt;
-  return barrier_like(p.message, w);
+  if (w.sent >= unasked_bytes && !std::exchange(w.has_asked, true)) return barrier_like(p.message, to, w, true);
+  const auto size = w.size != 0 ? size_of(w) : window_bytes_;
+  if (w.sent - w.marked < size / barriers_per_window) return std::nullopt;
+  return barrier_like(p.message, to, w);
 }
 
-post send_windows::barrier_like(const envelope& e, window& w) {
-  auto p = note_to(e.source, e.destination, actors_protocol(),
-                   shared_bytes{encode(call_header{.kind = call_kind::barrier})});
+post send_windows::barrier_like(const envelope& e, const window_receiver& to, window& w, bool asks_for_size) {
+  const call_header header{
+      .kind = call_kind::barrier, .target = to.ref, .handler = asks_for_size ? asks_for_window_size : 0};
+  auto p = note_to(e.source, e.destination, actors_protocol(), shared_bytes{encode(header)});
   p.message.kind = message_kind::ask;
   p.message.routing = e.routing;
   p.message.transport = e.transport;
+  p.next_hop = to.member;
   p.is_patient = p.ends_with_link = true;
   p.token = ++last_token_;
-  w.marked = w.sent;
+  if (!asks_for_size) w.marked = w.sent;
   ++w.barriers;
-  barriers_.emplace(p.token, std::pair{e.destination, w.sent});
+  barriers_.emplace(p.token, open_barrier{to, asks_for_size ? 0 : w.sent});
   return p;
 }
 
 /// Most faults confirm as well as an answer, because the engine cannot take barriers, or the messages are gone.
-identity send_windows::settle(const answer& a) {
+window_receiver send_windows::settle(const answer& a) {
   const auto barrier = barriers_.extract(a.token);
   assert_that(!barrier.empty(), "a barrier has one outcome");
-  const auto [destination, mark] = barrier.mapped();
-  auto& w = windows_.at(destination);
+  const auto [to, mark] = barrier.mapped();
+  auto& w = windows_.at(to);
   assert_that(w.barriers > 0 && mark <= w.sent, "a barrier confirms only what its window has sent");
   --w.barriers;
   const bool is_still_busy = a.fault && (a.fault->code == errc::timed_out || a.fault->code == errc::queue_full);
   if (!is_still_busy) w.confirmed = std::max(w.confirmed, mark);
-  return destination;
+  msgpack_reader in{a.fault ? byte_view{} : a.body.view()};
+  in.array_exactly(1);
+  const auto size = in.unsigned_integer(wire_number_max);
+  if (in.finish() && size != 0) w.size = size;
+  if (w.size == 0) w.size = window_bytes_;
+  return to;
 }
 
-std::optional<post> send_windows::next(const identity& destination, time_ms now) {
-  if (!holding_.contains(destination)) return std::nullopt;
-  auto& w = windows_.at(destination);
+std::optional<post> send_windows::next(const window_receiver& to, time_ms now) {
+  if (!holding_.contains(to)) return std::nullopt;
+  auto& w = windows_.at(to);
   if (is_full(w) && uses_window(w.held.front().message)) return std::nullopt;
-  return release(w, w.held.begin(), now);
+  return release(to, w, w.held.begin(), now);
 }
 
 /// The wait counts for a request whose ttl is its deadline.
-post send_windows::release(window& w, std::list<held_post>::iterator held, time_ms now) {
+post send_windows::release(const window_receiver& to, window& w, std::list<held_post>::iterator held, time_ms now) {
   auto p = std::move(held->message);
   const auto waited_ms = now - held->since_ms;
   w.held.erase(held);
   w.held_bytes -= memory_of(p);
   if (const auto own = w.held_by_source.find(p.message.source); --own->second == 0) w.held_by_source.erase(own);
-  if (w.held.empty()) holding_.erase(p.message.destination);
+  if (w.held.empty()) holding_.erase(to);
   if (p.message.kind == message_kind::ask && !p.is_patient)
     p.message.ttl_ms = p.message.ttl_ms > waited_ms ? static_cast<std::uint32_t>(p.message.ttl_ms - waited_ms) : 1;
   return p;
 }
 
-std::vector<post> send_windows::take(const identity& source, const identity& destination, time_ms now) {
+void send_windows::take_of(const identity& source, const window_receiver& to, time_ms now, std::vector<post>& taken) {
+  auto& w = windows_.at(to);
+  if (source && !w.held_by_source.contains(source)) return;
+  for (auto i = w.held.begin(); i != w.held.end();)
+    if (const auto here = i++; !source || here->message.message.source == source)
+      taken.push_back(release(to, w, here, now));
+}
+
+std::vector<post> send_windows::take(const identity& source, time_ms now) {
   std::vector<post> taken;
-  if (destination && !holding_.contains(destination)) return taken;
-  for (const auto& to : destination ? std::set<identity>{destination} : holding_) {
-    auto& w = windows_.at(to);
-    if (source && !w.held_by_source.contains(source)) continue;
-    for (auto i = w.held.begin(); i != w.held.end();)
-      if (const auto here = i++; !source || here->message.message.source == source)
-        taken.push_back(release(w, here, now));
+  for (const auto& to : std::set<window_receiver>{holding_}) take_of(source, to, now, taken);
+  return taken;
+}
+
+/// A receiver's share is twice its window.
+std::vector<post> send_windows::make_way(const envelope& answer, time_ms now) {
+  std::vector<post> taken;
+  std::vector<window_receiver> receivers;
+  for (auto to = holding_.lower_bound({answer.destination});
+       to != holding_.end() && to->destination == answer.destination; ++to)
+    receivers.push_back(*to);
+  for (const auto& to : receivers) {
+    const auto& w = windows_.at(to);
+    auto unconfirmed = w.sent - w.confirmed;
+    for (auto i = w.held.begin(); i != w.held.end() && unconfirmed <= 2 * size_of(w); ++i)
+      if (const auto& p = i->message; p.message.source == answer.source)
+        unconfirmed += backlog_cost(p.message, p.count);
+    if (unconfirmed <= 2 * size_of(w)) take_of(answer.source, to, now, taken);
   }
   return taken;
 }
@@ -114,15 +158,15 @@ std::vector<post> send_windows::take(const identity& source, const identity& des
 /// A one-way message waits for as long as its receiver would still accept it from a link's queue.
 send_windows::due send_windows::tick(time_ms now) {
   due out;
-  for (const auto& to : std::set<identity>{holding_}) {
+  for (const auto& to : std::set<window_receiver>{holding_}) {
     auto& w = windows_.at(to);
     for (auto i = w.held.begin(); i != w.held.end();) {
       const auto here = i++;
       const auto& e = here->message.message;
       if (now >= here->since_ms + e.ttl_ms + (e.kind == message_kind::tell ? clock_skew_max_ms : 0))
-        out.expired.push_back(release(w, here, now));
+        out.expired.push_back(release(to, w, here, now));
     }
-    if (!w.held.empty() && w.barriers == 0) out.barriers.push_back(barrier_like(w.held.front().message.message, w));
+    if (!w.held.empty() && w.barriers == 0) out.barriers.push_back(barrier_like(w.held.front().message.message, to, w));
   }
   return out;
 }

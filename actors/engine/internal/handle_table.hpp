@@ -9,6 +9,7 @@
 #include "hanse/actors/base/internal/pieces.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/engine/internal/kept_rules.hpp"
+#include "hanse/actors/engine/internal/outcome_notes.hpp"
 #include "hanse/actors/engine/internal/reference_table.hpp"
 
 namespace hanse::internal {
@@ -88,7 +89,8 @@ public:
   void release(const identity& node, std::span<const reference> refs);
   void down(const actor_address& address, const caf::error& reason, compat::host_type* host);
   /// An engine, or a node with all of its references, is gone.
-  void gone(const identity& at, const caf::error& reason, const caf::error& why, compat::host_type* host);
+  void gone(const identity& at, const caf::error& reason, const caf::error& why, bool may_return,
+            compat::host_type* host);
   void reached(const identity& at);
   void link_up(const identity& node);
 
@@ -101,6 +103,7 @@ public:
   /// Logs that a message of a program had no effect.
   void warn(std::string_view event, const identity& other, const std::string& reason) const;
 
+  outcome_notes outcomes;
   piece_store pieces;
   kept_rules earlier_rules;
 

@@ -10,6 +10,7 @@
 namespace hanse::internal {
 
 class handle_table;
+class outcome_notes;
 
 class remote_actor final : public compat::proxy {
 public:
@@ -26,6 +27,11 @@ public:
 
   /// The actor is gone. Its monitors and links get `reason`. Requests that wait fail with `why`, if there is one.
   void end(caf::error reason, const caf::error& why, compat::host_type* host);
+
+  /// The actor cannot be reached. Its monitors and links get `reason`. An engine may return, so requests go on.
+  void lose_touch(caf::error reason, compat::host_type* host);
+
+  outcome_notes& outcomes() const;
 
   /// Tells it an interface of the actor, for the protocol of its messages and the types of their results.
   void learn(const engine_interface& interface);
@@ -99,6 +105,7 @@ private:
   };
   enum class reader_kind : std::uint8_t { unknown, with_headers, without_headers };
 
+  bool is_gone() const noexcept { return has_ended_ && !may_return_; }
   bool add_backlink(caf::abstract_actor* other) override;
   bool remove_backlink(caf::abstract_actor* other) override;
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
@@ -119,7 +126,7 @@ private:
 
   void settle(const answer& a, compat::host_type* host);
   expected<caf::message> read_answer(const pending& request, const answer& a);
-  void fail(outgoing message, caf::error why, compat::host_type* host);
+  void fail(outgoing message, caf::error why, compat::host_type* host, call_outcome outcome = call_outcome::unhandled);
   void respond(caf::mailbox_element_ptr request, caf::message content, compat::host_type* host);
 
   const std::shared_ptr<handle_table> table_;
@@ -127,7 +134,7 @@ private:
   const remote_options options_;
   const std::shared_ptr<departures> departures_ = std::make_shared<departures>();
   std::atomic<reader_kind> reader_;
-  std::atomic<bool> has_ended_{false}, has_lanes_{false}, is_chosen_{false};
+  std::atomic<bool> has_ended_{false}, may_return_{false}, has_lanes_{false}, is_chosen_{false};
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 

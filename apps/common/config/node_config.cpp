@@ -260,6 +260,7 @@ node_config read_config(object_reader& in, const fs::path& file) {
   in.text("$schema"); // for editors
   // Released files rely on these two values, and released C++ programs on those of node_options.
   config.log = log_level::info;
+  config.order_through_others = in.flag("order_through_others", true);
   if (const auto* given = in.find("allow_private"); !given || *given != "auto")
     config.allow_private = in.flag("allow_private", false);
   config.name = in.required_text("name");

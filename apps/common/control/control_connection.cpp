@@ -7,10 +7,11 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::chrono::seconds idle_max{60};   // an idle client without channels is disconnected
-constexpr std::chrono::seconds write_max{10};  // a client that does not read is disconnected
-constexpr std::chrono::seconds reserve_max{2}; // how long a silent client may hold a place of the reserve
-constexpr std::size_t channel_input_max = 4;   // lines that wait for their request; then the connection waits
+constexpr std::chrono::seconds idle_max{60};  // an idle client without channels is disconnected
+constexpr std::chrono::seconds write_max{10}; // a client that does not read is disconnected, unless it has an engine
+constexpr std::chrono::years engine_write_max{1}; // its handler may keep it from reading for any time
+constexpr std::chrono::seconds reserve_max{2};    // how long a silent client may hold a place of the reserve
+constexpr std::size_t channel_input_max = 4;      // lines that wait for their request; then the connection waits
 
 /// Returns the channel of a line, or 0 if it has none.
 std::uint64_t channel_of(const expected<json>& line) {
@@ -55,6 +56,7 @@ void control_connection::serve() {
     auto parsed = parse_json(*line, request_depth_max);
     const auto number = channel_of(parsed);
     has_channels = has_channels || number != 0;
+    if (parsed && parsed->is_object() && parsed->value("command", json{}) == "host_engine") has_engine_ = true;
     if (number == 0 || parsed->contains("command")) parsed = json{}; // the backend parses a request itself
     if (number == 0) {
       if (!answer_in_order(*line)) return;
@@ -86,7 +88,7 @@ expected<std::string> control_connection::read(steady_time deadline) {
 
 bool control_connection::write(std::string line) {
   const std::lock_guard lock{write_mutex_};
-  if (lines_.write_line(std::move(line), steady_now() + write_max)) return true;
+  if (lines_.write_line(std::move(line), steady_now() + (has_engine_ ? engine_write_max : write_max))) return true;
   lines_.shut_down(); // nothing may follow half a line
   return false;
 }

@@ -59,6 +59,7 @@ private:
 
   control_service& service_;
   line_channel lines_;
+  std::atomic<bool> has_engine_ = false;
   std::mutex write_mutex_;
   std::mutex mutex_;
   std::map<std::uint64_t, channel> channels_; ///< only the thread that reads adds and removes entries

@@ -4,8 +4,12 @@
 #include "hanse/actors/engine/signed_bodies.hpp"
 #include "hanse/actors/topics/event_content.hpp"
 #include "hanse/common/base/wall_clock.hpp"
+#include "hanse/common/control/control_backend.hpp"
 #include "hanse/program/runtime/json_body.hpp"
+#include "hanse/program/runtime/own_messages.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
+
+#include <caf/sec.hpp>
 
 #include <nlohmann/json.hpp>
 
@@ -60,6 +64,27 @@ expected<post> post_of_program(const identity& source, const json& call) {
 
 byte_view arguments_for_program(const envelope& call) {
   return arguments_of(question_to_sign(call).value_or(call.body.view()));
+}
+
+expected<unit> add_checked_body(json& item, byte_view body, bool as_msgpack) {
+  if (as_msgpack) HANSE_CHECK(check_body(body, body_size_max));
+  return add_body(item, "body", body, as_msgpack);
+}
+
+fault_body fault_of_program(const json& why) {
+  const error e{errc_of(why.at("code").get<std::string>()), why.value("detail", "")};
+  auto fault =
+      e.code == errc::engine_error ? from_caf(caf::make_error(caf::sec::runtime_error, e.detail)) : fault_of(e);
+  fault.outcome.reset();
+  for (const auto outcome : {call_outcome::failed, call_outcome::unhandled, call_outcome::in_doubt})
+    if (why.value("outcome", "") == to_string(outcome)) fault.outcome = outcome;
+  return fault;
+}
+
+json fault_for_program(const fault_body& fault) {
+  auto why = to_json(error_of(fault));
+  why["outcome"] = to_string(outcome_of(fault));
+  return why;
 }
 
 /// A request with an idempotency key gets no timeout, because its refusal would be the answer to all repetitions.

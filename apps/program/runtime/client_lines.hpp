@@ -62,6 +62,16 @@ expected<post> post_of_program(const identity& source, const nlohmann::json& cal
 /// The arguments of a call, as the program gets them. It does not notice that a caller wants a signed answer.
 byte_view arguments_for_program(const envelope& call);
 
+/// Adds a body as the member "msgpack" or "body". Programs need not expect anything but a list in canonical msgpack.
+expected<unit> add_checked_body(nlohmann::json& item, byte_view body, bool as_msgpack);
+
+/// Reads the members "code", "detail" and "outcome" of a program's error. An exception in its handler becomes what CAF
+/// reports for a handler in C++. Throws json::exception if one has another type.
+fault_body fault_of_program(const nlohmann::json& why);
+
+/// Describes a fault for a program, with its outcome.
+nlohmann::json fault_for_program(const fault_body& fault);
+
 /// Tells the program when the caller gives up, by the system's clock.
 void add_deadline(nlohmann::json& line, const inbound& call, const node_services& services);
 

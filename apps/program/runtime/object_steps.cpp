@@ -6,10 +6,7 @@
 #include "hanse/common/json/json_members.hpp"
 #include "hanse/program/runtime/client_lines.hpp"
 #include "hanse/program/runtime/json_body.hpp"
-#include "hanse/program/runtime/own_messages.hpp"
 #include "hanse/protocols/turn/internal/turn_machine.hpp"
-
-#include <caf/sec.hpp>
 
 namespace hanse::app {
 
@@ -73,10 +70,9 @@ struct object_step {
     internal::question_outcome outcome;
     if (!step.contains("code")) {
       HANSE_TRY(outcome.results, body_in(step));
-    } else if (const auto code = errc_of(text("code")); code == errc::engine_error) {
-      outcome.fault = from_caf(caf::make_error(caf::sec::runtime_error, text("detail")));
     } else {
-      outcome.fault = fault_of({code, text("detail")});
+      outcome.fault = fault_of_program(step);
+      outcome.fault->outcome = call_outcome::failed;
     }
     return objects.answer(text("key"), promised, outcome);
   }
@@ -153,20 +149,22 @@ expected<json> object_turn_line(const envelope& m) {
   HANSE_TRY(const auto message, internal::decode_object_message(m.body.view()));
   auto outcomes = json::array();
   for (const auto& outcome : message.outcomes) {
-    const auto readable =
-        outcome.fault ? expected<unit>{error_of(*outcome.fault)} : check_body(outcome.results, body_size_max);
-    if (readable)
-      outcomes.push_back({{"msgpack", to_hex(outcome.results)}});
-    else
-      outcomes.push_back(
-          {{"error",
-            to_json(outcome.fault ? readable.error()
-                                  : error{errc::in_doubt, "the question was handled, but its answer cannot be read: " +
-                                                              to_string(readable.error())})}});
+    auto fault = outcome.fault;
+    if (const auto readable = fault ? ok() : check_body(outcome.results, body_size_max); !readable)
+      fault = fault_of(
+          {errc::in_doubt, "the question was handled, but its answer cannot be read: " + to_string(readable.error())});
+    outcomes.push_back(fault ? json{{"error", fault_for_program(*fault)}} : json{{"msgpack", to_hex(outcome.results)}});
   }
   return json{{"from", m.source},      {"protocol", m.protocol},     {"one_way", true},
               {"object", message.key}, {"handler", message.handler}, {"msgpack", to_hex(message.arguments)},
               {"outcomes", outcomes}};
+}
+
+void set_outcome_of_turn(durable_engine& engine, std::optional<call_outcome> outcome) {
+  static_cast<void>(internal::with_machine(engine, [outcome](internal::turn_machine& machine) {
+    machine.set_outcome(outcome);
+    return ok();
+  }));
 }
 
 object_turn_state object_state_of_turn(durable_engine& engine) {

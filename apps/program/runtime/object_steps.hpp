@@ -20,6 +20,9 @@ expected<nlohmann::json> take_object_step(durable_engine& engine, const std::str
 /// Returns the line that begins the turn of an object's timer or continuation. Errors: those of msgpack_reader.
 expected<nlohmann::json> object_turn_line(const envelope& message);
 
+/// See turn_machine::set_outcome.
+void set_outcome_of_turn(durable_engine& engine, std::optional<call_outcome> outcome);
+
 struct object_turn_state {
   bool is_of_object = false;  ///< so the program's state stays if the turn is undone
   bool keeps_message = false; ///< so the end of the turn gives no answer

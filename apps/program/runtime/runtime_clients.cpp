@@ -3,8 +3,8 @@
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/post_queue.hpp"
 #include "hanse/actors/caf_private/held_host.hpp"
-#include "hanse/actors/engine/internal/sender_numbers.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/json/json_members.hpp"
@@ -12,224 +12,154 @@
 #include "hanse/program/runtime/json_body.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/own_messages.hpp"
+#include "hanse/program/runtime/program_calls.hpp"
 #include "hanse/program/runtime/runtime_durable_clients.hpp"
 #include "hanse/protocols/routing/engine_address.hpp"
 #include "hanse/protocols/routing/local_messages.hpp"
-#include "hanse/protocols/wire/quota.hpp"
-
-#include <caf/sec.hpp>
 
 namespace hanse::app {
 
 using nlohmann::json;
-using namespace std::chrono_literals;
 
 namespace {
 
-constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls of the program, and of one node to it
-constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
 constexpr std::size_t engine_secret_size_min = 16;
 
-/// Receives calls and answers from the router.
-using client_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(std::vector<answer>),
+/// Writes to the program: the answers that the router gives it, and after a tick_atom the calls that wait.
+using client_actor = caf::typed_actor<caf::result<void>(tick_atom), caf::result<void>(std::vector<answer>),
                                       caf::result<void>(stop_atom, caf::error)>;
 
-/// Translates between lines of the program and messages of the node. Thread-safe: one thread reads the program's lines,
-/// and another one runs the engine's actor. Any function may block while the program's socket is full.
+/// Translates between lines of the program and messages of the node. One thread reads the program's lines, and another
+/// one runs the engine's actor. Only that actor waits while the program's socket is full.
 class client_engine {
 public:
   client_engine(const node_core& core, node_topics& topics, const key_pair& key, const control_request& program,
                 bool as_msgpack)
-      : core_(core), topics_(topics), key_(key), id_(key.identity()), program_(program), as_msgpack_(as_msgpack) {}
+      : core_(core), topics_(topics), id_(key.identity()), program_(program), as_msgpack_(as_msgpack),
+        calls_(std::make_shared<program_calls>(core, key, as_msgpack)) {}
 
   /// Starts the engine's actor. It must end before this object does.
   client_actor spawn() {
-    const auto actor = spawn_for_program(core_.system, [this](client_actor::pointer self) {
-      compat::ignore_stray_errors(self);
-      return client_actor::behavior_type{
-          [this](std::vector<inbound>& calls) {
-            const std::lock_guard lock{mutex_};
-            for (auto& burst : calls)
-              for (auto& in : singles_of(std::move(burst))) add_call(std::move(in));
-            write_and_send();
-          },
-          [this](std::vector<answer>& answers) {
-            const std::lock_guard lock{mutex_};
-            for (auto& a : answers) add_answer(a);
-            write_and_send();
-          },
-          [this, self](stop_atom, const caf::error&) {
-            end();
-            self->quit();
-          },
-      };
+    return actor_ = spawn_for_program(core_.system, [this](client_actor::pointer self) {
+             compat::ignore_stray_errors(self);
+             return client_actor::behavior_type{
+                 [this](tick_atom) { write_calls(); },
+                 [this](const std::vector<answer>& answers) { write_answers(answers); },
+                 [self](stop_atom, const caf::error& reason) { self->quit(reason); },
+             };
+           });
+  }
+
+  /// Returns the receiver of the router's messages, which runs in the router's thread.
+  caf::strong_actor_ptr gateway() const {
+    return internal::make_sink(core_.system, [calls = calls_, actor = actor_](caf::message& content) {
+      if (content.match_elements<stop_atom, caf::error>()) {
+        calls->end();
+        compat::anon_send(actor, stop_atom_v, internal::closed_reason()); // it may have its next life by then
+      } else if (content.match_elements<std::vector<inbound>>() &&
+                 calls->add(std::move(content.get_mutable_as<std::vector<inbound>>(0)))) {
+        compat::anon_send(actor, tick_atom_v);
+      }
     });
-    actor_ = caf::actor_cast<caf::strong_actor_ptr>(actor);
-    return actor;
   }
 
   std::optional<engine_context> context; ///< reports its events; set it before `start`
 
   /// Gives the engine to the router, and tells the program. No call reaches the program before that line.
   expected<unit> start(engine_entry entry, json line) {
-    const std::lock_guard lock{mutex_};
     add_handler_rules(line, entry.access.get());
     line["takes_begun"] = true;
     HANSE_CHECK(internal::ask<unit>(core_, core_.router, add_engine_atom_v, std::move(entry)));
     program_.progress(std::move(line));
+    is_announced_ = true;
+    compat::anon_send(actor_, tick_atom_v);
     return ok();
   }
 
-  /// Passes the program's lines on until it disconnects, writes nonsense or reads nothing, or the engine is stopped.
+  /// Passes the program's lines on until it disconnects or writes nonsense, or the engine is stopped.
   error pass_lines() {
     while (true) {
       const auto line = program_.input(steady_now() + client_poll_interval);
       if (!line && line.error() != errc::timed_out) return line.error();
-      const std::lock_guard lock{mutex_};
-      if (has_ended_) return {errc::cancelled, "the engine was stopped"};
-      tend_calls();
+      if (calls_->has_ended()) return {errc::cancelled, "the engine was stopped"};
+      calls_->tick();
       const auto taken = line ? take(*line) : ok();
-      write_and_send();
+      send();
       if (!taken) return taken.error();
     }
   }
 
+  void end() { calls_->end(); }
+
 private:
-  /// A call that the program has not answered.
-  struct open_call {
-    envelope request; ///< without its body, unless the answer is to be signed
-    std::optional<stream_ref> delivery;
-    credit_ptr credit;
-    bool needs_outcome = false;
-    bool is_patient = false;              ///< its caller waits while it hears that the program works on it
-    time_ms due_ms = 0;                   ///< when it is given up, or its caller must hear that
-    bool is_given_up = false;             ///< it keeps its credit, because the program still has it
-    std::optional<identity> charged = {}; ///< the node whose share it takes
-  };
+  // --- in the actor's thread; a write that fails also ends the program's input ---
 
-  /// What waits until the program has begun so many calls without an id: the credit of the last one, or a barrier.
-  struct awaited_beginning {
-    std::uint64_t count = 0;
-    credit_ptr credit;
-    std::optional<post> answer = {};
-  };
-
-  void add_call(inbound in) {
-    auto& m = in.message;
-    if (m.protocol.name == actors_protocol().name) { // a barrier: the sender waits for what it has sent before
-      auto answer = reply_to(id_, m, shared_bytes{*encode_body()});
-      if (unbegun_.empty())
-        posts_.push_back(std::move(answer));
-      else
-        unbegun_.push_back({one_way_calls_, {}, std::move(answer)});
-      if (in.delivery) handled_.push_back({*in.delivery, errc::none});
-      return;
-    }
-    if (const auto result = numbers_.screen(in, in.position)) return handled_.push_back({*in.delivery, *result});
-    const auto now = core_.services->now_ms();
-    json call{{"from", to_string(m.source)}, {"protocol", to_string(m.protocol)}};
-    add_deadline(call, in, *core_.services);
-    const auto body = add_checked_body(call, arguments_for_program(m));
-    written_ += m.body.size();
-    if (!question_to_sign(m)) m.body = {};
-    const auto wants_answer = m.kind == message_kind::ask || in.delivery;
-    const bool is_patient = m.kind == message_kind::ask && in.deadline_ms == 0;
-    const auto due_ms = is_patient ? now + m.ttl_ms / 2 : std::max(m.expires_ms(), in.deadline_ms);
-    open_call c{std::move(m), std::move(in.delivery), std::move(in.credit), in.needs_outcome, is_patient, due_ms};
-    if (!body) return settle(c, fault_of(body.error()));
-    if (wants_answer && !c.delivery) { // streams limit the reliable messages
-      if (!open_shares_.take(in.peer, 1, core_.services->capacity().nodes->is_established(in.peer))) {
-        if (c.credit) c.credit->add_cost(1); // the engine is behind; see backlog_table::charge
-        return settle(c, fault_of({errc::queue_full, "the engine has too many calls of this node to answer"}));
-      }
-      c.charged = in.peer;
-    }
-    if (wants_answer) {
-      call["id"] = ++last_id_;
-      open_.emplace(last_id_, std::move(c));
-    } else if (++one_way_calls_; reports_begun_) {
-      unbegun_.push_back({one_way_calls_, std::move(c.credit)});
-    }
-    add("calls", std::move(call));
+  /// One line at a time, so that answers need not wait for all calls.
+  void write_calls() {
+    auto calls = is_announced_ ? calls_->next_line() : json::array();
+    if (calls.empty()) return;
+    program_.progress({{"calls", std::move(calls)}});
+    if (calls_->has_waiting()) compat::anon_send(actor_, tick_atom_v);
   }
 
-  void add_answer(const answer& a) {
+  void write_answers(const std::vector<answer>& answers) {
+    auto items = json::array();
+    std::size_t size = 0;
+    for (const auto& a : answers) {
+      if (auto item = describe_answer(a)) items.push_back(*std::move(item));
+      size += a.body.size();
+      if (items.empty() || (size <= client_line_bytes && &a != &answers.back())) continue;
+      program_.progress({{"answers", std::exchange(items, json::array())}});
+      size = 0;
+    }
+  }
+
+  /// Returns none if the call goes again, in the form that an older engine takes.
+  std::optional<json> describe_answer(const answer& a) {
+    std::unique_lock guard{mutex_};
     auto asked = asked_.extract(a.token);
     if (asked && a.fault) {
       auto& body = asked.mapped().message.body;
-      if (auto older = body_for_older_engine(body.view(), error_of(*a.fault))) {
+      const bool may_repeat = a.fault->outcome != call_outcome::failed;
+      if (auto older = may_repeat ? body_for_older_engine(body.view(), error_of(*a.fault)) : std::nullopt) {
         body = shared_bytes{*std::move(older)};
-        posts_.push_back(asked.mapped());
-        asked_.insert(std::move(asked));
-        return;
+        core_.posts->add(asked_.insert(std::move(asked)).position->second, nullptr);
+        return std::nullopt;
       }
     }
+    guard.unlock();
     json result = json::object();
     if (a.token != 0) result["id"] = a.token;
     if (as_msgpack_ && asked && a.from && a.from != asked.mapped().message.destination) result["from"] = a.from;
-    written_ += a.body.size();
-    const auto body = a.fault ? expected<unit>{error_of(*a.fault)} : add_checked_body(result, a.body.view());
-    if (!body) result["error"] = to_json(body.error());
-    add("answers", std::move(result));
+    auto fault = a.fault;
+    if (const auto body = fault ? ok() : add_checked_body(result, a.body.view(), as_msgpack_); !body)
+      fault = {body.code(), body.error().detail, 0, {}, call_outcome::in_doubt};
+    if (fault) result["error"] = fault_for_program(*fault);
+    return result;
   }
 
-  /// Programs need not expect anything but a list in canonical msgpack from other nodes.
-  expected<unit> add_checked_body(json& item, byte_view body) const {
-    if (as_msgpack_) HANSE_CHECK(check_body(body, body_size_max));
-    return add_body(item, "body", body, as_msgpack_);
-  }
-
-  void add(const char* key, json item) {
-    line_[key].push_back(std::move(item));
-    if (written_ > client_line_bytes) write_and_send();
-  }
-
-  void write_and_send() {
-    if (!line_.empty()) program_.progress(std::exchange(line_, json::object())); // a failure also ends the input
-    written_ = 0;
-    send();
-  }
+  // --- in the thread that reads ---
 
   void send() {
     held_host host{core_.system, nullptr};
     for (auto& p : std::exchange(posts_, {})) core_.posts->add(std::move(p), &host);
-    for (const auto& result : std::exchange(handled_, {})) core_.posts->add(result, &host);
-    credits_.clear(); // only now, because a stopping node waits for them
   }
 
-  void end() {
-    const std::lock_guard lock{mutex_};
-    has_ended_ = true;
-    const error down{errc::engine_down, "the engine's program has disconnected"};
-    const error doubt{errc::in_doubt, down.detail + "; it may have handled the request"};
-    for (const auto& [id, c] : open_)
-      if (!c.is_given_up) settle(c, fault_of(c.needs_outcome ? doubt : down));
-    open_.clear();
-    take_begun(one_way_calls_);
-    send();
-  }
+  void add_answer(answer a) { compat::anon_send(actor_, std::vector<answer>{std::move(a)}); }
 
   expected<unit> take(const json& message) {
     if (!message.is_object()) return error{errc::bad_value, "expected an object with \"calls\" and \"answers\""};
     try {
-      HANSE_CHECK(check_keys(message, {"calls", "answers", "events", "begun"}));
-      if (message.contains("begun")) take_begun(message["begun"].get<std::uint64_t>());
+      HANSE_CHECK(check_keys(message, {"calls", "answers", "events", "begun", "started"}));
       if (message.contains("events"))
         for (const auto& item : message["events"]) HANSE_CHECK(take_event(item));
-      if (message.contains("answers"))
-        for (const auto& item : message["answers"]) HANSE_CHECK(take_answer(item));
+      HANSE_CHECK(calls_->take(message));
       if (message.contains("calls"))
         for (const auto& item : message["calls"]) HANSE_CHECK(take_call(item));
     } catch (const json::exception& x) { // thrown if a key is missing or has another type
       return error{errc::bad_value, x.what()};
     }
     return ok();
-  }
-
-  void take_begun(std::uint64_t count) {
-    reports_begun_ = true;
-    for (; !unbegun_.empty() && unbegun_.front().count <= count; unbegun_.pop_front())
-      if (auto& answer = unbegun_.front().answer) posts_.push_back(*std::move(answer));
   }
 
   expected<unit> take_event(const json& item) const {
@@ -241,52 +171,22 @@ private:
     return ok();
   }
 
-  expected<unit> take_answer(const json& item) {
-    HANSE_CHECK(check_keys(item, {"id", "body", "msgpack", "error"}));
-    auto found = open_.extract(item.at("id").get<std::uint64_t>());
-    if (found && found.mapped().charged) open_shares_.give_back(*found.mapped().charged);
-    if (!found || found.mapped().is_given_up) return ok(); // it came too late
-    const auto& c = found.mapped();
-    if (const auto why = item.find("error"); why != item.end()) {
-      const bool is_in_doubt = c.needs_outcome && why->value("is_handled", false);
-      auto code = is_in_doubt ? errc::in_doubt : errc_of(why->at("code").get<std::string>());
-      if (c.request.kind != message_kind::ask) code = internal::result_of_handler(code);
-      if (c.credit && code == errc::expired) c.credit->add_cost(1); // it came late; see backlog_table::charge
-      settle(c, fault_from(code, why->at("detail").get<std::string>()));
-      return ok();
-    }
-    auto body = body_in(item);
-    if (body) body = answer_of_program(key_, c.request, *std::move(body));
-    if (body)
-      settle(c, {errc::none, {}, 0, {}}, shared_bytes{*std::move(body)});
-    else if (c.needs_outcome)
-      settle(c, fault_of({errc::in_doubt,
-                          "the request was handled, but its answer cannot be sent: " + to_string(body.error())}));
-    else
-      settle(c, fault_of(body.error()));
-    return ok();
-  }
-
-  /// Converts an error of the program. An exception in its handler becomes what CAF reports for a handler in C++.
-  static fault_body fault_from(errc code, const std::string& detail) {
-    if (code == errc::engine_error) return from_caf(caf::make_error(caf::sec::runtime_error, detail));
-    return fault_of({code, detail});
-  }
-
   /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
   expected<unit> take_call(const json& item) {
     HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable"}));
     const auto id = item.value("id", std::uint64_t{0});
+    std::unique_lock guard{mutex_};
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
     auto made = make_post(item, id);
-    if (!made) {
+    const bool is_large = made && made->message.body.size() > body_size_max;
+    if (made && !is_large && id != 0) asked_.emplace(id, *made);
+    guard.unlock();
+    if (!made)
       add_answer(failed(id, fault_of(made.error())));
-    } else if (made->message.body.size() > body_size_max) {
+    else if (is_large)
       publish_large(made->message, id);
-    } else {
-      if (id != 0) asked_.emplace(id, *made);
+    else
       posts_.push_back(*std::move(made));
-    }
     return ok();
   }
 
@@ -310,62 +210,21 @@ private:
     if (id == 0) return p;
     p.message.kind = message_kind::ask;
     p.token = id;
-    p.reply_to = actor_;
+    p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(actor_);
     return p;
-  }
-
-  /// Ends a call to the engine, with `body` if there is no fault.
-  void settle(const open_call& c, const fault_body& fault, shared_bytes body = {}) {
-    const auto failed = fault.code != errc::none;
-    if (c.request.kind == message_kind::ask) {
-      auto p = reply_to(id_, c.request, failed ? shared_bytes{encode(fault)} : std::move(body));
-      if (failed) p.message.kind = message_kind::fault;
-      p.reliable = c.request.stream.has_value();
-      posts_.push_back(std::move(p));
-    }
-    // The caller of a request gets the error in the answer.
-    if (c.delivery) handled_.push_back({*c.delivery, c.request.kind == message_kind::ask ? errc::none : fault.code});
-    credits_.push_back(c.credit);
-  }
-
-  void tend_calls() {
-    const auto now = core_.services->now_ms();
-    if (now < next_sweep_ms_) return;
-    next_sweep_ms_ = now + static_cast<time_ms>(client_poll_interval / 1ms);
-    for (auto& [id, c] : open_) {
-      if (c.is_given_up || now < c.due_ms) continue;
-      c.is_given_up = !c.is_patient;
-      c.due_ms = now + c.request.ttl_ms / 2;
-      if (c.is_patient)
-        posts_.emplace_back(reply_to(id_, c.request, {})).message.kind = message_kind::fault;
-      else if (c.delivery)
-        handled_.push_back({*c.delivery, errc::timed_out});
-    }
   }
 
   const node_core& core_;
   node_topics& topics_;
-  const key_pair key_;
   const identity id_;
   const control_request& program_;
   const bool as_msgpack_; ///< the form of the bodies that the program gets
-  caf::strong_actor_ptr actor_;
-  program_mutex mutex_; ///< for what follows, and for writing to the program
-  bool has_ended_ = false;
-  std::uint64_t last_id_ = 0;
-  std::map<std::uint64_t, open_call> open_;
-  quota<> open_shares_{2 * client_calls_max}; ///< of the unreliable calls in open_
-  std::uint64_t one_way_calls_ = 0;           ///< those without an id
-  bool reports_begun_ = false;
-  std::deque<awaited_beginning> unbegun_;
-  internal::sender_numbers numbers_;
-  time_ms next_sweep_ms_ = 0;
+  const std::shared_ptr<program_calls> calls_;
+  client_actor actor_;
+  std::atomic<bool> is_announced_ = false;
+  std::vector<post> posts_;                       ///< of the line that is being read
+  std::mutex mutex_;                              ///< guards the member below
   std::unordered_map<std::uint64_t, post> asked_; ///< calls of the program without an answer
-  json line_ = json::object();
-  std::size_t written_ = 0; ///< bytes of the bodies in line_
-  std::vector<post> posts_;
-  std::vector<handled> handled_;
-  std::vector<credit_ptr> credits_; ///< of the calls that `posts_` answers
 };
 
 /// A path could lead to any server on this machine, so only a node that listens at one dials one for a program.
@@ -512,11 +371,13 @@ control_result program_engines::host(control_request& r) {
   client_engine engine{core, *parts_.topics, *e.key, r, as_msgpack};
   engine.context.emplace(parts_.node->core(), engine_options{.name = e.name, .key = e.key});
   const auto actor = engine.spawn();
-  e.gateway = e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
+  e.gateway = engine.gateway();
+  e.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
   const auto done = engine.start(std::move(e), announcement_of(*parts_.node, id));
   records.reset();
   one_at_a_time.unlock();
   const auto why = done ? engine.pass_lines() : done.error();
+  engine.end();
   stop_and_await(core, actor);
   return why;
 }

@@ -12,6 +12,7 @@
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/object_steps.hpp"
 #include "hanse/protocols/routing/gate.hpp"
+#include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::app {
@@ -24,9 +25,9 @@ constexpr std::size_t program_scan_values = 64;         ///< in one line
 constexpr std::size_t program_scan_bytes = 1024 * 1024; ///< a line ends after values of this size
 constexpr std::size_t program_random_bytes = 256;       ///< in one line
 
-/// Receives messages from the router. An empty list means that a turn may be ready.
-using program_turns_actor =
-    caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(stop_atom, caf::error)>;
+/// Receives messages from the router, and a tick_atom when a turn may be ready.
+using program_turns_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(tick_atom),
+                                             caf::result<void>(stop_atom, caf::error)>;
 
 /// Thread-safe: one thread reads the program's lines, and another one runs the engine's actor.
 class program_turns {
@@ -40,8 +41,8 @@ public:
   program_turns_actor spawn() {
     return spawn_for_program(host_.system(), [this](program_turns_actor::pointer self) {
       return program_turns_actor::behavior_type{
-          [this](std::vector<inbound>& messages) {
-            if (!messages.empty()) engine_->push(std::move(messages));
+          [this](std::vector<inbound>& messages) { engine_->push(std::move(messages)); },
+          [this](tick_atom) {
             const std::lock_guard lock{mutex_};
             begin_turn();
           },
@@ -98,7 +99,7 @@ private:
   expected<unit> begin_start_turn() {
     if (!engine_->begin()) return error{errc::cancelled, "the engine was stopped"};
     turn_ = turn::start;
-    json start{{"start", true}, {"identity", id_}};
+    json start{{"start", true}, {"identity", id_}, {"takes_outcomes", true}};
     add_handler_rules(start, access_.get());
     program_.progress({{"turn", std::move(start)}});
     return ok();
@@ -117,6 +118,7 @@ private:
       }
       const auto body = arguments_for_program(m);
       if (const auto readable = check_body(body, body_size_max); !readable) {
+        set_outcome_of_turn(*engine_, call_outcome::unhandled);
         engine_->abort(readable.error(), false);
         continue;
       }
@@ -354,18 +356,16 @@ private:
   }
 
   expected<post> answer_in(const json& step) const {
-    if (step.contains("code"))
-      return refusal_of(id_, message_.message, {errc_of(step["code"].get<std::string>()), step.value("detail", "")});
+    if (step.contains("code")) return internal::fault_post(id_, message_.message, fault_of_program(step));
     HANSE_TRY(auto results, body_in(step));
     HANSE_TRY(auto body, answer_of_program(*options_.key, message_.message, std::move(results)));
-    return reply_to(id_, message_.message, shared_bytes{std::move(body)});
+    return internal::answer_post(id_, message_.message, shared_bytes{std::move(body)});
   }
 
   expected<unit> commit(const json& step) {
     if (turn_ == turn::message && message_.message.kind == message_kind::ask &&
         !object_state_of_turn(*engine_).keeps_message) {
       HANSE_TRY(auto answer, answer_in(step));
-      answer.reliable = message_.message.stream.has_value();
       engine_->send(std::move(answer));
     }
     HANSE_CHECK(store_subscriptions());
@@ -373,7 +373,8 @@ private:
   }
 
   expected<unit> end_turn(bool commits, const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail"}));
+    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail", "outcome"}));
+    if (!commits) set_outcome_of_turn(*engine_, fault_of_program(step).outcome);
     const auto done =
         commits ? commit(step) : error{errc_of(step.at("code").get<std::string>()), step.value("detail", "")};
     const auto ended = std::exchange(turn_, turn::none);
@@ -426,8 +427,7 @@ control_result host_durable_engine(const node_parts& n, const node_life& life, g
   entry.gateway = entry.engine = caf::actor_cast<caf::strong_actor_ptr>(actor);
   engine->describe(entry);
   engine->on_wake([weak = caf::actor_cast<caf::weak_actor_ptr>(actor)] {
-    if (const auto alive = weak.lock())
-      compat::anon_send(caf::actor_cast<program_turns_actor>(alive), std::vector<inbound>{});
+    if (const auto alive = weak.lock()) compat::anon_send(caf::actor_cast<program_turns_actor>(alive), tick_atom_v);
   });
   const auto added = internal::ask<unit>(core, core.router, add_engine_atom_v, std::move(entry));
   records.reset();

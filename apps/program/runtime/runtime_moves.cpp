@@ -2,6 +2,7 @@
 
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/control/engine_file.hpp"
@@ -15,6 +16,8 @@ using nlohmann::json;
 namespace fs = std::filesystem;
 
 namespace {
+
+constexpr time_ms move_patience_ms = 30'000; ///< for the open turn of an engine that is about to leave
 
 /// An engine on its way, without its data.
 struct exported_engine {
@@ -101,6 +104,10 @@ control_result stop_for_export(engine_host& h, const std::string& name,
   auto& host = h.node();
   const bool was_running = h.is_running(e.id);
   if (was_running) {
+    // Otherwise the handler would still run here when the next node gives it the same message.
+    if (const auto paused = internal::pause_between_turns(*host.core(), e.id, move_patience_ms);
+        paused.code() == errc::timed_out)
+      return paused.error();
     HANSE_TRY(const auto released, host.release(e.id, true));
     e.version = released.advert_version;
   } else {

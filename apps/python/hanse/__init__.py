@@ -20,6 +20,7 @@ from .engines import Engine
 from .errors import Error
 from .node import Node, connect
 from .objects import Conversation, Failure, Object, Promise, engine_for
+from .outcomes import Outcome, outcome_of
 from .process import OwnNode, start
 from .remotes import Remote
 from .signed import Collector, Group, Key, Signed, seal
@@ -28,5 +29,5 @@ from .topics import Event, Events, Topic
 from .values import Identity
 
 __all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "Failure", "GivenUp", "Group",
-           "Identity", "Key", "Node", "Object", "OwnNode", "Promise", "Remote", "Signed", "Store", "Struct", "Topic", "connect",
-           "convert", "engine_for", "seal", "sim", "start", "time_left"]
+           "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Remote", "Signed", "Store", "Struct", "Topic",
+           "connect", "convert", "engine_for", "outcome_of", "seal", "sim", "start", "time_left"]

@@ -14,13 +14,13 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .errors import BadType, BadValue, Error, NoNode, NoSocket, WrongLoop
-from .inlet import Inlet
+from .errors import BadType, BadValue, Error, NoNode, NoSocket, WrongLoop, with_outcome
 from .values import utf8
 
 Line = dict[str, Any]
 
 LINE_BYTES_MAX = 16 << 20  # the node refuses longer lines
+READ_BYTES = 1 << 16
 REQUESTS_MAX = 32  # under way at once, because each takes a thread of the node; others wait here
 RETRY_SECONDS = 0.1  # between attempts to connect
 
@@ -45,7 +45,7 @@ def error_in(line: Line) -> Error:
     why = line["error"]
     if (why["code"], why["detail"]) == ("cancelled", "the node is stopping"):
         return Error("link_closed", why["detail"])
-    return Error(why["code"], why["detail"])
+    return with_outcome(Error(why["code"], why["detail"]), why.get("outcome", "in_doubt"))
 
 
 class Channel(NamedTuple):
@@ -67,7 +67,7 @@ class Connection:
         self._channels: dict[int, Channel] = {}
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
-        self.inlet = Inlet(self._socket, self._read)
+        self._loop.add_reader(self._socket, self._read)
         _connections.add(self)
 
     def open(self, request: Line, progress: Callable[[Line], None] = lambda _: None, file: int | None = None) -> Channel:
@@ -105,8 +105,8 @@ class Connection:
             return
         self.failure = why
         self._drop_output()
-        self.inlet.close()
         if not self._loop.is_closed():
+            self._loop.remove_reader(self._socket)
             self._loop.remove_writer(self._socket)
             for channel in self._channels.values():
                 channel.ended.set_result(why)
@@ -150,9 +150,14 @@ class Connection:
         self._output.clear()
 
     def _read(self) -> None:
-        data = None if self.failure else self.inlet.take()  # in a forked child, the inlet's lock may be held for ever
-        if data is None:
+        if self.failure:
             return
+        try:
+            data = self._socket.recv(READ_BYTES)
+        except BlockingIOError:
+            return
+        except OSError:
+            data = b""
         if not data:
             self.close(Error("link_closed", "the node has closed the connection"))
             return

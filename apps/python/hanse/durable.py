@@ -15,7 +15,7 @@ from .connection import Line, Link, error_in
 from .engines import Engine
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
-from .handlers import Unhandled, failure_watchers, log, log_failure, pack_answer, why_of
+from .handlers import Unhandled, failure_watchers, log, log_failure, outcome_of_raising, pack_answer, why_of
 from .objects import ObjectHandlers
 from .remotes import Receiver, Remote
 from .session import Session
@@ -199,6 +199,7 @@ class DurableEngine(Engine):
             self._context._unwarned = name
         self._turns: queue.SimpleQueue[tuple[Turn, Line] | None] = queue.SimpleQueue()  # None ends the thread
         self._open_turn: Turn | None = None
+        self._takes_outcomes = False  # a node of 0.5 does not
         threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()
 
     def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
@@ -238,16 +239,21 @@ class DurableEngine(Engine):
             turn, message = work
             self._context._own_turn = turn
             deadlines.enter(message)
+            if "start" in message:
+                self._takes_outcomes = bool(message.get("takes_outcomes"))
             keeps_state, intact_in = "start" in message and intact_in is turn.session, None
             with turn.entered():
                 try:
                     turn.add({"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()})
                 except deadlines.Late as e:  # no handler has run, so there is nothing to undo
-                    turn.add({"do": "commit", **why_of(e)})
+                    turn.add({"do": "commit", **self._why_of(e)})
                 except BaseException as e:  # the node waits for the end of each turn
                     log_failure(e, self.name, message, not message.get("one_way"))
-                    turn.add({"do": "abort", **why_of(e)})
+                    turn.add({"do": "abort", **self._why_of(e)})
                     intact_in = turn.session if isinstance(e, Unhandled) else None
+
+    def _why_of(self, failure: BaseException) -> Line:
+        return why_of(failure) | ({"outcome": outcome_of_raising(failure)} if self._takes_outcomes else {})
 
     def _perform(self, message: Line) -> Any:
         if "start" not in message:

@@ -14,7 +14,7 @@ from . import deadlines
 from .connection import RETRY_SECONDS, Line, Link
 from .errors import BadType, Error
 from .event_fields import texts_of
-from .handlers import Handlers, log, log_failure, pack_answer, why_of
+from .handlers import Handlers, log, log_failure, outcome_of_raising, pack_answer, why_of
 from .remotes import Receiver, Remote, Routes
 from .session import Session
 from .tasks import HandlerTasks
@@ -150,8 +150,6 @@ class Engine:
         deadline = self._link.loop.time() + (CLOSE_SECONDS if is_successor and not self._announcement else self._link.patience)
         while True:
             session = self._session = Session(await self._link.connection(), request, self._called)
-            if self.protocols:
-                session.connection.inlet.guard()
             either: list[asyncio.Future[Any]] = [session.announced, session.channel.ended]
             await asyncio.wait(either, return_when=asyncio.FIRST_COMPLETED)
             if session.announced.done():
@@ -229,7 +227,7 @@ async def _answer_later(session: Session, call: Line, result: Awaitable[Any], en
         if (task := asyncio.current_task()) and not task.cancelling():  # the handler has awaited something that was cancelled
             log_failure(e, engine, call, "id" in call)
         if "id" in call:
-            session.add("answers", {"id": call["id"], "error": why_of(Error("in_doubt", "the handler was cancelled"))})
+            session.add("answers", {"id": call["id"], "error": why_of(Error("in_doubt", "the handler was cancelled")) | {"outcome": "in_doubt"}})
         raise
 
 
@@ -243,4 +241,4 @@ def _answer(session: Session, call: Line, result: Any, engine: str) -> None:
     if isinstance(result, BaseException):
         log_failure(result, engine, call, is_awaited)
         if is_awaited:
-            session.add("answers", {"id": call["id"], "error": why_of(result) | {"is_handled": is_handled}})
+            session.add("answers", {"id": call["id"], "error": why_of(result) | {"is_handled": is_handled, "outcome": outcome_of_raising(result)}})

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from typing import TypeVar
+
+AnyError = TypeVar("AnyError", bound="Error")
+
 
 class Error(Exception):
     """An error of a node, an engine or this package. `code` is a name such as "no_route"."""
+
+    _outcome = "in_doubt"
 
     def __init__(self, code: str, detail: str = ""):
         super().__init__(f"{code}: {detail}" if detail else code)
@@ -51,6 +57,12 @@ class WrongLoop(Error, RuntimeError):
 
 class FileFailed(Error, OSError):
     """A file of the program cannot be read or written."""
+
+
+def with_outcome(error: AnyError, outcome: str) -> AnyError:
+    """Says what has become of the call that ends with this error, for `outcome_of`."""
+    error._outcome = outcome
+    return error
 
 
 def leaves_of(failure: BaseException) -> list[BaseException]:

@@ -130,6 +130,11 @@ def why_of(failure: BaseException) -> Line:
     return {"code": _short(why.code), "detail": _short(why.detail)}
 
 
+def outcome_of_raising(failure: BaseException) -> str:
+    """Returns the outcome of a call whose handling has raised this. The outcome of an error that a handler passes on does not count."""
+    return "unhandled" if isinstance(failure, (Unhandled, deadlines.Late)) else "failed"
+
+
 def _short(text: object) -> str:
     """Returns as much of a text as fits an error on the wire."""
     return str(text).encode(errors="backslashreplace")[:500].decode(errors="ignore")

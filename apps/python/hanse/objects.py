@@ -11,7 +11,7 @@ from typing import Any, Generic, TypeVar
 
 from .connection import Line
 from .declared import ObjectKey, Signature, read_as
-from .errors import BadType, BadValue, Error
+from .errors import BadType, BadValue, Error, with_outcome
 from .handlers import Handlers, Unhandled, methods_of, why_of
 from .states import StoredState
 from .turns import Turn, milliseconds, text_of
@@ -222,7 +222,12 @@ class ObjectHandlers(Handlers):
 
     def _run(self, key: str, declared: Any, handle: Callable[[Object[Any]], Any]) -> Any:
         turn = Turn.current()
-        found = turn.ask({"do": "open_object", "key": key})
+        try:
+            found = turn.ask({"do": "open_object", "key": key})
+        except Error as e:
+            if e.code not in ("table_full", "rate_limited"):
+                raise
+            raise Unhandled(e.code, e.detail) from None  # the message has no room to wait
         if not found:  # the message waits, or has gone to another engine
             return None
         state = StoredState(key, declared, bytes.fromhex(found[0]["msgpack"]))
@@ -238,7 +243,8 @@ class ObjectHandlers(Handlers):
 
 def _outcome(item: Line, signature: Signature, position: int) -> Any:
     if "error" in item:
-        return Failure(item["error"]["code"], item["error"].get("detail", ""))
+        why = item["error"]
+        return with_outcome(Failure(why["code"], why.get("detail", "")), why.get("outcome", "in_doubt"))
     try:
         results = unpack(bytes.fromhex(item["msgpack"]))
         kind, result = signature.kind_at(position), results[0] if len(results) == 1 else results or None

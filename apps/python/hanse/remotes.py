@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import copy
 import dataclasses
 import functools
 import json
@@ -12,7 +13,7 @@ from collections.abc import Callable, Coroutine, Generator, Mapping
 from typing import Any, Protocol, TypeAlias
 
 from .connection import RETRY_SECONDS, Line, Link
-from .errors import BadType, BadValue, Error
+from .errors import BadType, BadValue, Error, with_outcome
 from .session import Session
 from .structs import Interface
 from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
@@ -90,18 +91,21 @@ class Remote:
     async def __call__(self, *values: Any, handler: str | None = None) -> Any:
         """Returns None, one value, or a tuple of several. `handler` chooses among handlers of a C++ engine that the values
         fit; the error lists their names. Raises `Error`."""
-        body = pack(values, handler, EVENT_BYTES_MAX if self._protocol == EVENT_PROTOCOL else MESSAGE_BYTES_MAX)
-        if not isinstance(self._timeout, (int, float)) or self._timeout != self._timeout:
-            raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
-        timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
         if handler == "?" and not values and self._protocol != DESCRIPTION_PROTOCOL:
             try:  # a program would not see the name of the handler
-                return await Remote(self._caller, self._engine, DESCRIPTION_PROTOCOL, timeout, False)(handler=handler)
+                return await Remote(self._caller, self._engine, DESCRIPTION_PROTOCOL, self._timeout, False)(handler=handler)
             except Error as e:
                 if e.code not in ("unsupported_protocol", "permission_denied"):  # the second from a node before 0.5
                     raise
-        caller = self._caller()
-        route = await caller._routes.to(self, caller)
+        try:
+            body = pack(values, handler, EVENT_BYTES_MAX if self._protocol == EVENT_PROTOCOL else MESSAGE_BYTES_MAX)
+            if not isinstance(self._timeout, (int, float)) or self._timeout != self._timeout:
+                raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
+            caller = self._caller()
+            route = await caller._routes.to(self, caller)
+        except Error as e:  # other calls may have ended with the same object
+            raise with_outcome(copy.copy(e), "unhandled").with_traceback(e.__traceback__) from e.__cause__
+        timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
         try:
             async with asyncio.timeout(timeout):
                 answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import itertools
 import math
 import time
 from collections.abc import Callable
 
 from .connection import Channel, Connection, Line, encode, error_in
-from .errors import Error
+from .errors import Error, with_outcome
 
 CALLS_MAX = 4096  # the node refuses more calls at once; others wait here
 LINE_BYTES = 1 << 20  # longer lines are split
@@ -56,9 +57,9 @@ class Session:
                 raise self.failure
             number = next(self._ids)
             self.add("calls", {**call, "id": number})
-        except Error:
+        except Error as e:
             self._room.release()
-            raise
+            raise with_outcome(copy.copy(e), "unhandled") from None
         answer = self._calls[number] = self._loop.create_future()
         outcome: Line | Error = await answer
         if isinstance(outcome, Error):
@@ -119,6 +120,13 @@ class Session:
         for call in [line] if line.keys() & {"turn", "read", "refused"} else line.get("calls", ()):  # the first for a durable engine
             if not self._is_closed:
                 self._called(self, call)
+                if "mark" in call:  # earlier requests that stay open need not hold up their callers' later ones
+                    self._loop.call_soon(self._report_started, call["id"])
+
+    def _report_started(self, number: int) -> None:
+        if not self._is_closed:
+            self.flush()
+            self.connection.write(encode({"channel": self.channel.number, "started": number}))
 
     def _settle(self, number: int, outcome: Line | Error) -> None:
         answer = self._calls.pop(number, None)

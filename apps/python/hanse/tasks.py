@@ -12,8 +12,6 @@ from .connection import Line
 from .handlers import log
 
 ONE_WAY_TASKS_MAX = 4096  # as many as the node allows for the requests of one node
-WAITING_BYTES_MAX = 64 << 20  # of the one-way messages that wait for a task; further ones are lost
-WAITING_BYTES_EACH = 1024  # what such a message costs beside its body
 
 
 class _Waiting(NamedTuple):
@@ -21,11 +19,10 @@ class _Waiting(NamedTuple):
     finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]]
     leaves: Callable[[], None]
     context: contextvars.Context
-    size: int
 
 
 class HandlerTasks:
-    """The node limits the messages that need an answer. Others wait here for a task, in their order."""
+    """The node limits the messages that need an answer. Others wait here for a task, in their order, and keep their senders waiting."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, engine: str):
         self._loop = loop
@@ -33,8 +30,6 @@ class HandlerTasks:
         self._running: set[asyncio.Task[None]] = set()  # the event loop keeps no reference
         self._one_way_tasks = 0
         self._waiting: collections.deque[_Waiting] = collections.deque()
-        self._waiting_bytes = 0
-        self._lost = 0
 
     def add(self, call: Line, handler: Awaitable[Any], finish: Callable[[Awaitable[Any]], Coroutine[Any, Any, None]],
             leaves: Callable[[], None]) -> None:
@@ -44,24 +39,16 @@ class HandlerTasks:
         elif not isinstance(handler, Coroutine):  # a future does not wait to be started
             self._start(finish(handler))
             leaves()
-        elif self._waiting_bytes < WAITING_BYTES_MAX:
-            size = WAITING_BYTES_EACH + len(call["msgpack"]) // 2
-            self._waiting.append(_Waiting(handler, finish, leaves, contextvars.copy_context(), size))
-            self._waiting_bytes += self._waiting[-1].size
-            self._start_waiting()
         else:
-            handler.close()
-            leaves()
-            if not self._lost:
-                log.warning("the engine %s is behind, and loses one-way messages; send them reliably, or as requests", self._engine)
-            self._lost += 1
+            self._waiting.append(_Waiting(handler, finish, leaves, contextvars.copy_context()))
+            self._start_waiting()
 
     def cancel(self) -> None:
         """Ends all handlers but the one that calls this."""
-        self._lost += len(self._waiting)
+        if self._waiting:
+            log.warning("the engine %s has lost %d one-way messages", self._engine, len(self._waiting))
         while self._waiting:
             self._take_waiting().handler.close()
-        self._report_lost()
         others = self._running - {asyncio.current_task(self._loop)}
         self._running.clear()
         for task in others:
@@ -78,20 +65,12 @@ class HandlerTasks:
             first = self._take_waiting()
             self._one_way_tasks += 1
             first.context.run(self._start, first.finish(first.handler)).add_done_callback(self._end_one_way)
-        if not self._waiting:
-            self._report_lost()
 
     def _take_waiting(self) -> _Waiting:
         first = self._waiting.popleft()
-        self._waiting_bytes -= first.size
         first.leaves()
         return first
 
     def _end_one_way(self, _: object) -> None:
         self._one_way_tasks -= 1
         self._start_waiting()
-
-    def _report_lost(self) -> None:
-        if self._lost:
-            log.warning("the engine %s has lost %d one-way messages", self._engine, self._lost)
-            self._lost = 0

@@ -30,14 +30,16 @@ struct turn_input {
   std::string skipped = {}; ///< its row of row_kind::skipped
   std::string cursor = {};  ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
-  std::size_t event_bytes = 0;  ///< that it counts for queued_event_bytes_max
-  bool is_counted = false;      ///< its next turn is among its stored tries
-  bool is_scanned = false;      ///< a timer that `add_due_timers` has found
-  bool lacks_pieces = false;    ///< a large message of a durable engine, whose pieces were lost in a restart
-  bool is_answer = false;       ///< to the question of an object; it reaches no handler
-  question_id question = {};    ///< set if its answer has to be stored, or if it is a notice
-  question_notice notice = {};  ///< about `question`; it reaches no handler either
-  bool is_from_sibling = false; ///< see key_moves.hpp
+  std::size_t event_bytes = 0; ///< that it counts for queued_event_bytes_max
+  bool is_counted = false;     ///< its next turn is among its stored tries
+  bool is_scanned = false;     ///< a timer that `add_due_timers` has found
+  bool lacks_pieces = false;   ///< a large message of a durable engine, whose pieces were lost in a restart
+  bool is_answer = false;      ///< to the question of an object; it reaches no handler
+  question_id question = {};   ///< set if its answer has to be stored, or if it is a notice
+  question_notice notice = {}; ///< about `question`; it reaches no handler either
+  std::optional<call_outcome> outcome = call_outcome::unhandled; ///< if it is refused; see turn_machine::set_outcome
+  time_ms heard_ms = 0; ///< when its caller has last heard that the engine is working; 0: it waits for no such notice
+  bool is_from_sibling = false;                ///< see key_moves.hpp
   std::shared_ptr<const inbound> carrier = {}; ///< in its turn: the message of a sibling in which `in` has come
 
   /// The message that the router has delivered.
@@ -56,7 +58,7 @@ public:
 
   expected<unit> load();
 
-  void add(inbound in);
+  const turn_input& add(inbound in, time_ms now);
 
   /// Adds timers that are due, unless some are queued. `pattern` is a message of the engine to itself.
   expected<unit> add_due_timers(const inbound& pattern, time_ms now);

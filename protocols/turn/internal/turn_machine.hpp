@@ -110,6 +110,10 @@ public:
   void set_unreadable(const error& why);
   void spoil(error why);
 
+  /// Sets the outcome of the turn's request in case the turn is undone. None: the engine's program has not said.
+  /// Otherwise it is `unhandled` if the turn has lacked room, and `failed` for any other error.
+  void set_outcome(std::optional<call_outcome> outcome);
+
   /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
   expected<unit> drop_holdings(const identity& holder);
 
@@ -145,6 +149,7 @@ private:
     error spoiled;
     std::optional<fault_body> given_up; ///< why its input is kept as a given-up message
     std::size_t object = 0;             ///< the tag of the object whose wait it has ended
+    bool has_outcome = false;           ///< the host has set that of its input
     bool is_start = false;              ///< it constructs the engine
     bool has_new_key = false;           ///< its request is the first with its idempotency key
     bool lacks_room = false;            ///< in the outbox
@@ -216,8 +221,10 @@ private:
   expected<unit> take_given_up(stored_given_up kept, bool sends_again);
   void forget(const post& p);
   void discard(std::vector<turn_effect> outputs);
-  post refusal_for(const envelope& request, const error& why) const;
-  void refuse(const inbound& in, const error& why);
+  post refusal_for(const envelope& request, const error& why,
+                   std::optional<call_outcome> = call_outcome::unhandled) const;
+  void refuse(const inbound& in, const error& why, std::optional<call_outcome> = call_outcome::unhandled);
+  void tell_of_work();
   void sweep_keys();
   void submit();
   void audit() const;
@@ -277,7 +284,7 @@ private:
   bool may_have_news_ = false;         ///< for such a notice
 
   suspect suspect_ = suspect::none;
-  time_ms suspect_ms_ = 0, woken_ms_ = 0, keys_swept_ms_ = 0;
+  time_ms suspect_ms_ = 0, woken_ms_ = 0, keys_swept_ms_ = 0, notices_ms_ = UINT64_MAX;
 };
 
 } // namespace hanse::internal

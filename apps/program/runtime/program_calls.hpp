@@ -1,0 +1,81 @@
+// The calls to a plain engine in a program. They wait here while the program does not read, and their callers hear that
+// the engine is working. docs/reference/clients.md describes the lines.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine/internal/sender_numbers.hpp"
+#include "hanse/protocols/routing/open_calls.hpp"
+
+#include <nlohmann/json_fwd.hpp>
+
+#include <deque>
+
+namespace hanse::app {
+
+inline constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls of the program, and of one node to it
+inline constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
+
+/// Thread-safe. No function waits for the program, so the router's thread may call `add`.
+class program_calls {
+public:
+  /// `as_msgpack`: the form of the bodies that the program gets.
+  program_calls(const node_core& core, const key_pair& key, bool as_msgpack);
+
+  /// Returns whether `next_line` has calls now, and had none before.
+  bool add(std::vector<inbound> messages);
+
+  /// Returns the next calls for the program. The list is empty if none wait.
+  nlohmann::json next_line();
+  bool has_waiting();
+
+  /// Takes the members "begun", "started" and "answers" of a line. Throws json::exception if a value has another type.
+  /// Errors: `bad_value`.
+  expected<unit> take(const nlohmann::json& line);
+
+  void tick();
+
+  /// The program has gone, or its engine was stopped.
+  void end();
+  bool has_ended() const noexcept { return has_ended_; }
+
+private:
+  struct program_call : internal::open_call {
+    bool needs_outcome = false;
+    bool is_charged = false; ///< to `open_shares_`
+    bool is_written = false;
+  };
+  struct waiting_call {
+    inbound in;
+    std::uint64_t id = 0; ///< 0: it needs no answer
+    bool is_marked = false;
+  };
+  class step;
+
+  void add_call(step& s, inbound in);
+  expected<unit> take_answer(step& s, const nlohmann::json& item);
+  void take_begun(std::uint64_t count);
+  void take_started(step& s, std::uint64_t id);
+  std::optional<program_call> close(std::uint64_t id);
+  void fail(step& s, program_call call, const fault_body& fault) const;
+
+  caf::actor_system& system_;
+  const services_ptr services_;
+  const std::shared_ptr<post_queue> posts_;
+  const key_pair key_;
+  const identity id_;
+  const bool as_msgpack_;
+  std::atomic<bool> has_ended_ = false;
+
+  std::mutex mutex_; ///< guards the members below
+  std::deque<waiting_call> waiting_;
+  internal::open_calls<program_call> open_;
+  quota<> open_shares_{2 * client_calls_max};                 ///< of the unreliable calls in `open_`
+  std::deque<std::pair<std::uint64_t, std::uint64_t>> marks_; ///< the id of a marked call, and the number for `reach`
+  std::deque<credit_ptr> unbegun_;                            ///< of the last calls without an id that were written
+  std::uint64_t last_id_ = 0, one_way_calls_ = 0;
+  bool reports_begun_ = false;
+  internal::sender_numbers numbers_;
+  time_ms next_tick_ms_ = 0;
+};
+
+} // namespace hanse::app
