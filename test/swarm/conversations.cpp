@@ -95,6 +95,7 @@ public:
     const bool is_slow = below(3) == 0;
     halls_->tell(is_slow ? below(3) : SIZE_MAX);
     is_impaired_ |= is_slow;
+    for (int i = 0; i < 1000 && !is_slow && !halls_->has_begun(); ++i) w.run_for(10);
     watch();
   }
 

@@ -75,7 +75,13 @@ public:
     }
   }
 
-  /// Precondition: all nodes run, and all halls were told.
+  /// Precondition of these two: all nodes run, and all halls were told.
+  bool has_begun() {
+    return std::ranges::all_of(all, [this](const place& hall) {
+      return !takes_part(hall) || done(w_, hanse::progress_of_spread(w_[hall.node], hall.id)).has_begun;
+    });
+  }
+
   bool is_finished() {
     return !has_annex || std::ranges::all_of(all, [this](const place& hall) {
       return !takes_part(hall) || done(w_, hanse::progress_of_spread(w_[hall.node], hall.id)).is_finished;

@@ -113,8 +113,8 @@ public:
   expected<route> decide(route_request request);
   expected<route> route_of(const envelope& message); ///< cached until something changes, if possible
   route_explanation explain(route_request request) const;
-  bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   bool has_domain_policy() const noexcept { return options_.policies.domain.order != nullptr; }
+  bool keeps_order_through_others() const noexcept { return options_.order_through_others; }
   identity host_of(const identity& engine) const { return store_.node_of(engine); }
 
   /// Returns the account that is charged for everything that this node stores for `node`. The account is established if

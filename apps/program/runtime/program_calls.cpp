@@ -98,7 +98,7 @@ json program_calls::next_line() {
     if (call) call->is_written = true;
     if (id == 0) ++one_way_calls_;
     if (id == 0 && reports_begun_) unbegun_.push_back(std::move(in.credit));
-    size += m.body.size() + message_overhead_bytes;
+    size += m.body.size() + internal::message_overhead_bytes;
     calls.push_back(std::move(item));
   }
   return calls;

@@ -4,6 +4,8 @@
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 
+#include <thread>
+
 namespace hanse::app {
 
 using nlohmann::json;
@@ -41,6 +43,17 @@ expected<engine_entry> local_durable_engine(node& host, const std::string& name)
   return e;
 }
 
+/// Engines that have the same change find that out within a round trip, so the answer can say that they have.
+void await_greetings(node& host, const std::vector<engine_entry>& engines) {
+  using namespace std::chrono_literals;
+  const auto is_waiting = [&host](const engine_entry& e) {
+    const auto progress = progress_of_spread(host, e.id, 0);
+    return progress && !progress->has_begun;
+  };
+  for (auto waited = 0ms; waited < 2s && std::ranges::any_of(engines, is_waiting); waited += 20ms)
+    std::this_thread::sleep_for(20ms);
+}
+
 control_result engine_spread(const node_parts& n, control_request& r) {
   const auto shown = r.in.text("engine");
   const auto from_names = r.in.texts("from"), to_names = r.in.texts("to");
@@ -67,6 +80,7 @@ control_result engine_spread(const node_parts& n, control_request& r) {
   for (const auto& e : here)
     if (const auto told = shown.empty() ? spread_keys(host, e.id, from, to) : ok(); !told)
       return error{told.code(), e.name + ": " + told.error().detail};
+  if (shown.empty()) await_greetings(host, here);
   for (const auto& e : here) {
     HANSE_TRY(auto progress, describe_spread(host, e));
     answer["engines"].push_back(std::move(progress));
