@@ -4,6 +4,7 @@
 #pragma once
 
 #include "hanse/actors/node.hpp"
+#include "hanse/protocols/turn/key_change.hpp"
 
 namespace hanse {
 
@@ -97,11 +98,11 @@ expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t n
 /// Erases an object as if it were done, and with its postponed messages. No handler runs. Errors: as above.
 expected<unit> erase_object(node& n, const identity& engine, const std::string& key);
 
-/// Tells an engine that the keys which `engine_for` has spread over the engines `from` now belong to the engines `to`.
-/// When each engine of both lists has been told, the objects move while calls go on. Repeating a change does nothing.
-/// Errors: `engine_down`, `bad_value`, `stale` (the last change has not finished, or has not ended with `from`),
-/// `permission_denied` (the engine subscribes to a topic).
-expected<unit> spread_keys(node& n, const identity& engine, std::vector<identity> from, std::vector<identity> to);
+/// Gives a change to some engines of this node, unless one of them refuses it. When each engine of both lists has it,
+/// the objects move while calls go on. Repeating a change does nothing, but can give up lost engines. Errors:
+/// `engine_down`, `bad_value`, `stale` (the last change has not finished, or has not ended with `from`),
+/// `permission_denied` (an engine subscribes to a topic).
+expected<unit> spread_keys(node& n, const std::vector<identity>& engines, const key_change& change);
 
 /// Lists at most `limit` keys. Errors: `engine_down`.
 expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit = 16);

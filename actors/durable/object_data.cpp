@@ -177,10 +177,16 @@ expected<unit> erase_object(node& n, const identity& engine, const std::string& 
   return internal::change_objects(*n.core(), engine, [key](auto& objects) { return objects.erase(key); });
 }
 
-expected<unit> spread_keys(node& n, const identity& engine, std::vector<identity> from, std::vector<identity> to) {
-  return internal::run_chore(*n.core(), engine, [from = std::move(from), to = std::move(to)](auto& machine) {
-    return machine.moves().change(from, to);
-  });
+expected<unit> spread_keys(node& n, const std::vector<identity>& engines, const key_change& change) {
+  for (const bool only_checks : {true, false})
+    for (const auto& engine : engines) {
+      const auto told = internal::run_chore(*n.core(), engine, [=](internal::turn_machine& machine) -> expected<unit> {
+        HANSE_CHECK(machine.moves().plan(change));
+        return only_checks ? ok() : machine.moves().change(change);
+      });
+      if (!told) return error{told.code(), to_short_string(engine) + ": " + told.error().detail};
+    }
+  return ok();
 }
 
 expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit) {

@@ -47,13 +47,21 @@ expected<unit> key_moves::load() {
   return ok();
 }
 
-expected<unit> key_moves::change(std::vector<identity> from, std::vector<identity> to) {
+expected<key_spread> key_moves::plan(const key_change& wish) const {
   HANSE_TRY(const auto topics, m_.rows.scan(row_key(row_kind::subscription), {}, 1));
   if (!topics.empty())
     return error{errc::permission_denied, "the engine subscribes to a topic, so an object that moves could get an "
                                           "event twice; let another engine subscribe and send the messages"};
-  HANSE_TRY(const auto next, next_spread(spread_, engine_, std::move(from), std::move(to)));
-  if (spread_ && next.name() == name_) return ok();
+  HANSE_TRY(auto next, next_spread(spread_, engine_, wish));
+  HANSE_TRY(const auto objects, m_.rows.scan(row_key(row_kind::object), {}, 1));
+  if (next.at == spread_stage::greeting && !objects.empty() && !std::ranges::binary_search(next.from, engine_))
+    return error{errc::bad_value, "the engine has objects; add it to the engines that have the keys"};
+  return next;
+}
+
+expected<unit> key_moves::change(const key_change& wish) {
+  HANSE_TRY(const auto next, plan(wish));
+  if (spread_ && next.name() == name_ && next.lost == spread_->lost) return ok();
   HANSE_CHECK(write_spread(m_.state, next));
   return load();
 }
@@ -277,7 +285,9 @@ expected<unit> key_moves::take_word(const envelope& message, const sibling_messa
 /// A change must not begin before all that this engine has passed on for the last one has arrived. Later messages take
 /// another way, and would overtake it.
 bool key_moves::is_ready() const {
-  const auto is_behind = [this](const identity& sibling) { return m_.outbox.has_sibling_messages_to(sibling); };
+  const auto is_behind = [this](const identity& sibling) {
+    return !spread_->is_lost(sibling) && m_.outbox.has_sibling_messages_to(sibling);
+  };
   return spread_->at != spread_stage::greeting || std::ranges::none_of(spread_->from, is_behind);
 }
 
@@ -316,7 +326,7 @@ expected<unit> key_moves::claim(const identity& from, std::string_view key) {
 
 expected<bool> key_moves::is_idle(std::string_view key) const {
   HANSE_TRY(const auto is_asking, m_.packer.has_conversation(key));
-  return !is_asking && !m_.outbox.has_calls_of(object_tag(key));
+  return !is_asking && !m_.outbox.has_calls_of(key);
 }
 
 /// The next engine cannot sign in the name of this one, and sends answers only through the engines that it knows.
@@ -334,7 +344,8 @@ expected<unit> key_moves::take_claim(const identity& from, std::string_view key)
   HANSE_TRY(const auto mark, read_key_mark(m_.rows, key));
   const bool is_new = packed && packed->born == 0 && packed->waiting.empty();
   const auto can_leave = [this](const carried_message& m) { return may_leave(m.in); };
-  if (!packed || (!may_move && (mark || !is_new)) || !std::ranges::all_of(packed->promised, can_leave) ||
+  const bool has_sent_nothing = is_new && !mark && spread_->at >= spread_stage::offered; // or the sweep had marked it
+  if (!packed || (!may_move && !has_sent_nothing) || !std::ranges::all_of(packed->promised, can_leave) ||
       !std::ranges::all_of(packed->waiting, can_leave)) {
     tell(from, sibling_word::stays, key);
     return write_key_mark(m_.state, {std::string{key}, key_mark::kind::kept, from});
@@ -436,17 +447,29 @@ bool key_moves::is_congested(const identity& sibling) const {
   return m_.outbox.count_to(sibling) >= congested_lane_size;
 }
 
+/// An object without a row counts while its messages are undelivered.
+expected<std::optional<std::string>> key_moves::next_key_to_sweep() const {
+  auto key = m_.outbox.next_sender(swept_);
+  HANSE_TRY(const auto next, m_.rows.scan(row_key(row_kind::object), row_key(row_kind::object, swept_), 1));
+  for (const auto& [row, value] : next)
+    if (auto stored = row.substr(1, row.find('\0') - 1); !key || stored < *key) key = std::move(stored);
+  return key;
+}
+
 expected<unit> key_moves::offer_next_objects() {
   sweep_ms_ = now() + 1;
   for (std::size_t count = 0; count < keys_swept_at_once; ++count) {
-    HANSE_TRY(const auto next, m_.rows.scan(row_key(row_kind::object), row_key(row_kind::object, swept_), 1));
-    if (next.empty()) {
+    HANSE_TRY(const auto next, next_key_to_sweep());
+    if (!next && m_.outbox.has_loaded_calls()) { // any key may have sent them, so each must still be claimed
+      sweep_ms_ = now() + sweep_pause_min_ms;
+      break;
+    }
+    if (!next) {
       for (const auto& sibling : spread_->others(engine_)) tell(sibling, sibling_word::offered_all);
       HANSE_CHECK(reach(spread_stage::offered));
       return check_finished();
     }
-    const auto& row = next.front().first;
-    const auto key = row.substr(1, row.find('\0') - 1);
+    const auto& key = *next;
     const auto owner = rendezvous(key, spread_->to);
     if (owner != engine_ && is_congested(owner)) {
       sweep_ms_ = now() + congested_pause_ms;
@@ -463,6 +486,7 @@ expected<unit> key_moves::offer_next_objects() {
 expected<unit> key_moves::offer_again() {
   HANSE_TRY(const auto marks, scan_key_marks(m_.rows, swept_, keys_swept_at_once));
   for (const auto& [key, is, other] : marks) {
+    if (spread_->is_lost(other)) HANSE_CHECK(take_object(key, {}, 0));
     if (is != key_mark::kind::kept || is_congested(other) || m_.outbox.is_failing(other)) continue;
     HANSE_TRY(const auto may_move, is_idle(key));
     if (may_move) tell(other, sibling_word::offer, key);

@@ -9,7 +9,8 @@ namespace {
 
 constexpr auto spread_fields = [](auto& s, const auto& f) {
   f(list_of(s.from, spread_engines_max), list_of(s.to, spread_engines_max), field(s.at, key_spread::stage::finished),
-    list_of(s.unfinished, 2 * spread_engines_max), list_of(s.siblings, codec_tokens_max), s.earlier);
+    list_of(s.unfinished, 2 * spread_engines_max), list_of(s.siblings, codec_tokens_max), s.earlier,
+    list_of(s.lost, spread_engines_max));
 };
 
 std::string key_mark_row(std::string_view key) {
@@ -44,30 +45,42 @@ digest key_spread::name() const {
 
 std::vector<identity> key_spread::others(const identity& self) const {
   auto all = united(from, to);
-  std::erase(all, self);
+  std::erase_if(all, [&](const identity& engine) { return engine == self || is_lost(engine); });
   return all;
 }
 
 expected<key_spread> next_spread(const std::optional<key_spread>& present, const identity& self,
-                                 std::vector<identity> from, std::vector<identity> to) {
-  key_spread next{united(std::move(from), {}), united(std::move(to), {})};
+                                 const key_change& wish) {
+  key_spread next{.from = united(wish.from, {}), .to = united(wish.to, {}), .lost = united(wish.lost, {})};
   const auto has_self = [&self](const std::vector<identity>& list) { return std::ranges::binary_search(list, self); };
   for (const auto* list : {&next.from, &next.to})
     if (list->empty() || list->size() > spread_engines_max || std::ranges::count(*list, identity{}) > 0)
       return error{errc::bad_value, "each list has 1 to " + std::to_string(spread_engines_max) + " engines"};
+  if (next.from.size() != wish.from.size() || next.to.size() != wish.to.size())
+    return error{errc::bad_value, "a list names an engine twice"};
+  for (const auto& engine : next.lost)
+    if (engine == self || std::ranges::count(next.from, engine) == 0 || std::ranges::count(next.to, engine) != 0)
+      return error{errc::bad_value, to_short_string(engine) +
+                                        " cannot be given up: a lost engine runs nowhere, has keys, and gets none"};
   if (!has_self(next.from) && !has_self(next.to)) return error{errc::bad_value, "the engine is in neither list"};
   next.unfinished = next.siblings = next.others(self);
   if (!present) return next;
-  if (present->name() == next.name()) return *present;
+  if (present->name() == next.name()) {
+    auto same = *present;
+    same.lost = united(same.lost, next.lost);
+    std::erase_if(same.unfinished, [&same](const identity& engine) { return same.is_lost(engine); });
+    return same;
+  }
   const bool has_begun = present->at != key_spread::stage::greeting;
   if (has_begun && present->at != key_spread::stage::finished)
     return error{errc::stale, "keys are still moving for the last change; wait until that has finished"};
   const auto& owners = has_begun ? present->to : present->from;
-  const bool is_first = !has_begun && present->earlier == digest{};
+  const bool is_first = present->siblings.empty() || (!has_begun && present->earlier == digest{});
   if (!is_first && owners != next.from && (has_self(owners) || has_self(next.from))) {
     std::string names;
     for (const auto& engine : owners) names += ' ' + to_string(engine);
-    return error{errc::stale, "a change begins with the engines that have the keys now, which are" + names};
+    return error{errc::stale, "a change begins with the engines that have the keys now, which are" + names +
+                                  "; name a lost one also as lost"};
   }
   if (!is_first) next.siblings = united(next.siblings, present->siblings);
   next.earlier = has_begun ? present->name() : present->earlier;

@@ -662,7 +662,7 @@ void turn_machine::send_first(post message, std::string_view key) {
   send(std::move(message));
   if (!check_turn()) return;
   std::rotate(turn_->outputs.begin(), turn_->outputs.end() - 1, turn_->outputs.end());
-  turn_->object = object_tag(key);
+  turn_->key = key;
 }
 
 void turn_machine::defer(turn_action action) {
@@ -822,8 +822,8 @@ void turn_machine::fit_promised_answers(std::vector<const post*> others) {
 void turn_machine::end_turn() {
   assert_that(turn_.has_value(), "only an open turn ends");
   auto caused_by = cause();
-  const auto key = turn_->outputs.empty() ? std::nullopt : objects_.key_of_turn();
-  caused_by.object = key ? object_tag(*key) : turn_->object;
+  if (!turn_->outputs.empty()) caused_by.key = objects_.key_of_turn();
+  if (!caused_by.key) caused_by.key = turn_->key;
   auto ended = *std::exchange(turn_, std::nullopt);
   const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
   objects_.end_turn();

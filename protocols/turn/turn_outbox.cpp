@@ -92,9 +92,12 @@ expected<unit> turn_outbox::load() {
       const auto number = p.message.id;
       HANSE_TRY(const auto cause, rows_.get(cause_key(number)));
       HANSE_TRY(const auto node, cause.empty() ? identity{} : identity::decode_unchecked(cause));
-      insert(std::move(p), {.node = {node, limits_.unsent_bytes.is_established(node)}, .object = any_object});
-      unsent_.at(number).may_be_handled = true;
-      unsent_.at(number).has_cause_row = !cause.empty();
+      insert(std::move(p), {.node = {node, limits_.unsent_bytes.is_established(node)}});
+      auto& u = unsent_.at(number);
+      u.may_be_handled = true;
+      u.has_cause_row = !cause.empty();
+      u.is_loaded_call = u.is_numbered && !u.is_for_sibling;
+      loaded_calls_ += u.is_loaded_call ? 1 : 0;
       wait(number, 0);
     }
     if (stored.size() < rows_loaded_at_once) return ok();
@@ -190,8 +193,12 @@ void turn_outbox::insert(post message, const turn_cause& cause) {
       if (notice_in(e, call->header) == question_notice::recall) u.part = {e.destination, question, role::recall};
       if (!question) u.part.reset();
     }
-  if (u.is_numbered) u.object = u.is_for_sibling ? tag_of_sibling(e.destination) : cause.object;
-  if (u.object != 0) ++senders_[u.object];
+  if (u.is_for_sibling) {
+    ++l.sibling_messages;
+  } else if (u.is_numbered && cause.key) {
+    u.sender = senders_.try_emplace(*cause.key).first;
+    ++(*u.sender)->second;
+  }
   if (u.part) parts_[*u.part] = number;
   pay_for(u, cause);
 }
@@ -242,8 +249,10 @@ void turn_outbox::erase(std::uint64_t number) {
   const auto& to = gone.message.message.destination;
   give_back(gone);
   forget_part(gone);
-  if (gone.object != 0 && --senders_.at(gone.object) == 0) senders_.erase(gone.object);
+  if (gone.sender && --(*gone.sender)->second == 0) senders_.erase(*gone.sender);
+  loaded_calls_ -= gone.is_loaded_call ? 1 : 0;
   auto& l = lanes_.at(to);
+  l.sibling_messages -= gone.is_for_sibling ? 1 : 0;
   l.calls.erase(number);
   if (--l.size != 0) return;
   if (l.retry_ms) retries_.erase({*l.retry_ms, to});
@@ -298,6 +307,16 @@ bool turn_outbox::is_failing(const identity& destination) const {
 std::size_t turn_outbox::count_to(const identity& destination) const {
   const auto found = lanes_.find(destination);
   return found == lanes_.end() ? 0 : found->second.size;
+}
+
+bool turn_outbox::has_sibling_messages_to(const identity& sibling) const {
+  const auto found = lanes_.find(sibling);
+  return found != lanes_.end() && found->second.sibling_messages != 0;
+}
+
+std::optional<std::string> turn_outbox::next_sender(std::string_view from) const {
+  const auto found = senders_.lower_bound(from);
+  return found == senders_.end() ? std::nullopt : std::optional{found->first};
 }
 
 bool turn_outbox::has_answer(const identity& asker, const question_id& question) const {
@@ -514,6 +533,7 @@ std::vector<post> turn_outbox::clear() {
   open_requests_.clear();
   parts_.clear();
   senders_.clear();
+  loaded_calls_ = 0;
   return all;
 }
 

@@ -44,6 +44,7 @@ CAF_ADD_ATOM(box_office_types, box_office, glance_atom)
 CAF_ADD_ATOM(box_office_types, box_office, watch_atom)
 CAF_ADD_ATOM(box_office_types, box_office, watched_atom)
 CAF_ADD_ATOM(box_office_types, box_office, patrol_atom)
+CAF_ADD_ATOM(box_office_types, box_office, usher_atom)
 CAF_END_TYPE_ID_BLOCK(box_office_types)
 
 namespace box_office {
@@ -53,10 +54,12 @@ using hall_actor = caf::typed_actor<
     caf::result<void>(unlock_atom, std::string, std::uint64_t), caf::result<void>(stand_atom),
     caf::result<void>(store_atom, std::string, std::uint32_t), caf::result<void>(note_atom, std::string, std::uint64_t),
     caf::result<void>(sweep_atom, std::string), caf::result<void>(glance_atom, std::string, std::uint64_t),
-    caf::result<std::uint64_t>(watch_atom, std::string, std::uint32_t), caf::result<void>(patrol_atom, std::string)>;
+    caf::result<std::uint64_t>(watch_atom, std::string, std::uint32_t), caf::result<void>(patrol_atom, std::string),
+    caf::result<void>(usher_atom, std::string, hanse::identity, std::uint64_t)>;
 using desk_actor =
     caf::typed_actor<caf::result<void>(visit_atom, std::string, plan), caf::result<void>(store_atom, std::string, plan),
-                     caf::result<void>(note_atom, plan), caf::result<void>(note_atom, std::string, plan)>;
+                     caf::result<void>(note_atom, plan), caf::result<void>(note_atom, std::string, plan),
+                     caf::result<void>(usher_atom, std::string, std::uint64_t)>;
 
 } // namespace box_office
 
@@ -88,8 +91,8 @@ struct seat {
 
 class hall {
 public:
-  hall(hall_actor::pointer, hanse::durable_context context, outside* world)
-      : context_(std::move(context)), world_(world) {}
+  hall(hall_actor::pointer self, hanse::durable_context context, outside* world)
+      : self_(self), context_(std::move(context)), world_(world) {}
 
   hall_actor::behavior_type make_behavior() {
     context_.hold_failed_objects();
@@ -130,6 +133,10 @@ public:
           s->watchers.at(number).send(number);
           s->watchers.erase(number);
         },
+        [this](object& s, usher_atom, const hanse::identity& desk, std::uint64_t number) {
+          hanse::compat::send(self_, context_.remote<desk_actor>(desk, {.reliable = true}), usher_atom_v,
+                              std::string{s.key()}, number);
+        },
         [this](object& s, patrol_atom) {
           if (s->holder == 0) patrol(s);
           s->holder = 1;
@@ -155,6 +162,7 @@ private:
     context_.store().put(key, context_.store().get<std::int64_t>(key, 0) + 1);
   }
 
+  hall_actor::pointer self_;
   hanse::durable_context context_;
   outside* world_;
 };
@@ -197,6 +205,11 @@ public:
               .then(stand_atom_v);
         },
         [](object& v, stand_atom, const outcomes&) { v.done(); },
+        [this](usher_atom, const std::string& usher, std::uint64_t number) {
+          if (number < context_.store().get<std::uint64_t>(usher, 0))
+            context_.store().put("ushered late", std::int64_t{1});
+          context_.store().put(usher, number);
+        },
         [this](note_atom, const plan& p) {
           if (!book_note(p)) return;
           hanse::compat::send(self_, context_.remote<hall_actor>(p.hall, {.reliable = true}), note_atom_v, p.seat,

@@ -88,15 +88,33 @@ public:
 
   /// The keys get other halls. Sometimes the operator is slow to tell them all.
   void spread() {
-    repair();
-    const auto next = halls_->draw_list(random);
-    if (halls_->drops_hall(next) || !halls_->is_finished()) settle();
-    halls_->begin_change(next);
+    halls_->begin_change(next_list());
     const bool is_slow = below(3) == 0;
     halls_->tell(is_slow ? below(3) : SIZE_MAX);
     is_impaired_ |= is_slow;
     for (int i = 0; i < 1000 && !is_slow && !halls_->has_begun(); ++i) w.run_for(10);
     watch();
+  }
+
+  /// Objects without a state send to the desk, which is away, before and after their keys get other halls.
+  void ushers() {
+    const auto next = next_list();
+    w.crash("desk");
+    std::vector<std::string> keys;
+    while (keys.size() < 4) keys.push_back("usher " + std::to_string(next_number_++));
+    const auto fails_to_send = [this](const std::string& key) {
+      return !w.ask<void>(handle<hall_actor>(entry_for(key)), usher_atom_v, key, id("desk"), next_number_++);
+    };
+    std::erase_if(keys, fails_to_send);
+    if (below(2) == 0) w.crash(any_hall_node());
+    halls_->begin_change(next);
+    halls_->tell();
+    w.run_for(5000);
+    std::erase_if(keys, fails_to_send);
+    w.crash(any_hall_node());
+    w.restart("desk");
+    w.run_for(10'000);
+    is_impaired_ = true;
   }
 
   /// Callers that are not durable get promises, which timers keep. Each answer is the number of its watch.
@@ -389,7 +407,15 @@ private:
     holds(outcome != errc::in_doubt || may_be_silent(o), "only a silent engine leaves a question in doubt");
   }
 
+  std::vector<hanse::identity> next_list() {
+    repair();
+    auto next = halls_->draw_list(random);
+    if (halls_->drops_hall(next) || !halls_->is_finished()) settle();
+    return next;
+  }
+
   void judge_notes(const ledger& at_hall, const ledger& at_desk) {
+    w.expect(!at_desk.contains("ushered late"), "what an object sends keeps its order when its key moves");
     for (std::uint64_t number = 1; number < next_number_; ++number) {
       w.expect(count(at_hall, "noted late/", number) == 0, "the messages of a key keep their order");
       w.expect(count(at_hall, "noted/", number) == count(at_desk, "sent/", number), "a message outlasts an outage");
@@ -436,24 +462,16 @@ struct feature {
   void (theatre::*perform)();
 };
 
-constexpr std::array<feature, 18> features{{
-    {"visit", 1000, &theatre::visit},
-    {"end_wait", 400, &theatre::end_wait},
-    {"crash", 400, &theatre::crash},
-    {"partition", 300, &theatre::partition},
-    {"move", 250, &theatre::move},
-    {"spread", 500, &theatre::spread},
-    {"watch", 300, &theatre::watch},
-    {"patrol", 200, &theatre::patrol},
-    {"outage", 400, &theatre::outage},
-    {"misfit", 200, &theatre::misfit},
-    {"impatience", 100, &theatre::impatience},
-    {"notes", 400, &theatre::notes},
-    {"quorum_note", 300, &theatre::quorum_note},
-    {"overfill", 150, &theatre::overfill},
-    {"ghosts", 150, &theatre::ghosts},
-    {"restore", 300, &theatre::restore},
-    {"glance", 200, &theatre::glance},
+constexpr std::array<feature, 19> features{{
+    {"visit", 1000, &theatre::visit},      {"end_wait", 400, &theatre::end_wait},
+    {"crash", 400, &theatre::crash},       {"partition", 300, &theatre::partition},
+    {"move", 250, &theatre::move},         {"spread", 500, &theatre::spread},
+    {"ushers", 150, &theatre::ushers},     {"watch", 300, &theatre::watch},
+    {"patrol", 200, &theatre::patrol},     {"outage", 400, &theatre::outage},
+    {"misfit", 200, &theatre::misfit},     {"impatience", 100, &theatre::impatience},
+    {"notes", 400, &theatre::notes},       {"quorum_note", 300, &theatre::quorum_note},
+    {"overfill", 150, &theatre::overfill}, {"ghosts", 150, &theatre::ghosts},
+    {"restore", 300, &theatre::restore},   {"glance", 200, &theatre::glance},
     {"rush", 80, &theatre::rush},
 }};
 

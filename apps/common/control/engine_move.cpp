@@ -15,8 +15,8 @@ expected<unit> copy_engine_data(const node_asker& from, const node_asker& to, co
     if (is_unknown_to_node(written))
       return error{errc::unsupported_version, "the other node cannot store the data of engines; upgrade it"};
     if (!written && written.error().detail.starts_with("a row is not one")) // as a node of 0.5 says
-      return error{errc::unsupported_version, "the other node would not keep the order of the messages that wait in "
-                                              "line, or behind a failed turn; upgrade it"};
+      return error{errc::unsupported_version, "the other node cannot keep messages that wait in line or behind a "
+                                              "failed turn, nor keys that engines share; upgrade it"};
     HANSE_CHECK(written);
   }
 }

@@ -43,6 +43,7 @@ void add_spread_command(CLI::App& engine, command_context& context) {
   auto* from =
       spread.add<names>("--from", "from", "The engines that have the keys: local names, NODE/ENGINE or identities");
   auto* to = spread.add<names>("--to", "to", "The engines that shall have the keys");
+  spread.add<names>("--lost", "lost", "Engines of --from that are gone for good; their keys begin again")->needs(from);
   from->needs(to)->excludes(shown);
   to->needs(from);
 }

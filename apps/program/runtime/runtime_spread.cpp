@@ -56,13 +56,14 @@ void await_greetings(node& host, const std::vector<engine_entry>& engines) {
 
 control_result engine_spread(const node_parts& n, control_request& r) {
   const auto shown = r.in.text("engine");
-  const auto from_names = r.in.texts("from"), to_names = r.in.texts("to");
+  const auto from_names = r.in.texts("from"), to_names = r.in.texts("to"), lost_names = r.in.texts("lost");
   if (shown.empty() == (from_names.empty() && to_names.empty()))
     r.in.problem("engine", "give either this, or from and to");
   HANSE_CHECK(r.check());
   auto& host = *n.node;
   HANSE_TRY(const auto from, sharing_engines(n, from_names));
   HANSE_TRY(const auto to, sharing_engines(n, to_names));
+  HANSE_TRY(const auto lost, sharing_engines(n, lost_names));
   std::set<identity> all{from.begin(), from.end()};
   all.insert(to.begin(), to.end());
   json answer{{"engines", json::array()}, {"elsewhere", json::array()}};
@@ -74,13 +75,15 @@ control_result engine_spread(const node_parts& n, control_request& r) {
     auto e = local_durable_engine(host, to_string(id));
     if (!e && e.code() != errc::not_found) return e.error();
     if (e) here.push_back(*std::move(e));
-    if (!e) answer["elsewhere"].push_back(id);
+    if (!e && std::ranges::count(lost, id) == 0) answer["elsewhere"].push_back(id);
   }
   if (here.empty()) return error{errc::not_found, "none of these engines runs on this node; see `hanse engines`"};
-  for (const auto& e : here)
-    if (const auto told = shown.empty() ? spread_keys(host, e.id, from, to) : ok(); !told)
-      return error{told.code(), e.name + ": " + told.error().detail};
-  if (shown.empty()) await_greetings(host, here);
+  if (shown.empty()) {
+    std::vector<identity> ids;
+    for (const auto& e : here) ids.push_back(e.id);
+    HANSE_CHECK(spread_keys(host, ids, {from, to, lost}));
+    await_greetings(host, here);
+  }
   for (const auto& e : here) {
     HANSE_TRY(auto progress, describe_spread(host, e));
     answer["engines"].push_back(std::move(progress));

@@ -47,8 +47,10 @@ public:
 
   // --- for operators ---
 
-  /// Errors: those of `next_spread`, and `permission_denied` if the engine subscribes to a topic.
-  expected<unit> change(std::vector<identity> from, std::vector<identity> to);
+  /// Returns what `change` would store. Errors: those of `next_spread`, `permission_denied` if the engine subscribes to
+  /// a topic, and `bad_value` if it has objects but is not among the engines that have the keys.
+  expected<key_spread> plan(const key_change& wish) const;
+  expected<unit> change(const key_change& wish);
 
   const std::optional<key_spread>& spread() const noexcept { return spread_; }
   const std::set<identity>& unheard() const noexcept { return unheard_; } ///< they have not said that they have it
@@ -135,6 +137,7 @@ private:
   expected<std::optional<inbound>> take_carried(const identity& from, std::string key, byte_view wire, time_ms behind);
   expected<unit> take_answer(byte_view wire);
 
+  expected<std::optional<std::string>> next_key_to_sweep() const;
   expected<unit> offer_next_objects();
   expected<unit> offer_again();
   bool is_congested(const identity& sibling) const;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "hanse/protocols/turn/internal/engine_state.hpp"
+#include "hanse/protocols/turn/key_change.hpp"
 #include "hanse/protocols/wire/call_header.hpp"
 
 namespace hanse::internal {
@@ -27,17 +28,19 @@ struct key_spread {
   std::vector<identity> unfinished = {}; ///< the other engines that have not offered all their keys
   std::vector<identity> siblings = {};   ///< the other engines of this change and of all earlier ones
   digest earlier = {};                   ///< the name of the change before
+  std::vector<identity> lost = {};
 
   digest name() const;
+  bool is_lost(const identity& engine) const { return std::ranges::binary_search(lost, engine); }
 
-  /// Returns the engines of both lists without `self`.
+  /// Returns the engines of both lists without `self` and the lost ones.
   std::vector<identity> others(const identity& self) const;
 };
 
 /// Returns what an engine has after it has been told of a change. Errors: `bad_value`, and `stale` if the change cannot
 /// follow the one that the engine has.
 expected<key_spread> next_spread(const std::optional<key_spread>& present, const identity& self,
-                                 std::vector<identity> from, std::vector<identity> to);
+                                 const key_change& wish);
 
 struct key_mark {
   /// The numbers are stored.

@@ -147,13 +147,13 @@ private:
     std::vector<turn_effect> outputs;
     errc result = errc::none;
     error spoiled;
-    std::optional<fault_body> given_up; ///< why its input is kept as a given-up message
-    std::size_t object = 0;             ///< the tag of the object whose wait it has ended
-    bool has_outcome = false;           ///< the host has set that of its input
-    bool is_start = false;              ///< it constructs the engine
-    bool has_new_key = false;           ///< its request is the first with its idempotency key
-    bool lacks_room = false;            ///< in the outbox
-    bool is_asker_full = false;         ///< the answer to its stored request alone has no room
+    std::optional<fault_body> given_up;  ///< why its input is kept as a given-up message
+    std::optional<std::string> key = {}; ///< of the object whose wait it has ended
+    bool has_outcome = false;            ///< the host has set that of its input
+    bool is_start = false;               ///< it constructs the engine
+    bool has_new_key = false;            ///< its request is the first with its idempotency key
+    bool lacks_room = false;             ///< in the outbox
+    bool is_asker_full = false;          ///< the answer to its stored request alone has no room
     bool is_skipped = false;
   };
 

@@ -42,16 +42,11 @@ bool may_pass(errc code);
 /// The largest body of a reliable message, which is smaller under a small bound on memory.
 std::size_t unsent_size_max(const capacity& limits);
 
-/// Stands for the key of an object. Keys may share one.
-inline std::size_t object_tag(std::string_view key) {
-  return std::hash<std::string_view>{}(key) | 2;
-}
-
 /// Who has caused the messages of a turn.
 struct turn_cause {
-  identity payer = {};    ///< the sender whose share of the reserve they may use, if any
-  account node = {};      ///< none: this node
-  std::size_t object = 0; ///< the tag of the object that sends them, if any
+  identity payer = {};                 ///< the sender whose share of the reserve they may use, if any
+  account node = {};                   ///< none: this node
+  std::optional<std::string> key = {}; ///< of the object that sends them
 };
 
 /// A message that is not sent again.
@@ -104,9 +99,16 @@ public:
   bool has_answer(const identity& asker, const question_id& question) const;
   std::size_t count_to(const identity& destination) const;
 
-  /// Whether calls or notices of the object with this tag may be undelivered. After a start, those of any object count.
-  bool has_calls_of(std::size_t object) const { return senders_.contains(object) || senders_.contains(any_object); }
-  bool has_sibling_messages_to(const identity& sibling) const { return senders_.contains(tag_of_sibling(sibling)); }
+  bool has_sibling_messages_to(const identity& sibling) const;
+
+  /// Whether calls or notices from before the start are undelivered. The disk does not say which objects sent them.
+  bool has_loaded_calls() const noexcept { return loaded_calls_ != 0; }
+
+  /// Whether calls or notices of this object may be undelivered.
+  bool has_calls_of(std::string_view key) const { return senders_.contains(key) || has_loaded_calls(); }
+
+  /// Returns the first key, starting at `from`, whose object has sent an undelivered call since the start.
+  std::optional<std::string> next_sender(std::string_view from) const;
 
   /// Sends a question no more, and frees its room. Returns whether it may have arrived. If it turns out later that it
   /// has not, it ends with `withdrawal`. Errors: those of the disk.
@@ -137,8 +139,7 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
-  static constexpr std::size_t any_object = 1; ///< the tag of loaded messages
-  static std::size_t tag_of_sibling(const identity& sibling) { return object_tag(as_text(sibling.wire())); }
+  using call_counts = std::map<std::string, std::size_t, std::less<>>;
 
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
   enum class role : std::uint8_t { question, answer, recall };
@@ -171,8 +172,9 @@ private:
     bool is_dropped = false;      ///< by an operator
     bool has_cause_row = false;
     bool is_for_sibling = false; ///< it may have the only copy of an object
-    std::size_t object = 0;      ///< its tag in `senders_`
-    bool is_needless = false;    ///< a recall whose question has never arrived
+    bool is_loaded_call = false;
+    std::optional<call_counts::iterator> sender = {};
+    bool is_needless = false; ///< a recall whose question has never arrived
     /// A placeholder remains the question until the last copy of that has an outcome.
     std::optional<question_part> part = {};
   };
@@ -184,7 +186,7 @@ private:
   struct lane {
     std::set<std::uint64_t> calls; ///< all but answers
     std::set<std::uint64_t> waiting;
-    std::size_t size = 0, window_bytes = 0;
+    std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
     std::size_t successes = 0; ///< since the last failure; each lets one more small message into the window
     std::size_t given_up = 0;  ///< until that has committed, later messages must not overtake these
     time_ms pause_ms = 0;      ///< 0 unless the last outcome was a failure that may pass
@@ -220,8 +222,8 @@ private:
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
   std::map<question_part, std::uint64_t> parts_; ///< their numbers
   std::map<identity, caused_calls> caused_;      ///< by node
-  std::map<std::size_t, std::size_t>
-      senders_; ///< the number of numbered messages, by the tag of their object or sibling
+  call_counts senders_;                          ///< by the key of the object that has sent them
+  std::size_t loaded_calls_ = 0;
   quota<> outbox_shares_, reserve_;
 };
 
