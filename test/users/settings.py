@@ -234,6 +234,11 @@ class Settings(Lab):
                 run(*at(node, "send", echo, "--protocol", "echo/1.0", "--body", "-"), input=json.dumps([text]).encode())
             until(lambda node=node: "queue_full" in answer(*at(node, "counters"))["drops"])
 
+    @shows("order_through_others")
+    def test_the_order_through_other_nodes(self):
+        self.start("replica", order_through_others=False)
+        self.assert_no_start("order_through_others", order_through_others="never")
+
     @shows("relay.forwards", "relay.through", "relay.bytes_per_minute", "relay.bytes_per_minute_in_all")
     def test_relays(self):
         for limit in ("bytes_per_minute", "bytes_per_minute_in_all"):

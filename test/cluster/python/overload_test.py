@@ -91,24 +91,20 @@ class Overload(NodeTest):
                 lines.readline()
         return lines
 
-    async def test_a_program_reads_from_its_node_while_a_handler_blocks(self):
-        node = await self.start()
-        inlet, kept = (await node._link.connection()).inlet, []
+    async def test_calls_wait_at_the_node_while_a_handler_blocks_the_program(self):
+        node, kept = await self.start(), []
 
         class Mill:
             def grind(self, caller):
-                deadline = time.monotonic() + 9  # the node waits for 10 s
-                while inlet._kept_bytes < 1_000_000 and time.monotonic() < deadline:
-                    time.sleep(0.02)
-                kept.append(inlet._kept_bytes >= 1_000_000)
+                time.sleep(11)  # a node waits for 10 s for a program that has no engine
 
             def note(self, caller, number, text):
                 kept.append(number)
 
         self.send_together(await node.engine("mill/1.0")(Mill),
                             [{"id": 1, "body": ["grind"]}, *({"id": 2 + n, "body": ["note", n, "x" * 30_000]} for n in range(30))])
-        await wait_for(lambda: len(kept) == 31)
-        self.assertEqual(kept, [True, *range(30)])
+        await wait_for(lambda: len(kept) == 30)
+        self.assertEqual(kept, list(range(30)))
 
     async def test_the_answer_of_a_slow_handler_leaves_before_the_next_handler_runs(self):
         answers = []
@@ -125,17 +121,15 @@ class Overload(NodeTest):
         await wait_for(lambda: answers)
         self.assertEqual(answers, [{"id": 1, "body": []}])
 
-    async def test_one_way_messages_wait_for_a_task_and_are_lost_if_too_many_wait(self):
-        self.enterContext(unittest.mock.patch.multiple(hanse.tasks, ONE_WAY_TASKS_MAX=3, WAITING_BYTES_MAX=5 * hanse.tasks.WAITING_BYTES_EACH))
+    async def test_one_way_messages_wait_for_a_task(self):
+        self.enterContext(unittest.mock.patch.object(hanse.tasks, "ONE_WAY_TASKS_MAX", 3))
         held = Held()
         engine = await (await self.start()).engine("held/1.0")(held)
-        with self.assertLogs("hanse") as logged:
-            self.send_together(engine, [{"body": ["work"]}] * 10 + [{"id": 1, "body": ["work"]}])
-            await wait_for(lambda: held.handled >= 4 and logged.output)
-            self.assertEqual(held.handled, 3 + 1)
-            held.go_on.set()
-            await wait_for(lambda: held.handled == 3 + 1 + 5)
-        self.assertIn("has lost 2 one-way messages", logged.output[-1])
+        self.send_together(engine, [{"body": ["work"]}] * 10 + [{"id": 1, "body": ["work"]}])
+        await wait_for(lambda: held.handled >= 4)
+        self.assertEqual(held.handled, 3 + 1)
+        held.go_on.set()
+        await wait_for(lambda: held.handled == 11)
 
     async def test_the_doctor_names_an_engine_that_is_behind(self):
         node, held = await self.start(), Held()

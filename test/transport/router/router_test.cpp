@@ -104,7 +104,7 @@ struct test_node final : router_observer {
 
 /// Two nodes that know each other's adverts. What is sent without a link is lost.
 struct router_pair {
-  router_pair() {
+  explicit router_pair(directory_options of_b = {}) : b{2, clock, {}, std::move(of_b)} {
     run();
     a.host();
     b.host();
@@ -182,7 +182,7 @@ struct router_pair {
   }
 
   time_us clock = 1'700'000'000'000'000;
-  test_node a{1, clock}, b{2, clock};
+  test_node a{1, clock}, b;
   bool linked = false;
   std::uint64_t lives = 0;
 };
@@ -674,10 +674,14 @@ TEST_CASE("a refusal goes back to the node that sent the message, without dialli
   }
 }
 
-TEST_CASE("an engine passes on causal dependencies only from nodes that the operator knows") {
-  for (const bool trusted : {false, true}) {
+TEST_CASE("an engine passes on causal dependencies only from nodes that the operator knows, or from none") {
+  for (const auto& choice : {std::pair{false, true}, {true, true}, {true, false}}) {
+    const bool trusted = choice.first, keeps_order = choice.second;
     CAPTURE(trusted);
-    router_pair nodes;
+    CAPTURE(keeps_order);
+    directory_options options;
+    options.order_through_others = keeps_order;
+    router_pair nodes{options};
     nodes.connect();
     hostile_node stranger{nodes};
     if (trusted) REQUIRE(nodes.b.machine.known().set_trust(stranger.key.identity(), trust_default + 1));
@@ -689,7 +693,7 @@ TEST_CASE("an engine passes on causal dependencies only from nodes that the oper
     REQUIRE(nodes.b.deliveries.size() == 1);
     nodes.b.send(nodes.a.engine.identity(), true);
     nodes.run();
-    CHECK(nodes.a.deliveries.size() == (trusted ? 0 : 1)); // held until what it depends on has come, or expired
+    CHECK(nodes.a.deliveries.size() == (trusted && keeps_order ? 0 : 1)); // held until its cause has come, or expired
   }
 }
 
