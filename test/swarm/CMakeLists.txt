@@ -13,6 +13,12 @@ target_link_libraries(conversations PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(conversations)
 add_test(NAME sim_conversations COMMAND conversations 40 1)
 set_tests_properties(sim_conversations PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+set(run_python ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>)
+add_test(NAME sim_conversations_python COMMAND ${run_python} ../../swarm/simulated.py 8 1)
+set_tests_properties(sim_conversations_python PROPERTIES LABELS sim TIMEOUT 800 SKIP_RETURN_CODE 77)
+# Together, these two seeds draw each feature of the operator.
+add_test(NAME cluster_conversations_python COMMAND ${run_python} ../../swarm/processes.py 2 70)
+set_tests_properties(cluster_conversations_python PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_swarm_new_seeds COMMAND swarm ${new_seeds} ${HANSE_FIRST_SEED})
