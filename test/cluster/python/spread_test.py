@@ -1,0 +1,195 @@
+"""An operator moves keys between engines, and restores an engine. Usage: run.sh HANSE spread_test.py"""
+
+import asyncio
+import itertools
+import json
+import os
+import signal
+import socket
+import struct
+import unittest
+
+import hanse
+from hanse.values import identity_bytes
+from kit import NodeTest
+
+GUIDE = """
+# [spread]
+hanse engine spread --from one two --to one two three
+hanse engine spread three
+# [spread]
+"""
+GROW, SHOW = (line.split()[1:] for line in GUIDE.splitlines() if line.startswith("hanse"))
+
+
+class Accounts:
+    def __init__(self, context):
+        self.context = context
+
+    def append(self, caller, account: hanse.Object[str], text: str) -> int:
+        account.state += text
+        return len(account.state)
+
+    def read(self, caller, account: hanse.Object[str]) -> str:
+        return account.state
+
+    def who_calls(self, caller, account: hanse.Object[str]):
+        return caller, self.context.identity
+
+    def listen(self, caller, topic: str):
+        self.context.subscribe(topic, checks_callers=False)
+
+
+class SpreadTest(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.node = await self.start()
+        self.one, self.two, self.three = [await self.open(name) for name in ("one", "two", "three")]
+        self.old, self.new = [self.one, self.two], [self.one, self.two, self.three]
+
+    async def open(self, name, **options):
+        return (await self.node.durable_engine("accounts/1.0", name=name, **options)(Accounts)).identity
+
+    def remote(self, engine, caller=None):
+        return (caller or self.node).remote(engine, "accounts/1.0", reliable=True, timeout=60)
+
+    def key_that_moves(self):
+        """Returns a key that goes from the engine one to the engine three."""
+        return next(key for key in map(str, itertools.count())
+                    if (hanse.engine_for(key, self.old), hanse.engine_for(key, self.new)) == (self.one, self.three))
+
+    async def report(self, *words):
+        return json.loads(await self.shell("--json", "engine", *words))
+
+    async def wait_for_progress(self, name, condition):
+        async with asyncio.timeout(60):
+            while not condition((await self.report("spread", name))["engines"][0]):
+                await asyncio.sleep(0.02)
+
+    async def finish(self):
+        for name in ("one", "two", "three"):
+            await self.wait_for_progress(name, lambda progress: progress["stage"] == "finished")
+
+    async def begin_change_with_two_objects(self):
+        """Returns a key that a caller has used with the new list too early."""
+        key = self.key_that_moves()
+        await self.remote(self.one).append(key, "right")
+        await self.remote(self.three).append(key, "begun again")
+        await self.shell(*GROW)
+        await self.wait_for_progress("three", lambda progress: any(entry["has_two_objects"] for entry in progress["keys"]))
+        return key
+
+    def control(self):
+        connection = self.enterContext(socket.socket(socket.AF_UNIX))
+        connection.settimeout(60)
+        connection.connect(str(self.folder / "a/data/control.sock"))
+        return connection
+
+    def request(self, **request):
+        """Returns the lines with which the control socket answers."""
+        with self.control() as connection, connection.makefile() as reader:
+            connection.sendall(json.dumps(request).encode() + b"\n")
+            lines = [json.loads(reader.readline())]
+            while not lines[-1]["done"]:
+                lines.append(json.loads(reader.readline()))
+        return lines
+
+    async def test_the_commands_of_the_guide_move_the_objects_and_callers_use_either_list(self):
+        large = self.key_that_moves()
+        states = {f"account {i}": f"entry {i}" for i in range(20)} | {large: "x" * 900_000}
+        for key, text in states.items():
+            await self.remote(hanse.engine_for(key, self.old)).append(key, text)
+        await self.shell(*GROW)
+        await self.finish()
+        self.assertIn("finished", await self.shell(*SHOW))
+        for name, engine in zip(("one", "two", "three"), self.new):
+            own_keys = [key for key in states if hanse.engine_for(key, self.new) == engine]
+            self.assertCountEqual((await self.report("objects", name))["objects"], own_keys)
+        for (key, text), engines in itertools.product(states.items(), (self.old, self.new)):
+            self.assertTrue(await self.remote(hanse.engine_for(key, engines)).read(key) == text, key)
+
+    async def test_a_change_begins_with_the_list_of_the_last_one(self):
+        await self.shell(*GROW)
+        await self.finish()
+        refusal = await self.shell("engine", "spread", "--from", "one", "two", "--to", "one", fails=True)
+        self.assertIn("begins with the engines that have the keys now", refusal)
+        self.assertCountEqual((await self.report("spread", "one"))["engines"][0]["to"], self.new)
+
+    async def test_a_change_waits_until_the_last_one_has_finished(self):
+        await self.begin_change_with_two_objects()
+        self.assertIn("still moving", await self.shell("engine", "spread", "--from", *self.new, "--to", "one", fails=True))
+
+    @unittest.expectedFailure  # the node tells its engines one by one, and stops at the first that refuses
+    async def test_a_refused_change_reaches_no_engine(self):
+        topic = await (await self.node.create_domain("bank")).topic("rates")
+        await self.remote(max(self.new, key=identity_bytes)).listen(topic.identity)  # the node tells this engine last
+        await self.shell(*GROW, fails=True)
+        for name in ("one", "two", "three"):
+            self.assertEqual((await self.report("spread", name))["engines"][0]["stage"], "none")
+
+    async def test_an_engine_that_subscribes_cannot_share_its_keys(self):
+        topic = await (await self.node.create_domain("bank")).topic("rates")
+        await self.remote(self.two).listen(topic.identity)
+        self.assertIn("two: the engine subscribes to a topic", await self.shell(*GROW, fails=True))
+        self.assertEqual((await self.report("spread", "two"))["engines"][0]["stage"], "none")
+
+    async def test_states_are_set_only_at_the_engine_of_their_key(self):
+        key = self.key_that_moves()
+        await self.shell(*GROW)
+        await self.finish()
+        line = json.dumps({"key": key, "state": "mended"})
+        self.assertIn(f"turn to {self.three}", await self.shell("engine", "set-states", "one", "-", given=line, fails=True))
+        await self.shell("engine", "set-states", "three", "-", given=line)
+        self.assertEqual(await self.remote(self.one).read(key), "mended")
+
+    async def test_a_key_with_two_objects_moves_when_the_operator_has_erased_one(self):
+        key = await self.begin_change_with_two_objects()
+        self.assertIn(f'"{key}" has a second object', await self.shell(*SHOW))
+        await self.shell("engine", "object", "three", key, "--erase")
+        await self.finish()
+        self.assertEqual(await self.remote(self.three).read(key), "right")
+
+    async def test_the_rules_of_both_engines_judge_the_caller_of_a_call_that_is_passed_on(self):
+        key = self.key_that_moves()
+        other = await self.start("b")
+        await other.join((await self.node.create_domain("bank")).ticket)
+        friend, stranger = [await other.engine("client/1.0")(object()) for _ in range(2)]
+        await self.shell(*GROW)
+        await self.finish()
+        for strict, lenient in (("three", "one"), ("one", "three")):
+            await self.open(strict, callers={"identities": [friend.identity]})
+            await self.open(lenient, callers={"anybody": True})
+            self.assertEqual(await self.remote(self.one, friend).who_calls(key), (friend.identity, self.three))
+            self.assertEqual((await self.error_of(self.remote(self.one, stranger).append(key, "x"))).code, "permission_denied")
+            self.assertEqual(await self.remote(self.one, friend).read(key), "")
+
+    async def test_a_restore_that_is_interrupted_leaves_the_present_data(self):
+        def send_part(number, rows, is_last=False):
+            return self.request(command="restore_engine", engine=self.one, part=number, rows=rows, last=is_last)[-1]
+
+        await self.remote(self.one).append("ann", "monday")
+        await self.shell("node", "backup", self.folder / "monday")
+        prefix = identity_bytes(self.one).hex()
+        rows = [{"key": key.removeprefix(prefix), "value": value} for line in self.request(command="backup", send=True)
+                for table, key, value in line.get("records", []) if table == "state" and key.startswith(prefix)]
+        self.assertGreater(len(rows), 1)
+        await self.remote(self.one).append("ann", " tuesday")
+        self.assertTrue(send_part(0, rows[:1])["ok"])
+        self.assertTrue(send_part(1, rows[1:])["ok"])
+        self.assertEqual(await self.remote(self.one).read("ann"), "monday tuesday")
+
+        process, _, _ = struct.unpack("3i", self.control().getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+        os.kill(process, signal.SIGKILL)
+        await self.node.stop()
+        self.node = await self.start()
+        await self.open("one")
+        self.assertEqual(send_part(2, [], is_last=True)["error"]["code"], "stale")
+        self.assertEqual(await self.remote(self.one).read("ann"), "monday tuesday")
+
+        await self.shell("engine", "restore", "one", "--from", self.folder / "monday")
+        await self.open("one")
+        self.assertEqual(await self.remote(self.one).read("ann"), "monday")
+
+
+if __name__ == "__main__":
+    unittest.main()
