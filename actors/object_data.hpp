@@ -98,11 +98,13 @@ expected<unit> end_conversation(node& n, const identity& engine, std::uint64_t n
 /// Erases an object as if it were done, and with its postponed messages. No handler runs. Errors: as above.
 expected<unit> erase_object(node& n, const identity& engine, const std::string& key);
 
-/// Gives a change to some engines of this node, unless one of them refuses it. When each engine of both lists has it,
-/// the objects move while calls go on. Repeating a change does nothing, but can give up lost engines. Errors:
-/// `engine_down`, `bad_value`, `stale` (the last change has not finished, or has not ended with `from`),
-/// `permission_denied` (an engine subscribes to a topic).
-expected<unit> spread_keys(node& n, const std::vector<identity>& engines, const key_change& change);
+/// Tells an engine of a change. When each engine of both lists has been told, the objects move while calls go on.
+/// Repeating a change does nothing, but can give up lost engines. Errors: `engine_down`, `bad_value`, `stale` (the last
+/// change has not finished, or has not ended with `from`), `permission_denied` (the engine subscribes to a topic).
+expected<unit> spread_keys(node& n, const identity& engine, const key_change& change);
+
+/// Returns what `spread_keys` would, and changes nothing.
+expected<unit> check_spread(node& n, const identity& engine, const key_change& change);
 
 /// Lists at most `limit` keys. Errors: `engine_down`.
 expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit = 16);

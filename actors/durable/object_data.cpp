@@ -177,16 +177,15 @@ expected<unit> erase_object(node& n, const identity& engine, const std::string& 
   return internal::change_objects(*n.core(), engine, [key](auto& objects) { return objects.erase(key); });
 }
 
-expected<unit> spread_keys(node& n, const std::vector<identity>& engines, const key_change& change) {
-  for (const bool only_checks : {true, false})
-    for (const auto& engine : engines) {
-      const auto told = internal::run_chore(*n.core(), engine, [=](internal::turn_machine& machine) -> expected<unit> {
-        HANSE_CHECK(machine.moves().plan(change));
-        return only_checks ? ok() : machine.moves().change(change);
-      });
-      if (!told) return error{told.code(), to_short_string(engine) + ": " + told.error().detail};
-    }
-  return ok();
+expected<unit> spread_keys(node& n, const identity& engine, const key_change& change) {
+  return internal::run_chore(*n.core(), engine, [change](auto& machine) { return machine.moves().change(change); });
+}
+
+expected<unit> check_spread(node& n, const identity& engine, const key_change& change) {
+  return internal::run_chore(*n.core(), engine, [change](auto& machine) -> expected<unit> {
+    HANSE_CHECK(machine.moves().plan(change));
+    return ok();
+  });
 }
 
 expected<spread_progress> progress_of_spread(node& n, const identity& engine, std::size_t limit) {

@@ -71,7 +71,7 @@ public:
   void tell(std::size_t count = SIZE_MAX) {
     for (; count > 0 && !untold_.empty(); --count, untold_.pop_back()) {
       w_.restart(untold_.back().node);
-      done(w_, hanse::spread_keys(w_[untold_.back().node], {untold_.back().id}, {from_, to_}));
+      done(w_, hanse::spread_keys(w_[untold_.back().node], untold_.back().id, {from_, to_}));
     }
   }
 

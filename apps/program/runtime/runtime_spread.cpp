@@ -79,9 +79,10 @@ control_result engine_spread(const node_parts& n, control_request& r) {
   }
   if (here.empty()) return error{errc::not_found, "none of these engines runs on this node; see `hanse engines`"};
   if (shown.empty()) {
-    std::vector<identity> ids;
-    for (const auto& e : here) ids.push_back(e.id);
-    HANSE_CHECK(spread_keys(host, ids, {from, to, lost}));
+    for (const auto step : {check_spread, spread_keys})
+      for (const auto& e : here)
+        if (const auto taken = step(host, e.id, {from, to, lost}); !taken)
+          return error{taken.code(), e.name + ": " + taken.error().detail};
     await_greetings(host, here);
   }
   for (const auto& e : here) {

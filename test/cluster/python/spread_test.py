@@ -119,13 +119,34 @@ class SpreadTest(NodeTest):
         await self.begin_change_with_two_objects()
         self.assertIn("still moving", await self.shell("engine", "spread", "--from", *self.new, "--to", "one", fails=True))
 
-    @unittest.expectedFailure  # the node tells its engines one by one, and stops at the first that refuses
     async def test_a_refused_change_reaches_no_engine(self):
         topic = await (await self.node.create_domain("bank")).topic("rates")
         await self.remote(max(self.new, key=identity_bytes)).listen(topic.identity)  # the node tells this engine last
         await self.shell(*GROW, fails=True)
         for name in ("one", "two", "three"):
             self.assertEqual((await self.report("spread", name))["engines"][0]["stage"], "none")
+
+    async def test_a_mistaken_list_is_refused(self):
+        await self.remote(self.two).append("ann", "monday")
+        self.assertIn("two: the engine has objects", await self.shell("engine", "spread", "--from", "one", "--to", "one", "two", fails=True))
+        self.assertIn("twice", await self.shell("engine", "spread", "--from", "one", "one", "--to", "one", fails=True))
+        self.assertIn("cannot be given up", await self.shell(*GROW, "--lost", "two", fails=True))
+
+    async def test_a_change_goes_on_without_an_engine_that_is_given_up(self):
+        await self.shell(*GROW)
+        await self.finish()
+        keys = [f"account {i}" for i in range(30)]
+        for key in keys:
+            await self.remote(self.one).append(key, "monday")
+        await self.shell("engine", "delete", "two", "--yes")
+        change = ["engine", "spread", "--from", *self.new, "--to", self.three]
+        self.assertIn(f"waits for {self.two}", await self.shell(*change))
+        await self.shell(*change, "--lost", self.two)
+        for name in ("one", "three"):
+            await self.wait_for_progress(name, lambda progress: progress["stage"] == "finished")
+        for key in keys:
+            was_lost = hanse.engine_for(key, self.new) == self.two
+            self.assertEqual(await self.remote(self.three).read(key), "" if was_lost else "monday")
 
     async def test_an_engine_that_subscribes_cannot_share_its_keys(self):
         topic = await (await self.node.create_domain("bank")).topic("rates")
