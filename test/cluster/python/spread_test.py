@@ -138,7 +138,7 @@ class SpreadTest(NodeTest):
         keys = [f"account {i}" for i in range(30)]
         for key in keys:
             await self.remote(self.one).append(key, "monday")
-        await self.shell("engine", "delete", "two", "--yes")
+        await self.shell("engine", "delete", "two")
         change = ["engine", "spread", "--from", *self.new, "--to", self.three]
         self.assertIn(f"waits for {self.two}", await self.shell(*change))
         await self.shell(*change, "--lost", self.two)
