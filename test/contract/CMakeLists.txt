@@ -1,0 +1,12 @@
+# One contract for a call: every host of engines gets the same generated stories. With python3-msgpack; skipped elsewhere.
+hanse_add_plugin(contract_engines SOURCES engines.cpp)
+target_link_libraries(contract_engines PRIVATE hanse_build_options)
+hanse_compile_quickly(contract_engines)
+
+function(hanse_contract_test name label)
+  add_test(NAME contract_${name} COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program>
+    ../../contract/contract_test.py $<TARGET_FILE:contract_engines> ${ARGN})
+  set_tests_properties(contract_${name} PROPERTIES LABELS ${label} TIMEOUT 800 SKIP_RETURN_CODE 77)
+endfunction()
+hanse_contract_test(stories sim)
+hanse_contract_test(processes cluster processes)
