@@ -53,7 +53,9 @@ public:
     }
     const auto limit = std::min(turns_max, turns_per_run_max);
     std::size_t turns = 0;
-    while (turns < limit && !is_ending_ && take_turn()) ++turns;
+    std::size_t refusals = 0; // they cost little, and many may be due at once
+    while (turns < limit && !is_ending_ && take_turn())
+      if (!std::exchange(is_refused_, false) || ++refusals > turns_per_run_max) ++turns;
     if (turns > 0 && !is_ending_) driver_.restart_idle_timeout();
     engine_->flush();
     if (const auto state = engine_->state(); !is_ending_ && (state.is_closed || state.is_ending)) end({});
@@ -174,6 +176,7 @@ private:
     compat::deliver(gateway.as<caf::strong_actor_ptr>(), nullptr, caf::make_message_id(),
                     caf::make_message(std::move(one)), nullptr);
     is_taking_from_gateway_ = false;
+    is_refused_ = from_gateway_.empty();
     for (auto& element : std::exchange(from_gateway_, {})) {
       if (element->mid.is_request()) request_ = element->mid;
       consume(std::move(element));
@@ -233,7 +236,7 @@ private:
   caf::message_id request_; ///< that the gateway has opened for this turn
   caf::error reason_;       ///< if the actor has not quit by itself
   bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
-  bool has_skipped_ = false, is_request_kept_ = false; ///< in this turn
+  bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 
   std::mutex mutex_; ///< guards the members below
   std::deque<letter> letters_;

@@ -100,7 +100,8 @@ def of_outcome(story, batch, number, calls):
         yield "no handler runs for a call that is unhandled"
     if outcome == "in_doubt" and not batch.is_disturbed and call.took_ms < batch.timeout_ms - EARLY_MS:
         yield "only a crash, a broken link, a stop or a timeout causes doubt"
-    may_be_undone = is_durable and batch.is_disturbed or lacked_room
+    undoes_its_turn = story.host == Host("Python", "durable") and batch.code and batch.key  # so the key is not used up
+    may_be_undone = is_durable and batch.is_disturbed or lacked_room or undoes_its_turn
     may_be_hedged = batch.to == DOMAIN and not batch.reliable and call.took_ms >= min(2000, batch.timeout_ms / 2)
     if runs > 1 and not may_be_undone and not may_be_hedged:
         yield "requests with one key share one run" if batch.key else "a handler runs once for a call"

@@ -2,6 +2,7 @@
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/transport/router/router.hpp"
 
+#include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/topics/topic_body.hpp"
 #include "hanse/protocols/topics/topics.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
@@ -9,6 +10,8 @@
 namespace hanse {
 
 namespace {
+
+constexpr std::size_t small_answer_max = 1024; ///< bytes; a fault about it would not be smaller
 
 /// Checks a message from a program. The receiver would refuse a whole batch for one bad message.
 expected<unit> check_post(const envelope& e) {
@@ -194,12 +197,13 @@ void router::admit(post&& p) {
   scope_.drop(taken.error());
   settle(id, failed(0, fault_of(taken.error())));
   if (!instead) return;
-  instead->kind = message_kind::fault; // or else the caller would wait for its timeout
-  instead->body = shared_bytes{encode(
-      fault_of({errc::in_doubt, "the request was handled, but its answer cannot be sent: " + taken.error().detail}))};
-  post doubt;
-  doubt.message = *std::move(instead);
-  accept(std::move(doubt));
+  post once; // or else the caller would wait for its timeout
+  once.message = *std::move(instead);
+  if (once.message.body.size() > small_answer_max) {
+    once.message.kind = message_kind::fault;
+    once.message.body = shared_bytes{encode(internal::lost_answer(taken.error()))};
+  }
+  accept(std::move(once));
 }
 
 /// Returns the other node that a reliable answer is for. It is charged, because it has caused the answer.

@@ -1,5 +1,6 @@
 #include "hanse/program/runtime/runtime_moves.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -17,7 +18,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-constexpr time_ms move_patience_ms = 30'000; ///< for the open turn of an engine that is about to leave
+constexpr time_ms move_patience_ms = 30'000; ///< for the handlers of an engine that is about to leave
 
 /// An engine on its way, without its data.
 struct exported_engine {
@@ -97,12 +98,24 @@ expected<engine_record> record_for_export(engine_host& h, const std::string& nam
                                     ", whose data would stay behind; delete that engine first"};
 }
 
+/// Ends the actor of a plain engine behind the messages that it has, and waits for that. Errors: `timed_out`.
+expected<unit> end_plain_actor(node& host, const caf::actor& actor) {
+  caf::anon_send_exit(actor, caf::exit_reason::kill);
+  caf::scoped_actor self{host.core()->system};
+  const auto patience = std::chrono::milliseconds{move_patience_ms};
+  const auto probe =
+      internal::receive<unit>(*host.core(), self, compat::request(self.ptr(), actor, patience, caf::ping_atom_v));
+  if (probe.code() != errc::timed_out) return ok();
+  return error{errc::timed_out, "the engine's handlers still run here; try again when it is less busy"};
+}
+
 /// Stops an engine and calls `hand_over`. If that fails while the engine is still `here`, it runs again.
 control_result stop_for_export(engine_host& h, const std::string& name,
                                const std::function<control_result(exported_engine&)>& hand_over) {
   HANSE_TRY(auto e, record_for_export(h, name));
   auto& host = h.node();
   const bool was_running = h.is_running(e.id);
+  auto stopped = ok();
   if (was_running) {
     // Otherwise the handler would still run here when the next node gives it the same message.
     if (const auto paused = internal::pause_between_turns(*host.core(), e.id, move_patience_ms);
@@ -110,12 +123,14 @@ control_result stop_for_export(engine_host& h, const std::string& name,
       return paused.error();
     HANSE_TRY(const auto released, host.release(e.id, true));
     e.version = released.advert_version;
+    if (!released.is_durable)
+      stopped = end_plain_actor(host, caf::actor_cast<caf::actor>(released.engine.as<caf::strong_actor_ptr>()));
   } else {
     HANSE_TRY(const auto copy, copy_of(host, e.id));
     if (copy.stopped.code != errc::none) return copy.stopped;
     e.version = next_advert_version(e.version, host.services().now_ms());
   }
-  auto exported = prepare_export(h, e);
+  auto exported = stopped ? prepare_export(h, e) : stopped.error();
   auto answer = exported ? hand_over(*exported) : exported.error();
   if (!answer && was_running && !e.type.empty() && h.records().find(e.id)->place == engine_place::here)
     HANSE_CHECK(h.run(e));
