@@ -154,8 +154,9 @@ private:
   }
 
   decltype(capacity::nodes) nodes_;
-  std::map<std::uint64_t, Call> open_, given_up_;
-  quota<> long_polls_; ///< the requests that have left their streams
+  std::map<std::uint64_t, Call> open_;
+  std::map<std::uint64_t, Call> given_up_; ///< the engine still has them
+  quota<> long_polls_;                     ///< the requests that have left their streams
   std::size_t unmarked_bytes_ = 0;
   std::uint64_t checked_ = 0;        ///< the call at which `open` has last looked whether a mark is due
   std::uint64_t in_stream_from_ = 0; ///< no earlier request waits in its stream

@@ -139,8 +139,6 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
-  using call_counts = std::map<std::string, std::size_t, std::less<>>;
-
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
   enum class role : std::uint8_t { question, answer, recall };
   struct question_part {
@@ -173,7 +171,7 @@ private:
     bool has_cause_row = false;
     bool is_for_sibling = false; ///< it may have the only copy of an object
     bool is_loaded_call = false;
-    std::optional<call_counts::iterator> sender = {};
+    std::optional<std::map<std::string, std::size_t, std::less<>>::iterator> sender = {};
     bool is_needless = false; ///< a recall whose question has never arrived
     /// A placeholder remains the question until the last copy of that has an outcome.
     std::optional<question_part> part = {};
@@ -220,9 +218,9 @@ private:
   std::map<identity, lane> lanes_;
   std::set<std::pair<time_ms, identity>> retries_; ///< the lanes that have a `retry_ms`
   std::map<std::pair<identity, message_id>, open_answer> open_requests_;
-  std::map<question_part, std::uint64_t> parts_; ///< their numbers
-  std::map<identity, caused_calls> caused_;      ///< by node
-  call_counts senders_;                          ///< by the key of the object that has sent them
+  std::map<question_part, std::uint64_t> parts_;            ///< their numbers
+  std::map<identity, caused_calls> caused_;                 ///< by node
+  std::map<std::string, std::size_t, std::less<>> senders_; ///< by the key of the object that has sent them
   std::size_t loaded_calls_ = 0;
   quota<> outbox_shares_, reserve_;
 };
