@@ -75,7 +75,7 @@ class SpreadTest(NodeTest):
         key = self.key_that_moves()
         await self.remote(self.one).append(key, "right")
         await self.remote(self.three).append(key, "begun again")
-        await self.shell(*GROW)
+        await self.shell("engine", "spread", "--from", *self.new, "--to", *self.new)
         await self.wait_for_progress("three", lambda progress: any(entry["has_two_objects"] for entry in progress["keys"]))
         return key
 
