@@ -51,16 +51,12 @@ std::optional<time_ms> request_book::time_left_ms(std::uint64_t number) {
   return r->deadline_ms - std::min(r->deadline_ms, table_->services().now_ms());
 }
 
-/// Under overload, the oldest request always has almost no time left. If only expired requests were refused, every
-/// answer would come just too late. So a request needs time for its handler and its way back, but at most half of all.
 bool request_book::begin(std::uint64_t number, bool may_refuse) {
   std::unique_lock guard{mutex_};
   auto* r = open_.find(number);
   if (!r || (r->is_given_up && !may_refuse)) return true;
   const auto now = table_->services().now_ms();
-  const time_ms timeout_ms = r->message.ttl_ms;
-  const auto needed_ms = std::min(timeout_ms / 2, static_cast<time_ms>(2 * usual_ms_) + timeout_ms / 10);
-  if (!r->is_given_up && (!may_refuse || now + needed_ms < r->deadline_ms)) {
+  if (!r->is_given_up && (!may_refuse || !punctuality_.is_late(r->message.ttl_ms, r->deadline_ms, now))) {
     r->began_ms = now;
     return true;
   }
@@ -69,7 +65,7 @@ bool request_book::begin(std::uint64_t number, bool may_refuse) {
   if (late.is_given_up) return false;
   if (!late.credits.empty() && late.credits.back()) late.credits.back()->add_cost(1); // see backlog_table::charge
   table_->services().counters.drop(errc::expired);
-  fail(late, fault_of({errc::expired, "the engine is behind, and would not have answered in time"}), nullptr);
+  fail(late, punctuality::refusal(), nullptr);
   return false;
 }
 
@@ -101,7 +97,7 @@ void request_book::answered(std::uint64_t number, const caf::message& content, c
   auto found = open_.take(number);
   if (!found || found->is_given_up) return guard.unlock();
   auto& r = *found;
-  if (r.began_ms != 0) usual_ms_ += (static_cast<double>(table_->services().now_ms() - r.began_ms) - usual_ms_) / 4;
+  if (r.began_ms != 0) punctuality_.note_handler(table_->services().now_ms() - r.began_ms);
   guard.unlock();
   keep_until_commit(r);
   if (!by) return fail(r, fault_of({errc::engine_down, "the engine has ended"}), host);

@@ -139,6 +139,23 @@ TEST_CASE("when the quickest member hangs, the slow ones take over before its fi
   CHECK(s.done["a"].size() <= 2);
 }
 
+TEST_CASE("a member that has recovered from a stall gets the calls as soon as all others hang") {
+  job_service s;
+  for (int i = 0; i < 30; ++i) s.ask();
+  const auto call_for = [&s](time_ms duration_ms) {
+    for (time_ms at = 0; at < duration_ms; at += 100) {
+      s.call({.reliable = true, .ttl_ms = 10'000});
+      s.w.run_for(100);
+    }
+  };
+  s.work_ms["a"] = 600'000;
+  call_for(12'000);
+  s.work_ms["b"] = s.work_ms["c"] = std::exchange(s.work_ms["a"], 10);
+  s.done["a"].clear();
+  call_for(4000);
+  CHECK(s.done["a"].size() >= 25);
+}
+
 TEST_CASE("under load, each of three members gets a third of 10,000 calls, and a slow one hardly shows") {
   job_service s;
   const auto healthy_ms = s.load(10'000);

@@ -31,10 +31,11 @@ answer outcome_after_delivery(answer a) {
 /// Whether another member should get an unreliable call after this fault of an engine. An engine on a node of Hanse 0.5
 /// states no outcome, so its handler's errors with these codes are taken for refusals.
 bool may_pass_on(const fault_body& fault) {
-  constexpr std::array refusals{errc::engine_down,     errc::in_doubt,   errc::expired,
-                                errc::queue_full,      errc::table_full, errc::permission_denied,
-                                errc::schema_mismatch, errc::bad_type,   errc::unsupported_version};
-  if (fault.outcome) return fault.outcome != call_outcome::failed;
+  constexpr std::array refusals{
+      errc::engine_down,       errc::expired,         errc::queue_full, errc::table_full,
+      errc::permission_denied, errc::schema_mismatch, errc::bad_type,   errc::unsupported_version};
+  if (fault.outcome == call_outcome::failed) return false;
+  if (fault.outcome == call_outcome::unhandled || fault == fault_of(engine_removed())) return true;
   return std::ranges::find(refusals, fault.code) != refusals.end();
 }
 

@@ -8,6 +8,8 @@ namespace hanse {
 
 namespace {
 
+constexpr time_us hang_margin_us = 500'000;
+
 /// What the members of a domain are sorted by; smaller is better.
 struct member_standing {
   bool is_gone = false;
@@ -34,6 +36,18 @@ struct ranked_member {
   time_us silence = 0;
   route* way = nullptr;
 };
+
+/// Ends the pause of idle members if all that would get the call have hung for a while.
+void fall_back_on_paused_members(std::vector<ranked_member>& all) {
+  const auto serves = [](const ranked_member& m) {
+    return !m.standing.is_gone && !m.standing.cannot_serve && !m.standing.is_failing;
+  };
+  const auto responds = [&serves](const ranked_member& m) {
+    return serves(m) && (!m.answer_time || m.silence < slow_factor * *m.answer_time + hang_margin_us);
+  };
+  if (std::ranges::any_of(all, responds) || std::ranges::none_of(all, serves)) return;
+  for (auto& m : all) m.standing.is_failing &= m.standing.open != 0;
+}
 
 /// Marks the members that are much slower than the quickest of those with the best merit. A member that keeps us
 /// waiting does not count as quick, or it would get all calls when it hangs. `probes`: spares the idle one that has
@@ -110,6 +124,7 @@ void member_load::order(const envelope& message, std::vector<route>& members) {
     all.push_back({s, known.answer_time(), known.silence(scope_.now_us), &way});
   }
   if (all.empty()) return; // one of them may come back while the message waits
+  fall_back_on_paused_members(all);
   if (key == 0) mark_slow_members(all, copies_ % slow_probe_calls == 0);
   std::ranges::stable_sort(all, {}, &ranked_member::standing);
   std::vector<route> sorted;

@@ -4,6 +4,7 @@
 
 #include "hanse/actors/engine/internal/handle_table.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/routing/punctuality.hpp"
 
 namespace hanse::internal {
 
@@ -73,7 +74,7 @@ private:
   std::atomic<std::uint64_t> mark_ = 0;
   std::mutex mutex_; ///< guards the members below
   open_calls<open_request> open_;
-  double usual_ms_ = 0; ///< from `begin` to the answer
+  punctuality punctuality_; ///< from `begin` to the answer
   bool is_ticking_ = false;
 };
 

@@ -143,6 +143,11 @@ void engine_restore(command_context& c, const engine_move_options& o) {
   print_moved(c, "restore the engine", restore_engine_from(asker_of(c.socket()), o.engine, o.file));
 }
 
+/// Such an engine has its key and data at the node, whether its program runs or not.
+bool is_kept_for_program(const json& stored) {
+  return field(stored, "type").empty() && (stored.at("state") == "running" || stored.at("state") == "stopped");
+}
+
 } // namespace
 
 bool move_all_engines(command_context& c, const std::string& to) {
@@ -153,7 +158,7 @@ bool move_all_engines(command_context& c, const std::string& to) {
     if (e.value("local", false) && !field(e, "type").empty()) names[field(e, "identity")] = field(e, "name");
   if (const auto stored = asker_of(c.socket())({{"command", "stored_engines"}})) // release 0.2 has none
     for (const auto& e : stored->at("engines"))
-      if (e.at("state") == "leaving") names[field(e, "identity")] = field(e, "name");
+      if (e.at("state") == "leaving" || is_kept_for_program(e)) names[field(e, "identity")] = field(e, "name");
   for (const auto& [id, name] : names)
     if (const auto moved = move_from_here(c, id, to); !moved) {
       c.fail("move the engine " + name, moved.error());

@@ -284,6 +284,24 @@ expected<key_pair> program_engines::key_for(const std::string& name, byte_view s
   return keys_.load_or_create(file, parts_.node->services().random());
 }
 
+namespace {
+
+/// Waits while a move has taken an engine from its program. Returns whether the engine has stayed at this node.
+bool returns_from_move(guarded_engines& engines, const node_life& life, const control_request& program,
+                       const identity& engine, std::uint64_t version) {
+  for (const auto end = steady_now() + std::chrono::minutes{1}; !life.is_ending() && steady_now() < end;) {
+    const auto record = engines.lock()->records().find(engine);
+    if (!record || record->version == version) return false;
+    if (record->place != engine_place::leaving) return record->place == engine_place::here;
+    if (const auto line = program.input(steady_now() + std::chrono::milliseconds{50});
+        !line && line.error() != errc::timed_out)
+      break;
+  }
+  return false;
+}
+
+} // namespace
+
 // The record lets the operator find the engine by its name while its program does not run.
 expected<unit> program_engines::claim(engine_host& h, engine_entry& e, const access_rules& given,
                                       const std::string& secret, bool is_durable) const {
@@ -363,11 +381,15 @@ control_result program_engines::host(control_request& r) {
   } else {
     HANSE_CHECK(claim(*records, e, rules, secret, is_durable));
   }
-  if (is_durable)
-    return host_durable_engine(parts_, life_, std::move(records), r, std::move(e), std::move(one_at_a_time),
-                               restore_rules);
-  const auto& core = *parts_.node->core();
   const auto id = e.id;
+  if (is_durable) {
+    const auto version = e.advert_version;
+    auto ended = host_durable_engine(parts_, life_, std::move(records), r, std::move(e), std::move(one_at_a_time),
+                                     restore_rules);
+    if (ended.code() != errc::cancelled || !returns_from_move(engines_, life_, r, id, version)) return ended;
+    return error{errc::link_closed, "the engine's move was refused; run it here again"};
+  }
+  const auto& core = *parts_.node->core();
   client_engine engine{core, *parts_.topics, *e.key, r, as_msgpack};
   engine.context.emplace(parts_.node->core(), engine_options{.name = e.name, .key = e.key});
   const auto actor = engine.spawn();

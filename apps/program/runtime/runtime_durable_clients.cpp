@@ -13,6 +13,7 @@
 #include "hanse/program/runtime/object_steps.hpp"
 #include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
+#include "hanse/protocols/routing/punctuality.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::app {
@@ -130,6 +131,7 @@ private:
         if (const auto skipped = engine_->commit(); !skipped) engine_->abort(skipped.error(), false);
         continue;
       }
+      if (refuse_if_late()) continue;
       turn_ = turn::message;
       json line{{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}};
       if (m.destination != id_) line["to"] = m.destination;
@@ -138,6 +140,20 @@ private:
       add_deadline(line, message_, host_.services());
       program_.progress({{"turn", std::move(line)}});
     }
+  }
+
+  /// Under overload, most requests are late. A turn through the program for each would take the time of the others.
+  bool refuse_if_late() {
+    const auto& m = message_.message;
+    const auto now = host_.services().now_ms();
+    if (!punctuality_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.in_reply_to != 0) return false;
+    if (!punctuality_->is_late(m.ttl_ms, message_.deadline_ms, now)) {
+      began_ms_ = now;
+      return false;
+    }
+    engine_->send(internal::fault_post(id_, m, internal::punctuality::refusal()));
+    if (const auto refused = engine_->commit(); !refused) engine_->abort(refused.error(), false);
+    return true;
   }
 
   void begin_object_turn() {
@@ -373,7 +389,11 @@ private:
   }
 
   expected<unit> end_turn(bool commits, const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail", "outcome"}));
+    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail", "outcome", "refuses_late"}));
+    if (const auto began_ms = std::exchange(began_ms_, 0);
+        began_ms != 0 && punctuality_ && step.value("outcome", "") != "unhandled")
+      punctuality_->note_handler(host_.services().now_ms() - began_ms);
+    if (step.value("refuses_late", false) && !punctuality_) punctuality_.emplace();
     if (!commits) set_outcome_of_turn(*engine_, fault_of_program(step).outcome);
     const auto done =
         commits ? commit(step) : error{errc_of(step.at("code").get<std::string>()), step.value("detail", "")};
@@ -406,9 +426,11 @@ private:
   turn turn_ = turn::none;
   inbound message_; ///< of the open turn
   std::map<identity, topic_subscription> subscriptions_;
-  std::set<identity> checked_;                      ///< topics whose events must pass the engine's rules
-  std::set<identity> interrupted_;                  ///< topics whose subscriptions the next commit resumes
-  std::map<identity, subscription_change> changes_; ///< by topic
+  std::set<identity> checked_;                       ///< topics whose events must pass the engine's rules
+  std::set<identity> interrupted_;                   ///< topics whose subscriptions the next commit resumes
+  std::map<identity, subscription_change> changes_;  ///< by topic
+  std::optional<internal::punctuality> punctuality_; ///< if the program refuses late requests
+  time_ms began_ms_ = 0;                             ///< of the open turn, if `punctuality_` has admitted it
   bool is_started_ = false, has_ended_ = false;
 };
 

@@ -98,7 +98,11 @@ expected<engine_record> record_for_export(engine_host& h, const std::string& nam
                                     ", whose data would stay behind; delete that engine first"};
 }
 
-/// Ends the actor of a plain engine behind the messages that it has, and waits for that. Errors: `timed_out`.
+error still_busy() {
+  return {errc::queue_full, "the engine's handlers still run, so it stays here; try again when it is less busy"};
+}
+
+/// Ends the actor of a plain engine behind the messages that it has, and waits for that.
 expected<unit> end_plain_actor(node& host, const caf::actor& actor) {
   caf::anon_send_exit(actor, caf::exit_reason::kill);
   caf::scoped_actor self{host.core()->system};
@@ -106,7 +110,7 @@ expected<unit> end_plain_actor(node& host, const caf::actor& actor) {
   const auto probe =
       internal::receive<unit>(*host.core(), self, compat::request(self.ptr(), actor, patience, caf::ping_atom_v));
   if (probe.code() != errc::timed_out) return ok();
-  return error{errc::timed_out, "the engine's handlers still run here; try again when it is less busy"};
+  return still_busy();
 }
 
 /// Stops an engine and calls `hand_over`. If that fails while the engine is still `here`, it runs again.
@@ -120,10 +124,10 @@ control_result stop_for_export(engine_host& h, const std::string& name,
     // Otherwise the handler would still run here when the next node gives it the same message.
     if (const auto paused = internal::pause_between_turns(*host.core(), e.id, move_patience_ms);
         paused.code() == errc::timed_out)
-      return paused.error();
+      return still_busy();
     HANSE_TRY(const auto released, host.release(e.id, true));
     e.version = released.advert_version;
-    if (!released.is_durable)
+    if (!released.is_durable && !released.is_in_program)
       stopped = end_plain_actor(host, caf::actor_cast<caf::actor>(released.engine.as<caf::strong_actor_ptr>()));
   } else {
     HANSE_TRY(const auto copy, copy_of(host, e.id));

@@ -168,6 +168,8 @@ class _Scope:
             return self.kind_of(inner[0]) if inner else ANY
         if hasattr(origin, "__supertype__"):  # NewType
             return self.kind_of(origin.__supertype__)
+        if origin is typing.LiteralString:
+            return kinds.SINGLE_VALUES[str]
         if origin is typing.Literal:
             return kinds.Choice("literal", inner, functools.partial(_no_literal, inner))
         if origin is tuple and any(getattr(item, "__unpacked__", typing.get_origin(item) is typing.Unpack) for item in inner):

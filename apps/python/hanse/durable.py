@@ -244,7 +244,10 @@ class DurableEngine(Engine):
             keeps_state, intact_in = "start" in message and intact_in is turn.session, None
             with turn.entered():
                 try:
-                    turn.add({"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()})
+                    commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()}
+                    if "start" in message and self._takes_outcomes and self._handlers.refuses_late_requests:
+                        commit["refuses_late"] = True
+                    turn.add(commit)
                 except deadlines.Late as e:  # no handler has run, so there is nothing to undo
                     turn.add({"do": "commit", **self._why_of(e)})
                 except BaseException as e:  # the node waits for the end of each turn

@@ -54,7 +54,8 @@ class Handlers:
 
     def __init__(self, state: Any):
         self._by_name = {name: _Handler(method) for name, method in methods_of(state) if not name.startswith("_") or name == "__call__"}
-        self._punctuality = deadlines.Punctuality() if getattr(state, "refuses_late_requests", False) is True else None
+        self.refuses_late_requests = getattr(state, "refuses_late_requests", False) is True
+        self._punctuality = deadlines.Punctuality() if self.refuses_late_requests else None
 
     def that_await(self) -> list[str]:
         return [name for name, handler in self._by_name.items() if handler.awaits]

@@ -173,6 +173,23 @@ class Durable(NodeTest):
         self.assertEqual(len((await self.shell("engine", "keys", "large")).splitlines()), 1 + len(values))
         self.assertEqual((await self.shell("engine", "get", "large", "kb")).count("00"), 800_000)
 
+    async def test_an_engine_that_the_other_node_refuses_runs_on(self):
+        a, b = await self.start(), await self.start("b")
+        engine, _ = [await node.durable_engine("counter/1.0", name="counter")(Counter) for node in (a, b)]
+        counter = a.remote(engine, reliable=True, timeout=60)
+        await counter.add(1)
+        self.assertIn("already_exists", await self.shell("engine", "move", "counter", "--to", self.folder / "b/data/control.sock", fails=True))
+        self.assertEqual(await counter.add(1), 2)
+
+    async def test_a_node_that_is_drained_hands_over_the_engines_of_its_programs(self):
+        a, b = await self.start(), await self.start("b")
+        engine = await a.durable_engine("counter/1.0", name="counter")(Counter)
+        await a.remote(engine).add(1)
+        await engine.stop()
+        await self.shell("node", "drain", "--to", self.folder / "b/data/control.sock")
+        moved = await b.durable_engine("counter/1.0", name="counter")(Counter)
+        self.assertEqual((moved.identity, await b.remote(moved).add(1)), (engine.identity, 2))
+
     async def test_what_cannot_be_part_of_a_turn_is_refused(self):
         class Awaits(Counter):
             async def later(self, caller):
