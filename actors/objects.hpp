@@ -103,7 +103,7 @@ public:
   void cancel_timer(std::string_view name) { turn_.cancel_timer(name); }
 
   /// In a continuation, returns the outcome of one of its questions. Throws `not_found` if there is no such question.
-  call_outcome outcome_of_question(std::size_t index) const { return turn_.outcome_of_question(index); }
+  request_outcome outcome_of_question(std::size_t index) const { return turn_.outcome_of_question(index); }
 
   /// Prepares a reliable request to any engine, which may be this one.
   template <class Interface, class... Ts>

@@ -44,13 +44,16 @@ fault_body from_caf(const caf::error& e) {
   if (!e) return {errc::none, {}, 0, {}};
   if (e.category() == caf::type_id_v<errc>) {
     auto parsed = to_hanse(e);
-    return {parsed.code, parsed.detail.substr(0, 512), 0, {}, call_outcome::failed};
+    return {parsed.code, parsed.detail.substr(0, 512), 0, {}, request_outcome::failed};
   }
   if (e == caf::sec::broken_promise)
-    return {
-        errc::in_doubt, "the engine ended, or forgot the request, while it handled it", 0, {}, call_outcome::in_doubt};
+    return {errc::in_doubt,
+            "the engine ended, or forgot the request, while it handled it",
+            0,
+            {},
+            request_outcome::in_doubt};
   fault.code = errc::engine_error;
-  fault.outcome = call_outcome::failed;
+  fault.outcome = request_outcome::failed;
   // Takes only the engine's own text, so that the caller gets the same error and not one that quotes it.
   if (e.context().match_elements<std::string>())
     fault.detail = e.context().get_as<std::string>(0);

@@ -210,12 +210,12 @@ void object_turn::keep_message() {
   mailbox_of_turn().keep_request();
 }
 
-call_outcome object_turn::outcome_of_question(std::size_t index) const {
+request_outcome object_turn::outcome_of_question(std::size_t index) const {
   if (index >= outcomes_.size())
     throw store_error{
         {errc::not_found, "this turn has the outcomes of " + std::to_string(outcomes_.size()) + " questions"}};
   const auto& fault = outcomes_[index].fault;
-  return fault ? outcome_of(*fault) : call_outcome::answered;
+  return fault ? outcome_of(*fault) : request_outcome::answered;
 }
 
 void object_turn::done() {

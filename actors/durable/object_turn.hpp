@@ -96,7 +96,7 @@ public:
   [[noreturn]] void throw_unanswered() const;
 
   void set_outcomes(std::span<const question_outcome> outcomes) noexcept { outcomes_ = outcomes; }
-  call_outcome outcome_of_question(std::size_t index) const;
+  request_outcome outcome_of_question(std::size_t index) const;
 
   void done();
   void postpone(bool in_line);

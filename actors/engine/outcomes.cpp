@@ -4,7 +4,7 @@
 
 namespace hanse::internal {
 
-void outcome_notes::add(caf::actor_id asked, const caf::error& why, call_outcome outcome) {
+void outcome_notes::add(caf::actor_id asked, const caf::error& why, request_outcome outcome) {
   constexpr std::size_t unswept_notes_min = 256;
   if (!why || why.context().empty()) return;
   const std::lock_guard guard{mutex_};
@@ -15,20 +15,20 @@ void outcome_notes::add(caf::actor_id asked, const caf::error& why, call_outcome
   notes_.insert_or_assign({why.context().cptr(), asked}, note{why.context(), outcome});
 }
 
-std::optional<call_outcome> outcome_notes::find(caf::actor_id asked, const caf::error& why) {
+std::optional<request_outcome> outcome_notes::find(caf::actor_id asked, const caf::error& why) {
   const std::lock_guard guard{mutex_};
   const auto found = notes_.find({why.context().cptr(), asked});
   return found == notes_.end() ? std::nullopt : std::optional{found->second.outcome};
 }
 
 /// An error that no node has noted comes from a handler or from CAF.
-call_outcome outcome_of_request(const caf::strong_actor_ptr& asked, const caf::error& why) {
-  if (!why) return call_outcome::answered;
+request_outcome outcome_of_request(const caf::strong_actor_ptr& asked, const caf::error& why) {
+  if (!why) return request_outcome::answered;
   if (auto* remote = remote_actor::of(asked))
     if (const auto noted = remote->outcomes().find(asked->id(), why)) return *noted;
   const bool is_of_caf = why == caf::sec::request_timeout || why == caf::sec::request_receiver_down ||
                          why == caf::sec::broken_promise || why.category() == caf::type_id_v<caf::exit_reason>;
-  return is_of_caf ? call_outcome::in_doubt : call_outcome::failed;
+  return is_of_caf ? request_outcome::in_doubt : request_outcome::failed;
 }
 
 } // namespace hanse::internal

@@ -7,14 +7,14 @@
 namespace hanse {
 namespace internal {
 
-call_outcome outcome_of_request(const caf::strong_actor_ptr& asked, const caf::error& why);
+request_outcome outcome_of_request(const caf::strong_actor_ptr& asked, const caf::error& why);
 
 } // namespace internal
 
 /// Returns the outcome of a request through this handle, given its error or a copy of that. The error's code does not
 /// tell it, because a handler can return any code. Only after `unhandled` is it safe to ask again.
 template <class Handle>
-call_outcome outcome_of(const Handle& asked, const caf::error& why) {
+request_outcome outcome_of(const Handle& asked, const caf::error& why) {
   return internal::outcome_of_request(caf::actor_cast<caf::strong_actor_ptr>(asked), why);
 }
 

@@ -108,7 +108,7 @@ void remote_actor::end(caf::error reason, const caf::error& why, compat::host_ty
       if (entry->second.message.request) lost.push_back(std::move(pending_.extract(entry).mapped().message));
     }
   }
-  for (auto& message : lost) fail(std::move(message), why, host, call_outcome::in_doubt);
+  for (auto& message : lost) fail(std::move(message), why, host, request_outcome::in_doubt);
   cleanup(std::move(reason), host);
 }
 
@@ -468,11 +468,11 @@ void remote_actor::settle(const answer& a, compat::host_type* host) {
   if (!entry.message.request) return;
   auto results = read_answer(entry, a);
   if (results && results->match_elements<caf::error>())
-    return fail(std::move(entry.message), results->get_as<caf::error>(0), host, call_outcome::failed);
+    return fail(std::move(entry.message), results->get_as<caf::error>(0), host, request_outcome::failed);
   if (results) return respond(std::move(entry.message.request), std::move(*results), host);
   const error why{errc::in_doubt,
                   "the request was handled, but its answer cannot be read: " + to_string(results.error())};
-  fail(std::move(entry.message), to_caf(why), host, call_outcome::in_doubt);
+  fail(std::move(entry.message), to_caf(why), host, request_outcome::in_doubt);
 }
 
 expected<caf::message> remote_actor::read_answer(const pending& request, const answer& a) {
@@ -500,9 +500,9 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
 
 /// An unexpected error ends a CAF actor. So the sender of a one-way message gets it only if it has asked for that, or
 /// has tried to end the receiver.
-void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host, call_outcome outcome) {
+void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host, request_outcome outcome) {
   if (message.request) {
-    if (outcome != call_outcome::failed && why && why.context().empty()) why = with_context(why);
+    if (outcome != request_outcome::failed && why && why.context().empty()) why = with_context(why);
     table_->outcomes.add(id(), why, outcome);
     return respond(std::move(message.request), caf::make_message(std::move(why)), host);
   }

@@ -249,7 +249,8 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
         const auto handle = p.reply_to;
         const auto token = p.token;
         if (!core || !core->posts->add(std::move(p), &host))
-          tell_outcome(handle, failed(token, {errc::cancelled, "the node has stopped", 0, {}, call_outcome::in_doubt}));
+          tell_outcome(handle,
+                       failed(token, {errc::cancelled, "the node has stopped", 0, {}, request_outcome::in_doubt}));
       },
       [&](handled& result) { results.push_back(result); },
       [&](turn_outcome& told) { tell_outcome(told.handle, std::move(told.outcome)); },

@@ -123,7 +123,7 @@ void group_send::failed(std::size_t member, fault_body fault, time_ms now, group
   if (done_ || member >= leaves_.size()) return;
   auto& m = leaves_[member];
   if (m.now != state::waiting && m.now != state::late) return;
-  const bool is_of_handler = outcome_of(fault) == call_outcome::failed;
+  const bool is_of_handler = outcome_of(fault) == request_outcome::failed;
   const bool may_try = !is_of_handler && is_transient(fault.code) && m.tries < group_tries_max;
   m.now = may_try ? state::again : state::failed;
   m.due_ms = now + group_retry_ms * m.tries;

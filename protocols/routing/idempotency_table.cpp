@@ -18,7 +18,7 @@ shared_bytes doubt(std::string detail) {
 bool was_handled(const envelope& answer) {
   if (answer.kind == message_kind::reply) return true;
   const auto fault = decode_fault(answer.body.view());
-  if (fault && fault->outcome) return fault->outcome != call_outcome::unhandled;
+  if (fault && fault->outcome) return fault->outcome != request_outcome::unhandled;
   return !fault || fault->code == errc::engine_error || fault->code == errc::in_doubt;
 }
 

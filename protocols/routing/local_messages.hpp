@@ -103,9 +103,9 @@ inline answer failed(std::uint64_t token, fault_body fault) {
 
 /// Turns an error of this node into a fault that can be sent. It must not be the error of a handler.
 inline fault_body fault_of(const error& e) {
-  const auto outcome = e.code == errc::in_doubt || e.code == errc::timed_out ? call_outcome::in_doubt
-                       : e.code == errc::engine_error                        ? call_outcome::failed
-                                                                             : call_outcome::unhandled;
+  const auto outcome = e.code == errc::in_doubt || e.code == errc::timed_out ? request_outcome::in_doubt
+                       : e.code == errc::engine_error                        ? request_outcome::failed
+                                                                             : request_outcome::unhandled;
   return {e.code, e.detail.substr(0, fault_detail_size_max), 0, {}, outcome};
 }
 

@@ -1,4 +1,4 @@
-// See object_message.hpp. An outcome is [none, results], or [fault, [call_outcome] or none]. A message is [key,
+// See object_message.hpp. An outcome is [none, results], or [fault, [request_outcome] or none]. A message is [key,
 // handler, arguments, outcomes, born, timer].
 #include "hanse/protocols/turn/object_message.hpp"
 
@@ -36,9 +36,9 @@ expected<question_outcome> decode_question_outcome(byte_view wire) {
   const auto stated = std::exchange(outcome.results, {});
   if (stated.empty()) return outcome;
   msgpack_reader of_fault{stated};
-  read_array(of_fault, field(outcome.fault->outcome.emplace(), call_outcome::in_doubt));
+  read_array(of_fault, field(outcome.fault->outcome.emplace(), request_outcome::in_doubt));
   HANSE_CHECK(of_fault.finish());
-  if (outcome.fault->outcome == call_outcome::answered) return errc::bad_value;
+  if (outcome.fault->outcome == request_outcome::answered) return errc::bad_value;
   return outcome;
 }
 

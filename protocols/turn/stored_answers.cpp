@@ -51,7 +51,7 @@ std::optional<question_outcome> outcome_of_reply(byte_view body) {
     msgpack_reader in{results};
     in.array_exactly(2);
     auto outcome = outcome_of_fault(in.blob(codec_size_max));
-    if (!outcome.fault->outcome) outcome.fault->outcome = call_outcome::failed;
+    if (!outcome.fault->outcome) outcome.fault->outcome = request_outcome::failed;
     return outcome;
   }
   if (call->header.transfer || results.size() > stored_answer_size_max)

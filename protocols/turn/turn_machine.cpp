@@ -433,7 +433,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
   if (input.is_from_sibling && is_refused_as_sibling(input)) return std::nullopt;
   if (input.in.delivery && is_settled_without_turn(input)) return std::nullopt;
   if (!input.is_counted && inputs_.tries(input) >= turn_tries_max) {
-    input.outcome = call_outcome::failed;
+    input.outcome = request_outcome::failed;
     set_aside(std::move(input), {errc::engine_error, "its process ended each time that the engine handled it"});
     return std::nullopt;
   }
@@ -446,7 +446,7 @@ std::optional<inbound> turn_machine::begin_with(turn_input input) {
   if (!decided) return std::nullopt;
   auto in = for_handlers(turn_->input->in, decided.admitted());
   if (!in) {
-    set_outcome(call_outcome::unhandled);
+    set_outcome(request_outcome::unhandled);
     abort(in.error(), false);
   }
   if (!in || !is_first_with_its_key()) return std::nullopt;
@@ -684,7 +684,7 @@ void turn_machine::spoil(error why) {
   if (turn_) turn_->spoiled = std::move(why);
 }
 
-void turn_machine::set_outcome(std::optional<call_outcome> outcome) {
+void turn_machine::set_outcome(std::optional<request_outcome> outcome) {
   if (!turn_ || !turn_->input) return;
   turn_->has_outcome = true;
   turn_->input->outcome = outcome;
@@ -870,7 +870,7 @@ void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause&
                              {errc::in_doubt, "the request was handled, but its key has moved, and an answer "
                                               "of this size comes only from " +
                                                   to_string(config_.engine)},
-                             call_outcome::in_doubt);
+                             request_outcome::in_doubt);
     doubt.reliable = is_reliable_request(in.message);
     ended.outputs.emplace_back(std::move(doubt));
   }
@@ -903,7 +903,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
   const bool restarts = !objects_.has_turn();
   if (undone.input && !undone.has_outcome) {
     const bool lacks_any_room = why.code == errc::table_full || why.code == errc::rate_limited;
-    undone.input->outcome = lacks_any_room ? call_outcome::unhandled : call_outcome::failed;
+    undone.input->outcome = lacks_any_room ? request_outcome::unhandled : request_outcome::failed;
   }
   undone.lacks_room |= moves_.is_too_early();
   if (undone.input && undone.input->carrier) {
@@ -1062,14 +1062,15 @@ void turn_machine::send_after_commit(post p, const turn_cause& caused_by) {
   after_commit(outbox_.add(std::move(p), caused_by, now_us_));
 }
 
-post turn_machine::refusal_for(const envelope& request, const error& why, std::optional<call_outcome> outcome) const {
+post turn_machine::refusal_for(const envelope& request, const error& why,
+                               std::optional<request_outcome> outcome) const {
   auto fault = why.code == errc::engine_error ? config_.exception : fault_of(why);
   fault.detail = why.detail;
   fault.outcome = outcome;
   return failure_of(config_.engine, request, fault);
 }
 
-void turn_machine::refuse(const inbound& in, const error& why, std::optional<call_outcome> outcome) {
+void turn_machine::refuse(const inbound& in, const error& why, std::optional<request_outcome> outcome) {
   if (in.message.kind == message_kind::ask) send_after_commit(refusal_for(in.message, why, outcome));
 }
 
@@ -1144,7 +1145,7 @@ void turn_machine::forget(const post& p) {
   answer outcome;
   outcome.token = p.token;
   if (p.message.kind == message_kind::ask)
-    outcome.fault = {errc::cancelled, "its engine has restarted or stopped", 0, {}, call_outcome::in_doubt};
+    outcome.fault = {errc::cancelled, "its engine has restarted or stopped", 0, {}, request_outcome::in_doubt};
   ready_.effects.emplace_back(turn_outcome{p.reply_to, std::move(outcome)});
 }
 

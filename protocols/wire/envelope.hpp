@@ -148,22 +148,22 @@ inline constexpr std::size_t fault_detail_size_max = 512;   ///< bytes
 inline constexpr std::size_t fault_category_size_max = 128; ///< bytes
 
 /// What has become of a request. The numbers travel.
-enum class call_outcome : std::uint8_t {
+enum class request_outcome : std::uint8_t {
   answered = 0,
   failed = 1,    ///< the handler has run, and has returned an error or thrown
   unhandled = 2, ///< no handler has taken the request, and none will; it is safe to ask again
   in_doubt = 3,  ///< a handler may have taken the request, or may still
 };
 
-std::string_view to_string(call_outcome outcome) noexcept;
+std::string_view to_string(request_outcome outcome) noexcept;
 
 /// The body of a `message_kind::fault`.
 struct fault_body {
-  errc code = errc::internal;               ///< never `none`; unknown numbers are kept
-  std::string detail;                       ///< at most 512 bytes
-  std::uint8_t engine_code = 0;             ///< the engine's own error code, with errc::engine_error only
-  std::string engine_category;              ///< name of the engine's error enum, at most 128 bytes; likewise
-  std::optional<call_outcome> outcome = {}; ///< none: its maker has not said, as a node or a program of Hanse 0.5
+  errc code = errc::internal;                  ///< never `none`; unknown numbers are kept
+  std::string detail;                          ///< at most 512 bytes
+  std::uint8_t engine_code = 0;                ///< the engine's own error code, with errc::engine_error only
+  std::string engine_category;                 ///< name of the engine's error enum, at most 128 bytes; likewise
+  std::optional<request_outcome> outcome = {}; ///< none: its maker has not said, as a node or a program of Hanse 0.5
 
   /// The outcome is no part of the error.
   friend bool operator==(const fault_body& a, const fault_body& b) {
@@ -173,8 +173,8 @@ struct fault_body {
 };
 
 /// Without a stated outcome, only `engine_error` is known to come from a handler.
-inline call_outcome outcome_of(const fault_body& f) noexcept {
-  return f.outcome.value_or(f.code == errc::engine_error ? call_outcome::failed : call_outcome::in_doubt);
+inline request_outcome outcome_of(const fault_body& f) noexcept {
+  return f.outcome.value_or(f.code == errc::engine_error ? request_outcome::failed : request_outcome::in_doubt);
 }
 
 /// Accepts any text: cuts it at a character if it is too long, and replaces non-ASCII bytes by '?' if it is not UTF-8.

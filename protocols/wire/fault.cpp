@@ -44,12 +44,12 @@ bytes encode(const fault_body& f) {
 /// An outcome that the code implies is left out, so that Hanse 0.5 can take over most stored answers.
 bytes encode_with_outcome(const fault_body& f) {
   const bool is_implied = f.code == errc::engine_error
-                              ? f.outcome == call_outcome::failed
-                              : f.code == errc::in_doubt && f.outcome == call_outcome::in_doubt;
+                              ? f.outcome == request_outcome::failed
+                              : f.code == errc::in_doubt && f.outcome == request_outcome::in_doubt;
   return !f.outcome || is_implied ? encode(f) : encode_fault(f, *f.outcome);
 }
 
-std::string_view to_string(call_outcome outcome) noexcept {
+std::string_view to_string(request_outcome outcome) noexcept {
   constexpr std::array<std::string_view, 4> names{"answered", "failed", "unhandled", "in_doubt"};
   return names.at(static_cast<std::size_t>(outcome));
 }
@@ -61,9 +61,9 @@ expected<fault_body> decode_fault(byte_view body) {
   internal::read_head(in, fault_field_count + (has_outcome ? 1 : 0), fault_version);
   internal::read_values(in, f.code, internal::field(f.detail, fault_detail_size_max), f.engine_code,
                         internal::field(f.engine_category, fault_category_size_max));
-  if (has_outcome) f.outcome = internal::read_number<call_outcome>(in, call_outcome::in_doubt);
+  if (has_outcome) f.outcome = internal::read_number<request_outcome>(in, request_outcome::in_doubt);
   HANSE_CHECK(in.finish());
-  if (f.code == errc::none || f.outcome == call_outcome::answered)
+  if (f.code == errc::none || f.outcome == request_outcome::answered)
     return error{errc::bad_value, "a fault without an error"};
   if (f.code != errc::engine_error && (f.engine_code != 0 || !f.engine_category.empty()))
     return error{errc::bad_value, "an engine's code without an engine's error"};

@@ -23,7 +23,7 @@ std::optional<reputation_event> reputation_of(const answer& a) {
 
 /// The outcome of a reliable message whose copy may have been handled, and has failed.
 answer outcome_after_delivery(answer a) {
-  const bool is_unsaid = a.fault->code == errc::engine_down && a.fault->outcome != call_outcome::failed;
+  const bool is_unsaid = a.fault->code == errc::engine_down && a.fault->outcome != request_outcome::failed;
   if (!a.from || is_unsaid) a.fault = fault_of({errc::in_doubt, a.fault->detail + "; it may have been handled"});
   return a;
 }
@@ -34,8 +34,8 @@ bool may_pass_on(const fault_body& fault) {
   constexpr std::array refusals{
       errc::engine_down,       errc::expired,         errc::queue_full, errc::table_full,
       errc::permission_denied, errc::schema_mismatch, errc::bad_type,   errc::unsupported_version};
-  if (fault.outcome == call_outcome::failed) return false;
-  if (fault.outcome == call_outcome::unhandled || fault == fault_of(engine_removed())) return true;
+  if (fault.outcome == request_outcome::failed) return false;
+  if (fault.outcome == request_outcome::unhandled || fault == fault_of(engine_removed())) return true;
   return std::ranges::find(refusals, fault.code) != refusals.end();
 }
 
@@ -188,7 +188,7 @@ void group_table::ended(message_id group, std::size_t member, answer a, bool has
   const bool is_from_node = a.from == (copy.node ? copy.node : scope_.self);
   if (g.is_to_domain && std::exchange(copy.is_open, false)) note_load(g, copy, a);
   g.may_be_handled |= !a.fault || a.fault->code == errc::in_doubt;
-  const bool is_refused = a.fault && outcome_of(*a.fault) == call_outcome::unhandled;
+  const bool is_refused = a.fault && outcome_of(*a.fault) == request_outcome::unhandled;
   g.is_unhandled &= is_refused;
   if (g.is_for_one_member()) {
     if (!a.fault && g.original.message.kind == message_kind::tell) drop_results(a);
@@ -262,7 +262,7 @@ void group_table::end(message_id id, answer a) {
   }
   if (g.is_to_domain) note_unanswered(g);
   // Only the error of a handler, and `in_doubt`, leave open that a reliable message was handled.
-  const bool has_failed = a.fault && outcome_of(*a.fault) == call_outcome::failed;
+  const bool has_failed = a.fault && outcome_of(*a.fault) == request_outcome::failed;
   const bool says_unhandled = a.fault && !has_failed && a.fault->code != errc::in_doubt;
   if (says_unhandled && g.original.reliable && g.may_be_handled)
     a.fault =
@@ -270,7 +270,7 @@ void group_table::end(message_id id, answer a) {
   if (says_unhandled && g.is_trial && !g.may_be_handled)
     scope_.observer.dropped(&g.original.message, {a.fault->code, a.fault->detail});
   if (a.fault && !has_failed)
-    a.fault->outcome = g.is_unhandled && says_unhandled ? call_outcome::unhandled : call_outcome::in_doubt;
+    a.fault->outcome = g.is_unhandled && says_unhandled ? request_outcome::unhandled : request_outcome::in_doubt;
   a.token = g.original.token;
   a.id = id;
   scope_.trace(g.original.message, a.fault ? "fault" : "reply",

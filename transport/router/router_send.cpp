@@ -463,8 +463,8 @@ void router::settle_unheard(message_id id, error why) {
   const auto* r = requests_.find(id);
   if (r && r->reliable && r->may_be_handled) why = {errc::in_doubt, why.detail + "; it may have been handled"};
   auto fault = fault_of(why);
-  if (r && r->reliable && r->copies > 0) fault.outcome = call_outcome::in_doubt;
-  if (r && r->reliable && r->copies == 0 && !r->may_be_handled) fault.outcome = call_outcome::unhandled;
+  if (r && r->reliable && r->copies > 0) fault.outcome = request_outcome::in_doubt;
+  if (r && r->reliable && r->copies == 0 && !r->may_be_handled) fault.outcome = request_outcome::unhandled;
   settle(id, failed(0, std::move(fault)));
 }
 
@@ -475,7 +475,7 @@ void router::settle(message_id id, answer a) {
   a.id = id;
   // The stream of a reliable message knows better.
   if (a.fault && !a.from && !r->reliable && (r->may_be_handled || r->copies > 0))
-    a.fault->outcome = call_outcome::in_doubt;
+    a.fault->outcome = request_outcome::in_doubt;
   if (!r->group) return scope_.answer_to(r->reply_to, std::move(a));
   groups_.ended(r->group, r->member, std::move(a), r->may_be_handled);
   send_copies();

@@ -14,13 +14,13 @@ namespace hanse::internal {
 class outcome_notes {
 public:
   /// An error without a context is not noted.
-  void add(caf::actor_id asked, const caf::error& why, call_outcome outcome);
-  std::optional<call_outcome> find(caf::actor_id asked, const caf::error& why);
+  void add(caf::actor_id asked, const caf::error& why, request_outcome outcome);
+  std::optional<request_outcome> find(caf::actor_id asked, const caf::error& why);
 
 private:
   struct note {
     caf::message context;
-    call_outcome outcome = call_outcome::in_doubt;
+    request_outcome outcome = request_outcome::in_doubt;
   };
 
   std::mutex mutex_; ///< guards the members below

@@ -126,7 +126,8 @@ private:
 
   void settle(const answer& a, compat::host_type* host);
   expected<caf::message> read_answer(const pending& request, const answer& a);
-  void fail(outgoing message, caf::error why, compat::host_type* host, call_outcome outcome = call_outcome::unhandled);
+  void fail(outgoing message, caf::error why, compat::host_type* host,
+            request_outcome outcome = request_outcome::unhandled);
   void respond(caf::mailbox_element_ptr request, caf::message content, compat::host_type* host);
 
   const std::shared_ptr<handle_table> table_;

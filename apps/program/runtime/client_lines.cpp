@@ -76,7 +76,7 @@ fault_body fault_of_program(const json& why) {
   auto fault =
       e.code == errc::engine_error ? from_caf(caf::make_error(caf::sec::runtime_error, e.detail)) : fault_of(e);
   fault.outcome.reset();
-  for (const auto outcome : {call_outcome::failed, call_outcome::unhandled, call_outcome::in_doubt})
+  for (const auto outcome : {request_outcome::failed, request_outcome::unhandled, request_outcome::in_doubt})
     if (why.value("outcome", "") == to_string(outcome)) fault.outcome = outcome;
   return fault;
 }

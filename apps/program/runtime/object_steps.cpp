@@ -72,7 +72,7 @@ struct object_step {
       HANSE_TRY(outcome.results, body_in(step));
     } else {
       outcome.fault = fault_of_program(step);
-      outcome.fault->outcome = call_outcome::failed;
+      outcome.fault->outcome = request_outcome::failed;
     }
     return objects.answer(text("key"), promised, outcome);
   }
@@ -160,7 +160,7 @@ expected<json> object_turn_line(const envelope& m) {
               {"outcomes", outcomes}};
 }
 
-void set_outcome_of_turn(durable_engine& engine, std::optional<call_outcome> outcome) {
+void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome) {
   static_cast<void>(internal::with_machine(engine, [outcome](internal::turn_machine& machine) {
     machine.set_outcome(outcome);
     return ok();

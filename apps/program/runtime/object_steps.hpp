@@ -21,7 +21,7 @@ expected<nlohmann::json> take_object_step(durable_engine& engine, const std::str
 expected<nlohmann::json> object_turn_line(const envelope& message);
 
 /// See turn_machine::set_outcome.
-void set_outcome_of_turn(durable_engine& engine, std::optional<call_outcome> outcome);
+void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome);
 
 struct object_turn_state {
   bool is_of_object = false;  ///< so the program's state stays if the turn is undone

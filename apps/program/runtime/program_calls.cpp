@@ -138,7 +138,7 @@ expected<unit> program_calls::take_answer(step& s, const json& item) {
   auto call = close(id);
   take_started(s, id); // for a program that does not report marks
   if (!call) return ok();
-  if (fault && fault->code == errc::expired && fault->outcome != call_outcome::failed && call->credits.front())
+  if (fault && fault->code == errc::expired && fault->outcome != request_outcome::failed && call->credits.front())
     call->credits.front()->add_cost(1); // it came late; see backlog_table::charge
   if (fault && !call->is_request()) fault->code = internal::result_of_handler(fault->code);
   auto body = fault ? bytes{} : body_in(item);
@@ -146,7 +146,7 @@ expected<unit> program_calls::take_answer(step& s, const json& item) {
   if (!body) fault = call->needs_outcome ? internal::lost_answer(body.error()) : fault_of(body.error());
   if (!body || (fault && why->value("is_handled", false))) { // the handler has returned what cannot be sent
     if (body && call->needs_outcome) fault = fault_of({errc::in_doubt, fault->detail});
-    fault->outcome = call_outcome::in_doubt;
+    fault->outcome = request_outcome::in_doubt;
   }
   if (fault) {
     fail(s, *std::move(call), *fault);
@@ -190,7 +190,7 @@ void program_calls::end() {
   const error doubt{errc::in_doubt, down.detail + "; it may have handled the request"};
   for (auto& call : open_.take_if([](const program_call&) { return true; })) {
     auto fault = fault_of(call.is_written && call.needs_outcome ? doubt : down);
-    if (call.is_written) fault.outcome = call_outcome::in_doubt;
+    if (call.is_written) fault.outcome = request_outcome::in_doubt;
     fail(s, std::move(call), fault);
   }
   open_ = internal::open_calls<program_call>{services_->capacity()};

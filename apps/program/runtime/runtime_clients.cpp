@@ -120,7 +120,7 @@ private:
     auto asked = asked_.extract(a.token);
     if (asked && a.fault) {
       auto& body = asked.mapped().message.body;
-      const bool may_repeat = a.fault->outcome != call_outcome::failed;
+      const bool may_repeat = a.fault->outcome != request_outcome::failed;
       if (auto older = may_repeat ? body_for_older_engine(body.view(), error_of(*a.fault)) : std::nullopt) {
         body = shared_bytes{*std::move(older)};
         core_.posts->add(asked_.insert(std::move(asked)).position->second, nullptr);
@@ -133,7 +133,7 @@ private:
     if (as_msgpack_ && asked && a.from && a.from != asked.mapped().message.destination) result["from"] = a.from;
     auto fault = a.fault;
     if (const auto body = fault ? ok() : add_checked_body(result, a.body.view(), as_msgpack_); !body)
-      fault = {body.code(), body.error().detail, 0, {}, call_outcome::in_doubt};
+      fault = {body.code(), body.error().detail, 0, {}, request_outcome::in_doubt};
     if (fault) result["error"] = fault_for_program(*fault);
     return result;
   }

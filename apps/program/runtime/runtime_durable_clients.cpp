@@ -119,7 +119,7 @@ private:
       }
       const auto body = arguments_for_program(m);
       if (const auto readable = check_body(body, body_size_max); !readable) {
-        set_outcome_of_turn(*engine_, call_outcome::unhandled);
+        set_outcome_of_turn(*engine_, request_outcome::unhandled);
         engine_->abort(readable.error(), false);
         continue;
       }

@@ -37,7 +37,8 @@ struct turn_input {
   bool is_answer = false;      ///< to the question of an object; it reaches no handler
   question_id question = {};   ///< set if its answer has to be stored, or if it is a notice
   question_notice notice = {}; ///< about `question`; it reaches no handler either
-  std::optional<call_outcome> outcome = call_outcome::unhandled; ///< if it is refused; see turn_machine::set_outcome
+  std::optional<request_outcome> outcome =
+      request_outcome::unhandled; ///< if it is refused; see turn_machine::set_outcome
   time_ms heard_ms = 0; ///< when its caller has last heard that the engine is working; 0: it waits for no such notice
   bool is_from_sibling = false;                ///< see key_moves.hpp
   std::shared_ptr<const inbound> carrier = {}; ///< in its turn: the message of a sibling in which `in` has come

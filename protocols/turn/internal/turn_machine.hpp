@@ -112,7 +112,7 @@ public:
 
   /// Sets the outcome of the turn's request in case the turn is undone. None: the engine's program has not said.
   /// Otherwise it is `unhandled` if the turn has lacked room, and `failed` for any other error.
-  void set_outcome(std::optional<call_outcome> outcome);
+  void set_outcome(std::optional<request_outcome> outcome);
 
   /// Lets go of the messages, answers, idempotency keys and marks that take the shares of `holder`. It is a chore.
   expected<unit> drop_holdings(const identity& holder);
@@ -222,8 +222,8 @@ private:
   void forget(const post& p);
   void discard(std::vector<turn_effect> outputs);
   post refusal_for(const envelope& request, const error& why,
-                   std::optional<call_outcome> = call_outcome::unhandled) const;
-  void refuse(const inbound& in, const error& why, std::optional<call_outcome> = call_outcome::unhandled);
+                   std::optional<request_outcome> = request_outcome::unhandled) const;
+  void refuse(const inbound& in, const error& why, std::optional<request_outcome> = request_outcome::unhandled);
   void tell_of_work();
   void sweep_keys();
   void submit();
