@@ -38,12 +38,14 @@ caf::error error_of(const fault_body& fault, std::span<const error_type> errors)
   return to_caf(fault);
 }
 
-/// Gives an error of the node a text, by which outcome_notes can find it.
+/// Gives an error a text, by which outcome_notes can find it.
 caf::error with_context(const caf::error& why) {
-  if (why == caf::sec::request_receiver_down)
-    return caf::make_error(caf::sec::request_receiver_down, "its handle has ended");
-  if (why.category() != caf::type_id_v<errc>) return why;
-  return caf::make_error(static_cast<errc>(why.code()), std::string{});
+  if (why.category() == caf::type_id_v<caf::sec>)
+    return caf::make_error(static_cast<caf::sec>(why.code()), std::string{});
+  if (why.category() == caf::type_id_v<caf::exit_reason>)
+    return caf::make_error(static_cast<caf::exit_reason>(why.code()), std::string{});
+  if (why.category() == caf::type_id_v<errc>) return caf::make_error(static_cast<errc>(why.code()), std::string{});
+  return why;
 }
 
 bytes joined(byte_view header, byte_view arguments) {
@@ -502,7 +504,7 @@ expected<caf::message> remote_actor::read_answer(const pending& request, const a
 /// has tried to end the receiver.
 void remote_actor::fail(outgoing message, caf::error why, compat::host_type* host, request_outcome outcome) {
   if (message.request) {
-    if (outcome != request_outcome::failed && why && why.context().empty()) why = with_context(why);
+    if (why && why.context().empty() && outcome != outcome_of_request(nullptr, why)) why = with_context(why);
     table_->outcomes.add(id(), why, outcome);
     return respond(std::move(message.request), caf::make_message(std::move(why)), host);
   }

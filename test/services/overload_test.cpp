@@ -77,6 +77,31 @@ TEST_CASE("requests to a stuck engine stay bounded however old they are, and del
   CHECK(s.has_logged("b engine_caught_up busy"));
 }
 
+/// Passes on what CAF has told it of a request of its own.
+struct engine_that_has_timed_out {
+  explicit engine_that_has_timed_out(tally_actor::pointer) {}
+
+  static tally_actor::behavior_type make_behavior() {
+    return {[](std::int32_t, const std::string&) -> caf::result<void> {
+      return caf::make_error(caf::sec::request_timeout);
+    }};
+  }
+};
+
+TEST_CASE("a call has failed if its handler returns the timeout of another call") {
+  busy_node s;
+  const auto relay = s.w["b"].spawn_engine<tally_actor, engine_that_has_timed_out>({});
+  REQUIRE(relay);
+  const auto handle = s.w["a"].remote<tally_actor>(relay->id);
+  caf::error heard;
+  s.w.actors().spawn([&](caf::event_based_actor* self) {
+    request_within(self, handle, 10s, 0, std::string{}).then([] {}, [&heard](const caf::error& why) { heard = why; });
+  });
+  REQUIRE(s.w.run_until([&] { return static_cast<bool>(heard); }));
+  CHECK(heard == caf::sec::request_timeout);
+  CHECK(outcome_of(handle, heard) == request_outcome::failed);
+}
+
 TEST_CASE("one-way messages wait at their sender while their engine is stuck, and then arrive in order") {
   busy_node s;
   s.w.set_handling_time("b", s.busy, test::world::stuck);

@@ -65,6 +65,7 @@ private:
     tally own;
     std::shared_ptr<tally> of_engine, of_peer, of_all;
     std::uint64_t arrived_one_way_bytes = 0; ///< so far
+    std::int64_t least_age_ms = 0;           ///< of a reliable message at its arrival, since the share last had none
   };
   struct kept_barrier {
     inbound barrier;

@@ -12,7 +12,8 @@
 
 namespace hanse::app {
 
-inline constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls of the program, and of one node to it
+inline constexpr std::size_t client_calls_max = 4096;        ///< unanswered calls of one node to the program
+inline constexpr std::size_t client_own_calls_max = 65'536;  ///< unanswered calls of the program
 inline constexpr std::size_t client_line_bytes = 128 * 1024; ///< a line to the program ends after bodies of this size
 
 /// Thread-safe. No function waits for the program, so the router's thread may call `add`.

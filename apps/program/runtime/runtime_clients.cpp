@@ -69,6 +69,7 @@ public:
   expected<unit> start(engine_entry entry, json line) {
     add_handler_rules(line, entry.access.get());
     line["takes_begun"] = true;
+    line["calls_max"] = client_own_calls_max;
     HANSE_CHECK(internal::ask<unit>(core_, core_.router, add_engine_atom_v, std::move(entry)));
     program_.progress(std::move(line));
     is_announced_ = true;
@@ -205,7 +206,7 @@ private:
   }
 
   expected<post> make_post(const json& item, std::uint64_t id) {
-    if (asked_.size() >= client_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
+    if (asked_.size() >= client_own_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
     HANSE_TRY(auto p, post_of_program(id_, item));
     if (id == 0) return p;
     p.message.kind = message_kind::ask;

@@ -102,15 +102,19 @@ error still_busy() {
   return {errc::queue_full, "the engine's handlers still run, so it stays here; try again when it is less busy"};
 }
 
-/// Ends the actor of a plain engine behind the messages that it has, and waits for that.
-expected<unit> end_plain_actor(node& host, const caf::actor& actor) {
-  caf::anon_send_exit(actor, caf::exit_reason::kill);
+/// Waits until the actor of a plain engine has handled the messages that it has now, or has ended.
+expected<unit> await_mailbox(node& host, const caf::actor& actor) {
   caf::scoped_actor self{host.core()->system};
   const auto patience = std::chrono::milliseconds{move_patience_ms};
-  const auto probe =
-      internal::receive<unit>(*host.core(), self, compat::request(self.ptr(), actor, patience, caf::ping_atom_v));
-  if (probe.code() != errc::timed_out) return ok();
-  return still_busy();
+  auto probe = compat::request(self.ptr(), actor, patience, caf::sys_atom_v, caf::get_atom_v, std::string{"info"});
+  return internal::receive<unit>(*host.core(), self, std::move(probe)).code() == errc::timed_out ? still_busy() : ok();
+}
+
+/// Returns the actor of a running engine, unless it is durable or runs in a program.
+caf::actor plain_actor_of(node& host, const identity& engine) {
+  const auto e = local_engine(host, to_string(engine));
+  if (!e || e->is_durable || e->is_in_program) return nullptr;
+  return caf::actor_cast<caf::actor>(e->engine.as<caf::strong_actor_ptr>());
 }
 
 /// Stops an engine and calls `hand_over`. If that fails while the engine is still `here`, it runs again.
@@ -125,10 +129,14 @@ control_result stop_for_export(engine_host& h, const std::string& name,
     if (const auto paused = internal::pause_between_turns(*host.core(), e.id, move_patience_ms);
         paused.code() == errc::timed_out)
       return still_busy();
+    const auto plain = plain_actor_of(host, e.id);
+    if (plain) HANSE_CHECK(await_mailbox(host, plain)); // while its answers can still leave
     HANSE_TRY(const auto released, host.release(e.id, true));
     e.version = released.advert_version;
-    if (!released.is_durable && !released.is_in_program)
-      stopped = end_plain_actor(host, caf::actor_cast<caf::actor>(released.engine.as<caf::strong_actor_ptr>()));
+    if (plain) {
+      caf::anon_send_exit(plain, caf::exit_reason::kill);
+      stopped = await_mailbox(host, plain);
+    }
   } else {
     HANSE_TRY(const auto copy, copy_of(host, e.id));
     if (copy.stopped.code != errc::none) return copy.stopped;

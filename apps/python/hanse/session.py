@@ -7,12 +7,13 @@ import copy
 import itertools
 import math
 import time
+import weakref
 from collections.abc import Callable
 
 from .connection import Channel, Connection, Line, encode, error_in
 from .errors import Error, with_outcome
 
-CALLS_MAX = 4096  # the node refuses more calls at once; others wait here
+CALLS_MAX = 4096  # to one receiver, and to all unless the node announces more; others wait here
 LINE_BYTES = 1 << 20  # longer lines are split
 LINE_SECONDS = 0.002  # how long answers wait for further handlers; with less, fast handlers need more lines
 
@@ -26,9 +27,10 @@ class Session:
         self._output: dict[str, list[bytes]] = {"events": [], "answers": [], "calls": []}
         self._output_bytes = 0
         self._output_since = 0.0
-        self._calls: dict[int, asyncio.Future[Line | Error]] = {}
+        self._calls: dict[int, tuple[asyncio.Future[Line | Error], asyncio.Semaphore]] = {}
         self._ids = itertools.count(1)
         self._room = asyncio.Semaphore(CALLS_MAX)
+        self._room_at: weakref.WeakValueDictionary[str, asyncio.Semaphore] = weakref.WeakValueDictionary()  # by receiver
         self._is_closed = False
         self._is_called = bool(request["protocols"])
         self._begun = 0  # calls without an id
@@ -51,7 +53,13 @@ class Session:
 
     async def call(self, call: Line) -> Line:
         """Returns the answer. A cancelled call keeps its room until the node has answered it."""
-        await self._room.acquire()
+        room_at = self._room_at.get(call["to"]) or self._room_at.setdefault(call["to"], asyncio.Semaphore(CALLS_MAX))
+        await room_at.acquire()
+        try:
+            await self._room.acquire()
+        except asyncio.CancelledError:
+            room_at.release()
+            raise
         try:
             if self.channel.ended.done():
                 raise self.failure
@@ -59,8 +67,10 @@ class Session:
             self.add("calls", {**call, "id": number})
         except Error as e:
             self._room.release()
+            room_at.release()
             raise with_outcome(copy.copy(e), "unhandled") from None
-        answer = self._calls[number] = self._loop.create_future()
+        answer = self._loop.create_future()
+        self._calls[number] = answer, room_at
         outcome: Line | Error = await answer
         if isinstance(outcome, Error):
             if call.get("reliable") and self.channel.ended.done() and outcome is self.failure:
@@ -111,6 +121,7 @@ class Session:
 
     def _take(self, line: Line) -> None:
         if "identity" in line:
+            self._room = asyncio.Semaphore(line.get("calls_max", CALLS_MAX))
             self.announced.set_result(line)
             if self._is_called and line.get("takes_begun"):  # at once, because the first handler may never return
                 self._reported = -1
@@ -129,10 +140,11 @@ class Session:
             self.connection.write(encode({"channel": self.channel.number, "started": number}))
 
     def _settle(self, number: int, outcome: Line | Error) -> None:
-        answer = self._calls.pop(number, None)
-        if answer is None:
+        if number not in self._calls:
             return
+        answer, room_at = self._calls.pop(number)
         self._room.release()
+        room_at.release()
         if not answer.done():
             answer.set_result(outcome)
 

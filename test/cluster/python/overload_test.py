@@ -154,6 +154,15 @@ class Overload(NodeTest):
         held.go_on.set()
         await asyncio.gather(other, *(call for call in calls if not call.done()))
 
+    async def test_the_calls_that_wait_for_one_engine_leave_room_for_a_call_to_another(self):
+        node, held = await self.start(), Held()
+        busy, idle = await node.engine("held/1.0")(held), await node.engine("clock/1.0")(Clock)
+        calls = asyncio.gather(*(node.remote(busy, timeout=100).work() for _ in range(4100)))
+        await wait_for(lambda: held.handled == 4096)
+        await node.remote(idle, timeout=30).left()
+        held.go_on.set()
+        await calls
+
     async def test_the_error_of_a_handler_is_the_answer_of_its_domain(self):
         runs = []
 
