@@ -245,11 +245,12 @@ def lost_dependency(story):
 def overload(story):
     """Requests come ten times as fast as the worker handles them."""
     work_ms = story.random.choice([50, 100])
-    story.slow_down("slow", 160 * work_ms + 200, each_ms=work_ms)
-    for_each = {"work_ms": work_ms, "timeout_ms": 40 * work_ms, "outcomes": ANY, "is_overload": True}  # more wait than a stream's window holds
-    story.call(100, count=1200, every_ms=work_ms // 10, reliable=story.random.random() < 0.7, **for_each)
-    story.probe_neighbour(60 * work_ms)
-    return 180 * work_ms
+    story.slow_down("slow", 240 * work_ms + 200, each_ms=work_ms)
+    each = {"every_ms": work_ms // 10, "work_ms": work_ms, "outcomes": ANY, "is_overload": True}
+    story.call(100, count=600, timeout_ms=20 * work_ms, reliable=False, **each)
+    story.call(100 + 80 * work_ms, count=1200, timeout_ms=40 * work_ms, reliable=True, **each)  # more wait than a stream's window holds
+    story.probe_neighbour(200 * work_ms)
+    return 260 * work_ms
 
 
 def move(story):

@@ -161,6 +161,11 @@ class Endings(Case):
             said = search.communicate()[0]
             self.assertEqual((search.returncode, "no failure" in said, "INTERRUPTED" in said), (1, False, True), said)
 
+    def test_a_call_whose_node_crashes_at_once_is_no_error_of_its_engine(self):
+        Path("idle.json").write_text(json.dumps(scenario()))
+        search = subprocess.run([HANSE, "sim", "search", "idle.json", "--seeds", "60"], capture_output=True, text=True)
+        self.assertEqual(search.returncode, 0, search.stdout)
+
     def test_only_a_terminal_gets_lines_of_progress(self):
         # The search at the terminal starts later, so the other one has run for longer when the first line comes.
         Path("s.json").write_text(json.dumps(scenario(judge("signs"))))

@@ -42,7 +42,11 @@ public:
   program_turns_actor spawn() {
     return spawn_for_program(host_.system(), [this](program_turns_actor::pointer self) {
       return program_turns_actor::behavior_type{
-          [this](std::vector<inbound>& messages) { engine_->push(std::move(messages)); },
+          [this](std::vector<inbound>& messages) {
+            engine_->push(std::move(messages));
+            const std::lock_guard lock{mutex_};
+            begin_turn();
+          },
           [this](tick_atom) {
             const std::lock_guard lock{mutex_};
             begin_turn();

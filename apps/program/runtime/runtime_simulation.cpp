@@ -164,7 +164,8 @@ public:
     if (!backend) return error{errc::unreachable, "the node is not running"};
     world_.work_for(name);
     auto answer = backend->answer(to_line(request), file, [&](const auto&) { return now() <= deadline; });
-    if (backend->life().is_ending()) return error{errc::link_closed, "the node ended before it answered"};
+    if (backend->life().is_ending() || !world_.has_power(name))
+      return error{errc::link_closed, "the node ended before it answered"};
     return now() > deadline ? late : answer;
   }
 
