@@ -65,8 +65,8 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
     link.is_established = from.established;
     if (link.credits.empty() || link.credits.back() != in.credit) link.credits.push_back(in.credit);
   }
-  if (k ==
-      reliable) { // what exceeds the least age was spent behind the stream's window, whatever the sender's clock says
+  if (k == reliable) {
+    // Whatever the sender's clock says, the message has spent all beyond the least age behind its stream's window.
     const auto age_ms = static_cast<std::int64_t>(now - in.message.sent_ms);
     s->least_age_ms = s->own.bytes[k] == 0 ? age_ms : std::min(s->least_age_ms, age_ms);
     const auto waited_ms = std::min<time_ms>(static_cast<time_ms>(age_ms - s->least_age_ms), in.message.ttl_ms);

@@ -1003,6 +1003,7 @@ TEST_CASE("a stopping node delivers no more reliable messages, and waits for tho
   SUBCASE("until they are handled, which it writes at once") {
     nodes.b.stored.clear();
     nodes.b.machine.handled({{*nodes.b.deliveries[0].delivery}});
+    nodes.b.deliveries.clear(); // an engine gives the credit back with the result
     nodes.run();
     CHECK(std::ranges::count(nodes.b.stored, unicast_table, &record::table) == 1);
   }
