@@ -17,6 +17,7 @@
 
 #include "hanse/actors/domain_handle.hpp"
 #include "hanse/actors/durable.hpp"
+#include "hanse/actors/engine/outcomes.hpp"
 #include "hanse/actors/node.hpp"
 #include "hanse/actors/objects.hpp"
 #include "hanse/actors/system_config.hpp"
