@@ -74,8 +74,8 @@ control_result engine_spread(const node_parts& n, control_request& r) {
   for (const auto& id : all) {
     auto e = local_durable_engine(host, to_string(id));
     if (!e && e.code() != errc::not_found) return e.error();
-    if (e) here.push_back(*std::move(e));
     if (!e && std::ranges::count(lost, id) == 0) answer["elsewhere"].push_back(id);
+    if (e) here.push_back(*std::move(e));
   }
   if (here.empty()) return error{errc::not_found, "none of these engines runs on this node; see `hanse engines`"};
   if (shown.empty()) {
