@@ -42,8 +42,6 @@ caf::error error_of(const fault_body& fault, std::span<const error_type> errors)
 caf::error with_context(const caf::error& why) {
   if (why.category() == caf::type_id_v<caf::sec>)
     return caf::make_error(static_cast<caf::sec>(why.code()), std::string{});
-  if (why.category() == caf::type_id_v<caf::exit_reason>)
-    return caf::make_error(static_cast<caf::exit_reason>(why.code()), std::string{});
   if (why.category() == caf::type_id_v<errc>) return caf::make_error(static_cast<errc>(why.code()), std::string{});
   return why;
 }

@@ -164,12 +164,13 @@ class Endings(Case):
     def test_a_call_whose_node_crashes_at_once_is_no_error_of_its_engine(self):
         Path("idle.json").write_text(json.dumps(scenario()))
         search = subprocess.run([HANSE, "sim", "search", "idle.json", "--seeds", "60"], capture_output=True, text=True)
-        self.assertEqual(search.returncode, 0, search.stdout)
+        self.assertIn("call: link_closed: c: the node ended before it answered", search.stdout)
 
     def test_only_a_terminal_gets_lines_of_progress(self):
         # The search at the terminal starts later, so the other one has run for longer when the first line comes.
-        Path("s.json").write_text(json.dumps(scenario(judge("signs"))))
-        Path("idle.json").write_text(json.dumps(scenario()))
+        # Only the other node crashes, so that no seed fails before that line.
+        Path("s.json").write_text(json.dumps(scenario(judge("signs"), faults=TWO_CRASHES)))
+        Path("idle.json").write_text(json.dumps(scenario(faults=TWO_CRASHES)))
         options = "--seeds", "1000000", "--jobs", "1"
         piped = self.start(HANSE, "sim", "search", "s.json", *options, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         self.until(Path("judged").exists)
