@@ -168,9 +168,9 @@ class Endings(Case):
 
     def test_only_a_terminal_gets_lines_of_progress(self):
         # The search at the terminal starts later, so the other one has run for longer when the first line comes.
-        # Only the other node crashes, so that no seed fails before that line.
-        Path("s.json").write_text(json.dumps(scenario(judge("signs"), faults=TWO_CRASHES)))
-        Path("idle.json").write_text(json.dumps(scenario(faults=TWO_CRASHES)))
+        Path("s.json").write_text(json.dumps(scenario(judge("signs"))))
+        may_fail = CALL | {"do": "load", "from": ["c"], "per_second": 1, "seconds": 1, "failed_max": 1}  # so that no seed ends the search
+        Path("idle.json").write_text(json.dumps(scenario() | {"steps": [may_fail]}))
         options = "--seeds", "1000000", "--jobs", "1"
         piped = self.start(HANSE, "sim", "search", "s.json", *options, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         self.until(Path("judged").exists)
