@@ -61,7 +61,8 @@ public:
 
   static fault_body too_late() { return fault_of({errc::in_doubt, "the engine did not answer in time"}); }
 
-  /// Numbers rise. Returns a number for `reach` if the host must set a mark behind this call, and otherwise 0.
+  /// Each call needs a higher number than the last. If the host must set a mark behind this call, returns the number
+  /// to give to `reach`. Otherwise, returns 0.
   std::uint64_t open(std::uint64_t number, Call call, time_ms now) {
     call.expires_ms = now + call.message.ttl_ms;
     if (call.delivery) unmarked_bytes_ += cost_of(call);

@@ -1035,7 +1035,7 @@ void turn_machine::send_between_turns(post message) {
   flush();
 }
 
-/// Whether the message answers a request that a sibling has got first, and so must send.
+/// Whether a sibling must send this answer, because the caller has sent the request to that sibling.
 bool turn_machine::is_relayed(const envelope& e) const {
   return moves_.is_sibling(e.source) && is_any_answer(e);
 }

@@ -77,7 +77,7 @@ TEST_CASE("requests to a stuck engine stay bounded however old they are, and del
   CHECK(s.has_logged("b engine_caught_up busy"));
 }
 
-/// Passes on what CAF has told it of a request of its own.
+/// Answers as if its own request to another engine had timed out.
 struct engine_that_has_timed_out {
   explicit engine_that_has_timed_out(tally_actor::pointer) {}
 

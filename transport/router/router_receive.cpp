@@ -326,7 +326,7 @@ void router::take_answer(inbound in) {
   if (fault) {
     auto body = decode_fault(m.body.view());
     a.fault = body ? *body : fault_body{errc::schema_mismatch, "the fault cannot be read", 0, {}};
-    // A node that answers for another destination runs no handler, whatever its release.
+    // The node itself has answered in place of the engine, so the error is not that of a handler.
     if (body && !body->outcome && m.source == in.peer && m.source != r->destination)
       a.fault->outcome = fault_of({body->code}).outcome;
   }

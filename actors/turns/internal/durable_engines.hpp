@@ -62,7 +62,7 @@ expected<unit> run_chore(const node_core& core, const identity& engine,
 /// Lets no more turns begin once the open one has ended. Errors: `timed_out` (the engine goes on), `engine_down`.
 expected<unit> pause_between_turns(const node_core& core, const identity& engine, time_ms patience_ms);
 
-/// As `run_chore`, for a change of its objects. `not_found` is no failure for the log, and undoes nothing.
+/// Runs a chore that changes objects. If it returns `not_found`, nothing is logged or undone.
 expected<unit> change_objects(const node_core& core, const identity& engine,
                               std::function<expected<unit>(turn_objects&)> change);
 

@@ -33,7 +33,7 @@ struct key_spread {
   digest name() const;
   bool is_lost(const identity& engine) const { return std::ranges::binary_search(lost, engine); }
 
-  /// Returns the engines of both lists without `self` and the lost ones.
+  /// Returns the other engines of both lists, except those that are lost.
   std::vector<identity> others(const identity& self) const;
 };
 

@@ -5,8 +5,8 @@
 
 namespace hanse::internal {
 
-/// It keeps its sender, so that the rules of the next engine can judge it. Its destination stays the engine that has
-/// got it first, because its sender takes an answer only from that one.
+/// A message that one engine passes on to another. It keeps its sender, so that the next engine's rules can judge it.
+/// It also keeps its destination, because the sender takes an answer only from that engine.
 struct carried_message {
   inbound in;
   std::uint64_t number = 0;  ///< of a promise
