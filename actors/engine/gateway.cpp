@@ -329,7 +329,7 @@ private:
     const auto mid = open_request_for(a, *call, question, host);
     auto element = compat::make_element(to.sender, mid, std::move(call->content));
     // A refusal would become the answer to all repetitions of an idempotency key.
-    if (options_.refuses_late_requests && a.in.deadline_ms != 0 && a.in.message.in_reply_to == 0 && mid.is_request())
+    if (options_.refuses_late_requests && a.in.deadline_ms != 0 && !a.in.message.idempotency_key() && mid.is_request())
       deliver_unless_late(to.receiver, std::move(element), host);
     else
       to.receiver->get()->enqueue(std::move(element), host);

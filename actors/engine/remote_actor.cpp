@@ -396,7 +396,7 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
   auto body = is_tell ? departures_->new_body() : std::make_shared<bytes>();
   *body = joined(how.encoded_header, arguments);
   p.message.body = shared_bytes::sharing(std::move(body));
-  if (message.request) p.message.in_reply_to = options_.idempotency_key;
+  if (message.request) p.message.set_idempotency_key(options_.idempotency_key);
   p.is_patient = !is_tell && message.deadline_ms == 0;
   p.message.transport.patient &= message.deadline_ms == 0;
   if (const auto end = message.deadline_ms; end != 0)

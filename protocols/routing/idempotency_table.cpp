@@ -60,7 +60,7 @@ expected<unit> idempotency_table::restore(const record& r) {
 
 expected<idempotency_table::verdict> idempotency_table::take(const envelope& request, time_ms now,
                                                              const account& from) {
-  const key k{request.source, request.destination, request.in_reply_to};
+  const key k{request.source, request.destination, request.idempotency_key()};
   const auto hash = blake2b_256({as_byte_view(request.protocol.name), split_call(request.body.view()).arguments});
   if (const auto i = entries_.find(k); i != entries_.end()) {
     auto& e = i->second;
@@ -111,7 +111,7 @@ void idempotency_table::undo(const envelope& request) {
 }
 
 void idempotency_table::reopen(const envelope& request) {
-  const key k{request.source, request.destination, request.in_reply_to};
+  const key k{request.source, request.destination, request.idempotency_key()};
   const auto known = entries_.find(k);
   if (known == entries_.end() || !known->second.waiting.empty()) return;
   known->second.waiting = {request.id};

@@ -45,7 +45,7 @@ public:
 
   /// Whether the request's key is remembered.
   bool knows(const envelope& request) const {
-    return entries_.contains({request.source, request.destination, request.in_reply_to});
+    return entries_.contains({request.source, request.destination, request.idempotency_key()});
   }
 
   /// Forgets a request that was the first with its key, and that its engine has not handled after all.

@@ -38,7 +38,7 @@ fault_body withdrawal() {
 }
 
 question_id arrived_question_of(const envelope& message, const call_header& header) {
-  if (message.kind != message_kind::ask || !message.stream || message.in_reply_to != 0) return {};
+  if (message.kind != message_kind::ask || !message.stream || message.idempotency_key()) return {};
   return header.kind == call_kind::call && header.position.number != 0 ? header.question : question_id{};
 }
 

@@ -90,8 +90,14 @@ void turn_machine::pause() {
   if (is_closed()) return;
   life_ = life::paused;
   for (const auto& input : std::exchange(inputs_.all(), {})) // the senders of reliable messages repeat them
-    if (!input.in.delivery) refuse(input.in, {errc::engine_down, "the engine has stopped"});
+    if (!input.in.delivery) turn_away(input.in);
   flush();
+}
+
+/// Refuses a request as the node does once the engine has left. So the caller's node looks for the engine again.
+void turn_machine::turn_away(const inbound& in) {
+  if (in.message.kind != message_kind::ask) return;
+  after_commit(refusal_of(config_.node, in.message, {errc::wrong_recipient, "the engine is leaving this node"}));
 }
 
 void turn_machine::close() {
@@ -175,7 +181,7 @@ void turn_machine::push(std::vector<inbound> messages) {
   if (is_closed()) return;
   for (auto& in : messages) {
     if (life_ == life::paused && !in.delivery)
-      refuse(in, {errc::engine_down, "the engine has stopped"});
+      turn_away(in);
     else if (in.count != 1)
       for (auto& one : singles_of(std::move(in))) inputs_.add(std::move(one), now());
     else if (inputs_.add(std::move(in), now()).heard_ms != 0)
@@ -550,9 +556,7 @@ verdict turn_machine::judge_again() {
 /// Ends the open turn and returns false if its request repeats an idempotency key.
 bool turn_machine::is_first_with_its_key() {
   const auto& request = turn_->input->in.message;
-  if (request.kind != message_kind::ask || request.in_reply_to == 0 || request.destination != config_.engine ||
-      turn_->input->in.was_kept)
-    return true;
+  if (!request.idempotency_key() || request.destination != config_.engine || turn_->input->in.was_kept) return true;
   sweep_keys();
   auto known = keys_.take(request, now(), turn_->input->in.sender_node);
   if (known && known->is_first) {

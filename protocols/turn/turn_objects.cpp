@@ -191,7 +191,7 @@ void turn_objects::refuse(const envelope& kept, const error& why) const {
 
 /// A repetition with an idempotency key may still wait for the answer.
 bool turn_objects::refuse_if_late(const envelope& kept, time_ms since_ms) const {
-  if (kept.kind != message_kind::ask || kept.in_reply_to != 0 || !ttl_is_deadline(kept)) return false;
+  if (kept.kind != message_kind::ask || kept.idempotency_key() || !ttl_is_deadline(kept)) return false;
   const auto deadline_ms =
       std::min(since_ms + kept.ttl_ms, kept.expires_ms() + static_cast<time_ms>(clock_difference_min_ms));
   if (now_us_ / 1000 < deadline_ms) return false;

@@ -102,6 +102,11 @@ struct envelope {
   shared_bytes body;
 
   time_ms expires_ms() const noexcept { return sent_ms + ttl_ms; }
+
+  /// A request answers nothing, so the wire carries its idempotency key in the place of `in_reply_to`. 0: none.
+  std::uint64_t idempotency_key() const noexcept { return kind == message_kind::ask ? in_reply_to : 0; }
+  void set_idempotency_key(std::uint64_t key) noexcept { in_reply_to = key; } ///< precondition: it is a request
+
   friend bool operator==(const envelope&, const envelope&) = default;
 };
 

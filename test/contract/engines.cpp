@@ -151,6 +151,9 @@ struct caller {
       for (const auto& b : batches)
         for (std::int64_t i = 0; i < b.count; ++i)
           self->run_delayed(milliseconds{b.at_ms + i * b.every_ms}, [this, b, i] { send(b, b.first + i); });
+      if (!ends_when_done) return;
+      const auto& last = batches.back();
+      self->run_delayed(milliseconds{last.at_ms + last.count * last.every_ms}, [this] { self->quit(); });
     }};
   }
 
@@ -180,6 +183,13 @@ struct caller {
   caller_actor::pointer self;
   hanse::engine_context context;
   std::map<std::tuple<hanse::identity, bool, std::uint64_t>, worker_actor> handles;
+  bool ends_when_done = false;
+};
+
+struct mayfly : caller {
+  mayfly(caller_actor::pointer self, hanse::engine_context context) : caller(self, std::move(context)) {
+    ends_when_done = true;
+  }
 };
 
 struct asker {
@@ -209,5 +219,6 @@ HANSE_PLUGIN(caf::id_block::contract_types, [](hanse::engine_registry& registry)
   HANSE_CHECK((registry.add<contract::worker_actor, contract::plain_worker>("plain_worker")));
   HANSE_CHECK((registry.add<contract::worker_actor, contract::durable_worker>("durable_worker")));
   HANSE_CHECK((registry.add<contract::asker_actor, contract::asker>("asker")));
+  HANSE_CHECK((registry.add<contract::caller_actor, contract::mayfly>("story_mayfly")));
   return registry.add<contract::caller_actor, contract::caller>("story_caller");
 })

@@ -12,6 +12,7 @@ import sys
 PROGRAM = str(pathlib.Path(__file__).resolve().with_name("engines.py"))
 MAIN, SPARE, NEIGHBOUR, CLOSED = (f"${{identity:{name}}}" for name in ("b/main", "c/spare", "b/neighbour", "b/closed"))
 DOMAIN = "${domain:domain}"
+MAYFLY = "a caller in C++ that ends"
 ANY = "answered", "failed", "unhandled", "in_doubt"
 CODES = ["queue_full", "expired", "schema_mismatch", "engine_down", "table_full", "permission_denied", "bad_type",
          "unsupported_version", "unsupported_protocol", "in_doubt", "timed_out", "no_route", "link_closed", "bad_value"]
@@ -135,6 +136,9 @@ class Story:
             else:
                 spawns.append({"do": "spawn_engine", "node": node, "name": name, "type": f"{self.host.kind}_worker", "serves": serves})
         plays = [self._play("C++", "a/cpp"), self._play("Python", "a/python")]
+        if last_words in self.episodes:
+            nodes["a"].append({"name": "mayfly", "type": "story_mayfly"})
+            plays.append(self._play(MAYFLY, "a/mayfly"))
         return {"seed": self.seed, "limits": "tiny" if self.is_tiny else "usual", "signatures": "cheap", "undone_turns": "expected",
                 "nodes": [{"name": name, "engines": engines} for name, engines in nodes.items()],
                 "defaults": {"config": {"plugins": [plugin], **self.config}}, "domain": {"introducers": 1},
@@ -224,6 +228,16 @@ def busy_member(story):
     return 30_000
 
 
+def last_words(story):
+    """A sender floods a busy worker with more than a node accepts for one engine, and ends at once."""
+    size = 700_000 if story.host.language == "C++" and not story.is_tiny else 20_000
+    story.slow_down("slow", 30_000, each_ms=400)
+    story.call(100, caller=MAYFLY, reliable=False)
+    story.call(500, caller=MAYFLY, reliable=False, one_way=True, count=70, every_ms=5, size=size, work_ms=400)
+    story.probe_neighbour(10_000)
+    return 30_000
+
+
 def one_way_tasks(story):
     """One-way messages come faster than their handlers end. Only `async` handlers have tasks, so other hosts get fewer."""
     count = 4300 if story.host == Host("Python", "plain") and not story.is_tiny else 100
@@ -258,9 +272,9 @@ def move(story):
     is_durable = story.host.kind == "durable"
     story.slow_down("stuck", 8000)
     for reliable in True, False:
-        outcomes = ("answered",) if is_durable and reliable else ANY
-        story.call(100, reliable=reliable, work_ms=8000 * reliable, hold_ms=3000, outcomes=outcomes, is_disturbed=True)
-        story.call(500, reliable=reliable, count=10, every_ms=500, timeout_ms=20_000, outcomes=outcomes, is_disturbed=True)
+        way = {"reliable": reliable, "outcomes": ("answered",) if is_durable else ANY, "is_disturbed": True}
+        story.call(100, work_ms=8000 * reliable, hold_ms=3000, **way)
+        story.call(500, count=40, every_ms=300, timeout_ms=20_000, **way)
         story.call(30_000, reliable=reliable, renews=not is_durable)
     story.steps.append({"do": "wait", "duration_ms": story.now_ms + story.random.randint(500, 2000)})
     if story.host != Host("Python", "plain"):
@@ -278,5 +292,5 @@ def unread_socket(story):
     return 0
 
 
-EPISODES = [errors, questions, repetitions, long_handler, absence, long_polls, busy_member, one_way_tasks, lost_dependency,
+EPISODES = [errors, questions, repetitions, long_handler, absence, long_polls, busy_member, last_words, one_way_tasks, lost_dependency,
             overload, move]

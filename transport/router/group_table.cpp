@@ -57,7 +57,7 @@ expected<unit> group_table::start(const post& p) {
   const auto& e = p.message;
   if (e.kind != message_kind::tell && e.kind != message_kind::ask)
     return error{errc::bad_value, "an answer goes to the one who asked"};
-  if (e.kind == message_kind::ask && e.in_reply_to != 0)
+  if (e.idempotency_key())
     return error{errc::constraint, "an idempotency key is for one engine: a repetition may go to another member"};
   if (scope_.limits.group_messages.is_reached_by(entries_.size()))
     return error{errc::queue_full, "too many messages to groups and domains are under way"};

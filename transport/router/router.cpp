@@ -98,6 +98,7 @@ router_effects router::finish() {
   do {
     follow_directory();
     follow_barriers();
+    tend_lingering();
     run<unicast_effects>([&](auto& fx) { unicast_.flush(scope_.now(), fx); });
   } while (follow_lookups() || dial_for_messages() || !scope_.own_answers.empty());
   renew_ids();
@@ -350,6 +351,8 @@ void router::handled(const std::vector<hanse::handled>& done) {
 
 void router::add_engine(engine_entry e) {
   const auto id = e.id;
+  if (const auto earlier = lingering_.extract(id))
+    for (const auto& node : earlier.mapped().late_watchers) tell_end(node, id);
   // An engine that has moved here must not repeat the ids or the epochs of its last node; see `remove_engine`.
   if (e.advert_version > scope_.now())
     raise_ids(1000 * std::min(e.advert_version, scope_.now() + clock_skew_max_ms / 2));
@@ -391,7 +394,8 @@ void router::retire() {
 
 expected<engine_entry> router::remove_engine(const identity& engine, const error& reason, bytes exit_reason) {
   if (!engines_.contains(engine)) return error{errc::not_found, "no such engine on this node"};
-  send_held(engine); // ahead of the news of its end
+  if (reason.code == errc::none) send_held(engine); // only its new node will be able to speak for it
+  let_linger(*engines_.find(engine));
   // This needs the engine, which is removed below. Messages that it has not finished are in doubt.
   run<unicast_effects>([&](auto& fx) {
     if (engines_.find(engine)->is_durable && reason.code == errc::none) {

@@ -211,6 +211,8 @@ private:
   bool reads_outcomes(const identity& node) const;
   bool is_durable(const identity& engine) const;
   const key_pair* key_of(const identity& source) const;
+  const key_pair* key_of_departed(const identity& engine) const;
+  void refuse_for_removed(const post& p);
 
   // router_receive.cpp
   void receive(inbound&& in);
@@ -246,6 +248,10 @@ private:
   void send_or_hold_copy(post copy);
   void send_counted(post p);
   void send_held(const identity& source);
+  void let_linger(const engine_entry& ending);
+  bool holds_for(const identity& node, const identity& engine) const;
+  void tend_lingering();
+  identity node_of(const internal::window_receiver& to) const;
   void send_barrier(post barrier);
   void send_released(const internal::window_receiver& to);
   void follow_barriers();
@@ -349,6 +355,11 @@ private:
     time_ms until_ms;
   };
   std::deque<departed_engine> departed_; ///< in order of until_ms
+  struct lingering_sender {
+    key_pair key;
+    std::set<identity> late_watchers = {}; ///< these nodes hear of its end behind its messages
+  };
+  std::map<identity, lingering_sender> lingering_; ///< engines that have ended, and whose messages wait in `windows_`
   const time_ms started_ms_;
   struct {
     time_ms tended_ms = 0, swept_ms = 0, renewed_ms = 0, kept_links_ms = 0;

@@ -46,6 +46,10 @@ void router::set_domains_loading(bool are_loading) {
 
 /// Tells a watcher that an engine has ended. It learns why only if the engine's gate admits that.
 void router::tell_end(const identity& node, const identity& engine) {
+  if (const auto ended = lingering_.find(engine); ended != lingering_.end() && holds_for(node, engine)) {
+    ended->second.late_watchers.insert(node);
+    return;
+  }
   const bool may_know = admits_node(watches_.gate_of_ended(engine), internal::purpose::read_exit_reason, node);
   tell_monitor(node, may_know ? watches_.end_of(engine) : monitor_message{engine, errc::engine_down});
 }

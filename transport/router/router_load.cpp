@@ -71,7 +71,7 @@ std::vector<engine_entry> router::engines_with_backlogs() const {
 void router::send_or_hold(post p) {
   const auto& e = p.message;
   if (windows_.holds_any() && !e.body.empty() && (e.kind == message_kind::reply || e.kind == message_kind::fault))
-    for (auto& earlier : windows_.make_way(e, scope_.now())) send_counted(std::move(earlier));
+    for (auto& earlier : windows_.take_fitting(e.source, e.destination, scope_.now())) send_counted(std::move(earlier));
   if (last_.wound_down_ms != 0 || !windows_.must_wait(p)) return send_counted(std::move(p));
   if (const auto held = windows_.hold(p, scope_.now()); !held) drop_post(std::move(p), held.error());
 }
@@ -99,13 +99,36 @@ void router::send_held(const identity& source) {
   for (auto& p : windows_.take(source, scope_.now())) send_counted(std::move(p));
 }
 
+/// Lets the held messages of an engine that ends go on waiting, as far as their receivers have no room for them.
+void router::let_linger(const engine_entry& ending) {
+  for (auto& p : windows_.take_fitting(ending.id, {}, scope_.now())) send_counted(std::move(p));
+  if (!windows_.receivers_of(ending.id).empty()) lingering_.emplace(ending.id, lingering_sender{*ending.key});
+}
+
+/// Whether messages of this engine wait for a receiver at this node.
+bool router::holds_for(const identity& node, const identity& engine) const {
+  return std::ranges::any_of(windows_.receivers_of(engine), [&](const auto& to) { return node_of(to) == node; });
+}
+
+void router::tend_lingering() {
+  for (auto next = lingering_.begin(); next != lingering_.end();) {
+    auto& [engine, sender] = *next;
+    for (const auto& node : std::exchange(sender.late_watchers, {})) tell_end(node, engine);
+    next = windows_.receivers_of(engine).empty() ? lingering_.erase(next) : std::next(next);
+  }
+}
+
+identity router::node_of(const internal::window_receiver& to) const {
+  return to.member ? to.member : to.ref ? to.destination : directory_.host_of(to.destination);
+}
+
 /// Only a receiver at the other end of a link has a window. For others, the barrier is confirmed at once.
 void router::send_barrier(post barrier) {
-  const auto [to, member, ref] = internal::window_receiver_of(barrier);
-  const auto host = member ? member : ref ? to : directory_.host_of(to);
-  const bool is_for_node = host == to && !ref;
+  const auto to = internal::window_receiver_of(barrier);
+  const auto host = node_of(to);
+  const bool is_for_node = host == to.destination && !to.ref;
   const auto header = internal::read_call(barrier.message.body.view())->header;
-  const bool is_understood = member || header.handler != 0 ? reads_outcomes(host) : reads_call_headers(host);
+  const bool is_understood = to.member || header.handler != 0 ? reads_outcomes(host) : reads_call_headers(host);
   if (is_for_node || !links_.contains(host) || !is_understood) {
     answer confirmed;
     confirmed.token = barrier.token;

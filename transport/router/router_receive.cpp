@@ -208,8 +208,7 @@ void router::to_engine(inbound&& in) {
     in.sender_node = directory_.account_of(host ? host : m.source);
   }
   // A durable engine keeps its idempotency keys itself. The router knows only those that Hanse 0.3 has stored.
-  if (m.kind == message_kind::ask && m.in_reply_to != 0 && target == m.destination &&
-      (!engine->is_durable || idempotent_.knows(m)))
+  if (m.idempotency_key() && target == m.destination && (!engine->is_durable || idempotent_.knows(m)))
     return to_engine_once(std::move(in), decided.admitted());
   scope_.trace(m, "deliver");
   scope_.deliver(engine->gateway, std::move(in), decided.admitted());

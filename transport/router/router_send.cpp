@@ -34,7 +34,12 @@ bool is_probe(const envelope& e) {
 const key_pair* router::key_of(const identity& source) const {
   if (source == scope_.self) return &key_;
   if (const auto* engine = engines_.find(source)) return &*engine->key;
-  const auto ended = std::ranges::find(departed_, source, [](const auto& engine) { return engine.key.identity(); });
+  const auto sender = lingering_.find(source);
+  return sender != lingering_.end() ? &sender->second.key : key_of_departed(source);
+}
+
+const key_pair* router::key_of_departed(const identity& engine) const {
+  const auto ended = std::ranges::find(departed_, engine, [](const auto& e) { return e.key.identity(); });
   return ended == departed_.end() ? nullptr : &ended->key;
 }
 
@@ -45,7 +50,9 @@ void router::posted(std::vector<post> posts) {
     const auto& e = p.message;
     const bool has_policy =
         topic_policy_.order && e.source == scope_.self && p.count == 1 && e.protocol.name == topics_protocol_name;
-    if (const auto topic = has_policy ? topic_of_body(e.body.view()) : identity{})
+    if (lingering_.contains(e.source) && !key_of_departed(e.source))
+      refuse_for_removed(p);
+    else if (const auto topic = has_policy ? topic_of_body(e.body.view()) : identity{})
       by_topic[topic].push_back(std::move(p));
     else
       send_or_hold(std::move(p));
@@ -102,12 +109,8 @@ bool router::post_burst(post& p) {
 /// Assigns the message its id. Messages wait until the first lease of ids is durable.
 void router::accept(post p) {
   const auto& source = p.message.source;
-  if (!key_of(source) ||
-      (p.reliable && source != scope_.self && !engines_.contains(source))) { // streams need an engine
-    scope_.observer.dropped(&p.message, errc::not_hosted);
-    answer_for_removed(p);
-    return fail_post(p, {errc::engine_down, "the sending engine is not on this node"});
-  }
+  const bool lacks_streams = p.reliable && source != scope_.self && !engines_.contains(source);
+  if (!key_of(source) || lacks_streams) return refuse_for_removed(p);
   if (const auto id = clock_.next(scope_.now_us)) {
     internal::assert_that(*id <= stored_.lease, "a message's id lies within the stored lease");
     p.message.id = *id;
@@ -116,6 +119,12 @@ void router::accept(post p) {
   if (!scope_.limits.unrouted_messages.is_reached_by(without_id_.size())) return without_id_.push_back(std::move(p));
   scope_.observer.dropped(&p.message, errc::queue_full);
   fail_post(p, {errc::queue_full, "the node has no ids yet"});
+}
+
+void router::refuse_for_removed(const post& p) {
+  scope_.observer.dropped(&p.message, errc::not_hosted);
+  answer_for_removed(p);
+  fail_post(p, {errc::engine_down, "the sending engine is not on this node"});
 }
 
 /// A removed engine must be silent, so the node tells the caller that waits for its answer. The stream of a reliable

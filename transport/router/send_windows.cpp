@@ -137,20 +137,23 @@ std::vector<post> send_windows::take(const identity& source, time_ms now) {
   return taken;
 }
 
-/// A receiver's share is twice its window.
-std::vector<post> send_windows::make_way(const envelope& answer, time_ms now) {
-  std::vector<post> taken;
+std::vector<window_receiver> send_windows::receivers_of(const identity& source, const identity& destination) const {
   std::vector<window_receiver> receivers;
-  for (auto to = holding_.lower_bound({answer.destination});
-       to != holding_.end() && to->destination == answer.destination; ++to)
-    receivers.push_back(*to);
-  for (const auto& to : receivers) {
+  for (auto to = destination ? holding_.lower_bound({destination}) : holding_.begin();
+       to != holding_.end() && (!destination || to->destination == destination); ++to)
+    if (windows_.at(*to).held_by_source.contains(source)) receivers.push_back(*to);
+  return receivers;
+}
+
+/// A receiver's share is twice its window.
+std::vector<post> send_windows::take_fitting(const identity& source, const identity& destination, time_ms now) {
+  std::vector<post> taken;
+  for (const auto& to : receivers_of(source, destination)) {
     const auto& w = windows_.at(to);
     auto unconfirmed = w.sent - w.confirmed;
     for (auto i = w.held.begin(); i != w.held.end() && unconfirmed <= 2 * size_of(w); ++i)
-      if (const auto& p = i->message; p.message.source == answer.source)
-        unconfirmed += backlog_cost(p.message, p.count);
-    if (unconfirmed <= 2 * size_of(w)) take_of(answer.source, to, now, taken);
+      if (const auto& p = i->message; p.message.source == source) unconfirmed += backlog_cost(p.message, p.count);
+    if (unconfirmed <= 2 * size_of(w)) take_of(source, to, now, taken);
   }
   return taken;
 }

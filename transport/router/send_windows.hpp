@@ -49,8 +49,11 @@ public:
   /// Gives up the messages from `source`, so that they can leave early. None stands for any.
   std::vector<post> take(const identity& source, time_ms now);
 
-  /// The same for the messages that an answer would overtake, unless their receiver has no room for them.
-  std::vector<post> make_way(const envelope& answer, time_ms now);
+  /// The same, unless their receiver has no room for them. Without a `destination`, it looks at all receivers.
+  std::vector<post> take_fitting(const identity& source, const identity& destination, time_ms now);
+
+  /// Returns the receivers for which messages from `source` wait.
+  std::vector<window_receiver> receivers_of(const identity& source, const identity& destination = {}) const;
 
   /// Returns the messages that have waited too long, and barriers in place of those that were lost or refused.
   struct due {

@@ -91,7 +91,7 @@ json fault_for_program(const fault_body& fault) {
 void add_deadline(json& line, const inbound& call, const node_services& services) {
   if (call.deadline_ms == 0) return;
   line["deadline_ms"] = call.deadline_ms + (services.is_simulated() ? 0 : wall_clock_ms() - services.now_ms());
-  if (call.message.in_reply_to == 0) line["timeout_ms"] = call.message.ttl_ms;
+  if (!call.message.idempotency_key()) line["timeout_ms"] = call.message.ttl_ms;
 }
 
 expected<bytes> answer_of_program(const key_pair& engine, const envelope& call, bytes results) {

@@ -150,7 +150,7 @@ private:
   bool refuse_if_late() {
     const auto& m = message_.message;
     const auto now = host_.services().now_ms();
-    if (!punctuality_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.in_reply_to != 0) return false;
+    if (!punctuality_ || m.kind != message_kind::ask || message_.deadline_ms == 0 || m.idempotency_key()) return false;
     if (!punctuality_->is_late(m.ttl_ms, message_.deadline_ms, now)) {
       began_ms_ = now;
       return false;

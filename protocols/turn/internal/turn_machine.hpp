@@ -172,6 +172,7 @@ private:
   bool survives(const expected<unit>& read);
 
   void refuse_at_end(turn_input input);
+  void turn_away(const inbound& in);
   void do_chores();
   void reopen_keys();
 
