@@ -78,6 +78,7 @@ struct post {
 
   bool delays_stop = false;    ///< a clean stop waits for its outcome, within stop_patience_ms
   bool ends_with_link = false; ///< an unreliable ask that fails at once with the link on which it has left
+  bool is_repeated = false;    ///< its sender tries again after a refusal, so it leaves the reserve to other messages
 };
 
 /// The outcome of a post, reported once: a reply, a fault, or the acknowledgement of a reliable tell.

@@ -160,10 +160,8 @@ void router::admit(post&& p) {
     to = asker.node ? asker : host ? directory_.account_of(host) : account{scope_.self};
   }
   if (p.reply_to || p.group) {
-    // Pieces are repeated. They leave the reserve to other messages, and to their own, which follows them only once.
-    const bool is_piece = p.ends_with_link && p.delays_stop;
     if (requests_.is_full() ||
-        (is_piece && !internal::fits_share(scope_.limits.requests.size(), requests_.size(), 0, 1, false)) ||
+        (p.is_repeated && !internal::fits_share(scope_.limits.requests.size(), requests_.size(), 0, 1, false)) ||
         (to.node && !requests_.has_share(to))) {
       scope_.drop(errc::queue_full);
       return fail_post(p, {errc::queue_full, "too many requests wait for answers"});
