@@ -125,9 +125,7 @@ turn_outbox::charge turn_outbox::take_room(const post& p, const turn_cause& caus
   const auto holder = holder_of(p.message);
   const auto& [user, is_established] = holder;
   const auto& party = is_call && cause.node.node ? cause.node : holder;
-  const auto l = lanes_.find(p.message.destination);
-  const bool is_a_notice = is_notice(p.message), is_overdrawn = is_call && l != lanes_.end() && l->second.unpaid != 0;
-  const std::size_t quarters_left = is_a_notice || is_overdrawn || exceeds_share(party, size) ? 1 : 0;
+  const std::size_t quarters_left = exceeds_share(party, size) ? 1 : 0;
   const bool is_first = outbox_shares_.used() == 0 && is_established;
   const auto& [room, places] = std::tie(limits_.unsent_bytes, limits_.unsent_messages);
   const auto& in_reserve = is_call ? cause.payer : user;
@@ -135,7 +133,7 @@ turn_outbox::charge turn_outbox::take_room(const post& p, const turn_cause& caus
   if (places.has_room_in_book({user, party.established}, 1 + quarters_left * places.size() / 4) &&
       (is_first || outbox_shares_.has_room(user, size + quarters_left * room.size() / 4, party.established)))
     taken = {&outbox_shares_, user, size, taken.cause};
-  else if (may_use_reserve && !is_a_notice && reserve_.has_room(in_reserve, size, party.established))
+  else if (may_use_reserve && reserve_.has_room(in_reserve, size, party.established))
     taken = {&reserve_, in_reserve, size, taken.cause};
   else
     return taken;
@@ -211,10 +209,6 @@ void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
   u.holder = holder_of(u.message.message);
   auto& body = u.message.message.body;
   u.body_size = body.size();
-  if (!u.paid.to) {
-    ++lanes_.at(u.message.message.destination).unpaid;
-    limits_.unsent_bytes.charge(u.holder.node, unsent_overhead_bytes + u.body_size); // so that the operator sees it
-  }
   u.is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(u.holder, u.body_size);
   if (u.is_on_disk)
     body = shared_bytes::copy_of(body.view().first(body.size() - split_call(body.view()).arguments.size()));
@@ -232,10 +226,6 @@ void turn_outbox::forget_part(unsent& u) {
 
 void turn_outbox::give_back(const unsent& gone) {
   give_back(gone.paid);
-  if (!gone.paid.to) {
-    --lanes_.at(gone.message.message.destination).unpaid;
-    limits_.unsent_bytes.give_back(gone.holder.node, unsent_overhead_bytes + gone.body_size);
-  }
   limits_.sent_piece_bytes.give_back(gone.holder.node, gone.piece_bytes);
   if (!gone.is_on_disk) limits_.unsent_bytes_in_memory.give_back(gone.holder.node, gone.message.message.body.size());
   if (gone.paid.to == &outbox_shares_) limits_.unsent_messages.give_back(gone.holder.node, 1);

@@ -16,9 +16,6 @@
 // The engine chooses where its calls go, so a call takes the share of its destination. An answer takes the share of
 // the asker's node, because a node can ask in the names of any number of engines. A node can also make the engine call
 // any number of destinations. Once it has caused more than its share, its messages leave a quarter to the others.
-//
-// Notices leave that quarter, too, because they can wait for a dead peer long after their conversations. One that
-// finds no room is stored all the same, and then all calls to its destination leave the quarter.
 #pragma once
 
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
@@ -189,7 +186,6 @@ private:
     std::set<std::uint64_t> waiting;
     std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
     std::size_t successes = 0; ///< since the last failure; each lets one more small message into the window
-    std::size_t unpaid = 0;    ///< messages that had to be stored without room
     std::size_t given_up = 0;  ///< until that has committed, later messages must not overtake these
     time_ms pause_ms = 0;      ///< 0 unless the last outcome was a failure that may pass
     std::optional<time_ms> retry_ms;
