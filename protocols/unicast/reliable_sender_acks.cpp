@@ -140,9 +140,19 @@ void reliable_sender::retransmit_gaps(out_stream& s, const unicast_ack& ack, tim
   }
 }
 
+/// Gives up the messages that have left, because the destination could not tell a copy from a new message.
+void reliable_sender::doubt_sent(out_stream& s, const char* why, unicast_effects& out) {
+  for (auto seq = s.base; seq < s.next_tx; ++seq)
+    if (auto& m = s.at(seq); m.live() && m.state != out_state::queued)
+      finish(s, m, out_state::abandoned, error{errc::in_doubt, why}, out);
+  pop_front(s);
+  s.skip_due = s.base > 1;
+}
+
 /// The destination knows a later epoch of this stream, and refuses this one. That epoch is from an earlier life of this
-/// engine in which the clocks of both nodes were ahead. So all messages go on in an epoch above it.
+/// engine in which the clocks of both nodes were ahead, or from a stale copy of it. The stream goes on above it.
 void reliable_sender::renew(out_stream& s, std::uint64_t epoch, time_ms now, unicast_effects& out) {
+  if (std::exchange(s.is_accepted, false)) doubt_sent(s, "another copy of the sender has replaced its stream", out);
   s.epoch = epoch;
   for (auto& m : s.messages) {
     if (!m.message) continue;
@@ -151,6 +161,7 @@ void reliable_sender::renew(out_stream& s, std::uint64_t epoch, time_ms now, uni
   }
   s.own_changes += pasts_.get(s.key.source).past.add({s.key.source, s.key.destination, epoch, s.end() - 1, 0}) ? 1 : 0;
   retry(s, now, out);
+  pump(s, now, out);
   schedule(s, now);
 }
 
@@ -159,9 +170,7 @@ void reliable_sender::receive_ack(const stream_key& key, const unicast_ack& rece
   const auto it = streams_.find(key);
   if (it == streams_.end()) return;
   auto& s = it->second;
-  // Once the destination has accepted an epoch, a later one is no reason to send anything under another number.
-  if (received.epoch > s.epoch && !s.is_accepted)
-    return renew(s, std::min(received.epoch + 1, wire_number_max), now, out);
+  if (received.epoch > s.epoch) return renew(s, std::min(received.epoch + 1, wire_number_max), now, out);
   if (received.epoch != s.epoch) return;
   s.is_accepted = true;
   s.is_silent = false;
@@ -326,12 +335,8 @@ void reliable_sender::reachable(const identity& destination, time_ms now, unicas
 
 void reliable_sender::moved(const identity& destination, time_ms now, unicast_effects& out) {
   for (auto* s : streams_to(destination)) {
-    for (auto seq = s->base; seq < s->next_tx; ++seq)
-      if (auto& m = s->at(seq); m.live() && m.state != out_state::queued)
-        finish(*s, m, out_state::abandoned, error{errc::in_doubt, "the engine moved to another node"}, out);
-    pop_front(*s);
+    doubt_sent(*s, "the engine moved to another node", out);
     s->rtt = {};
-    s->skip_due = s->base > 1;
     if (s->skip_due) send_skip(*s, now, out); // even when idle: deps of others may name earlier messages
     pump(*s, now, out);
     arm_retry(*s, now);

@@ -4,6 +4,8 @@
 #include "swarm/halls.hpp"
 
 #include <hanse/actors/given_up.hpp>
+#include <hanse/actors/turns/internal/holdings.hpp>
+#include <hanse/lab/replicas/stand_in_signatures.hpp>
 #include <hanse/test/disk.hpp>
 #include <hanse/transport/router/router.hpp>
 
@@ -39,6 +41,7 @@ public:
     w.start("client");
     halls_.emplace(w, &world_);
     w.start("desk", [this](hanse::node& n) {
+      doubts_ghosts_ = !ghosts_.empty();
       w.expect(n.spawn_engine<desk_actor, desk>({.key = w.key("desk engine")}).has_value(), "the desk starts");
     });
     w.run_for(5000);
@@ -186,6 +189,7 @@ public:
       auto p = any_plan();
       p.hall = w.key("ghost " + std::to_string(i / 4)).identity();
       p.is_for_ghost = true;
+      ghosts_.insert(p.hall);
       p.timeout_ms = 1000;
       p.luggage_bytes = 200'000 >> (i / 8);
       send(p);
@@ -260,6 +264,7 @@ public:
 
   void judge() {
     settle();
+    if (doubts_ghosts_) drop_ghosts();
     auto p = any_plan();
     p.luggage_bytes = 20'000;
     send(p);
@@ -351,6 +356,14 @@ private:
     };
     for (const auto end_ms = w.now_ms() + settling_ms; w.now_ms() < end_ms && !is_quiet();) w.run_for(2000);
     w.expect(is_quiet(), "every visit and every move of keys comes to an end");
+  }
+
+  /// After a start, the desk cannot know whether its stored questions have arrived. Their recalls wait for a week, or
+  /// for an operator.
+  void drop_ghosts() {
+    for (const auto& held : done(hanse::internal::holdings_of(w["desk"])))
+      if (held.what == "unsent_bytes" && ghosts_.contains(held.holder))
+        done(hanse::internal::drop_holdings(w["desk"], held.holder));
   }
 
   /// Those of three halls may not fit into one.
@@ -450,10 +463,11 @@ private:
   std::vector<hanse::test::reply<void>> calls_;
   std::set<std::uint64_t> hurried_; ///< visits whose wait an operator has ended
   std::set<std::uint64_t> left_;    ///< glances whose caller has given up
+  std::set<hanse::identity> ghosts_;
   std::vector<time_ms> restored_ms_;
   std::uint64_t next_number_ = 1;
   time_ms repaired_ms_ = 0;
-  bool is_impaired_ = false, is_overfilled_ = false;
+  bool is_impaired_ = false, is_overfilled_ = false, doubts_ghosts_ = false;
 };
 
 struct feature {
@@ -498,6 +512,7 @@ int main(int argc, char** argv) {
   const hanse::system_config<caf::id_block::box_office_types> registers_the_types;
   const std::uint64_t seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 100;
   const std::uint64_t first = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : 1;
+  const hanse::sim::stand_in_signatures cheap;
   std::cout << "seeds from " << first << std::endl;
   return hanse::test::search(box_office::conversations_end_at_both_ends, {.first = first, .seeds = seeds});
 }

@@ -1,8 +1,11 @@
 // Swarm testing of durable engines (Groce et al. 2012). Each seed draws a subset of the features and faults, and
 // performs these between payments. A seed without a feature lets the others meet more often.
-// Usage: swarm [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen.
+// Usage: swarm [--tiny] [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen. With --tiny, it
+// passes over the half of them that draws the usual limits.
 #include "swarm/features.hpp"
 #include "swarm/judge.hpp"
+
+#include <hanse/lab/replicas/stand_in_signatures.hpp>
 
 #include <iostream>
 
@@ -11,7 +14,7 @@ namespace {
 
 constexpr int steps_per_seed = 12;
 
-void promises_hold(hanse::test::world& w) {
+void promises_hold(hanse::test::world& w, bool only_if_tiny) {
   hanse::seeded_random plan{w.random().next_u64()};
   std::vector<feature> chosen;
   bool has_news = false;
@@ -21,7 +24,9 @@ void promises_hold(hanse::test::world& w) {
         chosen.push_back(f);
         has_news = has_news || std::string_view{f.name} == "news";
       }
-  bank b{w, has_news, plan.below(2) == 0 && w.number_fault("tiny_limits")};
+  const bool draws_tiny_limits = plan.below(2) == 0;
+  if (only_if_tiny && !draws_tiny_limits) return;
+  bank b{w, has_news, draws_tiny_limits && w.number_fault("tiny_limits")};
   std::vector<std::function<void()>> pending;
   for (int i = 0; i < steps_per_seed; ++i) {
     step s{b, hanse::seeded_random{plan.next_u64()}, pending};
@@ -51,8 +56,13 @@ int main(int argc, char** argv) {
   const hanse::system_config<caf::id_block::swarm_types> registers_the_types;
   const auto now =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  const std::uint64_t seeds = argc > 1 ? std::strtoull(argv[1], nullptr, 10) : 100;
-  const std::uint64_t first = argc > 2 ? std::strtoull(argv[2], nullptr, 10) : static_cast<std::uint64_t>(now.count());
+  std::vector<std::string> arguments{argv + 1, argv + argc};
+  const bool only_if_tiny = std::erase(arguments, "--tiny") > 0;
+  const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
+  const std::uint64_t first =
+      arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+  const hanse::sim::stand_in_signatures cheap;
   std::cout << "seeds from " << first << std::endl;
-  return hanse::test::search(swarm::promises_hold, {.first = first, .seeds = seeds});
+  return hanse::test::search([only_if_tiny](hanse::test::world& w) { swarm::promises_hold(w, only_if_tiny); },
+                             {.first = first, .seeds = seeds});
 }

@@ -65,6 +65,7 @@ private:
   void settle(out_stream& s, std::uint64_t seq, errc code, unicast_effects& out);
   bool take_ack(out_stream& s, const unicast_ack& ack, time_ms now, unicast_effects& out);
   void retransmit_gaps(out_stream& s, const unicast_ack& ack, time_ms now, unicast_effects& out);
+  void doubt_sent(out_stream& s, const char* why, unicast_effects& out);
   void renew(out_stream& s, std::uint64_t epoch, time_ms now, unicast_effects& out);
   void pop_front(out_stream& s);
   void lower_own_dep(out_stream& s);

@@ -209,6 +209,18 @@ TEST_CASE("reliable unicast crash: two nodes whose clocks were an hour ahead tog
   CHECK(a.told() == lines{"confirmed 1", "confirmed 2"});
 }
 
+TEST_CASE("reliable unicast crash: a stream goes on after a stale copy of its sender has begun a later epoch") {
+  script_node a, b, copy;
+  begin_stream(a, b, 'a', 'b');
+  REQUIRE(b.deliver(copy.sent('a', 'b', 500, t0), t0).size() == 1);
+  CHECK(b.receive(a.sent('a', 'b', 2, t0), t0) == errc::replayed);
+  b.commit(t0);
+  for (const auto& c : b.take_all<unicast_transmit_control>()) a.hear(c, t0);
+  CHECK(a.told() == lines{"failed 2 in_doubt", "tell a>b skip to 3"});
+  b.control('a', 'b', unicast_skip{t0 * 1000 + 501, 3}, t0);
+  CHECK(b.deliver(a.sent('a', 'b', 3, t0), t0).size() == 1);
+}
+
 TEST_CASE("reliable unicast crash: damaged records are refused") {
   script_node a, b;
   for (message_id i = 1; i <= 5; ++i) {
