@@ -120,7 +120,8 @@ public:
         },
         [this](hanse::object<dealing>& order, settle_atom, std::uint64_t number,
                const hanse::expected<hanse::unit>& served) {
-          book(served ? "settled/" : served.code() == hanse::errc::table_full ? "refused/" : "doubted/", number);
+          const bool is_refused = order.outcome_of_question(0) == hanse::request_outcome::unhandled;
+          book(served ? "settled/" : is_refused ? "refused/" : "doubted/", number);
           order->caller.send();
           order.done();
         });
