@@ -94,10 +94,13 @@ void check_progress(bank& b, bool has_news) {
 } // namespace
 
 void judge_memory(bank& b) {
-  std::size_t ordered = 0;
-  for (const auto& o : b.orders)
+  std::size_t ordered = 0, refused = 0; // the receiver may have the pieces of a message that the teller's node refuses
+  for (const auto& o : b.orders) {
     if (o.answer && !*o.answer && o.teller_life == b.teller_life) ordered += o.attachment_bytes;
-  const auto under_way = ordered + std::min(ordered, hanse::message_size_max); // at the teller, and in its share
+    if (o.answer && *o.answer && !**o.answer && b.has_tiny_limits) refused += o.attachment_bytes;
+  }
+  const auto under_way =
+      ordered + std::min(ordered + refused, hanse::message_size_max); // at the teller, and in its share
   const auto stored = 4 * b.stored_bytes(); // on the disk, in the outbox, in its stream, and at its receiver
   auto of_test = b.first_heap_bytes + b.backup_bytes + b.w.trace().capacity() * sizeof(std::string);
   for (const auto& line : b.w.trace()) of_test += line.capacity();
