@@ -50,6 +50,11 @@ def load(units: int) -> list[Json]:
              "per_second": 100, "seconds": units // 100}]
 
 
+def orders_beside_faults(_: int) -> list[Json]:
+    return [{"do": "load", "from": ["a"], "to": "b/shop", "protocol": "counter/1.0", "body": ["order", "${number}"],
+             "reliable": True, "per_second": 4, "seconds": 5, "call_timeout_ms": 1000, "failed_max": 20}]
+
+
 WORK = {
     "message": Work(2000, driven("message", "counter")),
     "call": Work(100, driven("call", "counter")),
@@ -58,7 +63,7 @@ WORK = {
     "order": Work(50, driven("order", "shop")),
     "event": Work(100, events),
     "load": Work(100, load),
-    "search": Work(2, lambda _: driven("order", "shop")(10), is_search=True),
+    "search": Work(2, orders_beside_faults, is_search=True),
 }
 
 
@@ -99,6 +104,7 @@ def count_run(hanse: Path, plugin: Path, work: Work, units: int, folder: Path) -
     scenario.write_text(json.dumps(scenario_of(work, units, plugin)))
     command = ["search", "--seeds", str(units), "--from-seed", "1", "--jobs", "1"] if work.is_search else ["run"]
     done = subprocess.run(["valgrind", "--tool=callgrind", "--trace-children=yes", "--compress-strings=no", "--compress-pos=no",
+                           "--dump-before=fork",  # otherwise a child would count its parent's past again
                            "--callgrind-out-file=callgrind.%p", str(hanse), "sim", *command, str(scenario)],
                           cwd=folder, capture_output=True, text=True, check=False)
     if done.returncode != 0:

@@ -24,14 +24,19 @@ constexpr std::array<std::int8_t, 128> make_group_values() {
 
 constexpr auto group_values = make_group_values();
 
+/// For each value of a remainder's five highest bits, the sum of the generators that they select.
+constexpr auto generator_sums = [] {
+  constexpr std::array<std::uint32_t, 5> generator{0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3};
+  std::array<std::uint32_t, 32> sums{};
+  for (std::size_t top = 0; top < sums.size(); ++top)
+    for (std::size_t i = 0; i < generator.size(); ++i)
+      if ((top >> i & 1) != 0) sums[top] ^= generator[i];
+  return sums;
+}();
+
 /// One step of the BCH code: multiplies the remainder by x and adds `group`.
 constexpr std::uint32_t polymod_step(std::uint32_t remainder, std::uint32_t group) {
-  constexpr std::array<std::uint32_t, 5> generator{0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3};
-  const auto top = remainder >> 25;
-  remainder = (remainder & 0x1ffffff) << 5 ^ group;
-  for (std::size_t i = 0; i < generator.size(); ++i)
-    if ((top >> i & 1) != 0) remainder ^= generator[i];
-  return remainder;
+  return (remainder & 0x1ffffff) << 5 ^ group ^ generator_sums[remainder >> 25];
 }
 
 /// The remainder after the expanded prefix and `groups`.

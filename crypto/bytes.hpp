@@ -71,7 +71,8 @@ std::strong_ordering compare(const std::array<std::byte, Size>& a, const std::ar
     return std::uint32_t{p[0]} << 24 | std::uint32_t{p[1]} << 16 | std::uint32_t{p[2]} << 8 | p[3];
   };
   if (const auto order = prefix(as_uint8(byte_view{a})) <=> prefix(as_uint8(byte_view{b})); order != 0) return order;
-  return equal(a, b) ? std::strong_ordering::equal : a <=> b;
+  constexpr auto odd = Size % 4; // the prefix has covered these bytes, and compilers compare the others without a call
+  return equal(byte_view{a}.subspan(odd), byte_view{b}.subspan(odd)) ? std::strong_ordering::equal : a <=> b;
 }
 
 /// Lower-case hexadecimal, two digits for each byte.

@@ -8,13 +8,15 @@
 CAF_BEGIN_TYPE_ID_BLOCK(counted_types, caf::first_custom_type_id + 3100)
 CAF_ADD_ATOM(counted_types, counted, drive_atom)
 CAF_ADD_ATOM(counted_types, counted, count_atom)
+CAF_ADD_ATOM(counted_types, counted, note_atom)
 CAF_ADD_ATOM(counted_types, counted, order_atom)
 CAF_ADD_ATOM(counted_types, counted, settle_atom)
 CAF_END_TYPE_ID_BLOCK(counted_types)
 
 namespace counted {
 
-using counter_actor = caf::typed_actor<caf::result<std::uint64_t>(count_atom, std::string key)>;
+using counter_actor = caf::typed_actor<caf::result<std::uint64_t>(count_atom, std::string key),
+                                       caf::result<void>(note_atom, std::string key)>;
 using shop_actor = counter_actor::extend<caf::result<void>(order_atom, std::string key)>;
 using driver_actor =
     caf::typed_actor<caf::result<void>(drive_atom, std::string work, std::string to, std::uint64_t units)>;
@@ -33,7 +35,8 @@ struct counter {
   explicit counter(counter_actor::pointer) {}
 
   counter_actor::behavior_type make_behavior() {
-    return {[this](count_atom, const std::string&) { return ++count; }};
+    return {[this](count_atom, const std::string&) { return ++count; },
+            [this](note_atom, const std::string&) { ++count; }};
   }
 
   std::uint64_t count = 0;
@@ -56,6 +59,7 @@ struct shop {
     using number = hanse::expected<std::uint64_t>;
     return hanse::object_behavior<shop_actor>(
         [](hanse::object<tally>& o, count_atom) { return ++o->count; },
+        [](hanse::object<tally>& o, note_atom) { ++o->count; },
         [this](hanse::object<tally>& o, order_atom) {
           o->caller = o.answer_later();
           o.all(o.ask<shop_actor>(id, count_atom_v, "stock"), o.ask<shop_actor>(id, count_atom_v, "till"))
@@ -93,7 +97,7 @@ struct driver {
     const auto key = std::to_string(left--);
     const auto fail = [this](const caf::error& why) { done.deliver(why); };
     for (; work == "message" && left % messages_per_burst != 0; --left)
-      hanse::compat::send(self, target, count_atom_v, key);
+      hanse::compat::send(self, target, note_atom_v, key);
     if (work == "order")
       hanse::compat::request(self, target, caf::infinite, order_atom_v, key).then([this] { go_on(); }, fail);
     else

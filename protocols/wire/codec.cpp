@@ -150,6 +150,7 @@ void msgpack_writer::boolean(bool value) {
 }
 
 void msgpack_writer::unsigned_integer(std::uint64_t value) {
+  if (value < 0x80 && !out_.empty()) return out_.push_back(static_cast<std::byte>(value)); // it is its own head
   pack(out_, [=](auto& p) { p.pack_uint64(value); });
 }
 

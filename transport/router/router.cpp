@@ -110,7 +110,7 @@ router_effects router::finish() {
   internal::assert_that(are_domains_loading_ || without_domains_.empty(),
                         "calls wait for a gate only while the domains are loading");
   audit();
-  return std::exchange(scope_.out, {});
+  return std::move(scope_.out); // this leaves its containers empty
 }
 
 void router::audit() const {

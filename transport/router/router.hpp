@@ -182,7 +182,7 @@ private:
   // router_send.cpp
   void post_by_topic_policy(const identity& topic, std::vector<post> posts);
   bool post_burst(post& p);
-  void accept(post p);
+  void accept(post&& p);
   void answer_for_removed(const post& p);
   void admit(post&& p);
   account asker_of(const post& p) const;
@@ -191,7 +191,7 @@ private:
   void fail_post(const post& p, const error& why);
   bool is_handed_over(const envelope& e);
   bool deliver_here(envelope& e);
-  void resolve(envelope e, time_ms since_ms);
+  void resolve(envelope&& e, time_ms since_ms);
   void resolve_again(unrouted_message held);
   void forward(envelope&& e, const route& r);
   void send_to_node(const identity& node, envelope e, bool dials);
@@ -218,7 +218,7 @@ private:
   void receive(inbound&& in);
   bool receive_burst(inbound& in);
   bool is_from_host(const inbound& in) const;
-  void screen(inbound in);
+  void screen(inbound&& in);
   void dispatch(inbound&& in);
   void hold_early(std::vector<inbound>& waiting, inbound in);
   void screen_again(std::vector<inbound>& waiting);
@@ -228,7 +228,7 @@ private:
   void note_answer(const post& p);
   void to_service(const receiver& service, inbound in);
   void to_node(inbound in);
-  void take_answer(inbound in);
+  void take_answer(const inbound& in);
   void take_monitor(const inbound& in);
   void reject(const inbound& in, const error& why);
   bool is_here(const envelope& e) const;
@@ -244,9 +244,9 @@ private:
   expected<unit> charge_actors_message(const identity& at, inbound& in, const reading& call);
   void take_barrier(const std::vector<actor_address>& receivers, const inbound& in, const call_header& header);
   void answer_barrier(const inbound& barrier);
-  void send_or_hold(post p);
+  void send_or_hold(post&& p);
   void send_or_hold_copy(post copy);
-  void send_counted(post p);
+  void send_counted(post&& p);
   void send_held(const identity& source);
   void let_linger(const engine_entry& ending);
   bool holds_for(const identity& node, const identity& engine) const;

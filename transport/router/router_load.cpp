@@ -68,7 +68,7 @@ std::vector<engine_entry> router::engines_with_backlogs() const {
 
 /// Sends a post of an engine or service, or lets it wait. An answer does not wait, because the busy engine may need it
 /// to go on. It takes the earlier messages of its source along, as far as their receiver has room.
-void router::send_or_hold(post p) {
+void router::send_or_hold(post&& p) {
   const auto& e = p.message;
   if (windows_.holds_any() && !e.body.empty() && (e.kind == message_kind::reply || e.kind == message_kind::fault))
     for (auto& earlier : windows_.take_fitting(e.source, e.destination, scope_.now())) send_counted(std::move(earlier));
@@ -85,7 +85,7 @@ void router::send_or_hold_copy(post copy) {
   send_or_hold(std::move(copy));
 }
 
-void router::send_counted(post p) {
+void router::send_counted(post&& p) {
   auto barrier = windows_.count(p);
   if (p.count == 1)
     accept(std::move(p));

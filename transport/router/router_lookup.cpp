@@ -11,9 +11,11 @@ namespace hanse {
 bool router::follow_lookups() {
   auto& flood = directory_.flood();
   const auto changes = directory_.changes();
-  for (const auto& peer : std::exchange(flood.to_greet, {}))
-    if (links_.contains(peer) && !flood.is_greeted(peer)) greet(peer);
-  for (const auto& peer : std::exchange(flood.to_meet, {})) lookup_->meet(peer, pool_.has_dialled(peer));
+  if (!flood.to_greet.empty() || !flood.to_meet.empty()) {
+    for (const auto& peer : std::exchange(flood.to_greet, {}))
+      if (links_.contains(peer) && !flood.is_greeted(peer)) greet(peer);
+    for (const auto& peer : std::exchange(flood.to_meet, {})) lookup_->meet(peer, pool_.has_dialled(peer));
+  }
   auto posts = lookup_->flush();
   if (last_.wound_down_ms != 0) std::erase_if(posts, [this](const post& p) { return !links_.contains(p.next_hop); });
   for (auto& p : posts) accept(std::move(p));

@@ -76,7 +76,7 @@ bool router::is_expected(const identity& engine) const {
 }
 
 /// Checks time and replay. Reliable messages are checked for duplicates by their stream.
-void router::screen(inbound in) {
+void router::screen(inbound&& in) {
   auto& m = in.message;
   const auto now = scope_.now();
   if (!in.skip_replay_check)
@@ -153,7 +153,7 @@ void router::dispatch(inbound&& in) {
   if (!is_answer && m.destination != scope_.self) return to_engine(std::move(in));
   const auto delivery = std::move(in.delivery);
   if (is_answer)
-    take_answer(std::move(in));
+    take_answer(in);
   else
     to_node(std::move(in));
   if (delivery) handled({{*delivery, errc::none}});
@@ -311,7 +311,7 @@ void router::take_monitor(const inbound& in) {
   }
 }
 
-void router::take_answer(inbound in) {
+void router::take_answer(const inbound& in) {
   const auto& m = in.message;
   auto* r = requests_.find(m.in_reply_to);
   if (!r || r->source != m.destination) return scope_.drop(errc::not_found); // the request has ended, or never existed

@@ -156,7 +156,7 @@ struct router_scope {
   }
 
   /// A message of a typed actor does not overtake an answer that came before it.
-  void deliver(const receiver& to, inbound in, const internal::admission&) {
+  void deliver(const receiver& to, inbound&& in, const internal::admission&) {
     if (!out.answers.empty() && has_call_header(in.message, in.count))
       out.earlier.push_back({std::exchange(out.deliveries, {}), std::exchange(out.answers, {})});
     add_to_batch(out.deliveries, to, std::move(in));

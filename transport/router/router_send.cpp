@@ -107,7 +107,7 @@ bool router::post_burst(post& p) {
 }
 
 /// Assigns the message its id. Messages wait until the first lease of ids is durable.
-void router::accept(post p) {
+void router::accept(post&& p) {
   const auto& source = p.message.source;
   const bool lacks_streams = p.reliable && source != scope_.self && !engines_.contains(source);
   if (!key_of(source) || lacks_streams) return refuse_for_removed(p);
@@ -311,7 +311,7 @@ bool router::deliver_here(envelope& e) {
 /// Sends a message to its destination. If nobody has advertised the destination, the message waits for an advert until
 /// route_patience_ms after `since_ms`, and for as long as a lookup may find one. A reply also waits for a caller that
 /// cannot be dialled, because it dials again.
-void router::resolve(envelope e, time_ms since_ms) {
+void router::resolve(envelope&& e, time_ms since_ms) {
   if (deliver_here(e)) return;
   const auto decided = directory_.route_of(e);
   const auto& to = e.destination;
