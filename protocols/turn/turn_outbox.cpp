@@ -14,11 +14,14 @@ constexpr std::size_t lane_messages_min = 512, lane_messages_max = 8192;
 constexpr time_ms outbox_age_max_ms = durable_memory_ms - 24 * 3'600'000ULL;
 
 /// A request is free, because its answer may take long, or depend on a later message. A message that travels in pieces
-/// fills the window, because later ones would overtake it and be refused.
-std::size_t window_cost(const envelope& e, std::size_t successes, std::size_t lane_window_bytes) {
+/// fills the window, because later ones would overtake it and be refused. The window has no more messages than a
+/// stream.
+std::size_t window_cost(const envelope& e, std::size_t successes, const capacity& limits) {
+  const auto lane_window_bytes = limits.lane_window_bytes.size();
   if (e.kind == message_kind::ask) return 0;
   if (e.body.size() > body_size_max) return lane_window_bytes;
-  return std::max(e.body.size(), lane_window_bytes / std::min(lane_messages_min + successes, lane_messages_max));
+  const auto messages = std::min({lane_messages_min + successes, lane_messages_max, limits.stream_messages.size()});
+  return std::max(e.body.size(), (lane_window_bytes + messages - 1) / messages);
 }
 
 shared_bytes with_position(const shared_bytes& body, const outbox_position& position) {
@@ -410,7 +413,7 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
   auto& l = lanes_.at(u.message.message.destination);
   u.at = stage::under_way;
   auto& p = out.posts.emplace_back(whole(u, out));
-  u.window_bytes = window_cost(p.message, l.successes, limits_.lane_window_bytes.size());
+  u.window_bytes = window_cost(p.message, l.successes, limits_);
   l.window_bytes += u.window_bytes;
   u.piece_bytes = u.body_size > body_size_max ? u.body_size : 0;
   limits_.sent_piece_bytes.charge(u.holder.node, u.piece_bytes);

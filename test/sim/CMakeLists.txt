@@ -25,6 +25,10 @@ if(HANSE_NEW_SEEDS)
   set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 300)
 endif()
 
+# With tiny limits, a request is refused while it waits for the replay mark, and the network repeats it.
+add_test(NAME sim_refused_copy COMMAND hanse_program sim soak --seeds 1 --from-seed 1013108 --failures ${CMAKE_CURRENT_BINARY_DIR})
+set_tests_properties(sim_refused_copy PROPERTIES LABELS sim TIMEOUT 120)
+
 # A soak also takes seeds that are too large for a scenario file.
 add_test(NAME sim_large_seeds
   COMMAND hanse_program sim soak --seeds 2 --from-seed 18446744073709551600 --failures ${CMAKE_CURRENT_BINARY_DIR})

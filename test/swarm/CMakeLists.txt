@@ -9,6 +9,8 @@ add_test(NAME sim_swarm_refused_pieces COMMAND swarm 1 2806968941345) # a node h
 set_tests_properties(sim_swarm_refused_pieces PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 add_test(NAME sim_swarm_displaced_stream COMMAND swarm 1 5067216020707) # a stale copy begins a later epoch of a stream
 set_tests_properties(sim_swarm_displaced_stream PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+add_test(NAME sim_swarm_reply_without_id COMMAND swarm 1 1007915) # the answer to a piece waits for the lease of ids
+set_tests_properties(sim_swarm_reply_without_id PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 add_executable(conversations conversations.cpp)
 target_include_directories(conversations PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(conversations PRIVATE hanse::test hanse_build_options)
