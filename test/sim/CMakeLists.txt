@@ -29,6 +29,10 @@ endif()
 add_test(NAME sim_refused_copy COMMAND hanse_program sim soak --seeds 1 --from-seed 1013108 --failures ${CMAKE_CURRENT_BINARY_DIR})
 set_tests_properties(sim_refused_copy PROPERTIES LABELS sim TIMEOUT 120)
 
+# A node publishes before its subscriber has joined, and another node skips that event.
+add_test(NAME sim_skipped_early_event COMMAND hanse_program sim soak --seeds 1 --from-seed 1008209 --failures ${CMAKE_CURRENT_BINARY_DIR})
+set_tests_properties(sim_skipped_early_event PROPERTIES LABELS sim TIMEOUT 600)
+
 # A soak also takes seeds that are too large for a scenario file.
 add_test(NAME sim_large_seeds
   COMMAND hanse_program sim soak --seeds 2 --from-seed 18446744073709551600 --failures ${CMAKE_CURRENT_BINARY_DIR})

@@ -59,6 +59,7 @@ void event_checker::published(std::uint32_t node, std::size_t topic, bool ordere
     e.past = nodes_[node].views[topic].got;
     e.index = ++processes_[e.process].total;
     at(e.past, e.process) = e.index - 1;
+    e.named = e.past;
     processes_[e.process].events.push_back(events_.size());
   }
   events_.push_back(std::move(e));
@@ -74,7 +75,10 @@ void event_checker::delivered(std::uint32_t node, std::size_t topic, std::uint64
     return judge_.violate(invariant::authentic, name + ": delivered what was never published so");
   auto& v = nodes_[node].views[topic];
   if (!v.seen.insert(number).second) return judge_.violate(invariant::event_once, name + ": delivered twice");
-  if (const auto& e = events_[number]; e.ordered) in_order(v, name, e);
+  auto& e = events_[number];
+  if (!e.ordered) return;
+  if (node == from && nodes_[node].publishes[topic] == e.process) e.named = v.got;
+  in_order(v, name, e);
 }
 
 void event_checker::in_order(view& v, const std::string& name, const event& e) {
@@ -93,7 +97,7 @@ void event_checker::in_order(view& v, const std::string& name, const event& e) {
   if (begins) at(v.since, e.process) = e.index;
   at(v.got, e.process) = std::max(have, e.index);
   if (excused > 0 && e.index > have + 1) {
-    const auto& skipped = events_[processes_[e.process].events[e.index - 2]].past;
+    const auto& skipped = events_[processes_[e.process].events[e.index - 2]].named;
     for (std::uint32_t p = 0; p < skipped.size(); ++p) at(v.unnamed, p) = std::max(value(v.unnamed, p), skipped[p]);
   }
   const auto past = owed_before(v, e);

@@ -49,7 +49,8 @@ private:
     std::size_t topic = 0;
     std::uint64_t body = 0;
     bool ordered = true;
-    vector_clock past;
+    vector_clock past;  ///< what its publisher's subscriber had got when it was published
+    vector_clock named; ///< also what that subscriber got later, but before this event; the node had these already
   };
   struct process_state {
     std::uint32_t node = 0;

@@ -220,7 +220,7 @@ TEST_CASE("reliable unicast: invalid messages and acks of peers are refused or i
   a.control('b', 'a', unicast_ack{m.stream->epoch, 99, {false, true}, {true}, {}, false}, t0);
   CHECK(a.told() == lines{"confirmed 1"});
   a.sent('a', 'b', 2, t0);
-  a.control('b', 'a', unicast_ack{m.stream->epoch + 1, 2, {}, {}, {}, false}, t0); // another epoch
+  a.control('b', 'a', unicast_ack{m.stream->epoch - 1, 2, {}, {}, {}, false}, t0); // an earlier epoch
   a.control('c', 'a', unicast_ack{m.stream->epoch, 2, {}, {}, {}, false}, t0);     // another engine
   a.control('b', 'a', unicast_settled{}, t0);
   CHECK(a.told().empty());
