@@ -51,7 +51,7 @@ def load(units: int) -> list[Json]:
 
 
 def orders_beside_faults(_: int) -> list[Json]:
-    return [{"do": "load", "from": ["a"], "to": "b/shop", "protocol": "counter/1.0", "body": ["order", "${number}"],
+    return [{"do": "load", "from": ["a"], "to": "b/shop", "protocol": "counter/1.0", "body": ["order", "k${number}"],
              "reliable": True, "per_second": 4, "seconds": 5, "call_timeout_ms": 1000, "failed_max": 20}]
 
 
@@ -103,7 +103,7 @@ def count_run(hanse: Path, plugin: Path, work: Work, units: int, folder: Path) -
     scenario = folder / "scenario.json"
     scenario.write_text(json.dumps(scenario_of(work, units, plugin)))
     command = ["search", "--seeds", str(units), "--from-seed", "1", "--jobs", "1"] if work.is_search else ["run"]
-    done = subprocess.run(["valgrind", "--tool=callgrind", "--trace-children=yes", "--compress-strings=no", "--compress-pos=no",
+    done = subprocess.run(["valgrind", "--quiet", "--tool=callgrind", "--trace-children=yes", "--compress-strings=no", "--compress-pos=no",
                            "--dump-before=fork",  # otherwise a child would count its parent's past again
                            "--callgrind-out-file=callgrind.%p", str(hanse), "sim", *command, str(scenario)],
                           cwd=folder, capture_output=True, text=True, check=False)

@@ -4,8 +4,8 @@
 namespace hanse::internal {
 
 record record_of_row(const identity& engine, std::string_view key, bytes value) {
-  record r{std::string{state_table}, to_bytes(engine.wire()), std::move(value)};
-  append(r.key, as_byte_view(key));
+  record r{std::string{state_table}, bytes(identity::size_bytes + key.size()), std::move(value)};
+  std::ranges::copy(as_byte_view(key), std::ranges::copy(engine.wire(), r.key.begin()).out);
   return r;
 }
 

@@ -252,7 +252,7 @@ turn_ready turn_machine::take_ready() {
   for (; !followers_.empty() && (!next || followers_.front().first < next->arrival); followers_.pop_front())
     ready_.effects.emplace_back(std::move(followers_.front().second));
   audit();
-  return std::exchange(ready_, {});
+  return {std::move(ready_.effects), std::move(ready_.discarded), std::exchange(ready_.wakes, false)};
 }
 
 /// A machine that pauses or closes drops its queues, and leaves their counters as they are.

@@ -542,13 +542,20 @@ std::vector<post> turn_outbox::clear() {
 
 void turn_outbox::audit() const {
   if (!is_audit_due(unsent_.size())) return;
-  std::map<identity, lane> counted;
+  struct count {
+    std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, given_up = 0;
+  };
+  std::map<identity, count> counted;
   std::size_t charged = 0, retries = 0;
   for (const auto& [number, u] : unsent_) {
-    auto& l = counted[u.message.message.destination];
+    const auto own = lanes_.find(u.message.message.destination);
+    assert_that(own != lanes_.end() && own->second.calls.contains(number) == u.is_numbered &&
+                    own->second.waiting.contains(number) == (u.at == stage::waiting),
+                "a message is in the sets of its lane");
+    auto& l = counted[own->first];
     ++l.size;
-    if (u.is_numbered) l.calls.insert(number);
-    if (u.at == stage::waiting) l.waiting.insert(number);
+    if (u.is_numbered) ++l.calls;
+    if (u.at == stage::waiting) ++l.waiting;
     if (u.at == stage::under_way) l.window_bytes += u.window_bytes;
     if (u.at == stage::given_up) ++l.given_up;
     charged += u.paid.size;
@@ -558,8 +565,9 @@ void turn_outbox::audit() const {
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
   for (const auto& [destination, l] : lanes_) {
     const auto& c = counted[destination];
-    assert_that(l.size != 0 && l.size == c.size && l.calls == c.calls, "a lane has the messages to its destination");
-    assert_that(l.waiting == c.waiting && l.given_up == c.given_up, "a lane knows the stages of its messages");
+    assert_that(l.size != 0 && l.size == c.size && l.calls.size() == c.calls,
+                "a lane has the messages to its destination");
+    assert_that(l.waiting.size() == c.waiting && l.given_up == c.given_up, "a lane knows the stages of its messages");
     assert_that(l.window_bytes == c.window_bytes, "a lane's window holds what is under way");
     assert_that(l.waiting.empty() || l.retry_ms || l.window_bytes != 0 || l.given_up != 0,
                 "a lane that waits has a retry, an outcome or a commit to wait for");

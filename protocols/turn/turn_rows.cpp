@@ -23,9 +23,9 @@ std::string end_of_prefix(std::string_view prefix) {
 } // namespace
 
 std::string sortable(std::uint64_t number) {
-  std::string text;
-  for (int shift = 56; shift >= 0; shift -= 8) text.push_back(static_cast<char>(number >> shift));
-  return text;
+  std::array<char, 8> text{};
+  for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(number >> (56 - 8 * i));
+  return {text.data(), text.size()};
 }
 
 std::uint64_t from_sortable(std::string_view text) {
@@ -116,10 +116,10 @@ expected<turn_rows::list> turn_rows::scan(std::string_view prefix, std::string_v
 
 std::size_t turn_rows::end_turn() {
   std::size_t size = 0;
-  for (auto& [key, value] : std::exchange(turn, {})) {
-    size += key.size() + value.size();
-    next.insert_or_assign(key, std::move(value));
-  }
+  for (const auto& [key, value] : turn) size += key.size() + value.size();
+  next.merge(turn); // this leaves the keys that both have
+  for (auto& [key, value] : turn) next.at(key) = std::move(value);
+  turn.clear();
   return size;
 }
 

@@ -176,10 +176,11 @@ call_parts split_call(byte_view body) {
 expected<internal::checked_call> internal::read_call(byte_view body) {
   const auto [encoded, arguments] = split_call(body);
   if (encoded.empty()) return checked_call{{}, arguments};
-  HANSE_TRY(auto header, decode_call_header(encoded));
-  if (header.kind == call_kind::call && !split_call(arguments).header.empty())
+  auto header = decode_call_header(encoded);
+  if (!header) return header.error();
+  if (header->kind == call_kind::call && !split_call(arguments).header.empty())
     return error{errc::bad_value, "a call has at most one header"};
-  return checked_call{std::move(header), arguments, true};
+  return checked_call{std::move(*header), arguments, true};
 }
 
 bool has_call_header(const envelope& e, std::size_t count) {

@@ -177,6 +177,7 @@ void msgpack_writer::blob(byte_view value) {
 }
 
 void msgpack_writer::array(std::size_t count) {
+  if (count < 0x10 && !out_.empty()) return out_.push_back(static_cast<std::byte>(0x90 | count));
   pack(out_, [=](auto& p) { p.pack_array(count32(count)); });
 }
 
