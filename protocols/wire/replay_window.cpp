@@ -28,29 +28,18 @@ replay_window::replay_window(message_id durable_mark, const internal::capacity& 
 
 expected<replay_verdict> replay_window::accept(const identity& source, const identity& destination, message_id id,
                                                time_ms expires_ms, time_ms now, const account& from) {
-  return accept_up_to(durable_mark_, {source, destination}, id, expires_ms, now, from);
-}
-
-expected<unit> replay_window::refuse(const identity& source, const identity& destination, message_id id,
-                                     time_ms expires_ms, time_ms now, const account& from) {
-  HANSE_CHECK(accept_up_to(wire_number_max, {source, destination}, id, expires_ms, now, from));
-  return ok();
-}
-
-expected<replay_verdict> replay_window::accept_up_to(message_id mark, const pair_key& key, message_id id,
-                                                     time_ms expires_ms, time_ms now, const account& from) {
   if (id <= floor_) return errc::replayed;
   if (id > (now + clock_skew_max_ms) * us_per_ms) return errc::clock_skew;
   if (expires_ms > now + clock_skew_max_ms + ttl_max_ms) return errc::clock_skew; // would keep its pair too long
   if (expires_ms + clock_skew_max_ms < now) return errc::expired;
-  auto it = pairs_.find(key);
+  auto it = pairs_.find(pair_key{source, destination});
   if (it != pairs_.end()) {
     const auto& w = it->second;
     if (id <= w.low ||
         (!w.recent.empty() && id <= w.recent.back() && std::binary_search(w.recent.begin(), w.recent.end(), id)))
       return errc::replayed;
   }
-  if (id > mark) {
+  if (id > durable_mark_) {
     wanted_ = std::max(wanted_, id);
     return replay_verdict::wait;
   }
@@ -58,7 +47,7 @@ expected<replay_verdict> replay_window::accept_up_to(message_id mark, const pair
     if (!shares_.has_room(from.node, 1, from.established) && now >= swept_ms_ + 1000) sweep(now);
     if (!shares_.take(from.node, 1, from.established))
       return error{errc::table_full, "too many senders are remembered" + shares_.largest_user_in_words()};
-    it = pairs_.try_emplace(key).first;
+    it = pairs_.try_emplace(pair_key{source, destination}).first;
     it->second.from = from.node;
   }
   wanted_ = std::max(wanted_, id);

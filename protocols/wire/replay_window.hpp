@@ -48,11 +48,6 @@ public:
   expected<replay_verdict> accept(const identity& source, const identity& destination, message_id id,
                                   time_ms expires_ms, time_ms now, const account& from = {});
 
-  /// Records a message that the node refuses before `accept` has found it fresh, so that no copy of it is accepted.
-  /// Errors as for `accept`.
-  expected<unit> refuse(const identity& source, const identity& destination, message_id id, time_ms expires_ms,
-                        time_ms now, const account& from = {});
-
   /// Accepts a burst (burst.hpp) if `accept` would find each of its messages fresh. Otherwise returns false and records
   /// nothing, and the messages must be checked one by one. This is also so for the first burst of a pair.
   bool accept_burst(const identity& source, const identity& destination, message_id first, std::size_t count,
@@ -91,8 +86,6 @@ private:
     std::vector<message_id> recent; ///< ascending, all above low
     identity from;                  ///< the sender of its first message, whose share the pair uses
   };
-  expected<replay_verdict> accept_up_to(message_id mark, const pair_key& key, message_id id, time_ms expires_ms,
-                                        time_ms now, const account& from);
   void record(window& w, message_id id);
 
   std::unordered_map<pair_key, window, pair_hash> pairs_; // the order of iteration is never visible

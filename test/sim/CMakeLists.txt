@@ -25,13 +25,13 @@ if(HANSE_NEW_SEEDS)
   set_tests_properties(sim_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 300)
 endif()
 
-# With tiny limits, a request is refused while it waits for the replay mark, and the network repeats it.
-add_test(NAME sim_refused_copy COMMAND hanse_program sim soak --seeds 1 --from-seed 1013108 --failures ${CMAKE_CURRENT_BINARY_DIR})
-set_tests_properties(sim_refused_copy PROPERTIES LABELS sim TIMEOUT 120)
-
-# A node publishes before its subscriber has joined, and another node skips that event.
-add_test(NAME sim_skipped_early_event COMMAND hanse_program sim soak --seeds 1 --from-seed 1008209 --failures ${CMAKE_CURRENT_BINARY_DIR})
-set_tests_properties(sim_skipped_early_event PROPERTIES LABELS sim TIMEOUT 600)
+foreach(seed IN ITEMS
+    1013108 # a request finds no room while it waits for the replay mark, and the network repeats it
+    1012340 # the same, with a crash in between
+    1008209) # a node publishes before its subscriber has joined, and another node skips that event
+  add_test(NAME sim_seed_${seed} COMMAND hanse_program sim soak --seeds 1 --from-seed ${seed} --failures ${CMAKE_CURRENT_BINARY_DIR})
+  set_tests_properties(sim_seed_${seed} PROPERTIES LABELS sim TIMEOUT 600)
+endforeach()
 
 # A soak also takes seeds that are too large for a scenario file.
 add_test(NAME sim_large_seeds

@@ -116,16 +116,19 @@ void router::screen(inbound&& in) {
 }
 
 /// Keeps a message that has come before its engine, its domain or the mark of its id. A reliable one is not refused
-/// for lack of room, because its stream repeats it. Another one is refused only if no copy of it can be handled.
+/// for lack of room, because its stream repeats it. Another one is refused only if its id is remembered, also
+/// after a crash, because a copy of it must not be handled then.
 void router::hold_early(std::vector<inbound>& waiting, inbound in) {
   const auto from = directory_.account_of(in.peer);
   if (early_shares_.take(in.peer, 1, from.established)) return waiting.push_back(std::move(in));
   const error why{errc::queue_full,
                   "too many messages wait until the node is ready for them" + early_shares_.largest_user_in_words()};
   const auto& m = in.message;
-  if (!m.stream &&
-      (in.skip_replay_check || replay_.refuse(m.source, m.destination, m.id, m.expires_ms(), scope_.now(), from)))
-    return reject(in, why);
+  const auto remembers_id = [&] {
+    const auto verdict = replay_.accept(m.source, m.destination, m.id, m.expires_ms(), scope_.now(), from);
+    return verdict && *verdict == replay_verdict::fresh;
+  };
+  if (!m.stream && (in.skip_replay_check || remembers_id())) return reject(in, why);
   scope_.observer.dropped(&m, why);
 }
 

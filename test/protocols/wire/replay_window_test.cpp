@@ -92,15 +92,6 @@ TEST_CASE("replay window: a message above the durable mark waits until a higher 
   CHECK(ask(*mark + 1) == replay_verdict::wait);
 }
 
-TEST_CASE("replay window: no copy is accepted of a message that was refused while it waited for the mark") {
-  replay_window w;
-  const auto a = numbered(1);
-  CHECK(*w.accept(a, test::id(2), start_id, start + 1000, start) == replay_verdict::wait);
-  CHECK(w.refuse(a, test::id(2), start_id, start + 1000, start));
-  CHECK(take(w, a, start_id, start) == errc::replayed);
-  CHECK(w.refuse(a, test::id(2), start_id, start + 1000, start).code() == errc::replayed);
-}
-
 TEST_CASE("replay window: the durable mark stays ahead of steady traffic, and an idle node writes none") {
   replay_window w;
   const auto a = numbered(1);
