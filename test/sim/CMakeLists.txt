@@ -28,6 +28,7 @@ endif()
 foreach(seed IN ITEMS
     1013108 # a request finds no room while it waits for the replay mark, and the network repeats it
     1012340 # the same, with a crash in between
+    1013231 # a node has evicted the advert of an introducer, and a ticket brings an older one
     1008209) # a node publishes before its subscriber has joined, and another node skips that event
   add_test(NAME sim_seed_${seed} COMMAND hanse_program sim soak --seeds 1 --from-seed ${seed} --failures ${CMAKE_CURRENT_BINARY_DIR})
   set_tests_properties(sim_seed_${seed} PROPERTIES LABELS sim TIMEOUT 600)

@@ -120,11 +120,18 @@ void checker::signed_version(std::uint32_t subject, bool engine, std::uint64_t v
   highest = std::max(highest, version);
 }
 
+std::uint64_t& checker::known_version(std::uint32_t node, std::uint32_t subject, bool engine) {
+  const auto life = engines_[node].life;
+  return versions_[((std::uint64_t{node} * engines_.size() + subject) * 2 + (engine ? 1 : 0)) << 12 | (life & 0xfff)];
+}
+
+void checker::is_given_advert(std::uint32_t node, std::uint32_t subject) {
+  known_version(node, subject, false) = 0;
+}
+
 void checker::knows(std::uint32_t node, std::uint32_t subject, bool engine, std::uint64_t version) {
   if (engines_[subject].exempt || engines_[node].exempt) return;
-  const auto life = engines_[node].life;
-  auto& known =
-      versions_[((std::uint64_t{node} * engines_.size() + subject) * 2 + (engine ? 1 : 0)) << 12 | (life & 0xfff)];
+  auto& known = known_version(node, subject, engine);
   if (version < known)
     violate(invariant::adverts_monotonic,
             name(node) + " went back from version " + std::to_string(known) + " to " + std::to_string(version));

@@ -63,6 +63,8 @@ public:
 
   /// `node` now holds `version` of the advert of `subject`.
   void knows(std::uint32_t node, std::uint32_t subject, bool engine, std::uint64_t version);
+  /// `node` has evicted the advert of the node `subject`, and its operator gives it one again, which may be older.
+  void is_given_advert(std::uint32_t node, std::uint32_t subject);
   void signed_version(std::uint32_t subject, bool engine, std::uint64_t version);
   void size(std::string_view table, std::uint64_t now, std::uint64_t max);
 
@@ -80,6 +82,8 @@ public:
   void violate(invariant what, std::string text);
 
 private:
+  std::uint64_t& known_version(std::uint32_t node, std::uint32_t subject, bool engine);
+
   using vector_clock = std::vector<std::uint32_t>; ///< messages sent, by process, which is one life of an engine
 
   struct engine_state {

@@ -59,6 +59,9 @@ void workload_node::operate() {
   const auto role = report ? report->role : domain_role::outside;
   if (enters_ && (role == domain_role::outside || role == domain_role::expelled)) {
     const bool knows_key = !liar_ || liar_->behaviour != byzantine_behaviour::forge;
+    if (run_.what.limits == limit_sizes::tiny && alive())
+      for (const auto& introducer : d.advert.value.introducers)
+        if (!adverts().node(introducer.node)) run_.judge.is_given_advert(index_, owner(introducer.node));
     if (const auto done = parts_.domains->enter({d.advert, knows_key ? d.keys : d.wrong_keys}); !done)
       drop(0, done.code());
   } else if (!enters_ && (role == domain_role::member || role == domain_role::joining)) {
