@@ -5,12 +5,14 @@ target_link_libraries(swarm PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(swarm)
 add_test(NAME sim_swarm COMMAND swarm 30 1)
 set_tests_properties(sim_swarm PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 60)
-add_test(NAME sim_swarm_refused_pieces COMMAND swarm 1 2806968941345) # a node has no room for the pieces of its own message
-set_tests_properties(sim_swarm_refused_pieces PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
-add_test(NAME sim_swarm_displaced_stream COMMAND swarm 1 5067216020707) # a stale copy begins a later epoch of a stream
-set_tests_properties(sim_swarm_displaced_stream PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
-add_test(NAME sim_swarm_reply_without_id COMMAND swarm 1 1007915) # the answer to a piece waits for the lease of ids
-set_tests_properties(sim_swarm_reply_without_id PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+foreach(seed IN ITEMS
+    2806968941345 # a node has no room for the pieces of its own message
+    5067216020707 # a stale copy begins a later epoch of a stream
+    1007915 # the answer to a piece waits for the lease of ids
+    1009428) # a piece finds no room while it waits for the replay mark
+  add_test(NAME sim_swarm_seed_${seed} COMMAND swarm 1 ${seed})
+  set_tests_properties(sim_swarm_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+endforeach()
 add_executable(conversations conversations.cpp)
 target_include_directories(conversations PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(conversations PRIVATE hanse::test hanse_build_options)

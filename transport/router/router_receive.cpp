@@ -15,6 +15,11 @@ bool is_window_barrier(const envelope& e, const expected<internal::checked_call>
          !e.stream && e.protocol.name == actors_protocol().name;
 }
 
+bool is_piece(const envelope& e) {
+  const auto call = internal::read_call(e.body.view());
+  return call && call->header.kind == call_kind::piece && e.protocol.name == actors_protocol().name;
+}
+
 } // namespace
 
 void router::received(const identity& peer, std::vector<inbound> messages) {
@@ -117,7 +122,7 @@ void router::screen(inbound&& in) {
 
 /// Keeps a message that has come before its engine, its domain or the mark of its id. A reliable one is not refused
 /// for lack of room, because its stream repeats it. Another one is refused only if its id is remembered, also
-/// after a crash, because a copy of it must not be handled then.
+/// after a crash, because a copy of it must not be handled then. A copy of a piece does no harm.
 void router::hold_early(std::vector<inbound>& waiting, inbound in) {
   const auto from = directory_.account_of(in.peer);
   if (early_shares_.take(in.peer, 1, from.established)) return waiting.push_back(std::move(in));
@@ -128,7 +133,7 @@ void router::hold_early(std::vector<inbound>& waiting, inbound in) {
     const auto verdict = replay_.accept(m.source, m.destination, m.id, m.expires_ms(), scope_.now(), from);
     return verdict && *verdict == replay_verdict::fresh;
   };
-  if (!m.stream && (in.skip_replay_check || remembers_id())) return reject(in, why);
+  if (!m.stream && (in.skip_replay_check || is_piece(m) || remembers_id())) return reject(in, why);
   scope_.observer.dropped(&m, why);
 }
 
