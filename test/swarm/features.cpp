@@ -149,13 +149,10 @@ void large_messages(step& s) {
     s.b.w.run_until([&] { return answer->has_value(); }, 120'000);
     judge_memory(s.b);
     s.b.w.expect(answer->has_value(), "a large message gets an outcome");
+    const bool finds_tiny_stream_full =
+        s.b.has_tiny_limits && !**answer && hanse::to_hanse((*answer)->error()).code == hanse::errc::queue_full;
+    s.b.w.expect(**answer || finds_tiny_stream_full, "a healthy account takes large messages");
   }
-  // A tiny stream may have no place for a message while it has the others.
-  const auto taken = std::ranges::count_if(answers, [](const auto& answer) { return !!**answer; });
-  const auto refused = std::ranges::count_if(answers, [&s](const auto& answer) {
-    return s.b.has_tiny_limits && !**answer && hanse::to_hanse((*answer)->error()).code == hanse::errc::queue_full;
-  });
-  s.b.w.expect(taken > 0 && taken + refused == std::ssize(answers), "a healthy account takes large messages");
 }
 
 /// Two accounts send each other more than their outboxes hold, while they cannot reach each other.

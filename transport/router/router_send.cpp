@@ -116,8 +116,9 @@ void router::accept(post&& p) {
     p.message.id = *id;
     return admit(std::move(p));
   }
-  // Nobody would repeat a reply, so replies may take as many places as there are for requests.
-  const auto& room = p.message.kind == message_kind::reply ? scope_.limits.requests : scope_.limits.unrouted_messages;
+  // Nobody would repeat an answer, so answers may take as many places as there are for requests.
+  const bool is_answer = p.message.kind == message_kind::reply || p.message.kind == message_kind::fault;
+  const auto& room = is_answer ? scope_.limits.requests : scope_.limits.unrouted_messages;
   if (!room.is_reached_by(without_id_.size())) return without_id_.push_back(std::move(p));
   scope_.observer.dropped(&p.message, errc::queue_full);
   fail_post(p, {errc::queue_full, "the node has no ids yet"});
