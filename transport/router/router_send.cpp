@@ -28,6 +28,14 @@ bool is_probe(const envelope& e) {
   return control && std::holds_alternative<unicast_probe>(*control);
 }
 
+/// Returns whose shares a reliable message takes. Each engine of this node has its own, and all unknown destinations
+/// have one together.
+account account_of_receiver(const directory& known, const identity& destination) {
+  const auto host = known.host_of(destination);
+  if (!host) return {known.self()};
+  return host == known.self() ? account{destination, true} : known.account_of(host);
+}
+
 } // namespace
 
 /// The key of the node, or of an engine that is here or has just ended; null for any other source.
@@ -157,11 +165,7 @@ void router::admit(post&& p) {
   e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
   const auto asker = asker_of(p);
-  account to; // takes the shares of a reliable message; all unknown destinations have one
-  if (p.reliable) {
-    const auto host = directory_.host_of(e.destination);
-    to = asker.node ? asker : host ? directory_.account_of(host) : account{scope_.self};
-  }
+  const auto to = !p.reliable ? account{} : asker.node ? asker : account_of_receiver(directory_, e.destination);
   if (p.reply_to || p.group) {
     if (requests_.is_full() ||
         (p.is_repeated && !internal::fits_share(scope_.limits.requests.size(), requests_.size(), 0, 1, false)) ||
