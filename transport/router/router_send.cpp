@@ -30,10 +30,10 @@ bool is_probe(const envelope& e) {
 
 /// Returns whose shares a reliable message takes. Each engine of this node has its own, and all unknown destinations
 /// have one together.
-account account_of_receiver(const directory& known, const identity& destination) {
+account account_of_receiver(const directory& known, const identity& self, const identity& destination) {
   const auto host = known.host_of(destination);
-  if (!host) return {known.self()};
-  return host == known.self() ? account{destination, true} : known.account_of(host);
+  if (!host) return {self};
+  return host == self ? account{destination, true} : known.account_of(host);
 }
 
 } // namespace
@@ -165,7 +165,9 @@ void router::admit(post&& p) {
   e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
   const auto asker = asker_of(p);
-  const auto to = !p.reliable ? account{} : asker.node ? asker : account_of_receiver(directory_, e.destination);
+  const auto to = !p.reliable  ? account{}
+                  : asker.node ? asker
+                               : account_of_receiver(directory_, scope_.self, e.destination);
   if (p.reply_to || p.group) {
     if (requests_.is_full() ||
         (p.is_repeated && !internal::fits_share(scope_.limits.requests.size(), requests_.size(), 0, 1, false)) ||
