@@ -21,6 +21,7 @@ constexpr std::uint64_t steps_max = 30'000; ///< of a run; several times what it
 constexpr time_ms join_ms = 2'500;          ///< subscriptions are in effect by then
 constexpr time_ms settle_ms = 150;          ///< all that an honest call causes is done by then
 constexpr time_ms aftermath_ms = 3'000;     ///< the longest chain has ended by then
+constexpr time_ms window_ms = 2'100; ///< a full window has reopened by then; what it holds would expire in a sleep
 constexpr member_level high_level = 5;
 
 template <class T>
@@ -337,7 +338,10 @@ record town::run() {
   seen.evidence["an honest subscriber gets an event"] += seen.events.size();
   for (const auto& e : p.engines) call(e, e.has_rules && one_in(random_, 2) ? "quit" : "note", true);
   await_calls();
-  if (p.seed % 4 >= 2) w.sleep(p.seed % 100 * 86'400'000); // up to three months
+  if (p.seed % 4 >= 2) {
+    if (p.has_tiny_limits) pass(window_ms);
+    w.sleep(p.seed % 100 * 86'400'000); // up to three months
+  }
   act(70, 80, false);
   if (p.restarts) restart_host();
   act(80, action_count, false);
