@@ -233,7 +233,7 @@ bool bank::runs_at(const std::string& account, const std::string& node) {
 ledger bank::ledger_of(const std::string& account) {
   ledger entries;
   for (const auto& [key, value] :
-       done(w, hanse::stored_values(w[home(account)], id(account), "", "", 10'000), "a ledger can be read"))
+       done(w, hanse::stored_values(w[home(account)], id(account), "", "", 1'000'000), "a ledger can be read"))
     entries[key] = hanse::msgpack_reader{value}.integer();
   return entries;
 }
