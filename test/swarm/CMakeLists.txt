@@ -9,8 +9,8 @@ foreach(seed IN ITEMS
     2806968941345 # a node has no room for the pieces of its own message
     5067216020707 # a stale copy begins a later epoch of a stream
     1007915 # the answer to a piece waits for the lease of ids
-    1015110 # dead peers use up their streams, beside two accounts on one node
     1012403 # so does its refusal
+    1015110 # dead peers use up their streams, beside two accounts on one node
     1009428) # a piece finds no room while it waits for the replay mark
   add_test(NAME sim_swarm_seed_${seed} COMMAND swarm 1 ${seed})
   set_tests_properties(sim_swarm_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})

@@ -165,9 +165,7 @@ void router::admit(post&& p) {
   e.routing.key = 0; // it does not travel
   if (p.group && !groups_.sent(p.group, p.member, e.id)) return;
   const auto asker = asker_of(p);
-  const auto to = !p.reliable  ? account{}
-                  : asker.node ? asker
-                               : account_of_receiver(directory_, scope_.self, e.destination);
+  const auto to = p.reliable && !asker.node ? account_of_receiver(directory_, scope_.self, e.destination) : asker;
   if (p.reply_to || p.group) {
     if (requests_.is_full() ||
         (p.is_repeated && !internal::fits_share(scope_.limits.requests.size(), requests_.size(), 0, 1, false)) ||

@@ -922,6 +922,32 @@ TEST_CASE("a node restores a closed link if it watches engines on the other node
   }
 }
 
+TEST_CASE(
+    "the messages of an ended sender wait for a busy engine, and its watchers there hear of its end behind them") {
+  constexpr std::size_t messages = 60;
+  router_pair nodes;
+  auto &a = nodes.a, &b = nodes.b;
+  b.machine.known().add_own(
+      sign(node_advert{b.key.identity(), nodes.clock / 1000 + 1, {}, {actors_protocol()}, ""}, b.key));
+  nodes.connect();
+  REQUIRE(b.machine.watch(a.engine.identity()));
+  for (std::size_t i = 0; i < messages; ++i) {
+    a.send(b.engine.identity(), false, message_kind::tell, 0, std::string(900'000, 'x'));
+    nodes.run();
+  }
+  REQUIRE(a.machine.remove_engine(a.engine.identity(), errc::engine_down));
+  a.send(b.engine.identity(), false); // a removed engine is silent
+  nodes.pass(5000);
+  CHECK(b.deliveries.size() < messages / 2);
+  std::size_t handled = 0;
+  for (int round = 0; round < 20 && b.gone.empty(); ++round) {
+    handled += std::exchange(b.deliveries, {}).size();
+    nodes.pass(100);
+  }
+  CHECK(b.gone.size() == 1);
+  CHECK(handled + b.deliveries.size() == messages);
+}
+
 TEST_CASE("a node whose idle link was just closed has the whole time to answer the first watch") {
   router_pair nodes;
   nodes.connect();
