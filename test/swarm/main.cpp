@@ -1,7 +1,7 @@
 // Swarm testing of durable engines (Groce et al. 2012). Each seed draws a subset of the features and faults, and
 // performs these between payments. A seed without a feature lets the others meet more often.
 // Usage: swarm [--tiny] [SEEDS [FIRST]]. Without FIRST, it runs seeds that no run before has seen. With --tiny, it
-// passes over the half of them that draws the usual limits.
+// runs only the seeds that draw tiny limits.
 #include "swarm/features.hpp"
 #include "swarm/judge.hpp"
 

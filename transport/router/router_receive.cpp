@@ -120,9 +120,9 @@ void router::screen(inbound&& in) {
   hold_early(without_mark_, std::move(in));
 }
 
-/// Keeps a message that has come before its engine, its domain or the mark of its id. A reliable one is not refused
-/// for lack of room, because its stream repeats it. Another one is refused only if its id is remembered, also
-/// after a crash, because a copy of it must not be handled then. A copy of a piece does no harm.
+/// Keeps a message that has come before its engine, its domain or the mark of its id. Without room, the message is
+/// dropped. Its sender gets a refusal only if no later copy can be handled, or if it is a piece, whose copies do no
+/// harm. The stream of a reliable message repeats it.
 void router::hold_early(std::vector<inbound>& waiting, inbound in) {
   const auto from = directory_.account_of(in.peer);
   if (early_shares_.take(in.peer, 1, from.established)) return waiting.push_back(std::move(in));

@@ -28,8 +28,8 @@ bool is_probe(const envelope& e) {
   return control && std::holds_alternative<unicast_probe>(*control);
 }
 
-/// Returns whose shares a reliable message takes. Each engine of this node has its own, and all unknown destinations
-/// have one together.
+/// Returns the account that a reliable message is charged to. Each engine of this node has its own account. All unknown
+/// destinations share one.
 account account_of_receiver(const directory& known, const identity& self, const identity& destination) {
   const auto host = known.host_of(destination);
   if (!host) return {self};
