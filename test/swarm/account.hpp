@@ -120,7 +120,9 @@ public:
         },
         [this](hanse::object<dealing>& order, settle_atom, std::uint64_t number,
                const hanse::expected<hanse::unit>& served) {
-          const bool is_refused = order.outcome_of_question(0) == hanse::request_outcome::unhandled;
+          // A question that is withdrawn at its timeout is unhandled, too, but nobody has refused it.
+          const bool is_refused = order.outcome_of_question(0) == hanse::request_outcome::unhandled &&
+                                  served.code() != hanse::errc::cancelled;
           book(served ? "settled/" : is_refused ? "refused/" : "doubted/", number);
           order->caller.send();
           order.done();
