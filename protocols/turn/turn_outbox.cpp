@@ -8,7 +8,7 @@ namespace hanse::internal {
 namespace {
 
 constexpr std::size_t rows_loaded_at_once = 8; ///< each may have a MiB
-constexpr std::size_t lane_messages_min = 512, lane_messages_max = 8192;
+constexpr std::size_t lane_places_max = 8192;
 
 /// An older message could arrive when its receiver has forgotten whether it was handled.
 constexpr time_ms outbox_age_max_ms = durable_memory_ms - 24 * 3'600'000ULL;
@@ -16,11 +16,11 @@ constexpr time_ms outbox_age_max_ms = durable_memory_ms - 24 * 3'600'000ULL;
 /// A request is free, because its answer may take long, or depend on a later message. A message that travels in pieces
 /// fills the window, because later ones would overtake it and be refused. The window has no more messages than a
 /// stream.
-std::size_t window_cost(const envelope& e, std::size_t successes, const capacity& limits) {
+std::size_t window_cost(const envelope& e, std::size_t places, const capacity& limits) {
   const auto lane_window_bytes = limits.lane_window_bytes.size();
   if (e.kind == message_kind::ask) return 0;
   if (e.body.size() > body_size_max) return lane_window_bytes;
-  const auto messages = std::min({lane_messages_min + successes, lane_messages_max, limits.stream_messages.size()});
+  const auto messages = std::min(places, limits.stream_messages.size());
   return std::max(e.body.size(), (lane_window_bytes + messages - 1) / messages);
 }
 
@@ -413,7 +413,7 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
   auto& l = lanes_.at(u.message.message.destination);
   u.at = stage::under_way;
   auto& p = out.posts.emplace_back(whole(u, out));
-  u.window_bytes = window_cost(p.message, l.successes, limits_);
+  u.window_bytes = window_cost(p.message, l.places, limits_);
   l.window_bytes += u.window_bytes;
   u.piece_bytes = u.body_size > body_size_max ? u.body_size : 0;
   limits_.sent_piece_bytes.charge(u.holder.node, u.piece_bytes);
@@ -474,8 +474,8 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
   auto& l = lanes_.at(destination);
   leave_window(found->second);
   const auto failure = outcome.fault && outcome.from != destination ? outcome.fault->code : errc::none;
-  l.successes = may_pass(failure) ? 0 : l.successes + 1;
   if (!may_pass(failure)) {
+    l.places = std::min(l.places + 1, lane_places_max);
     l.pause_ms = 0;
     if (failure == errc::replayed)
       outcome.fault = fault_of({errc::in_doubt, "the request was handled, but its answer was lost"});
@@ -484,6 +484,7 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
                                                     to_string(error{outcome.fault->code, outcome.fault->detail})});
     end(number, std::move(outcome), failure == errc::none || failure == errc::replayed, out);
   } else {
+    l.places = failure == errc::queue_full ? 1 : std::min(l.places, lane_places_at_first);
     found->second.may_be_handled |= failure == errc::in_doubt;
     if (!l.retry_ms) l.pause_ms = std::clamp(2 * l.pause_ms, outbox_retry_min_ms, outbox_retry_max_ms);
     auto& u = found->second;

@@ -6,7 +6,7 @@
 // takes only the first one.
 //
 // Each destination has a lane with a window of its own. After a failure the window is one message, so a dead receiver
-// takes up next to nothing of what the router has for all.
+// takes up next to nothing of what the router has for all. After a full queue, the window grows from there again.
 //
 // A withdrawn question that may have arrived leaves a placeholder with its number (stored_answers.hpp). So its receiver
 // can tell whether it has had the question, and never takes a late copy.
@@ -30,6 +30,7 @@ namespace hanse::internal {
 inline constexpr time_ms outbox_retry_min_ms = 50, outbox_retry_max_ms = 5000; ///< the pause doubles with each failure
 inline constexpr time_ms outbox_grace_ms = 600'000;         ///< after a start, overdue messages are tried for so long
 inline constexpr std::size_t outbox_position_size_max = 32; ///< bytes that numbering adds to a body
+inline constexpr std::size_t lane_places_at_first = 512;
 
 bool is_answer_kind(const envelope& e);
 
@@ -185,9 +186,9 @@ private:
     std::set<std::uint64_t> calls; ///< all but answers
     std::set<std::uint64_t> waiting;
     std::size_t size = 0, sibling_messages = 0, window_bytes = 0;
-    std::size_t successes = 0; ///< since the last failure; each lets one more small message into the window
-    std::size_t given_up = 0;  ///< until that has committed, later messages must not overtake these
-    time_ms pause_ms = 0;      ///< 0 unless the last outcome was a failure that may pass
+    std::size_t places = lane_places_at_first; ///< for small messages in the window; each success adds one
+    std::size_t given_up = 0;                  ///< until that has committed, later messages must not overtake these
+    time_ms pause_ms = 0;                      ///< 0 unless the last outcome was a failure that may pass
     std::optional<time_ms> retry_ms;
   };
 
