@@ -29,6 +29,18 @@ class Event:
     body: Any  # the published list of values, or its bytes if they are no msgpack
 
 
+@dataclass(frozen=True)
+class Gap:
+    """Events that a subscriber will not get: those of one publisher and epoch, from `first` to `last`."""
+
+    topic: str
+    publisher: str
+    epoch: int
+    first: int
+    last: int
+    reason: str  # "lost", "expired", "not_kept", "refused", "too_slow" or "forgotten"
+
+
 class Subscription:
     """Follows a topic across restarts of the node. It asks for the latest events then, skips those that it has had, and
     raises "missed" at a gap."""
