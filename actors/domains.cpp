@@ -5,6 +5,7 @@
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse {
 
@@ -44,6 +45,7 @@ expected<std::unique_ptr<node_domains>> node_domains::start(node& n, domain_opti
   const auto service = caf::actor_cast<service_actor>(actor);
   for (const auto& p : domain_node_protocols()) HANSE_CHECK(n.register_service(p.name, service));
   HANSE_CHECK(n.register_service(overlay_protocol().name, service));
+  HANSE_CHECK(n.register_service(internal::value_write_protocol().name, service));
   return std::unique_ptr<node_domains>{new node_domains{core, std::move(actor)}};
 }
 

@@ -6,6 +6,7 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/domains/domain_message.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse {
 
@@ -134,6 +135,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
 }
 
 void domain_shell::receive(const inbound& in, domain_effects& out) {
+  if (in.message.protocol == internal::value_write_protocol()) {
+    perform(std::exchange(out, {})); // the write performs its own effects, which must come after these
+    return take_turn_write(in);
+  }
   const auto which = channel_of(in.message.protocol);
   if (!which || !in.peer || in.message.source != in.peer)
     return core_->services->refuse("domain_body_refused", in.peer, errc::bad_type);

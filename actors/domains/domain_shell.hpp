@@ -71,12 +71,24 @@ private:
   caf::result<std::string> get_value(const identity& domain, const std::string& key);
   caf::result<key_page> list_keys(const key_query& query);
   caf::result<void> write_value(const identity& domain, value_change change, std::uint32_t wait_ms);
+  expected<unit> change_value(const identity& domain, const value_change& change);
   void write_now(const identity& domain, waiting_write w);
   caf::result<change_page> watch_values(change_query query);
   expected<change_page> changes(const change_query& query);
   void note_value(const domain_change& change);
   bool must_wait(const identity& domain);
   void serve_values();
+
+  // turn_writes.cpp
+  struct turn_writer {
+    std::uint64_t last_number = 0; ///< of its last write that was performed here
+    time_ms seen_ms = 0;
+    std::optional<time_ms> outside_since_ms = {}; ///< since then, its writes find this node outside of the domain
+  };
+  void take_turn_write(const inbound& in);
+  expected<std::vector<record>> apply_turn_write(const inbound& in);
+  void load_turn_writers();
+  void forget_idle_turn_writers();
 
   // domain_archives.cpp
   struct archive_fetch {
@@ -106,6 +118,9 @@ private:
   std::map<identity, domain_values> values_;
   std::uint64_t last_waiting_ = 0;
   bool serves_values_ = false;
+  std::map<bytes, turn_writer> turn_writers_; ///< by domain and engine
+  bool has_asked_for_turn_writers_ = false, knows_turn_writers_ = false;
+  time_ms turn_writers_swept_ms_ = 0;
   std::map<identity, std::vector<caf::typed_response_promise<std::vector<bytes>>>> finds_;
 };
 

@@ -69,13 +69,16 @@ caf::result<void> domain_shell::write_value(const identity& domain, value_change
   return promise;
 }
 
-void domain_shell::write_now(const identity& domain, waiting_write w) {
+expected<unit> domain_shell::change_value(const identity& domain, const value_change& change) {
   domain_effects out;
-  const auto& [key, value] = w.change;
-  const auto done =
-      value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
+  const auto& [key, value] = change;
+  auto done = value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
   perform(std::move(out));
-  if (!done) return w.promise.deliver(to_caf(done.error()));
+  return done;
+}
+
+void domain_shell::write_now(const identity& domain, waiting_write w) {
+  if (const auto done = change_value(domain, w.change); !done) return w.promise.deliver(to_caf(done.error()));
   compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{}) // after the value's records
       .then([promise = w.promise]() mutable { promise.deliver(); },
             [promise = w.promise](const caf::error& why) mutable { promise.deliver(why); });

@@ -1,6 +1,7 @@
 // The operations of a domain's handle. entering.cpp makes the handle.
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/actors/durable/internal/durable_values.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
 
@@ -16,11 +17,18 @@ constexpr std::uint32_t write_wait_ms = 35'000;  ///< a little longer than a res
 constexpr std::uint32_t watch_round_ms = 60'000; ///< a watch that was cancelled is forgotten after this time
 constexpr std::uint32_t newcomer_ms = 1'000; ///< how long members may not serve this node because it has just joined
 
-internal::first_step<unit> writing(const identity& domain, value_change change) {
-  return [domain, change = std::move(change)](const operation& op, const finish<unit>& done) {
-    op.ask<void>(op.actors().domains, std::tuple{write_value_atom_v, domain, change, write_wait_ms},
-                 [done] { done({}); });
-  };
+template <class Mode>
+auto write_domain_value(const Mode& mode, const internal::domain_state& state, value_change change) {
+  if constexpr (std::is_same_v<Mode, non_blocking>)
+    if (auto* turn = durable_engine::current())
+      return internal::write_value_in_turn(*turn, state.parts->core(), mode.self.lock(),
+                                           {state.id, std::move(change.key), std::move(change.value)});
+  return perform<unit>(mode, state.parts,
+                       [domain = state.id, change = std::move(change)](const operation& op, const finish<unit>& done) {
+                         op.ask<void>(op.actors().domains,
+                                      std::tuple{write_value_atom_v, domain, change, write_wait_ms},
+                                      [done] { done({}); });
+                       });
 }
 
 /// Returns an operation that calls `again` for up to `timeout_ms` instead of failing with `not_found`.
@@ -189,12 +197,12 @@ auto basic_domain<Mode>::leave() const -> result<unit> {
 
 template <class Mode>
 auto basic_domain<Mode>::set(std::string key, std::string value) const -> result<unit> {
-  return perform<unit>(mode_, state_->parts, writing(id(), {std::move(key), std::move(value)}));
+  return write_domain_value(mode_, *state_, {std::move(key), std::move(value)});
 }
 
 template <class Mode>
 auto basic_domain<Mode>::erase(std::string key) const -> result<unit> {
-  return perform<unit>(mode_, state_->parts, writing(id(), {std::move(key), std::nullopt}));
+  return write_domain_value(mode_, *state_, {std::move(key), std::nullopt});
 }
 
 template <class Mode>

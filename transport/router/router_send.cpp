@@ -5,6 +5,7 @@
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/topics/topic_body.hpp"
 #include "hanse/protocols/topics/topics.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
 
 namespace hanse {
@@ -159,6 +160,11 @@ void router::admit(post&& p) {
   if (const auto fine = check_post(e); !fine) {
     scope_.observer.dropped(&e, fine.error());
     return fail_post(p, fine.error());
+  }
+  if (e.kind == message_kind::ask && e.protocol == internal::value_write_protocol()) { // it never leaves this node
+    if (!services_.of_protocol(e.protocol.name))
+      return fail_post(p, {errc::unreachable, "this node has not started its domains"});
+    e.destination = scope_.self;
   }
   const bool spreads = e.destination.kind() == identity_kind::composite || directory_.domain(e.destination);
   if (!p.group && !p.next_hop && spreads && (!is_here(e) || e.routing.key != 0)) return start_group(std::move(p));
