@@ -3,6 +3,8 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
+#include "hanse/actors/durable/internal/durable_values.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/common/json/json_members.hpp"
@@ -29,6 +31,21 @@ constexpr std::size_t program_random_bytes = 256;       ///< in one line
 /// Receives messages from the router, and a tick_atom when a turn may be ready.
 using program_turns_actor = caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(tick_atom),
                                              caf::result<void>(stop_atom, caf::error)>;
+
+/// As resolve_topic, but also finds a removed topic by its name. No list shows such a topic, but the store has its
+/// advert.
+expected<identity> resolve_subscribed_topic(const node_parts& n, const std::string& text) {
+  auto listed = resolve_topic(n, text);
+  if (listed.code() != errc::not_found) return listed;
+  const auto& core = *n.node->core();
+  HANSE_TRY(const auto stored,
+            internal::ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_advert_table}));
+  for (const auto& r : stored)
+    if (const auto advert = decode_topic_advert(r.value);
+        advert && advert->value.name == text && n.topics->report(advert->value.topic).code() == errc::not_found)
+      return advert->value.topic;
+  return listed;
+}
 
 /// Thread-safe: one thread reads the program's lines, and another one runs the engine's actor.
 class program_turns {
@@ -92,12 +109,19 @@ public:
 private:
   enum class turn { none, start, message };
 
-  /// What the open turn does to the subscription of one topic, if it commits.
-  struct subscription_change {
-    bool ends = false, begins = false; ///< in this order
+  /// What the program has asked for in its step `subscribe`.
+  struct subscription_terms {
     std::uint32_t history = 0;
     bool checks_callers = false;
-    bool is_resumed = false; ///< the engine has a position in the topic
+    std::string on_gap = {}; ///< empty: the program gets no gaps
+  };
+
+  /// What the open turn does to the subscription of one topic, if it commits.
+  struct subscription_change {
+    bool ends = false;
+    std::optional<subscription_terms> begins = {}; ///< after the end
+    subscribe_request request = {};                ///< continues where the engine has committed
+    bool is_resumed = false;                       ///< the engine has a position in the topic
   };
 
   /// Lets the program construct its state: at first, and after a turn was undone.
@@ -121,6 +145,10 @@ private:
         begin_object_turn();
         continue;
       }
+      if (m.protocol == internal::gap_protocol()) {
+        begin_gap_turn();
+        continue;
+      }
       const auto body = arguments_for_program(m);
       if (const auto readable = check_body(body, body_size_max); !readable) {
         set_outcome_of_turn(*engine_, request_outcome::unhandled);
@@ -131,8 +159,7 @@ private:
         host_.services().counters.drop(admitted.code());
         host_.services().log(log_level::warning, "event_refused",
                              {{"peer", to_short_string(m.source)}, {"reason", to_string(admitted.error())}});
-        // An empty turn moves on in the topic. A refused event must not fill the place of those that are set aside.
-        if (const auto skipped = engine_->commit(); !skipped) engine_->abort(skipped.error(), false);
+        pass_in_topic(); // a refused event must not fill the place of those that are set aside
         continue;
       }
       if (refuse_if_late()) continue;
@@ -167,9 +194,31 @@ private:
     program_.progress({{"turn", *std::move(line)}});
   }
 
+  void begin_gap_turn() {
+    const auto& m = message_.message;
+    const auto gap = internal::read_gap(m);
+    const auto terms = terms_.find(m.destination);
+    if (!gap || terms == terms_.end() || terms->second.on_gap.empty()) return pass_in_topic();
+    const auto& lost = gap->lost;
+    json range{
+        {"publisher", lost.chain.publisher}, {"epoch", lost.chain.epoch}, {"first", lost.first}, {"last", lost.last}};
+    range["reason"] = std::string{to_string(gap->reason)};
+    json line{{"from", m.source}, {"to", m.destination}, {"protocol", m.protocol}, {"one_way", true}};
+    line["handler"] = terms->second.on_gap;
+    line["gap"] = std::move(range);
+    turn_ = turn::message;
+    program_.progress({{"turn", std::move(line)}});
+  }
+
+  /// Moves on in the topic without the program, by an empty turn.
+  void pass_in_topic() {
+    if (const auto passed = engine_->commit(); !passed) engine_->abort(passed.error(), false);
+  }
+
   /// Treats an event like a call of its publisher, if the subscription asks for that.
   expected<unit> check_event(const envelope& m) const {
-    if (!access_ || !checked_.contains(m.destination)) return ok();
+    const auto terms = terms_.find(m.destination);
+    if (!access_ || terms == terms_.end() || !terms->second.checks_callers) return ok();
     const internal::gate rules{host_.id(), access_};
     const auto hosts = host_.core()->hosts_of(m.source);
     const auto admits = [&](const identity& node) {
@@ -289,7 +338,7 @@ private:
     if (kind == "subscribe") return subscribe(step);
     if (kind == "unsubscribe") {
       HANSE_CHECK(check_keys(step, {"do", "topic"}));
-      HANSE_TRY(const auto topic, resolve_topic(parts_, text("topic")));
+      HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, text("topic")));
       changes_[topic] = {.ends = true};
       return ok();
     }
@@ -301,14 +350,32 @@ private:
       internal::publish_in_turn(*engine_, *host_.core(), nullptr, topic, shared_bytes{std::move(body)});
       return ok();
     }
+    if (kind == "domain_set" || kind == "domain_erase") return write_value(step, kind == "domain_set");
     if (!is_object_step(kind)) return error{errc::bad_value, "unknown step \"" + kind + '"'};
     HANSE_CHECK(take_object_step(*engine_, kind, step));
     return ok();
   }
 
+  /// Needs the same rights as the command domain_set. A simulated program has no socket with these rights.
+  expected<unit> write_value(const json& step, bool sets) {
+    HANSE_CHECK(sets ? check_keys(step, {"do", "domain", "key", "hex"}) : check_keys(step, {"do", "domain", "key"}));
+    if (program_.is_program && !host_.services().is_simulated())
+      return error{errc::permission_denied, "a program at the client socket may not write the values of a domain; "
+                                            "the node's owner can run the engine at control.sock"};
+    internal::value_write wanted;
+    HANSE_TRY(wanted.domain, resolve_domain(parts_, step.at("domain").get<std::string>()));
+    wanted.key = step.at("key").get<std::string>();
+    if (sets) {
+      HANSE_TRY(const auto value, from_hex(step.at("hex").get<std::string>()));
+      wanted.value = std::string{as_text(value)};
+    }
+    internal::write_value_in_turn(*engine_, *host_.core(), nullptr, wanted);
+    return ok();
+  }
+
   expected<unit> subscribe(const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "topic", "history", "checks_callers"}));
-    HANSE_TRY(const auto topic, resolve_topic(parts_, step.at("topic").get<std::string>()));
+    HANSE_CHECK(check_keys(step, {"do", "topic", "history", "checks_callers", "on_gap"}));
+    HANSE_TRY(const auto topic, resolve_subscribed_topic(parts_, step.at("topic").get<std::string>()));
     const auto history = step.value("history", std::int64_t{0});
     if (history < 0 || history > std::int64_t{topic_history_max})
       return error{errc::bad_value, "history is a whole number from 0 to " + std::to_string(topic_history_max)};
@@ -317,8 +384,8 @@ private:
           log_level::warning, "topic_reaches_closed_handlers",
           {{"engine", options_.name},
            {"reason", "every publisher of the topic reaches all handlers; subscribe with checks_callers"}});
-    auto& change = changes_[topic];
-    change = {change.ends, true, static_cast<std::uint32_t>(history), step.value("checks_callers", false)};
+    changes_[topic].begins = subscription_terms{static_cast<std::uint32_t>(history),
+                                                step.value("checks_callers", false), step.value("on_gap", "")};
     return ok();
   }
 
@@ -327,7 +394,8 @@ private:
     for (auto& [topic, change] : changes_) {
       if (change.ends) HANSE_CHECK(engine_->unsubscribe(topic));
       if (!change.begins) continue;
-      HANSE_TRY(change.is_resumed, engine_->subscribe(topic, change.history > 0 ? 0 : host_.services().now_ms()));
+      change.request = {.topic = topic, .history = change.begins->history};
+      HANSE_TRY(change.is_resumed, internal::subscribe_engine(*engine_, *host_.core(), change.request));
     }
     return ok();
   }
@@ -335,17 +403,29 @@ private:
   /// Lets the changes of a turn that has committed take effect.
   expected<unit> follow_subscriptions() {
     interrupted_.clear();
-    for (const auto& [topic, change] : std::exchange(changes_, {})) {
-      checked_.erase(topic);
-      if (change.checks_callers) checked_.insert(topic);
+    for (auto& [topic, change] : std::exchange(changes_, {})) {
+      terms_.erase(topic);
+      if (change.begins) terms_.emplace(topic, *change.begins);
       if (change.is_resumed && subscriptions_.contains(topic)) continue; // the state is constructed again
       stop_listening(topic);
       if (!change.begins) continue;
-      subscribe_request request{.topic = topic, .history = change.is_resumed ? topic_history_max : change.history};
-      request.listener = internal::make_event_sink(*host_.core(), engine_, options_.name);
-      HANSE_TRY(const auto subscription, parts_.topics->open(std::move(request)));
-      subscriptions_.emplace(topic, subscription);
+      HANSE_CHECK(start_listening(std::move(change.request)));
     }
+    return ok();
+  }
+
+  /// A removed topic is no error, because the engine could never start again otherwise.
+  expected<unit> start_listening(subscribe_request request) {
+    const auto topic = request.topic;
+    request.listener = internal::make_event_sink(*host_.core(), engine_, options_.name);
+    const auto opened = parts_.topics->open(std::move(request));
+    if (opened)
+      subscriptions_.emplace(topic, *opened);
+    else if (opened.code() == errc::not_found)
+      engine_->warn("operation_failed",
+                    "cannot subscribe to " + to_short_string(topic) + ": " + to_string(opened.error()));
+    else
+      return opened.error();
     return ok();
   }
 
@@ -357,8 +437,7 @@ private:
       stop_listening(topic);
       interrupted_.insert(topic);
     }
-    for (const auto& topic : interrupted_)
-      changes_[topic] = {.begins = true, .checks_callers = checked_.contains(topic)};
+    for (const auto& topic : interrupted_) changes_[topic] = {.begins = terms_[topic]};
   }
 
   void stop_listening(const identity& topic) {
@@ -430,7 +509,7 @@ private:
   turn turn_ = turn::none;
   inbound message_; ///< of the open turn
   std::map<identity, topic_subscription> subscriptions_;
-  std::set<identity> checked_;                       ///< topics whose events must pass the engine's rules
+  std::map<identity, subscription_terms> terms_;     ///< by topic
   std::set<identity> interrupted_;                   ///< topics whose subscriptions the next commit resumes
   std::map<identity, subscription_change> changes_;  ///< by topic
   std::optional<internal::punctuality> punctuality_; ///< if the program refuses late requests

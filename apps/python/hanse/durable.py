@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import inspect
 import operator
 import queue
 import random
@@ -12,6 +13,7 @@ from typing import Any
 
 from . import deadlines
 from .connection import Line, Link, error_in
+from .domains import Domain
 from .engines import Engine
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
@@ -19,11 +21,13 @@ from .handlers import Unhandled, failure_watchers, log, log_failure, outcome_of_
 from .objects import ObjectHandlers
 from .remotes import Receiver, Remote
 from .session import Session
-from .topics import Topic
+from .topics import Gap, Topic
 from .turns import Turn, milliseconds, text_of
-from .values import Identity, pack, pack_results, unpack
+from .values import Identity, pack, pack_results, unpack, utf8
 
 VALUE_BYTES_MAX = 1 << 20  # the node refuses larger values
+DOMAIN_KEY_BYTES_MAX = 256
+DOMAIN_VALUE_BYTES_MAX = 16 << 10
 
 
 class Store:
@@ -65,6 +69,34 @@ class Store:
             start = page[-1][0] + "\0"
 
 
+class DomainWriter:
+    """Writes the values of a domain as part of the turn. `Context.domain` returns it, and the engine may keep it.
+
+    The node performs the writes after the commit, in their order. It gives up a write that the domain refuses for good."""
+
+    def __init__(self, turn: Callable[[], Turn], domain: str):
+        self._turn = turn
+        self._domain = domain
+
+    def set(self, key: str, value: str | bytes) -> None:
+        """Sets a value that all members see. Text is stored as UTF-8."""
+        if not isinstance(value, (str, bytes, bytearray)):
+            raise BadType("bad_type", f"a domain's value is str or bytes, not {type(value).__name__}; use json.dumps()")
+        data = utf8(value) if isinstance(value, str) else value
+        if len(data) > DOMAIN_VALUE_BYTES_MAX:
+            raise BadValue("too_long", f"a domain's value has at most 16 KiB; this one has {len(data)} bytes")
+        self._turn().add({**self._step("domain_set", key), "hex": data.hex()})
+
+    def erase(self, key: str) -> None:
+        """Removes a value. It is no error if the key has none."""
+        self._turn().add(self._step("domain_erase", key))
+
+    def _step(self, kind: str, key: str) -> Line:
+        if not 0 < (size := len(utf8(text_of(key, "a key")))) <= DOMAIN_KEY_BYTES_MAX:
+            raise BadValue("too_long" if key else "bad_value", f"a domain's key has 1 to 256 bytes; this one has {size}")
+        return {"do": kind, "domain": self._domain, "key": key}
+
+
 @dataclasses.dataclass(frozen=True)
 class GivenUp:
     """A reliable message that the engine has stopped repeating."""
@@ -102,6 +134,7 @@ class Context:
     def __init__(self, peers: Mapping[str, str] | None = None) -> None:
         self._own_turn: Turn | None = None
         self._unwarned = ""  # the name of an engine with rules, until it is warned that events skip them
+        self._gap_methods: set[str] = set()  # that the constructor has named
         self.identity = ""  # the engine's, which is also the caller of its timers
         self.destination = ""  # of the present message: the engine, a domain that it serves, or a topic
         self.store = Store(self._turn)
@@ -132,8 +165,13 @@ class Context:
             self.send(peer, protocol, *message, handler=handler)
 
     def publish(self, topic: str | Topic, *event: Any, handler: str | None = None) -> None:
-        """Publishes an event in the engine's name, when the turn has committed. It reaches the topic at least once."""
+        """Publishes an event in the engine's name, when the turn has committed. It reaches a kept topic exactly once, and
+        any other topic at least once."""
         self._turn().add({"do": "publish", "topic": str(getattr(topic, "identity", topic)), "msgpack": pack(event, handler).hex()})
+
+    def domain(self, domain: str | Identity | Domain) -> DomainWriter:
+        """Returns the writer of a domain's values. Writing needs the rights of the node's owner, which client.sock lacks."""
+        return DomainWriter(self._turn, str(getattr(domain, "identity", domain)))
 
     def given_up(self) -> Iterator[GivenUp]:
         """Yields the messages that were refused for good, or not confirmed for seven days."""
@@ -158,13 +196,20 @@ class Context:
     def drop_given_up(self, number: int) -> None:
         self._turn().add({"do": "drop_given_up", "number": operator.index(number)})
 
-    def subscribe(self, topic: str | Topic, history: int = 0, *, checks_callers: bool | None = None) -> None:
+    def subscribe(self, topic: str | Topic, history: int = 0, *, checks_callers: bool | None = None,
+                  on_gap: str | None = None) -> None:
         """Makes the events of a topic messages of the engine. Call it in the constructor. The first time, the engine gets
         `history` earlier events; later it continues after the last one that it has committed.
 
         With `checks_callers`, an event is dropped unless its publisher may call the handler. Otherwise, every publisher
-        reaches every handler. An engine with rules is warned of that, unless it passes False."""
+        reaches every handler. An engine with rules is warned of that, unless it passes False.
+
+        `on_gap` names a method that gets a `Gap` in place of the events that a kept topic has lost. It runs as a turn, and
+        takes no caller. Begin its name with "_", so that no message reaches it."""
         step = {"do": "subscribe", "topic": str(getattr(topic, "identity", topic)), "history": operator.index(history)}
+        if on_gap is not None:
+            step["on_gap"] = text_of(on_gap, "the name of a method")
+            self._gap_methods.add(on_gap)
         if checks_callers is not None:
             step["checks_callers"] = bool(checks_callers)
         elif self._unwarned:
@@ -194,6 +239,7 @@ class DurableEngine(Engine):
                  named: dict[str, Engine], peers: Mapping[str, str]):
         super().__init__(link, object(), protocols, name, {**options, "durable": True}, named)
         self._make = make
+        self._state: Any = None
         self._context = Context(peers)
         if self._rules or options.get("callers") not in (None, {"anybody": True}):
             self._context._unwarned = name
@@ -261,13 +307,26 @@ class DurableEngine(Engine):
     def _perform(self, message: Line) -> Any:
         if "start" not in message:
             self._context.destination = message.get("to", self._context.identity)
+            if "gap" in message:
+                self._gap_method(message["handler"])(Gap(topic=message["to"], **message["gap"]))
+                return None
             if "object" in message and isinstance(self._handlers, ObjectHandlers):
                 return self._handlers.run_own(message)
             return self._handlers.answer(message, self._rules)
         self._context.identity = message["identity"]
-        self._handlers = ObjectHandlers(self._make(self._context))
+        self._context._gap_methods.clear()
+        self._state = self._make(self._context)
+        self._handlers = ObjectHandlers(self._state)
+        for name in sorted(self._context._gap_methods):
+            self._gap_method(name)
         self._handlers.check_rules(self._rules)
         self._take_rules(message)
         for name in self._handlers.that_await():
             raise BadType("bad_type", f"the handler {name} of a durable engine is async; a turn cannot await")
         return None
+
+    def _gap_method(self, name: str) -> Callable[[Gap], object]:
+        method: Callable[[Gap], object] | None = getattr(self._state, name, None)
+        if not callable(method) or inspect.iscoroutinefunction(method):
+            raise BadValue("bad_value", f'on_gap names "{name}", but the engine has no such method, or the method is async')
+        return method
