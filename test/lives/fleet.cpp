@@ -1,0 +1,439 @@
+#include "lives/fleet.hpp"
+
+#include "lives/programs.hpp"
+
+#include <hanse/actors/engine_copies.hpp>
+#include <hanse/transport/router/router.hpp>
+
+#include <caf/event_based_actor.hpp>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+namespace lives {
+namespace {
+
+using hanse::test::disk_tables;
+
+constexpr time_ms patience_ms = 600'000; ///< longer than the longest backoff, and than the pause between two digests
+constexpr std::array<const char*, 5> site_names{"ada", "bea", "cal", "dan", "eve"};
+constexpr std::string_view engines_table = "state";
+
+template <class T>
+T done(hanse::test::world& w, hanse::expected<T> result, const std::string& what) {
+  w.expect(result.has_value(), what + (result ? "" : ": " + to_string(result.error())));
+  return *std::move(result);
+}
+
+/// Returns the numbers of the labels of one kind, in the rows of engines or in all other rows.
+numbers labels_in(const disk_tables& tables, const std::string& kind, bool of_engines) {
+  const auto opening = '<' + kind + ' ';
+  numbers found;
+  for (const auto& [table, rows] : tables) {
+    if ((table == engines_table) != of_engines) continue;
+    for (const auto& [key, value] : rows) {
+      const auto text = hanse::as_text(value);
+      for (auto at = text.find(opening); at != std::string_view::npos; at = text.find(opening, at + 1)) {
+        std::uint64_t number = 0;
+        std::from_chars(text.data() + at + opening.size(), text.data() + text.size(), number);
+        found.insert(number);
+      }
+    }
+  }
+  return found;
+}
+
+numbers log_in(const disk_tables& tables) {
+  return labels_in(tables, "event", false);
+}
+
+numbers outbox_in(const disk_tables& tables) {
+  return labels_in(tables, "event", true);
+}
+
+} // namespace
+
+fleet::fleet(hanse::test::world& world, std::size_t nodes, std::size_t topic_count) : w(world) {
+  for (std::size_t i = 0; i < nodes; ++i) sites.push_back({site_names.at(i)});
+  for (auto& at : sites) at.id = w.start(at.name).node->id();
+  const auto domain = done(w, w[sites.front().name].create_domain("lab"), "the founder makes a domain");
+  ticket_ = domain.ticket();
+  sites.front().is_member = true;
+  for (std::size_t i = 0; i < topic_count; ++i) topics.push_back(domain.topic<news_actor>(topic_name(i)).id());
+  for (auto& at : sites) enter_domain(at);
+  for (auto& at : sites) done(w, at.domain->await_members(nodes), "a node sees all members");
+}
+
+fleet::~fleet() {
+  for (const auto& at : sites) w.crash(at.name); // their actors point to the fleet
+}
+
+// --- users ---
+
+void fleet::publish(site& at, std::vector<event> burst) {
+  w.work_for(at.name);
+  publishers_.push_back(w.actors().spawn([this, &at, burst](caf::event_based_actor* self) -> caf::behavior {
+    numbers earlier;
+    for (auto e : burst) {
+      e.after = earlier;
+      earlier.insert(publish_plainly(*this, at, self, std::move(e)));
+    }
+    return {[](bool) {}}; // keeps the actor alive for the outcomes
+  }));
+}
+
+void fleet::hire_clerk(site& at, std::uint32_t history) {
+  if (at.clerk) return;
+  at.clerk = history;
+  spawn_clerk(at);
+}
+
+void fleet::order_turn(site& at, const event& wanted, bool is_undone) {
+  w.work_for(at.name);
+  w.call<void>(w[at.name].remote<clerk_actor>(clerk_id(at)), std::uint64_t{wanted.size}, wanted.wants_answer,
+               is_undone);
+}
+
+void fleet::slow_down_clerk(site& at, time_ms handling_ms) {
+  if (w.engines_of(at.name).contains(clerk_id(at))) w.set_handling_time(at.name, clerk_id(at), handling_ms);
+}
+
+void fleet::add_reader(reader wanted) {
+  wanted.got.name = "reader " + std::to_string(readers.size());
+  subscribe(readers.emplace_back(std::move(wanted)));
+}
+
+void fleet::move_reader(reader& r, site& to) {
+  if (r.stop && is_ready(site_of(r.node))) r.stop();
+  r.node = to.name;
+  subscribe(r);
+}
+
+/// Passes the items as a client of the control socket does.
+void fleet::poll(reader& r, std::uint32_t count) {
+  auto& at = site_of(r.node);
+  if (!r.is_polling || !r.is_subscribed || !is_ready(at)) return;
+  const auto fetched = w.member(at.name).topics->fetch(r.token, count, 0);
+  if (!fetched) return subscribe(r); // an idle subscription ends
+  for (const auto& delivery : fetched->events) {
+    if (!delivery.notice) {
+      const auto body = done(w, hanse::decode_body<std::uint64_t, std::string>(delivery.body.view()), "a body is read");
+      const auto number = std::get<0>(body);
+      w.expect(std::get<1>(body) == text_of(past, number), "a body is intact");
+      const hanse::chain_key chain{delivery.publisher, delivery.epoch};
+      past.events[number].places.insert({chain, delivery.seq});
+      hear(at, number);
+      r.got.items.push_back({number});
+      r.cursor->pass(chain, delivery.seq);
+    } else if (const auto& gap = delivery.notice->gap) {
+      r.got.items.push_back({0, gap, w.wall_ms()});
+      if (delivery.is_kept) r.cursor->pass(gap->lost.chain, gap->lost.last);
+    } else if (delivery.notice->start) {
+      r.cursor = delivery.notice->start;
+      r.has_start = true;
+    }
+  }
+}
+
+/// Begins or continues a reader at its node. An actor that has no cursor yet begins anew.
+void fleet::subscribe(reader& r) {
+  auto& at = site_of(r.node);
+  ++r.session;
+  r.stop = {};
+  r.is_subscribed = true;
+  const bool is_first = r.session == 1 || !r.cursor;
+  if (is_first) {
+    r.got.old = at.known;
+    r.got.first_near = past.events.size();
+    r.got.first_new = never;
+    w.run_for(1); // the old events are older than the subscription
+    r.got.began_ms = w.wall_ms();
+  }
+  if (r.cursor) r.cursor = done(w, hanse::parse_topic_cursor(to_string(*r.cursor)), "a stored cursor can be read");
+  w.note(r.got.name + " subscribes at " + at.name + " with history " + std::to_string(r.got.history) +
+         (r.is_polling ? ", polling" : "") + (r.cursor ? ", after " + to_string(*r.cursor) : ""));
+  w.work_for(at.name);
+  if (!r.is_polling) {
+    const auto& key = w.key(label(r.got.name, r.session));
+    done(w, w[at.name].spawn_engine<news_actor, listener>({.key = key}, this, &at, &r), "a listener starts");
+    if (r.handling_ms > 0) w.set_handling_time(at.name, key.identity(), r.handling_ms);
+    return;
+  }
+  const auto topic = at.domain->topic<news_actor>(topic_name(r.got.topic)).id();
+  hanse::subscribe_request request{.topic = topic, .history = r.got.history};
+  request.takes_notices = true;
+  if (r.cursor && (r.has_start || !r.cursor->marks.empty()))
+    request.cursor = r.cursor;
+  else if (!is_first)
+    request.began_ms = r.got.began_ms;
+  r.token = done(w, w.member(at.name).topics->open(request), "a subscription opens");
+  r.stop = [this, &at, token = r.token] { w.member(at.name).topics->unsubscribe(token); };
+  r.got.first_new = std::min<std::uint64_t>(r.got.first_new, past.events.size());
+  if (r.cursor) return;
+  r.cursor.emplace().topic = topic;
+  r.cursor->since_ms = r.got.history > 0 ? 0 : r.got.began_ms;
+}
+
+void fleet::spawn_clerk(site& at) {
+  w.work_for(at.name);
+  const hanse::engine_options options{.name = "clerk", .key = clerk_key(at)};
+  done(w, w[at.name].spawn_engine<clerk_actor, clerk>(options, this, &at), "a durable engine starts");
+}
+
+// --- the operator ---
+
+void fleet::keep(site& at, const hanse::topic_retention& retention) {
+  past.least.age_ms = std::min(past.least.age_ms, retention.age_ms);
+  past.least.size_bytes = std::min(past.least.size_bytes, retention.size_bytes);
+  at.keeps = retention;
+  state_keeping(at);
+}
+
+void fleet::state_keeping(site& at) {
+  w.note(at.name + " keeps for " + std::to_string(at.keeps->age_ms) + " ms and " +
+         std::to_string(at.keeps->size_bytes) + " bytes");
+  for (std::size_t i = 0; i < topics.size(); ++i) {
+    const auto topic = at.domain->topic<news_actor>(topic_name(i));
+    // The handle waits a second for other nodes, which is too long for many topics.
+    done(w, i == 0 ? topic.keep(*at.keeps) : w.member(at.name).topics->keep(topic.id(), *at.keeps), "a node keeps");
+  }
+}
+
+void fleet::end_keeping(site& at) {
+  if (!has_other_keeper(at) || !knows_keepers(at)) return;
+  w.note(at.name + " ends keeping");
+  give_up_data(at, {});
+  for (std::size_t i = 0; i < topics.size(); ++i)
+    done(w, at.domain->topic<news_actor>(topic_name(i)).keep(false), "a node ends keeping");
+  give_up_data(at, {}); // it has confirmed events until now
+  at.keeps.reset();
+  at.known_ms = never;
+}
+
+void fleet::kill(site& at) {
+  w.crash(at.name);
+  at.domain.reset();
+  for (auto& r : readers) {
+    if (r.node != at.name) continue;
+    r.is_subscribed = false;
+    r.stop = {};
+  }
+}
+
+void fleet::stop(site& at) {
+  w.note(at.name + " stops");
+  w[at.name].stop();
+  kill(at);
+}
+
+backup fleet::back_up(site& at) {
+  w.note(at.name + " is backed up");
+  at.has_backup = true;
+  hanse::test::disk copy;
+  copy.tables = w.disk_of(at.name).tables;
+  done(w, copy.write({hanse::copy_mark()}), "a backup is marked");
+  return {at.disks, at.keeps, std::move(copy.tables)};
+}
+
+void fleet::restore(site& at, const backup& copy) {
+  if (copy.disk != at.disks) return;
+  at.has_backup = false;
+  w.note(at.name + " is restored");
+  replace_disk(at, copy.tables);
+  for (const auto number : outbox_in(copy.tables)) past.events.at(number).may_repeat = true;
+  at.must_keep_again = at.keeps || copy.keeps; // the operator says again what the node is to keep
+  if (!at.keeps) at.keeps = copy.keeps;
+}
+
+void fleet::lose_disk(site& at) {
+  w.note(at.name + " loses its disk");
+  replace_disk(at, {});
+  ++at.disks;
+  at.is_member = at.has_backup = false;
+  at.must_keep_again = at.keeps.has_value();
+}
+
+void fleet::expel(site& at) {
+  lose_disk(at);
+  at.is_expelled = true;
+  at.keeps.reset();
+  auto& founder = sites.front();
+  repair(founder);
+  w.note(at.name + " is expelled");
+  done(w, w.member(founder.name).domains->expel(founder.domain->id(), at.id), "the founder expels a node");
+  for (auto& r : readers)
+    if (r.node == at.name) move_reader(r, founder);
+}
+
+void fleet::replace_disk(site& at, const disk_tables& tables) {
+  kill(at);
+  read_commits(at);
+  give_up_data(at, tables);
+  w.disk_of(at.name).tables = tables;
+  at.known.clear();
+  at.turns = outbox_in(tables);
+}
+
+/// Notes which events may vanish when only `left` remains of a node's disk. Other nodes let go of what a keeper has
+/// confirmed, so its events are safe only at another keeper. The events of another node are safe on any disk.
+void fleet::give_up_data(site& at, const disk_tables& left) {
+  past.has_lost_data = true;
+  auto here = log_in(w.disk_of(at.name).tables);
+  here.merge(outbox_in(w.disk_of(at.name).tables));
+  auto safe = log_in(left);
+  safe.merge(outbox_in(left));
+  numbers elsewhere;
+  for (const auto* other : members()) {
+    if (other == &at) continue;
+    const auto& tables = w.disk_of(other->name).tables;
+    (other->keeps || !at.keeps ? safe : elsewhere).merge(log_in(tables));
+    elsewhere.merge(outbox_in(tables));
+  }
+  for (std::uint64_t number = 0; number < past.events.size(); ++number) {
+    auto& e = past.events[number];
+    const bool is_gone = e.result == outcome::confirmed && !elsewhere.contains(number); // the node may know its gap
+    if (!safe.contains(number) && (here.contains(number) || is_gone)) e.may_vanish = true;
+  }
+}
+
+void fleet::repair(site& at) {
+  if (at.is_expelled) return;
+  w.pause(at.name, false);
+  w.set_commit_time(at.name, 1, 8);
+  if (w.is_up(at.name)) return;
+  if (!at.is_member) {
+    w.heal();
+    repair(sites.front());
+  }
+  w.restart(at.name);
+  const bool is_new = !at.is_member;
+  enter_domain(at);
+  if (std::exchange(at.must_keep_again, false)) state_keeping(at);
+  for (time_ms waited_ms = 0; is_new && !knows_keepers(at); waited_ms += 500) {
+    w.expect(waited_ms < patience_ms, "a node that joins learns the keepers");
+    if (waited_ms == 5'000)
+      for (auto& other : sites) repair(other);
+    w.run_for(500);
+  }
+  if (at.clerk) spawn_clerk(at);
+  for (auto& r : readers)
+    if (r.node == at.name && !r.is_subscribed) subscribe(r);
+}
+
+void fleet::enter_domain(site& at) {
+  auto& node = w[at.name];
+  at.domain = done(w, at.is_member ? node.domain("lab") : node.join(ticket_), "a node is in the domain");
+  at.is_member = true;
+}
+
+void fleet::calm_down() {
+  w.heal();
+  for (auto& at : sites) repair(at);
+  const auto deadline_ms = w.now_ms() + patience_ms;
+  for (const auto* at : members())
+    while (!knows_keepers(*at)) {
+      w.expect(w.now_ms() < deadline_ms, "each node learns the keepers");
+      w.run_for(500);
+    }
+  w.run_for(50); // for the disks
+  past.kept_ms = std::min(past.kept_ms, w.wall_ms());
+  for (auto* at : members())
+    if (at->keeps) at->known_ms = std::min(at->known_ms, w.wall_ms());
+}
+
+bool fleet::knows_keepers(const site& at) {
+  std::set<hanse::identity> keepers;
+  for (const auto* other : members())
+    if (other->keeps) keepers.insert(other->id);
+  return std::all_of(topics.begin(), topics.end(), [&](const hanse::identity& topic) {
+    const auto report = w.member(at.name).topics->report(topic);
+    if (!report) return false;
+    std::set<hanse::identity> listed;
+    for (const auto& keeping : report->keepers) listed.insert(keeping.by);
+    return listed == keepers;
+  });
+}
+
+bool fleet::has_other_keeper(const site& than) const {
+  return std::any_of(sites.begin(), sites.end(),
+                     [&](const site& other) { return &other != &than && other.keeps && other.known_ms != never; });
+}
+
+std::vector<site*> fleet::members() {
+  std::vector<site*> all;
+  for (auto& at : sites)
+    if (!at.is_expelled) all.push_back(&at);
+  return all;
+}
+
+site& fleet::site_of(const std::string& name) {
+  return *std::find_if(sites.begin(), sites.end(), [&](const site& at) { return at.name == name; });
+}
+
+// --- the story ---
+
+std::uint64_t fleet::begin(site& at, event e) {
+  e.publisher = at.id;
+  e.at_ms = w.wall_ms();
+  e.is_promised = past.kept_ms != never;
+  e.after.insert(at.known.begin(), at.known.end());
+  std::erase_if(e.after, [&](std::uint64_t cause) {
+    return past.events[cause].topic != e.topic || !past.events[cause].is_promised;
+  });
+  w.note(at.name + " publishes " + label("event", past.events.size()) + " of " + std::to_string(e.size) + " bytes");
+  past.events.push_back(std::move(e));
+  return past.events.size() - 1;
+}
+
+void fleet::hear(site& at, std::uint64_t number) {
+  if (at.known.insert(number).second) w.note(at.name + " has " + label("event", number));
+}
+
+void fleet::read_commits(site& at) {
+  for (const auto number : labels_in(w.disk_of(at.name).tables, "said", true))
+    past.events.at(number).result = outcome::confirmed;
+}
+
+reading fleet::reading_of_clerk(const site& at) {
+  const auto& tables = w.disk_of(at.name).tables;
+  reading got{"the durable engine of " + at.name, 0, *at.clerk};
+  if (const auto began = labels_in(tables, "began", true); !began.empty()) got.first_new = *began.begin();
+  for (const auto index : labels_in(tables, "took", true)) got.items.push_back(clerk_items.at(index));
+  return got;
+}
+
+std::optional<breach> fleet::first_breach() {
+  std::vector<keeper_log> keepers;
+  std::vector<reading> all;
+  for (auto* at : members()) {
+    read_commits(*at);
+    if (at->keeps) keepers.push_back({at->name, at->known_ms, log_in(w.disk_of(at->name).tables)});
+    if (at->clerk) all.push_back(reading_of_clerk(*at));
+  }
+  for (const auto& r : readers) all.push_back(r.got);
+  for (const auto& got : all) {
+    auto found = judge(past, got, keepers, w.wall_ms());
+    if (!found && got.first_new == never) found = breach{"each subscription begins", got.name};
+    if (!found) continue;
+    found->detail += "; it has got";
+    for (const auto& x : got.items) found->detail += x.gap ? " gap" : ' ' + std::to_string(x.number);
+    return found;
+  }
+  return std::nullopt;
+}
+
+void fleet::await_promises() {
+  const auto deadline_ms = w.now_ms() + patience_ms;
+  for (time_ms pause_ms = 1'000;; pause_ms = std::min<time_ms>(2 * pause_ms, 16'000)) {
+    w.run_for(pause_ms);
+    for (auto& r : readers) poll(r, 1'000);
+    const auto found = first_breach();
+    if (!found) return;
+    if (w.now_ms() < deadline_ms) continue;
+    w.note(found->detail);
+    w.expect(false, found->promise);
+  }
+}
+
+} // namespace lives

@@ -1,0 +1,124 @@
+// The simulated nodes of a life, and what users and an operator can do at them. It all goes into the story.
+#pragma once
+
+#include "lives/story.hpp"
+
+#include <hanse/test/disk.hpp>
+#include <hanse/test/world.hpp>
+
+namespace lives {
+
+/// A subscriber outside of a durable engine. It stores its cursor with its items, and can continue at any node.
+struct reader {
+  reading got;
+  std::string node;
+  bool is_polling = false;  ///< it fetches from the node, like a program in Python; the others are actors
+  bool has_answers = false; ///< it publishes when an event wants an answer
+  time_ms handling_ms = 0;  ///< for each event
+  std::optional<hanse::topic_cursor> cursor = {};
+  bool has_start = false;          ///< a polling reader's cursor says where it began
+  std::uint64_t session = 0;       ///< counts its subscriptions; the actor of an earlier one is ignored
+  std::function<void()> stop = {}; ///< ends the present subscription
+  bool is_subscribed = false;
+  hanse::topic_subscription token = 0; ///< of a polling reader
+};
+
+/// One node over all its restarts.
+struct site {
+  std::string name;
+  hanse::identity id = {};
+  std::optional<hanse::domain_handle> domain = {}; ///< while it runs
+  bool is_member = false;
+  bool is_expelled = false;
+  bool has_backup = false;
+  std::uint64_t disks = 1; ///< that it has had
+  std::optional<hanse::topic_retention> keeps = {};
+  bool must_keep_again = false;            ///< its disk has forgotten `keeps`
+  time_ms known_ms = never;                ///< since when all nodes know that it keeps
+  std::optional<std::uint32_t> clerk = {}; ///< the history for which its durable engine asks, if it has one
+  numbers known = {};                      ///< events that were confirmed or heard here
+  numbers turns = {};                      ///< events of its durable engine that are not judged yet
+};
+
+struct backup {
+  std::uint64_t disk = 0; ///< which one of its node
+  std::optional<hanse::topic_retention> keeps;
+  hanse::test::disk_tables tables;
+};
+
+class fleet {
+public:
+  /// Starts the nodes in one domain. The first one is its founder.
+  fleet(hanse::test::world& world, std::size_t nodes, std::size_t topics);
+  fleet(const fleet&) = delete;
+  fleet& operator=(const fleet&) = delete;
+  ~fleet();
+
+  // --- users, who need a node that `is_ready` ---
+
+  bool is_ready(const site& at) const { return w.is_up(at.name) && !w.is_paused(at.name); }
+  void publish(site& at, std::vector<event> burst); ///< in this order, without waiting
+  void hire_clerk(site& at, std::uint32_t history);
+  void order_turn(site& at, const event& wanted, bool is_undone);
+  void slow_down_clerk(site& at, time_ms handling_ms);
+  void add_reader(reader wanted);
+  void move_reader(reader& r, site& to);
+  void poll(reader& r, std::uint32_t count);
+
+  // --- the operator ---
+
+  void keep(site& at, const hanse::topic_retention& retention);
+  void end_keeping(site& at); ///< unless its node knows no other keeper
+  void kill(site& at);
+  void stop(site& at);
+  backup back_up(site& at);
+  void restore(site& at, const backup& copy);
+  void lose_disk(site& at);
+  void expel(site& at); ///< the node and its disk are gone for good
+
+  /// Ends the faults of a node, and lets its readers continue.
+  void repair(site& at);
+
+  /// Ends all faults, and waits until each node knows the keepers.
+  void calm_down();
+
+  bool has_other_keeper(const site& than) const;
+  std::vector<site*> members();
+
+  // --- the end ---
+
+  /// Waits until all promises hold. Fails the test if they do not within ten minutes.
+  void await_promises();
+
+  // --- for the actors ---
+
+  std::uint64_t begin(site& at, event e); ///< returns its number
+  void hear(site& at, std::uint64_t number);
+
+  hanse::test::world& w;
+  story past;
+  std::vector<site> sites;
+  std::deque<reader> readers;
+  std::vector<item> clerk_items; ///< of all turns of all durable engines, committed or not
+  std::vector<hanse::identity> topics;
+
+private:
+  site& site_of(const std::string& name);
+  hanse::identity clerk_id(const site& at) { return clerk_key(at).identity(); }
+  const hanse::key_pair& clerk_key(const site& at) { return w.key(label("clerk of " + at.name, at.disks)); }
+  void spawn_clerk(site& at);
+  void enter_domain(site& at);
+  void subscribe(reader& r);
+  void state_keeping(site& at);
+  bool knows_keepers(const site& at);
+  void read_commits(site& at);
+  void give_up_data(site& at, const hanse::test::disk_tables& left);
+  void replace_disk(site& at, const hanse::test::disk_tables& tables);
+  reading reading_of_clerk(const site& at);
+  std::optional<breach> first_breach();
+
+  std::string ticket_;
+  std::vector<caf::actor> publishers_;
+};
+
+} // namespace lives

@@ -1,0 +1,179 @@
+// Compares what a reader has got with what it is owed.
+#include "lives/story.hpp"
+
+#include <algorithm>
+
+namespace lives {
+namespace {
+
+constexpr std::size_t overhead_bytes = 1024; ///< more than an event takes in a log beside its body
+
+bool covers(const hanse::chain_range& range, const hanse::chain_mark& place) {
+  return range.chain == place.chain && range.first <= place.seq && place.seq <= range.last;
+}
+
+std::string in_words(const item& x) {
+  if (!x.gap) return "event " + std::to_string(x.number);
+  const auto& lost = x.gap->lost;
+  return "the gap " + to_short_string(lost.chain.publisher) + ' ' + std::to_string(lost.chain.epoch) + '.' +
+         std::to_string(lost.first) + '-' + std::to_string(lost.last) + " (" + std::string{to_string(x.gap->reason)} +
+         ')';
+}
+
+class trial {
+public:
+  trial(const story& past, const reading& reader, const std::vector<keeper_log>& keepers, time_ms now_ms)
+      : past_(past), reader_(reader), keepers_(keepers), now_ms_(now_ms) {
+    for (std::uint64_t number = 0; number < past.events.size(); ++number) {
+      if (past.events[number].topic != reader.topic) continue;
+      all_.push_back(number);
+      topic_bytes_ += past.events[number].size + overhead_bytes;
+    }
+  }
+
+  std::optional<breach> run() && {
+    for (std::size_t position = 0; position < reader_.items.size(); ++position)
+      reader_.items[position].gap ? check_gap(position) : check_delivery(position);
+    check_order();
+    check_beginning();
+    check_completeness();
+    return std::move(found_);
+  }
+
+private:
+  void require(bool holds, const char* promise, const item& subject, const std::string& more = {}) {
+    if (!holds && !found_) found_ = breach{promise, reader_.name + ", " + in_words(subject) + more};
+  }
+
+  void check_delivery(std::size_t position) {
+    const auto& x = reader_.items[position];
+    const auto& e = past_.events.at(x.number);
+    require(e.topic == reader_.topic, "an event stays in its topic", x);
+    require(e.result != outcome::refused, "an event that was refused or undone never appears", x);
+    require(delivered_.emplace(x.number, position).second || e.may_repeat, "no event comes twice", x);
+    require(!in_gaps_.contains(x.number) || e.may_repeat, "no event comes after its gap", x);
+  }
+
+  void check_gap(std::size_t position) {
+    const auto& x = reader_.items[position];
+    const auto& lost = x.gap->lost;
+    for (const auto& earlier : gaps_)
+      require(earlier.chain != lost.chain || earlier.last < lost.first, "the gaps of a chain ascend", x);
+    gaps_.push_back(lost);
+    auto& room = room_[lost.chain.publisher];
+    room += lost.last - lost.first + 1;
+    for (const auto number : all_) {
+      const auto& e = past_.events[number];
+      const auto which = ", event " + std::to_string(number);
+      for (const auto& place : e.places) {
+        const bool has_come = delivered_.contains(number) && !e.may_repeat;
+        require(!has_come || place.chain != lost.chain || place.seq < lost.first, "a gap comes in its place", x, which);
+        if (!covers(lost, place)) continue;
+        in_gaps_.insert(number);
+        room -= std::min<std::uint64_t>(room, 1);
+        if (e.may_repeat) continue; // a keeper may have its other copy
+        require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
+        for (const auto& keeper : keepers_)
+          require(x.at_ms <= keeper.known_ms || !keeper.events.contains(number),
+                  "no gap covers an event that a living keeper has", x, which + " at " + keeper.node);
+      }
+    }
+    const auto is_excuse = [this](std::uint64_t number) { return may_be_gone(past_.events[number]); };
+    require(past_.has_lost_data || std::any_of(all_.begin(), all_.end(), is_excuse),
+            "only retention or a lost disk makes a gap", x);
+  }
+
+  void check_order() {
+    for (const auto& [number, position] : delivered_) {
+      const auto& e = past_.events[number];
+      if (e.may_repeat) continue; // the restored node has forgotten its causes
+      for (const auto cause : e.after) {
+        const auto found = delivered_.find(cause);
+        if (found != delivered_.end() && found->second > position && !past_.events[cause].may_repeat)
+          require(false, "an event comes after its causes", {number}, ", cause " + std::to_string(cause));
+      }
+    }
+  }
+
+  /// A reader with a history of N gets N earlier events. More can come only if its node did not have them yet.
+  void check_beginning() {
+    if (reader_.history == whole_history) return;
+    std::uint64_t old = 0, earlier = 0, available = 0;
+    for (const auto number : all_) {
+      const auto& e = past_.events[number];
+      const bool has_come = delivered_.contains(number);
+      if (has_come && reader_.old.contains(number) && !e.may_repeat)
+        require(++old <= reader_.history, "a history is no longer than the reader has asked for", {number});
+      if (number < reader_.first_new && (has_come || in_gaps_.contains(number))) ++earlier;
+      if (number < reader_.first_near && e.result == outcome::confirmed && !may_be_gone(e)) ++available;
+    }
+    for (const auto& [publisher, room] : room_) earlier += room;
+    if (earlier < std::min<std::uint64_t>(reader_.history, available) && !found_ && reader_.began_ms > past_.kept_ms)
+      found_ = breach{"a history is as long as the reader has asked for",
+                      reader_.name + " has " + std::to_string(earlier) + " of " + std::to_string(reader_.history)};
+  }
+
+  /// An event that no reader has ever got has no known place. Any free place in a gap of its publisher will do.
+  void check_completeness() {
+    for (const auto number : all_) {
+      const auto& e = past_.events[number];
+      if (delivered_.contains(number) || in_gaps_.contains(number) || !is_owed(number)) continue;
+      auto& room = room_[e.publisher];
+      const bool fits = (e.places.empty() || e.may_repeat) && room > 0 && may_be_gone(e);
+      require(fits, "each event is delivered or reported", {number});
+      if (fits) --room;
+    }
+  }
+
+  bool is_owed(std::uint64_t number) const {
+    const auto& e = past_.events[number];
+    if (!e.is_promised && reader_.began_ms <= past_.kept_ms) return false;
+    if (is_between_deliveries(e)) return true;
+    const bool is_kept = std::any_of(keepers_.begin(), keepers_.end(),
+                                     [number](const keeper_log& keeper) { return keeper.events.contains(number); });
+    if (!is_kept && (e.result != outcome::confirmed || e.may_vanish || !e.is_promised)) return false;
+    if (reader_.history == whole_history || number >= reader_.first_new) return true;
+    return !e.may_repeat && std::any_of(e.after.begin(), e.after.end(), [&](std::uint64_t cause) {
+      const auto& earlier = past_.events[cause];
+      return earlier.publisher == e.publisher && !earlier.may_repeat && delivered_.contains(cause);
+    });
+  }
+
+  /// Returns whether the reader has passed an event of the same chain on both sides. The beginning counts as one.
+  bool is_between_deliveries(const event& e) const {
+    if (e.places.size() != 1 || e.may_repeat) return false;
+    const auto& own = *e.places.begin();
+    bool has_earlier = reader_.history == whole_history, has_later = false;
+    for (const auto& [number, position] : delivered_)
+      for (const auto& place : past_.events[number].places)
+        if (place.chain == own.chain && !past_.events[number].may_repeat)
+          (place.seq < own.seq ? has_earlier : has_later) = true;
+    return has_earlier && has_later;
+  }
+
+  bool may_be_gone(const event& e) const {
+    return e.may_vanish || !e.is_promised || now_ms_ - e.at_ms >= past_.least.age_ms ||
+           topic_bytes_ > past_.least.size_bytes;
+  }
+
+  const story& past_;
+  const reading& reader_;
+  const std::vector<keeper_log>& keepers_;
+  const time_ms now_ms_;
+  std::vector<std::uint64_t> all_; ///< the events of the topic
+  std::uint64_t topic_bytes_ = 0;
+  std::map<std::uint64_t, std::size_t> delivered_; ///< the position of each event among the items
+  numbers in_gaps_;
+  std::vector<hanse::chain_range> gaps_;
+  std::map<hanse::identity, std::uint64_t> room_; ///< places in gaps at which no event is known, by publisher
+  std::optional<breach> found_;
+};
+
+} // namespace
+
+std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
+                            time_ms now_ms) {
+  return trial{past, reader, keepers, now_ms}.run();
+}
+
+} // namespace lives

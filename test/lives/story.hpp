@@ -1,0 +1,87 @@
+// What has happened in one life of a few nodes: the oracle of the test. It asks the nodes nothing.
+#pragma once
+
+#include <hanse/hanse.hpp>
+
+#include <deque>
+#include <map>
+#include <set>
+
+namespace lives {
+
+using hanse::time_ms;
+using numbers = std::set<std::uint64_t>; ///< of events
+
+inline constexpr std::uint32_t whole_history = 1'000'000;
+inline constexpr std::uint64_t never = UINT64_MAX;
+
+/// Returns a text such as "<event 17>". The test finds these on the disks, whatever form their rows have.
+inline std::string label(const std::string& kind, std::uint64_t number) {
+  return '<' + kind + ' ' + std::to_string(number) + '>';
+}
+
+enum class outcome : std::uint8_t {
+  unknown,   ///< the event may appear once
+  confirmed, ///< `publish` has returned, or the turn has committed
+  refused,   ///< `publish` has refused it, or its turn has not committed
+};
+
+/// One attempt to publish. Its number is its index.
+struct event {
+  std::size_t topic = 0;
+  std::size_t size = 0;
+  bool wants_answer = false;
+  hanse::identity publisher = {};
+  time_ms at_ms = 0;
+  numbers after = {}; ///< its causes
+  outcome result = outcome::unknown;
+  bool is_promised = false; ///< its node knew that the topic is kept
+  bool may_vanish = false;  ///< a disk was lost or went back in time, and no disk that had to hold it was left
+  bool may_repeat = false;  ///< a restored backup had it in an engine's outbox
+  std::set<hanse::chain_mark> places = {}; ///< as far as readers have seen them
+};
+
+/// What a reader gets: an event or a gap.
+struct item {
+  std::uint64_t number = 0;
+  std::optional<hanse::topic_gap> gap = {};
+  time_ms at_ms = 0;
+};
+
+/// What one subscriber has asked for and got, over all its subscriptions.
+struct reading {
+  std::string name;
+  std::size_t topic = 0;
+  std::uint32_t history = 0;
+  time_ms began_ms = 0;
+  numbers old = {};                ///< events that its node had before it began
+  std::uint64_t first_near = 0;    ///< the first event that began after it
+  std::uint64_t first_new = never; ///< the first event that began after its `subscribe` had returned
+  std::vector<item> items = {};
+};
+
+/// What a keeper has on its disk.
+struct keeper_log {
+  std::string node;
+  time_ms known_ms = 0; ///< since when all nodes know that it keeps
+  numbers events;
+};
+
+struct story {
+  std::deque<event> events;
+  time_ms kept_ms = never; ///< since when all nodes know that the topics are kept
+  bool has_lost_data = false;
+  hanse::topic_retention least; ///< the smallest age and size that any keeper has had
+};
+
+/// A promise that does not hold. Its wording is the same in all runs, so that a failure can be shortened.
+struct breach {
+  std::string promise;
+  std::string detail;
+};
+
+/// Returns the first promise to a reader that does not hold if the story ends now.
+std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
+                            time_ms now_ms);
+
+} // namespace lives
