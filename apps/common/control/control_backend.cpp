@@ -62,20 +62,21 @@ errc errc_of(std::string_view name) noexcept {
 
 std::string encode_reply(const control_result& result, std::uint64_t channel) {
   json line{{"done", true}, {"ok", result.has_value()}};
-  if (result)
-    line["result"] = *result;
-  else
-    line["error"] = to_json(result.error());
+  if (!result) line["error"] = to_json(result.error());
   if (channel != 0) line["channel"] = channel;
-  return to_line(line);
+  auto text = to_line(line);
+  // A result may have thousands of events, so it is not copied into `line`.
+  if (result) text.insert(text.size() - 1, R"(,"result":)" + to_line(*result));
+  return text;
 }
 
 std::optional<control_result> decode_reply(const std::string& line) {
-  const auto parsed = parse_json(line, 2 * request_depth_max); // an answer wraps what a request has brought
-  const auto reply = parsed ? *parsed : json{};
+  auto parsed = parse_json(line, 2 * request_depth_max); // an answer wraps what a request has brought
+  auto reply = parsed ? std::move(*parsed) : json{};
   if (!reply.is_object()) return control_result{error{errc::bad_value, "the node's answer is no JSON object"}};
   if (reply.value("done", json{}) != true) return std::nullopt;
-  if (reply.value("ok", json{}) == true) return control_result{reply.value("result", json::object())};
+  if (reply.value("ok", json{}) == true)
+    return control_result{reply.contains("result") ? std::move(reply["result"]) : json::object()};
   const auto text = [why = reply.value("error", json{})](const char* key) {
     const auto value = why.is_object() ? why.value(key, json{}) : json{};
     return value.is_string() ? value.get<std::string>() : std::string{};

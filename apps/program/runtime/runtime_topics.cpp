@@ -9,12 +9,19 @@
 #include "hanse/program/runtime/program_subscriptions.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/protocols/topics/named_topic.hpp"
+#include "hanse/protocols/topics/topic_cursor.hpp"
 
 namespace hanse::app {
 
 using nlohmann::json;
 
 namespace {
+
+constexpr std::uint32_t topic_batch_max = 4096; ///< events in one request or answer
+
+json json_of_retention_limit(std::uint64_t limit) {
+  return limit == topic_retention::unlimited ? json("unlimited") : json(limit);
+}
 
 /// Programs look names up in these reports, so only the holder of a name shows it as "name".
 json json_of(const topic_report& r, const std::set<identity>& holders) {
@@ -28,15 +35,58 @@ json json_of(const topic_report& r, const std::set<identity>& holders) {
   if (const auto& advert = r.info.advert.value; !advert.name.empty() && !holders.contains(advert.topic))
     j.update({{"name", ""}, {"wanted_name", advert.name}});
   j["archive"] = r.archive ? HANSE_MEMBERS(*r.archive, events, bytes, segments, unsealed, lost) : json(nullptr);
+  auto& keepers = j["keepers"] = json::array();
+  for (const auto& keeping : r.keepers)
+    keepers.push_back({{"node", to_string(keeping.by)},
+                       {"age_ms", json_of_retention_limit(keeping.retention.age_ms)},
+                       {"bytes", json_of_retention_limit(keeping.retention.size_bytes)},
+                       {"has_disk", keeping.has_disk}});
+  j["unconfirmed"] = r.unconfirmed_events;
+  j["awaited"] = r.awaited_keepers;
   return j;
 }
 
-json json_of(const topic_delivery& e, bool as_msgpack) {
-  auto j = HANSE_MEMBERS(e, topic, publisher, epoch, seq, published_ms);
-  j["causal"] = e.is_causal;
-  if (!add_body(j, "body", arguments_of(e.body.view()), as_msgpack)) j["body"] = "0x" + to_hex(e.body.view());
-  return j;
-}
+/// Makes the items of one answer to `topic_events`. It prints each identity once, because that is slow.
+class fetched_items {
+public:
+  explicit fetched_items(bool as_msgpack) : as_msgpack_(as_msgpack) {}
+
+  void add(const topic_delivery& e) {
+    if (!e.notice) return add_event(e);
+    if (e.notice->start) items_.push_back({{"start", to_string(*e.notice->start)}, {"topic", text_of(e.topic)}});
+    if (const auto& gap = e.notice->gap)
+      items_.push_back({{"gap",
+                         {{"publisher", text_of(gap->lost.chain.publisher)},
+                          {"epoch", gap->lost.chain.epoch},
+                          {"first", gap->lost.first},
+                          {"last", gap->lost.last},
+                          {"reason", std::string{to_string(gap->reason)}}}},
+                        {"topic", text_of(e.topic)},
+                        {"kept", e.is_kept},
+                        {"missed", e.notice->is_missed}});
+  }
+
+  json take() { return std::move(items_); }
+
+private:
+  void add_event(const topic_delivery& e) {
+    auto& j = items_.emplace_back(HANSE_MEMBERS(e, epoch, seq, published_ms));
+    j["topic"] = text_of(e.topic);
+    j["publisher"] = text_of(e.publisher);
+    j["causal"] = e.is_causal;
+    if (!add_body(j, "body", arguments_of(e.body.view()), as_msgpack_)) j["body"] = "0x" + to_hex(e.body.view());
+  }
+
+  const std::string& text_of(const identity& id) {
+    auto& text = texts_[id];
+    if (text.empty()) text = to_string(id);
+    return text;
+  }
+
+  bool as_msgpack_;
+  json items_ = json::array();
+  std::map<identity, std::string> texts_;
+};
 
 /// Reads the topic that a command is about, and checks all arguments.
 expected<identity> read_topic(const node_parts& n, control_request& r) {
@@ -93,62 +143,150 @@ control_result topic_remove(const node_parts& n, control_request& r) {
   return json{{"topic", topic}, {"done", "remove"}};
 }
 
+/// Reads a number, or the word "unlimited". Returns 0 if the key is missing.
+std::uint64_t read_retention_limit(object_reader& in, const std::string& key) {
+  if (const auto* given = in.find(key); given && *given == "unlimited") return topic_retention::unlimited;
+  return in.number(key, 1, topic_retention::unlimited, 0);
+}
+
+/// Keeps a topic with these limits. A limit of 0 stays as it is, so that changing the other one erases no events.
+expected<unit> keep_with_limits(const node_parts& n, const identity& topic, time_ms age_ms, std::uint64_t size_bytes) {
+  topic_retention retention;
+  if (const auto report = n.topics->report(topic))
+    for (const auto& keeping : report->keepers)
+      if (keeping.by == n.node->id()) retention = keeping.retention;
+  if (age_ms != 0) retention.age_ms = age_ms;
+  if (size_bytes != 0) retention.size_bytes = size_bytes;
+  return n.topics->keep(topic, retention);
+}
+
 control_result topic_keep(const node_parts& n, control_request& r) {
   const auto wanted = r.in.flag("wanted");
+  const auto age_ms = read_retention_limit(r.in, "age_ms"), size_bytes = read_retention_limit(r.in, "bytes");
+  const bool has_limits = age_ms != 0 || size_bytes != 0;
+  if (has_limits && !wanted) r.in.problem("wanted", R"(expected true, because "age_ms" or "bytes" is given)");
   HANSE_TRY(const auto topic, read_topic(n, r));
-  HANSE_CHECK(n.topics->keep(topic, wanted));
+  HANSE_CHECK(has_limits ? keep_with_limits(n, topic, age_ms, size_bytes) : n.topics->keep(topic, wanted));
   HANSE_CHECK(await_disk(n));
   return json{{"topic", topic}, {"done", "keep"}};
 }
 
+/// Calls `publish` a second time if the node has joined the topic's domain just now, and its topics did not know yet.
+template <class Publish>
+expected<unit> publish_as_member(const node_parts& n, const identity& topic, const Publish& publish) {
+  auto published = publish();
+  if (published.code() != errc::permission_denied) return published;
+  const auto known = n.topics->report(topic);
+  return known && await_domain(n, known->info.advert.value.domain) ? publish() : published;
+}
+
+/// Reads the identity that publishes. It is empty for the node.
+expected<identity> read_event_source(const node_parts& n, const control_request& r, const std::string& from) {
+  if (from.empty()) return identity{};
+  if (r.is_program) return error{errc::permission_denied, R"("from" is for the node's owner, at its control socket)"};
+  HANSE_TRY(const auto engine, local_engine(*n.node, from));
+  return engine.id;
+}
+
+expected<shared_bytes> body_of_batch_item(const std::string& hex) {
+  HANSE_TRY(auto body, from_hex(hex));
+  HANSE_CHECK(check_body(body, event_content_max));
+  return shared_bytes{std::move(body)};
+}
+
+/// Publishes events in their order. A refusal is an error only at the first event. Otherwise, the answer says how many
+/// are published and why the next one is not.
+control_result topic_publish_batch(const node_parts& n, control_request& r) {
+  const auto batch = r.in.texts("batch");
+  const auto from = r.in.text("from");
+  if (batch.size() > topic_batch_max)
+    r.in.problem("batch", "expected at most " + std::to_string(topic_batch_max) + " events");
+  HANSE_TRY(const auto topic, read_topic(n, r));
+  HANSE_TRY(const auto source, read_event_source(n, r, from));
+  std::vector<shared_bytes> bodies;
+  for (const auto& hex : batch) {
+    auto body = body_of_batch_item(hex);
+    if (!body) return error{body.code(), "batch[" + std::to_string(bodies.size()) + "]: " + to_string(body.error())};
+    bodies.push_back(*std::move(body));
+  }
+  std::size_t published = 0;
+  const auto done = publish_as_member(n, topic, [&]() -> expected<unit> {
+    std::vector<shared_bytes> rest(bodies.begin() + static_cast<std::ptrdiff_t>(published), bodies.end());
+    if (rest.empty()) return ok();
+    std::size_t more = 0;
+    auto outcome = n.topics->publish_all(topic, std::move(rest), source, more);
+    published += more;
+    return outcome;
+  });
+  if (!done && (published == 0 || published == bodies.size() || done.code() == errc::in_doubt)) return done.error();
+  json answer{{"topic", topic}, {"done", "publish"}, {"published", published}};
+  if (!done) answer["refused"] = app::to_json(done.error());
+  return answer;
+}
+
 control_result topic_publish(const node_parts& n, control_request& r) {
+  if (r.in.has("batch")) return topic_publish_batch(n, r);
   const auto given = read_body_keys(r.in);
   const auto from = r.in.text("from");
   const auto mode = r.in.flag("unreliable") ? event_mode::unreliable : event_mode::causal;
   HANSE_TRY(const auto topic, read_topic(n, r));
   HANSE_TRY(auto body, body_in(given, event_content_max));
-  HANSE_TRY(const auto source, from.empty() ? engine_entry{} : local_engine(*n.node, from));
+  HANSE_TRY(const auto source, read_event_source(n, r, from));
   const shared_bytes event{std::move(body)};
-  auto published = n.topics->publish(topic, event, source.id, mode);
-  if (published.code() == errc::permission_denied) // the node may have joined the domain just now
-    if (const auto known = n.topics->report(topic); known && await_domain(n, known->info.advert.value.domain))
-      published = n.topics->publish(topic, event, source.id, mode);
-  HANSE_CHECK(published);
+  HANSE_CHECK(publish_as_member(n, topic, [&] { return n.topics->publish(topic, event, source, mode); }));
   return json{{"topic", topic}, {"done", "publish"}};
+}
+
+expected<topic_cursor> cursor_in_topic(const std::string& text, const identity& topic) {
+  auto cursor = parse_topic_cursor(text);
+  if (!cursor) return error{errc::bad_value, "the cursor is damaged: " + to_string(cursor.error())};
+  if (cursor->topic != topic)
+    return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(cursor->topic)};
+  return cursor;
 }
 
 /// Subscribes to one topic, or to all topics of a domain that have a tag.
 control_result topic_subscribe(const node_parts& n, program_subscriptions& of_programs, control_request& r) {
-  const auto open = [&](subscribe_request request) {
-    return r.is_program ? of_programs.open(*n.topics, std::move(request), n.node->services().now_ms())
-                        : n.topics->open(std::move(request));
-  };
-  const auto tag = r.in.text("tag");
-  const auto history = r.in.count("history", 0, topic_history_max, 0);
-  if (tag.empty()) {
-    HANSE_TRY(const auto topic, read_topic(n, r));
-    HANSE_TRY(const auto subscription, open({.topic = topic, .history = history}));
-    return json{{"topic", topic}, {"subscription", subscription}};
+  const auto now_ms = n.node->services().now_ms();
+  subscribe_request request;
+  request.tag = r.in.text("tag");
+  request.history = r.in.count("history", 0, topic_history_max, 0);
+  request.began_ms = r.in.number("began_ms", 0, wire_number_max, 0);
+  request.takes_notices = r.in.flag("notices");
+  json answer{{"began_ms", request.began_ms == 0 ? now_ms : request.began_ms}};
+  if (request.tag.empty()) {
+    const auto cursor = r.in.text("cursor");
+    HANSE_TRY(request.topic, read_topic(n, r));
+    if (!cursor.empty()) {
+      HANSE_TRY(request.cursor, cursor_in_topic(cursor, request.topic));
+    }
+    answer["topic"] = request.topic;
+  } else {
+    const auto name = r.in.required_text("domain");
+    HANSE_CHECK(r.check());
+    HANSE_TRY(request.domain, resolve_domain(n, name));
+    answer.update({{"domain", request.domain}, {"tag", request.tag}});
   }
-  const auto name = r.in.required_text("domain");
-  HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, resolve_domain(n, name));
-  HANSE_TRY(const auto subscription, open({.domain = domain, .tag = tag, .history = history}));
-  return json{{"domain", domain}, {"tag", tag}, {"subscription", subscription}};
+  HANSE_TRY(const auto subscription, r.is_program ? of_programs.open(*n.topics, std::move(request), now_ms)
+                                                  : n.topics->open(std::move(request)));
+  answer["subscription"] = subscription;
+  return answer;
 }
 
 control_result topic_events(const node_parts& n, program_subscriptions& of_programs, control_request& r) {
   auto subscription = r.in.number("subscription", 1, subscription_number_max, 1);
-  const auto count = r.in.count("count", 1, 256, 256), wait_ms = r.in.count("wait_ms", 0, 5000, 0);
+  const auto count = r.in.count("count", 1, topic_batch_max, 256), wait_ms = r.in.count("wait_ms", 0, 5000, 0);
   const auto as_msgpack = r.in.flag("msgpack");
   HANSE_CHECK(r.check());
   if (r.is_program) {
     HANSE_TRY(subscription, of_programs.find(subscription, n.node->services().now_ms()));
   }
   HANSE_TRY(const auto fetched, n.topics->fetch(subscription, count, wait_ms));
-  auto list = json::array();
-  for (const auto& e : fetched.events) list.push_back(json_of(e, as_msgpack));
-  return json{{"events", list}, {"missed", fetched.missed}};
+  fetched_items items{as_msgpack};
+  for (const auto& e : fetched.events) items.add(e);
+  json answer{{"missed", fetched.missed}};
+  answer["events"] = items.take();
+  return answer;
 }
 
 control_result topic_unsubscribe(const node_parts& n, program_subscriptions& of_programs, control_request& r) {

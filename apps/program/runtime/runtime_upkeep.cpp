@@ -291,27 +291,78 @@ expected<unit> examine_backlogs(const node_parts& n, json& findings) {
   return ok();
 }
 
-/// Reports the topics whose events keep waiting. A short wait is usual, so it looks several times.
-expected<unit> examine_topics(const node_parts& n, json& findings) {
-  const auto waiting_in = [](const topic_report& r) { return r.info.multicast.pending + r.awaiting_content; };
-  std::map<identity, topic_report> lagging;
-  for (int look = 0; look < topic_looks && (look == 0 || !lagging.empty()); ++look) {
-    if (look > 0) std::this_thread::sleep_for(topic_look_every);
-    HANSE_TRY(const auto reports, n.topics->reports());
-    const auto before = std::exchange(lagging, {});
-    for (const auto& r : reports)
-      if (const auto& id = r.info.advert.value.topic; waiting_in(r) > 0 && (look == 0 || before.contains(id)))
-        lagging.emplace(id, r);
+/// What has waited in a topic at each look so far. A short wait is usual.
+struct topic_waits {
+  std::string name;
+  std::uint64_t events = 0;      ///< for earlier events, or for large bodies
+  std::uint64_t unconfirmed = 0; ///< 0 once the number has fallen, because then a keeper is taking them
+  std::vector<identity> awaited, keepers;
+
+  explicit topic_waits(const topic_report& r)
+      : name(r.info.advert.value.name.empty() ? to_short_string(r.info.advert.value.topic) : r.info.advert.value.name),
+        events(r.info.multicast.pending + r.awaiting_content), unconfirmed(r.unconfirmed_events),
+        awaited(r.awaited_keepers) {
+    for (const auto& keeping : r.keepers) keepers.push_back(keeping.by);
   }
-  for (const auto& [id, r] : lagging) {
-    const auto name = r.info.advert.value.name.empty() ? to_short_string(id) : r.info.advert.value.name;
-    const auto waiting = waiting_in(r);
+
+  /// Drops the waits that had not begun at the look `before`, or that have made progress since.
+  void continue_from(const topic_waits& before) {
+    if (before.events == 0) events = 0;
+    if (before.unconfirmed == 0 || unconfirmed < before.unconfirmed) unconfirmed = 0;
+    std::erase_if(awaited, [&](const identity& id) { return std::ranges::count(before.awaited, id) == 0; });
+  }
+
+  bool empty() const { return events == 0 && unconfirmed == 0 && awaited.empty(); }
+};
+
+std::string names_of_keepers(const std::vector<identity>& keepers, const std::vector<peer_info>& peers) {
+  std::string names;
+  for (const auto& id : keepers) {
+    const auto peer = std::ranges::find(peers, id, &peer_info::id);
+    names += (names.empty() ? "" : ", ") + (peer == peers.end() ? to_short_string(id) : shown_name(*peer));
+  }
+  return names;
+}
+
+void report_topic_waits(const topic_waits& w, const std::vector<peer_info>& peers, json& findings) {
+  if (w.events > 0)
     findings.push_back(with_gauge(
         finding("topic", false,
-                name + " lags: " + std::to_string(waiting) + " events wait for earlier ones, or for large bodies",
-                "See `hanse peers` for links that are lossy or down, and start the members that are away.", name),
-        "hanse_topic_waiting_events", waiting));
+                w.name + " lags: " + std::to_string(w.events) + " events wait for earlier ones, or for large bodies",
+                "See `hanse peers` for links that are lossy or down, and start the members that are away.", w.name),
+        "hanse_topic_waiting_events", w.events));
+  if (!w.awaited.empty())
+    findings.push_back(finding("keeper", false,
+                               w.name + " waits for keepers that do not answer: " + names_of_keepers(w.awaited, peers),
+                               "Start them, or see `hanse peers`. If one is gone for good, expel it from the domain; "
+                               "readers then get a gap for the events that only it had.",
+                               w.name));
+  if (w.unconfirmed > 0)
+    findings.push_back(with_gauge(
+        finding("unconfirmed", false,
+                std::to_string(w.unconfirmed) + " events that this node has published in " + w.name +
+                    " have reached none of its keepers: " + names_of_keepers(w.keepers, peers),
+                "Start a keeper, or run `hanse topic keep` at another member. Until then, keep this node's data_dir.",
+                w.name),
+        "hanse_topic_unconfirmed_events", w.unconfirmed));
+}
+
+/// Reports the topics in which events or readers keep waiting.
+expected<unit> examine_topics(const node_parts& n, const std::vector<peer_info>& peers, json& findings) {
+  std::map<identity, topic_waits> waiting;
+  for (int look = 0; look < topic_looks && (look == 0 || !waiting.empty()); ++look) {
+    if (look > 0) std::this_thread::sleep_for(topic_look_every);
+    HANSE_TRY(const auto reports, n.topics->reports());
+    const auto before = std::exchange(waiting, {});
+    for (const auto& r : reports) {
+      const auto& id = r.info.advert.value.topic;
+      if (look > 0 && !before.contains(id)) continue;
+      topic_waits now{r};
+      if (look > 0) now.continue_from(before.at(id));
+      if (!now.empty()) waiting.emplace(id, std::move(now));
+    }
   }
+  for (const auto& [id, waits] : waiting) report_topic_waits(waits, peers, findings);
   return ok();
 }
 
@@ -322,7 +373,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
-  HANSE_CHECK(examine_topics(n, findings));
+  HANSE_CHECK(examine_topics(n, peers, findings));
   examine_copies(*engines.lock(), findings);
   examine_durable_engines(n, findings);
   return json{{"findings", findings}};

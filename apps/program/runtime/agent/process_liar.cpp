@@ -30,8 +30,13 @@ public:
     if (std::exchange(has_turned_, true)) return;
     after_start();
     with_parts([](const node_parts& parts) { // the runner subscribes only honest nodes
-      if (const auto all = parts.topics->reports())
-        for (const auto& topic : *all) (void)parts.topics->keep(topic.info.advert.value.topic, true);
+      const auto all = parts.topics->reports();
+      if (!all) return;
+      const topic_listener_actor drop_all = parts.node->system().spawn(
+          []() -> topic_listener_actor::behavior_type { return {[](const std::vector<topic_delivery>&) {}}; });
+      for (const auto& topic : *all)
+        (void)parts.topics->open(
+            {.topic = topic.info.advert.value.topic, .listener = caf::actor_cast<caf::strong_actor_ptr>(drop_all)});
     });
   }
 
