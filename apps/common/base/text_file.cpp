@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <poll.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -66,7 +67,8 @@ expected<std::string> read_text_file(const fs::path& file, std::size_t size_max)
 }
 
 expected<unit> read_input_lines(std::size_t size_max,
-                                const std::function<bool(const std::string& line, std::size_t number)>& use) {
+                                const std::function<bool(const std::string& line, std::size_t number)>& use,
+                                const std::function<bool()>& pause) {
   const std::string name = "standard input";
   std::string arrived, line;
   text_decoder decoder{name, [&](std::string_view part) { arrived += part; }};
@@ -89,6 +91,8 @@ expected<unit> read_input_lines(std::size_t size_max,
     }
     if (n == 0) return ok();
     arrived.clear();
+    pollfd input{STDIN_FILENO, POLLIN, 0};
+    if (::poll(&input, 1, 0) <= 0 && !pause()) return ok();
   }
 }
 

@@ -1,12 +1,8 @@
-// hanse topic create, list, show, keep; hanse pub; hanse sub. Events are JSON lists as the node takes them.
-#include "hanse/actors/topics/event_content.hpp"
-#include "hanse/common/base/text_file.hpp"
+// hanse topic create, list, show, keep and remove.
 #include "hanse/common/base/text_table.hpp"
-#include "hanse/common/control/control_client.hpp"
-#include "hanse/common/json/body_text.hpp"
-#include "hanse/common/json/json_document.hpp"
+#include "hanse/common/json/units.hpp"
 #include "hanse/crypto/bytes.hpp"
-#include "hanse/domains/history/topic_archive.hpp"
+#include "hanse/program/commands/content/event_commands.hpp"
 #include "hanse/program/commands/passphrase.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
@@ -18,9 +14,6 @@ namespace hanse::app {
 namespace {
 
 using nlohmann::json;
-
-constexpr std::uint64_t fetch_max = 256; // docs/reference/control.md
-constexpr std::uint32_t wait_ms = 1000;  // short, because a node that stops waits for its requests
 
 struct topic_create_options {
   std::string key, passphrase_file, domain, name;
@@ -81,78 +74,34 @@ void print_topics(command_context& c, const json& answer) {
   table.print(c.out);
 }
 
-struct publish_options {
-  std::string topic, body, handler, from;
-  bool lines = false;
+struct topic_keep_options {
+  std::string topic, age, size;
+  bool ends = false;
 };
 
-bool publish_event(command_context& c, const publish_options& o, const std::string& text) {
-  const auto body = body_from_text(text, o.handler);
-  if (!body) {
-    c.usage_error("an event is a JSON list, such as '[\"hello\"]': " + body.error().detail);
-    return false;
-  }
-  if (body->size() > event_content_max) {
-    c.fail("publish", check_body(*body, event_content_max).error());
-    return false;
-  }
-  json request{{"command", "topic_publish"}, {"topic", o.topic}, {"msgpack", to_hex(*body)}};
-  if (!o.from.empty()) request["from"] = o.from;
-  return c.ask("publish", request, std::chrono::minutes{1}).has_value();
+/// Converts a limit of retention for the node. An age needs its unit, because 30 ms in place of 30 days erases the log.
+std::optional<json> retention_limit_in(const std::string& text, number_unit unit) {
+  if (text == "unlimited") return std::optional<json>{std::in_place, text};
+  auto number = parse_quantity(text, unit);
+  if (!number && unit == number_unit::bytes) number = parse_quantity(text + 'B', unit);
+  if (!number || *number == 0) return std::nullopt;
+  return std::optional<json>{std::in_place, *number};
 }
 
-void publish(command_context& c, const publish_options& o) {
-  if (o.lines == !o.body.empty()) return c.usage_error("give --body or --stdin");
-  if (!o.lines) return (void)publish_event(c, o, o.body);
-  const auto read = read_input_lines(control_line_max, [&](const std::string& line, std::size_t number) {
-    if (publish_event(c, o, line)) return true;
-    c.err << "       Stopped at line " << number << " of standard input; the lines before it are published.\n";
-    return false;
-  });
-  if (!read) c.fail("publish", read.error());
-}
-
-struct subscribe_options {
-  std::string topic, domain, tag;
-  std::uint32_t history = 0;
-  std::uint64_t count = 0; ///< 0: no end
-};
-
-/// Prints events until Ctrl-C, `count` events, or an error.
-void subscribe(command_context& c, const subscribe_options& o) {
-  if (o.topic.empty() && (o.tag.empty() || o.domain.empty()))
-    return c.usage_error("name a topic, or give --domain and --tag");
-  json request{{"command", "topic_subscribe"}, {"history", o.history}};
-  if (o.tag.empty())
-    request["topic"] = o.topic;
-  else
-    request.update({{"domain", o.domain}, {"tag", o.tag}});
-  if (!c.ask("subscribe", {{"command", "status"}})) return; // waits for a node that is starting
-  auto session = control_session::open(c.socket());         // holds its place among the node's clients
-  if (!session) return c.fail_to_ask("subscribe", session.error());
-  const auto opened = session->ask(request, std::chrono::seconds{10});
-  if (!opened) return c.fail("subscribe", opened.error());
-  for (auto left = o.count; c.out && (o.count == 0 || left > 0);) {
-    auto answer = session->ask({{"command", "topic_events"},
-                                {"msgpack", true},
-                                {"subscription", opened->at("subscription")},
-                                {"wait_ms", wait_ms},
-                                {"count", o.count == 0 ? fetch_max : std::min(left, fetch_max)}},
-                               std::chrono::seconds{10});
-    if (!answer) return c.fail("get events", answer.error());
-    if (answer->value("missed", 0) != 0)
-      c.err << "hanse: missed " << answer->at("missed") << " events, which came too fast or which no node has kept\n";
-    left -= std::min<std::uint64_t>(left, answer->at("events").size());
-    for (auto& e : answer->at("events")) {
-      spell_out_body(e, "body");
-      if (c.json)
-        c.out << to_line(e) << '\n';
-      else
-        c.out << field(e, "publisher") << ' ' << e.at("seq") << ' '
-              << e.at("body").dump(-1, ' ', true, json::error_handler_t::replace) << '\n';
-    }
-    c.out.flush();
+void keep_topic(command_context& c, const topic_keep_options& o) {
+  json request{{"command", "topic_keep"}, {"topic", o.topic}, {"wanted", !o.ends}};
+  if (!o.age.empty()) {
+    const auto limit = retention_limit_in(o.age, number_unit::milliseconds);
+    if (!limit) return c.usage_error("--age is a time with its unit, such as 30d, or the word unlimited");
+    request["age_ms"] = *limit;
   }
+  if (!o.size.empty()) {
+    const auto limit = retention_limit_in(o.size, number_unit::bytes);
+    if (!limit) return c.usage_error("--bytes is a size above 0, such as 10GiB, or the word unlimited");
+    request["bytes"] = *limit;
+  }
+  if (const auto answer = c.ask("keep the topic", request, std::chrono::seconds{15}))
+    c.print(*answer, [&] { c.out << "done\n"; });
 }
 
 } // namespace
@@ -176,35 +125,20 @@ void add_topic_commands(CLI::App& program, command_context& context) {
   request_command show(t, context, "show", "Show a topic: participants, counts, forks", "hanse topic show news",
                        "show the topic", {{"command", "topic_show"}}, print_members);
   show.add("TOPIC", "topic", topic_help)->required();
-  request_command keep(t, context, "keep",
-                       "Archive a topic and take part in it without subscribers, also after a restart",
-                       "hanse topic keep news", "keep the topic", {{"command", "topic_keep"}, {"wanted", true}},
-                       [](command_context& c, const json&) { c.out << "done\n"; });
-  keep.add("TOPIC", "topic", topic_help)->required();
-  keep.add_flag("--end", "wanted", "Stop keeping it", false);
+  auto [keep, kept] =
+      add_command(t, context, "keep", "Store the log of a topic at this node, for readers at all members", keep_topic,
+                  "Example:\n  hanse topic keep news --age 30d --bytes 10GiB");
+  keep.add_option("TOPIC", kept.topic, topic_help)->required();
+  auto* end =
+      keep.add_flag("--end", kept.ends, "Stop keeping it; at the last keeper, this erases the log at all nodes");
+  keep.add_option("--age", kept.age, "How long the log keeps an event, or unlimited; at first 400d")->excludes(end);
+  keep.add_option("--bytes", kept.size, "How large the log may grow, or unlimited; at first 1GiB")->excludes(end);
   request_command remove(t, context, "remove", "Remove a topic at all members; needs the permission expel",
                          "hanse topic remove news", "remove the topic", {{"command", "topic_remove"}},
                          [](command_context& c, const json&) { c.out << "done\n"; });
   remove.add("TOPIC", "topic", topic_help)->required();
-
-  auto [pub, event] = add_command(program, context, "pub", "Publish events to a topic", publish,
-                                  "Example:\n  hanse pub news --body '[\"hello\"]'");
-  pub.add_option("TOPIC", event.topic, topic_help)->required();
-  pub.add_option("--body", event.body, "A JSON list; bytes are {\"$bytes\": \"01ff\"}");
-  pub.add_option("--handler", event.handler, "The handler of subscribers that it is for, if several fit");
-  pub.add_flag("--stdin", event.lines, "Publish each line of the input as an event");
-  pub.add_option("--from", event.from, "A local engine to publish as; by default the node itself");
-
-  auto [sub, wanted] =
-      add_command(program, context, "sub", "Print the events of a topic, one on each line, until Ctrl-C", subscribe,
-                  "Example:\n  hanse sub news --history 10\n  hanse sub --domain lab --tag weather --json");
-  auto* one = sub.add_option("TOPIC", wanted.topic, topic_help);
-  auto* tag =
-      sub.add_option("--tag", wanted.tag, "Subscribe to all topics with this tag, also to later ones")->excludes(one);
-  sub.add_option("--domain", wanted.domain, "The domain of the tag")->needs(tag);
-  sub.add_option("--history", wanted.history, "How many earlier events to print first; archives supply old ones")
-      ->check(CLI::Range(std::uint32_t{0}, topic_history_max));
-  sub.add_option("--count", wanted.count, "End after this many events");
+  add_pub_command(program, context);
+  add_sub_command(program, context);
 }
 
 } // namespace hanse::app
