@@ -10,6 +10,8 @@ first=$(simulate partition --seed 1 --set events=5) || fail "$first"
 [ "$first" = "$(simulate partition --seed 1 --set events=5)" ] || fail "one seed gave two different runs"
 says 'same hash' simulate demo --set "file=$root/README.md" --set mebibytes=2
 says 'same hash' simulate instances
+says '100 confirmed events' simulate kept_topic
+says 'have expired' simulate kept_topic --set bytes=100000
 
 first=$(simulate outages --seed 1) || fail "$first"
 [ "$first" != "$(simulate outages --seed 2)" ] || fail "two seeds gave the same run"

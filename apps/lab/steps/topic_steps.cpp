@@ -3,8 +3,10 @@
 
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/lab/checks/event_invariants.hpp"
+#include "hanse/lab/checks/kept_history.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
+#include "hanse/protocols/topics/topic_cursor.hpp"
 
 #include <algorithm>
 
@@ -22,6 +24,7 @@ struct checked_topic {
     std::uint32_t life = 0;
     std::uint64_t subscription = 0;        ///< in this life; 0: none
     std::set<std::uint64_t> got, got_ever; ///< in this life, and in all lives; guarded by the topic's mutex
+    sim::chain_places places;              ///< how far it has got in this life; likewise
   };
 
   checked_topic(std::string id, const std::vector<std::string>& names)
@@ -39,6 +42,8 @@ struct checked_topic {
   std::mutex mutex; ///< guards the checkers
   sim::checker judge;
   sim::event_checker events;
+  bool is_kept = false, has_retention = false;
+  sim::confirmed_events confirmed; ///< since the topic is kept
 };
 
 namespace {
@@ -80,12 +85,18 @@ void renew(checked_topic& t, checked_topic::participant& p, std::uint32_t life) 
   if (std::exchange(p.life, life) != 0) t.events.ended(p.index);
   p.subscription = 0;
   p.got.clear();
+  p.places.clear();
 }
 
 /// Returns whether a step has published an event with this body. The work and engines may use the same topic.
 bool is_from_step(const checked_topic& t, const json& body) {
   return body.is_array() && body.size() == 3 && body[0].is_string() && body[1].is_number_unsigned() &&
          t.nodes.contains(body[0].get<std::string>());
+}
+
+/// Returns the chain of an event or a gap.
+sim::chain_name chain_named_in(const json& item) {
+  return {item.at("publisher").get<std::string>(), item.at("epoch").get<std::uint64_t>()};
 }
 
 /// Fetches what a node has delivered since the last call, and subscribes it first if necessary. Errors also:
@@ -115,6 +126,7 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
       const auto number = e.at("body").at(1).get<std::uint64_t>();
       p.got_ever.insert(number);
       p.got.insert(number);
+      p.places[chain_named_in(e)] = e.at("seq").get<std::uint64_t>();
       t.events.delivered(p.index, 0, number, t.nodes.at(e.at("body").at(0).get<std::string>()).index, 0);
     }
     if (const auto& wrong = t.judge.verdict()) return error{errc::bad_value, wrong->text};
@@ -157,11 +169,14 @@ expected<unit> publish(checked_topic& t, const std::string& node, std::size_t by
   std::unique_lock judging{t.mutex};
   const auto number = t.events.next();
   t.events.published(p.index, 0, true, 0);
+  std::optional<sim::confirmed_event> kept;
+  if (t.is_kept) kept = sim::confirmed_event{node, p.places};
   judging.unlock();
   const auto body = json::array({node, number, std::string(bytes, 'x')});
   const auto done = w.nodes.ask(node, {{"command", "topic_publish"}, {"topic", t.identity}, {"body", body}}, w.scope);
-  if (done) return ok();
   judging.lock();
+  if (done && kept) t.confirmed.emplace(number, *std::move(kept));
+  if (done) return ok();
   t.events.latest_events_may_be_lost(p.index); // nobody knows whether it was published
   return done.error();
 }
@@ -224,6 +239,125 @@ step_action topic_check(step_reader& r) {
   };
 }
 
+/// Returns what keeps a running member of the topic's domain from storing its events, or an empty text.
+std::string unaware_of_keepers(const checked_topic& t, const std::string& node, const json& domain, step_work& w) {
+  if (const auto now = w.nodes.summary_of(node); !now.running || now.paused) return {};
+  const auto status = w.nodes.ask(node, {{"command", "domain_status"}, {"domain", domain}}, w.scope);
+  if (!status || status->at("domains").at(0).at("role") != "member") return {};
+  const auto shown = w.nodes.ask(node, {{"command", "topic_show"}, {"topic", t.identity}}, w.scope);
+  return shown && !shown->at("keepers").empty() ? std::string{} : node + " does not know that the topic is kept";
+}
+
+/// Lets nodes keep a topic, and waits until all running members know that it is kept.
+step_action topic_keep_step(step_reader& r) {
+  const auto topic = r.topic();
+  const auto nodes = r.required_nodes();
+  auto limits = json::object();
+  for (const auto* key : {"age_ms", "bytes"})
+    if (const auto limit = r.in.number(key, 1, topic_retention::unlimited, 0); limit != 0) limits[key] = limit;
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto t, w.nodes.topics.get(topic));
+    json request{{"command", "topic_keep"}, {"topic", t->identity}, {"wanted", true}}, domain;
+    request.update(limits);
+    for (const auto& node : nodes) {
+      HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
+        const auto shown = w.nodes.ask(node, {{"command", "topic_show"}, {"topic", t->identity}}, w.scope);
+        if (!shown) return to_string(shown.error());
+        domain = shown->at("domain");
+        return std::string{};
+      }));
+      HANSE_CHECK(w.nodes.ask(node, request, w.scope));
+    }
+    for (const auto& member : t->nodes)
+      HANSE_CHECK(
+          wait_until(w, [&]() -> expected<std::string> { return unaware_of_keepers(*t, member.first, domain, w); }));
+    std::lock_guard judging{t->mutex};
+    t->is_kept = true;
+    t->has_retention = t->has_retention || !limits.empty();
+    return step_outcome{nodes.size(), std::to_string(nodes.size()) + " keepers"};
+  };
+}
+
+/// Gives `reading` what a subscription has delivered. Errors also: `bad_value` if that is wrong.
+expected<unit> continue_reading(const checked_topic& t, const std::string& node, const json& subscription,
+                                sim::history_reading& reading, step_work& w) {
+  while (true) {
+    const json request{{"command", "topic_events"}, {"subscription", subscription}, {"count", 4096}};
+    HANSE_TRY(const auto answer, w.nodes.ask(node, request, w.scope));
+    if (answer.at("events").empty()) return ok();
+    for (const auto& e : answer.at("events")) {
+      std::string wrong;
+      if (e.contains("gap")) {
+        const auto& gap = e.at("gap");
+        wrong = reading.gap(chain_named_in(gap), gap.at("first").get<std::uint64_t>(),
+                            gap.at("last").get<std::uint64_t>(), gap.at("reason").get<std::string>());
+      } else if (e.contains("body") && is_from_step(t, e.at("body"))) {
+        w.nodes.journal.count_checked("deliveries", 1);
+        wrong =
+            reading.event(chain_named_in(e), e.at("seq").get<std::uint64_t>(), e.at("body").at(1).get<std::uint64_t>());
+      }
+      if (!wrong.empty()) return error{errc::bad_value, node + ": " + wrong};
+    }
+  }
+}
+
+/// Reads a topic from its beginning at `node`, and begins again if the node restarts. Returns how many of the confirmed
+/// events have expired.
+expected<std::size_t> read_kept_history(const checked_topic& t, const std::string& node,
+                                        const sim::history_reading& unread, step_work& w) {
+  auto reading = unread;
+  json subscription;
+  std::uint32_t life = 0;
+  HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
+    if (const auto starts = w.nodes.summary_of(node).starts; subscription.is_null() || life != starts) {
+      const json request{
+          {"command", "topic_subscribe"}, {"topic", t.identity}, {"notices", true}, {"cursor", t.identity + ";0"}};
+      const auto opened = w.nodes.ask(node, request, w.scope);
+      if (!opened) return to_string(opened.error());
+      subscription = opened->at("subscription");
+      life = starts;
+      reading = unread;
+    }
+    if (const auto read = continue_reading(t, node, subscription, reading, w); !read) {
+      if (read.code() == errc::bad_value) return read.error();
+      subscription = nullptr;
+      return to_string(read.error());
+    }
+    const auto missing = reading.missing();
+    return missing.empty() ? missing : node + ": " + missing;
+  }));
+  (void)w.nodes.ask(node, {{"command", "topic_unsubscribe"}, {"subscription", subscription}}, w.scope);
+  return reading.unread();
+}
+
+/// Checks that each of these nodes can read all events that were confirmed since the topic is kept.
+step_action topic_history_step(step_reader& r) {
+  const auto topic = r.topic();
+  const auto nodes = r.required_nodes();
+  return [=](step_work& w) -> step_result {
+    HANSE_TRY(const auto t, w.nodes.topics.get(topic));
+    std::unique_lock judging{t->mutex};
+    if (!t->is_kept) return error{errc::bad_value, "no step topic_keep has kept " + topic};
+    const auto confirmed = t->confirmed;
+    const bool may_expire = t->has_retention;
+    judging.unlock();
+    std::map<std::string, std::string> identities;
+    for (const auto& [number, e] : confirmed)
+      if (!identities.contains(e.node)) {
+        HANSE_TRY(identities[e.node], w.nodes.identity_of({e.node, ""}, w.scope));
+      }
+    const sim::history_reading unread{confirmed, identities, may_expire};
+    std::size_t expired = 0;
+    for (const auto& node : nodes) {
+      HANSE_TRY(const auto count, read_kept_history(*t, node, unread, w));
+      expired = std::max(expired, count);
+    }
+    return step_outcome{nodes.size(), std::to_string(confirmed.size()) +
+                                          " confirmed events, each once and in causal order" +
+                                          (expired == 0 ? "" : "; up to " + std::to_string(expired) + " have expired")};
+  };
+}
+
 } // namespace
 
 void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const identity& id, step_work& w) {
@@ -236,6 +370,9 @@ void offer_topic(const sim::scenario& s, const sim::topic_rule& topic, const ide
 step_kinds topic_steps() {
   return {{"topic_create", {topic_create, "Creates a topic with a key of its own, and tells a node of it."}},
           {"topic_subscribe", {topic_subscribe, "Subscribes nodes, and waits until each knows of the others."}},
+          {"topic_keep", {topic_keep_step, "Lets nodes keep a topic, and waits until all running members know."}},
+          {"topic_history",
+           {topic_history_step, "Reads a kept topic from its beginning, and expects every confirmed event."}},
           {"topic_publish", {topic_publish, "Publishes events in a topic."}},
           {"topic_check", {topic_check, "Waits until these nodes have all events, each once and in causal order."}}};
 }
