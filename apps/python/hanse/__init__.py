@@ -25,9 +25,9 @@ from .process import OwnNode, start
 from .remotes import Remote
 from .signed import Collector, Group, Key, Signed, seal
 from .structs import Struct
-from .topics import Event, Events, Gap, Topic
+from .topics import Event, Events, EventsAndGaps, Gap, Topic
 from .values import Identity
 
-__all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "Failure", "Gap", "GivenUp",
-           "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Remote", "Signed", "Store", "Struct",
-           "Topic", "connect", "convert", "engine_for", "outcome_of", "seal", "sim", "start", "time_left"]
+__all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps", "Failure",
+           "Gap", "GivenUp", "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Remote", "Signed",
+           "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "seal", "sim", "start", "time_left"]

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import collections
-import time
+import math
 from dataclasses import dataclass
-from typing import Any, Protocol
+from datetime import timedelta
+from typing import Any, Literal, Protocol, TypeVar, overload
 
 from .connection import RETRY_SECONDS, Connection, Line, Link, result_of
-from .errors import Error
+from .errors import BadType, BadValue, Error
 from .streams import Stream
 from .values import unpack
 
+Item = TypeVar("Item")
+
 WAIT_MS = 2000  # for events in one request; a node that stops waits for its requests
 JOIN_SECONDS = 20.0  # how long a new subscription waits for the topic's other nodes
-CATCH_UP = 1000  # earlier events to ask for when the node is back
+FETCH_MAX = 4096  # events in one answer
 
 
 @dataclass(frozen=True)
@@ -41,30 +44,63 @@ class Gap:
     reason: str  # "lost", "expired", "not_kept", "refused", "too_slow" or "forgotten"
 
 
-class Subscription:
-    """Follows a topic across restarts of the node. It asks for the latest events then, skips those that it has had, and
-    raises "missed" at a gap."""
+class Cursor:
+    """Says which events of a topic a subscriber has had. docs/reference/topics.md describes its text."""
 
-    def __init__(self, link: Link, topic: str, history: int):
+    def __init__(self, text: str):
+        self._topic, self._since_ms, *parts = text.split(";")
+        self._first_epochs: dict[str, str] = {}
+        self._marks: dict[str, dict[int, int]] = {}  # by publisher and epoch
+        for part in filter(None, parts):
+            publisher, first_epoch, marks = part.split(":")
+            self._first_epochs[publisher] = first_epoch
+            pairs = (mark.split(".") for mark in marks.split(",") if mark)
+            self._marks[publisher] = {int(epoch): int(seq) for epoch, seq in pairs}
+
+    def advance(self, publisher: str, epoch: int, seq: int) -> None:
+        """Moves the cursor past an event."""
+        marks = self._marks.setdefault(publisher, {})
+        marks[epoch] = max(seq, marks.get(epoch, 0))
+
+    def __str__(self) -> str:
+        parts = (f"{publisher}:{self._first_epochs.get(publisher, 0)}:" + ",".join(f"{e}.{seq}" for e, seq in marks.items())
+                 for publisher, marks in self._marks.items())
+        return ";".join((self._topic, self._since_ms, *parts))
+
+
+class Subscription:
+    """Follows a topic. If the node restarts, or ends the subscription because the program has paused, it subscribes again
+    with its cursor."""
+
+    def __init__(self, link: Link, topic: str, history: int, cursor: str | None = None, gaps: bool = False):
         self.link = link
+        self.cursor: Cursor | None = None  # None until the node has accepted the subscription
         self._topic = topic
         self._history = history
+        self._given_cursor = cursor
+        self._yields_gaps = gaps
         self._opened: tuple[Connection, int] | None = None
-        self._since_ms: int | None = None
+        self._began_ms = 0
+        self._has_place = cursor is not None  # the cursor was given, has come from the node, or has passed an item
         self._fetched: collections.deque[Line] = collections.deque()
-        self._last: dict[tuple[str, int], int] = {}  # the last event of each publisher and epoch
-        self._is_resumed = False
+        self._returned: tuple[str, int, int] | None = None  # the place of the last item, until the program has it
 
     async def open(self) -> None:
         """Subscribes. Events wait at the node from now on."""
-        since_ms = int(time.time() * 1000)
-        self._is_resumed = self._since_ms is not None
-        history = max(self._history, CATCH_UP) if self._is_resumed else self._history
-        opened = await self.link.look("topic_subscribe", topic=self._topic, history=history)
+        start: Line = {"history": self._history, "began_ms": self._began_ms}
+        if self._has_place:
+            start = {"cursor": str(self.cursor or self._given_cursor)}
+        try:
+            opened = await self.link.look("topic_subscribe", topic=self._topic, notices=True, **start)
+        except Error as e:
+            if "notices: unknown key" in e.detail:
+                raise Error("unsupported_version", "the node is older than this package; upgrade and restart the node") from None
+            raise
         assert self.link.current
         self._opened = self.link.current, opened["subscription"]
         self._topic = opened["topic"]
-        self._since_ms = self._since_ms or since_ms
+        self._began_ms = opened["began_ms"]
+        self.cursor = self.cursor or Cursor(self._given_cursor or f"{self._topic};{0 if self._history else self._began_ms}")
 
     async def await_joined(self) -> None:
         """Waits until the node gets all that is published in the topic from now on."""
@@ -74,14 +110,21 @@ class Subscription:
                 raise Error("timed_out", f"the node has not joined the topic in {JOIN_SECONDS:g} s; see `hanse topic show`")
             await asyncio.sleep(RETRY_SECONDS)
 
-    async def __anext__(self) -> Event:
+    async def __anext__(self) -> Any:
         self.link.check_loop()
         while True:
-            while self._fetched:
-                e = self._fetched.popleft()
-                if self._is_new(e):
-                    return Event(e["topic"], e["publisher"], e["seq"], e["published_ms"], _body_of(e))
-            await self._fetch()
+            self.confirm()
+            if not self._fetched:
+                await self._fetch()
+            elif item := self._take(self._fetched.popleft()):
+                return item
+
+    def confirm(self) -> None:
+        """Moves the cursor past the last item. That waits until the program has the item, because a wait for it may have
+        been cancelled."""
+        if self._returned and self.cursor:
+            self.cursor.advance(*self._returned)
+            self._returned, self._has_place = None, True
 
     async def aclose(self) -> None:
         self.close()
@@ -99,7 +142,7 @@ class Subscription:
         connection, number = self._opened
         try:
             fetched = await result_of(connection.open(
-                {"command": "topic_events", "subscription": number, "wait_ms": WAIT_MS, "msgpack": True}))
+                {"command": "topic_events", "subscription": number, "count": FETCH_MAX, "wait_ms": WAIT_MS, "msgpack": True}))
         except Error as e:
             if e.code not in ("link_closed", "not_found"):  # the node ends a subscription that is idle for a minute
                 raise
@@ -107,20 +150,26 @@ class Subscription:
             await asyncio.sleep(RETRY_SECONDS)
             return
         self._fetched.extend(fetched["events"])
-        if fetched["missed"]:
-            raise Error("missed", f"{fetched['missed']} events came faster than they were taken")
 
-    def _is_new(self, e: Line) -> bool:
-        if not e["causal"]:
-            return True  # such events are in no history
-        chain = e["publisher"], e["epoch"]
-        last = self._last.get(chain)
-        if self._is_resumed and (e["published_ms"] < self._since_ms if last is None else e["seq"] <= last):
-            return False
-        self._last[chain] = e["seq"]
-        if self._is_resumed and last is not None and e["seq"] > last + 1:
-            raise Error("missed", f"{e['seq'] - last - 1} events of {e['publisher']} were lost while the node was away")
-        return True
+    def _take(self, item: Line) -> Event | Gap | None:
+        """Returns what the program gets for an item of the node's answer. Raises "missed" if that is a gap's error."""
+        if "start" in item:
+            self.cursor, self._has_place = Cursor(item["start"]), True
+            return None
+        if "gap" not in item:
+            if item["causal"]:
+                self._returned = item["publisher"], item["epoch"], item["seq"]
+            return Event(item["topic"], item["publisher"], item["seq"], item["published_ms"], _body_of(item))
+        lost = item["gap"]
+        gap = Gap(item["topic"], lost["publisher"], lost["epoch"], lost["first"], lost["last"], lost["reason"])
+        if item["kept"]:
+            self._returned = gap.publisher, gap.epoch, gap.last
+        if self._yields_gaps:
+            return gap
+        if item["missed"]:
+            raise Error("missed", f"{gap.last - gap.first + 1} events of {gap.publisher} are missing, numbers {gap.first} to "
+                                  f"{gap.last} of epoch {gap.epoch}: {gap.reason}")
+        return None
 
 
 def _body_of(event: Line) -> Any:
@@ -131,13 +180,40 @@ def _body_of(event: Line) -> Any:
         return body
 
 
-class Events(Stream[Event]):
-    """The events of a topic, for `async for`. `Topic.subscribe` returns it."""
+class _Items(Stream[Item]):
+    """Yields the items of a subscription, and knows its cursor."""
 
     def __init__(self, subscription: Subscription):
         super().__init__(subscription, subscription.link.loop)
+        self._subscription = subscription
+
+    async def __anext__(self) -> Item:
+        try:
+            item = await super().__anext__()
+        except Error as e:
+            if e.code == "missed":
+                self._subscription.confirm()
+            raise
+        self._subscription.confirm()
+        return item
+
+    @property
+    def cursor(self) -> str:
+        """The place after the last item that the program got. `Topic.subscribe` continues there, at any node."""
+        return str(self._subscription.cursor)
+
+
+class Events(_Items[Event]):
+    """The events of a topic, for `async for`. `Topic.subscribe` returns it."""
 
     def __aiter__(self) -> Events:
+        return self
+
+
+class EventsAndGaps(_Items[Event | Gap]):
+    """The events and the gaps of a topic, for `async for`. `Topic.subscribe(gaps=True)` returns it."""
+
+    def __aiter__(self) -> EventsAndGaps:
         return self
 
 
@@ -159,16 +235,47 @@ class Topic:
         self.name = name
 
     async def publish(self, *values: Any, handler: str | None = None) -> None:
-        """Publishes an event. Returns when it is on its way."""
+        """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
         await self._node.publish(self.identity, *values, handler=handler)
 
-    async def subscribe(self, history: int = 0) -> Events:
-        """Returns `history` earlier events and all that are published from now on."""
-        subscription = Subscription(self._node._link, self.identity, history)
+    async def keep(self, wanted: bool = True, *, age: float | timedelta | None = None, bytes: float | None = None) -> None:
+        """Stores the topic's log at this node, or ends that. The log keeps an event for `age` seconds, and at most `bytes` in
+        all; `math.inf` means no limit. A limit that is not given stays as it is, at first 400 days and 1 GiB. Needs the
+        owner's rights."""
+        if not isinstance(wanted, bool):
+            raise BadType("bad_type", "keep() takes True or False; give limits by name, as in keep(age=3600)")
+        seconds = age.total_seconds() if isinstance(age, timedelta) else age
+        limits = {key: _limit(name, value, factor) for key, name, value, factor in
+                  (("age_ms", "age", seconds, 1000), ("bytes", "bytes", bytes, 1)) if value is not None}
+        await self._node._link.look("topic_keep", topic=self.identity, wanted=wanted, **limits)
+
+    @overload
+    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: Literal[False] = False) -> Events: ...
+
+    @overload
+    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool) -> Events | EventsAndGaps: ...
+
+    async def subscribe(self, history: int = 0, *, cursor: str | None = None, gaps: bool = False) -> Events | EventsAndGaps:
+        """Returns `history` earlier events and all that are published from now on, or all events after a `cursor`.
+
+        With `gaps`, the stream has a `Gap` in the place of events that it will not get. Otherwise, it raises "missed" there,
+        and goes on afterwards."""
+        if cursor is not None and not isinstance(cursor, str):
+            raise BadType("bad_type", f"a cursor is the text of Events.cursor, not {type(cursor).__name__}")
+        subscription = Subscription(self._node._link, self.identity, history, cursor and cursor.strip() or None, gaps)
         try:
             await subscription.open()
             await subscription.await_joined()
         except BaseException:
             subscription.close()
             raise
-        return Events(subscription)
+        return EventsAndGaps(subscription) if gaps else Events(subscription)
+
+
+def _limit(name: str, value: float, factor: int) -> int | str:
+    """Converts a limit of retention for the node."""
+    if isinstance(value, bool) or not isinstance(value, (int, float)):
+        raise BadType("bad_type", f"{name} is a number, not {type(value).__name__}")
+    if not value > 0:
+        raise BadValue("bad_value", f"{name} must be above 0; math.inf means no limit")
+    return "unlimited" if value == math.inf else math.ceil(value * factor)

@@ -1,0 +1,145 @@
+"""Readers of kept topics: cursors, gaps, pauses and restarts. Usage: run.sh HANSE cursors_test.py"""
+
+import asyncio
+import json
+import math
+import os
+import signal
+import unittest
+
+import hanse
+import msgpack
+from kit import NodeTest
+
+
+async def take(events, count):
+    async with asyncio.timeout(60):
+        return [(await anext(events)).body[0] for _ in range(count)]
+
+
+class Cursors(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.owner = await self.start()
+        self.lab = await self.owner.create_domain("lab")
+        self.news = await self.lab.topic("news")
+        await self.news.keep()
+
+    async def ask(self, socket="control", **request):
+        reader, writer = await asyncio.open_unix_connection(self.folder / f"a/data/{socket}.sock")
+        writer.write(json.dumps(request).encode() + b"\n")
+        answer = json.loads(await reader.readline())
+        writer.close()
+        return answer.get("result") or answer["error"]
+
+    async def publish(self, first, end, topic="news", padding=""):
+        await self.shell("pub", topic, "--stdin", given="".join(f'[{i}, "{padding}"]\n' for i in range(first, end)))
+
+    async def end_subscriptions(self):
+        """Does what the node does when a reader has paused for a minute."""
+        for number in range(1, 30):
+            await self.ask(command="topic_unsubscribe", subscription=number)
+
+    async def test_a_cursor_continues_after_the_last_event_that_the_program_got(self):
+        await self.publish(0, 100)
+        events = await self.news.subscribe(history=60)
+        self.assertEqual(await take(events, 10), list(range(40, 50)))
+        other = await self.start("b")
+        news = await (await other.join(self.lab.ticket)).topic("news")
+        self.assertEqual(await take(await news.subscribe(cursor=events.cursor), 50), list(range(50, 100)))
+
+    async def test_a_cancelled_wait_does_not_move_the_cursor(self):
+        events, witness = await self.news.subscribe(), await self.news.subscribe()
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(anext(events), 0.05)
+        await self.publish(0, 2)
+        await take(witness, 2)
+        self.assertEqual(await take(await self.news.subscribe(cursor=events.cursor), 2), [0, 1])
+        self.assertEqual(await take(events, 2), [0, 1])
+
+    async def test_a_wrong_cursor_is_refused(self):
+        cursor = (await (await self.lab.topic("other")).subscribe()).cursor
+        self.assertIn("another topic", (await self.error_of(self.news.subscribe(cursor=cursor))).detail)
+        self.assertEqual((await self.error_of(self.news.subscribe(cursor="nonsense"))).code, "bad_value")
+
+    async def test_a_reader_that_pauses_loses_nothing(self):
+        await self.publish(-5, 0)
+        begun, idle = await self.news.subscribe(), await self.news.subscribe(history=2)
+        await self.publish(0, 3000)
+        self.assertEqual(await take(begun, 10), list(range(10)))
+        await self.end_subscriptions()
+        await self.publish(3000, 6000)
+        self.assertEqual(await take(begun, 5990), list(range(10, 6000)))
+        self.assertEqual(await take(idle, 6002), list(range(-2, 6000)))
+
+    async def test_a_reader_loses_nothing_when_its_node_restarts(self):
+        program = await self.connect()
+        events = await hanse.Topic(program, self.news.identity, "news").subscribe()
+        await self.publish(0, 10)
+        self.assertEqual(await take(events, 5), list(range(5)))
+        await self.publish(10, 3000)
+        os.kill((await self.owner.status())["pid"], signal.SIGKILL)
+        await self.owner.stop()
+        await self.start()
+        await self.publish(3000, 6000)
+        self.assertEqual(await take(events, 5995), list(range(5, 6000)))
+
+    async def test_a_shell_whose_output_blocks_loses_nothing(self):
+        await self.shell("id", "new", "--no-passphrase", "--out", self.folder / "rain.key")
+        await self.shell("topic", "create", "--key", self.folder / "rain.key", "--domain", "lab", "--name", "rain", "--tag", "wet")
+        await self.shell("topic", "keep", "rain")
+        await self.publish(0, 1, "rain")
+        readers = [await asyncio.create_subprocess_exec(*self.command("--json", "sub", *which, "--history", 1, "--count", 6000),
+                                                        stdout=asyncio.subprocess.PIPE)
+                   for which in (["rain"], ["--domain", "lab", "--tag", "wet"])]
+        for reader in readers:
+            self.addCleanup(lambda r=reader: r.returncode is None and r.kill())
+            await asyncio.wait_for(reader.stdout.readline(), 60)
+        await self.publish(1, 3000, "rain", "x" * 200)
+        await self.end_subscriptions()
+        await self.publish(3000, 6000, "rain")
+        for reader in readers:
+            printed, _ = await asyncio.wait_for(reader.communicate(), 60)
+            self.assertEqual([json.loads(line)["body"][0] for line in printed.splitlines()], list(range(1, 6000)))
+
+    async def test_expired_events_are_a_gap_or_an_error(self):
+        await self.news.keep(age=math.inf, bytes=100_000)
+        events = await self.news.subscribe()
+        await self.publish(0, 1)
+        first = await anext(events)
+        await events.aclose()
+        await self.publish(1, 2000, padding="x" * 500)
+        async with asyncio.timeout(60):
+            while not isinstance(gap := await anext(items := await self.news.subscribe(cursor=events.cursor, gaps=True)), hanse.Gap):
+                await items.aclose()
+        self.assertEqual((gap.topic, gap.publisher, gap.first, gap.reason), (first.topic, first.publisher, first.seq + 1, "expired"))
+        after_gap = items.cursor
+        self.assertEqual((await anext(items)).seq, gap.last + 1)
+        self.assertEqual((await anext(await self.news.subscribe(cursor=after_gap))).seq, gap.last + 1)
+        strict = await self.news.subscribe(cursor=events.cursor)
+        self.assertEqual((await self.error_of(anext(strict))).code, "missed")
+        self.assertEqual((await anext(strict)).seq, gap.last + 1)
+
+    async def test_only_the_owner_keeps_a_topic(self):
+        await self.news.keep(age=3600)
+        await self.news.keep(bytes=math.inf)
+        [keeper] = (await self.ask(command="topic_show", topic="news"))["keepers"]
+        self.assertEqual((keeper["age_ms"], keeper["bytes"]), (3_600_000, "unlimited"))
+        self.assertEqual((await self.error_of(self.news.keep(3600))).code, "bad_type")
+        self.assertEqual((await self.error_of(self.news.keep(age=0))).code, "bad_value")
+        news = hanse.Topic(await self.connect(), self.news.identity, "news")
+        self.assertEqual((await self.error_of(news.keep(False))).code, "permission_denied")
+        await self.news.keep(False)
+        self.assertEqual((await self.ask(command="topic_show", topic="news"))["keepers"], [])
+
+    async def test_a_program_publishes_a_batch_but_not_as_another_engine(self):
+        events = await self.news.subscribe()
+        request = {"command": "topic_publish", "topic": "news", "batch": [msgpack.packb([i]).hex() for i in range(3)]}
+        self.assertEqual((await self.ask("client", **request, **{"from": "echo"}))["code"], "permission_denied")
+        self.assertIn("batch[1]", (await self.ask("client", **{**request, "batch": ["9109", "zz"]}))["detail"])
+        self.assertEqual((await self.ask("client", **request))["published"], 3)
+        self.assertEqual(await take(events, 3), [0, 1, 2])
+
+
+if __name__ == "__main__":
+    unittest.main()
