@@ -9,16 +9,23 @@
 
 #include "hanse/actors/node.hpp"
 #include "hanse/actors/pending.hpp"
+#include "hanse/protocols/topics/topic_cursor.hpp"
 
 namespace hanse {
 
 struct subscribe_options {
-  std::uint32_t history = 0; ///< how many earlier events come first, at most 1,000,000
+  std::uint32_t history = 0; ///< how many earlier events come first; topic_history_max: all
   /// Called in the subscriber with the number of events that it will never get, because no node has them any more.
   std::function<void(std::uint64_t missed)> on_gap = {};
   /// True: an event counts as a call of its publisher, so the rules of the subscribing engine apply to it. False: every
   /// publisher reaches every handler. Unset is like false, but the node warns if the rules keep some members out.
   std::optional<bool> checks_callers = {};
+  /// Continues after this cursor, instead of `history`. A durable engine that has a cursor of its own ignores it.
+  std::optional<topic_cursor> cursor = {};
+  /// Called in the subscriber for each gap, in its place among the events.
+  std::function<void(const topic_gap&)> on_lost = {};
+  /// Called in the subscriber after each event and gap, with the cursor to store. Durable engines need none.
+  std::function<void(const topic_cursor&)> on_cursor = {};
 };
 
 namespace internal {
@@ -38,8 +45,10 @@ public:
 
   const identity& id() const noexcept;
 
-  /// Archives the topic's events at this node for later subscribers, also after a restart. Error: `table_full`.
+  /// Stores the topic's events at this node for all members, also after a restart. Without a retention, an earlier one
+  /// stays. Errors: `table_full`, `not_found`, `bad_value`.
   result<unit> keep(bool wanted = true) const;
+  result<unit> keep(const topic_retention& retention) const;
 
 protected:
   result<unit> publish_body(expected<bytes> body) const;
@@ -79,8 +88,9 @@ public:
   using result = typename Mode::template result<T>;
   using internal::untyped_topic<Mode>::untyped_topic;
 
-  /// Publishes a message of `Interface`, and returns when it is on its way. The publisher is the calling engine if the
-  /// topic's advert lists it, and otherwise the node. Errors: `permission_denied`, `too_long`, `queue_full`.
+  /// Publishes a message of `Interface`, and returns when it is on its way, or on a disk if the topic is kept. The
+  /// publisher is the calling engine if the topic's advert lists it, and otherwise the node.
+  /// Errors: `permission_denied`, `too_long`, `queue_full`, `in_doubt`.
   template <class... Args>
   result<unit> publish(const Args&... args) const {
     using encoder = internal::event_encoder<typename Interface::signatures>;

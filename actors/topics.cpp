@@ -60,9 +60,9 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
   HANSE_TRY(auto adverts, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_advert_table}));
   for (auto& r : adverts) memory.adverts.push_back(std::move(r.value));
   HANSE_TRY(memory.rulings, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_ruling_table}));
-  HANSE_TRY(const auto kept, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_kept_table}));
-  for (const auto& r : kept)
-    if (const auto topic = identity::decode(r.key)) memory.kept.push_back(*topic);
+  HANSE_TRY(memory.kept, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_kept_table}));
+  HANSE_TRY(memory.keepings,
+            ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_keeping_table}));
   HANSE_TRY(memory.archives,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_archive_table}));
   fit_into(options.machine.multicast, core->services->capacity());
@@ -88,6 +88,20 @@ expected<unit> node_topics::publish(const identity& topic, shared_bytes body, co
   return ask<unit>(*core_, actor_, publish_atom_v, topic_publication{topic, source, std::move(body), mode});
 }
 
+expected<unit> node_topics::publish_all(const identity& topic, std::vector<shared_bytes> bodies, const identity& source,
+                                        std::size_t& published) {
+  published = 0;
+  if (bodies.empty()) return ok();
+  const auto count = std::make_shared<std::size_t>(0);
+  auto first = std::move(bodies.front());
+  bodies.erase(bodies.begin());
+  auto done =
+      ask<unit>(*core_, actor_, publish_atom_v,
+                topic_publication{topic, source, std::move(first), event_mode::causal, std::move(bodies), count});
+  if (done.code() != errc::timed_out) published = *count; // otherwise the topics may still be counting
+  return done;
+}
+
 expected<topic_subscription> node_topics::open(subscribe_request wish) {
   return ask<std::uint64_t>(*core_, actor_, add_subscriber_atom_v, std::move(wish));
 }
@@ -102,6 +116,10 @@ void node_topics::unsubscribe(topic_subscription s) {
 
 expected<unit> node_topics::keep(const identity& topic, bool wanted) {
   return ask<unit>(*core_, actor_, keep_topic_atom_v, topic, wanted);
+}
+
+expected<unit> node_topics::keep(const identity& topic, const topic_retention& retention) {
+  return ask<unit>(*core_, actor_, keep_topic_atom_v, topic, retention.age_ms, retention.size_bytes);
 }
 
 expected<topic_report> node_topics::await(const identity& topic, const std::function<bool(const topic_report&)>& done,

@@ -42,10 +42,15 @@ public:
   expected<unit> remove(const identity& topic);
 
   /// Publishes a body of `encode_body` in the name of `source`, if this is a local engine that the topic lists, or else
-  /// of the node. Returns when the event is on its way and the subscribers here have it. A plain send to the topic does
-  /// the same. Errors: `not_found`, `permission_denied`, `too_long`, `queue_full`.
+  /// of the node. Returns when the event is on its way, and in a kept topic when it is on a disk. A plain send to the
+  /// topic does the same. Errors: `not_found`, `permission_denied`, `too_long`, `queue_full`, `in_doubt`.
   expected<unit> publish(const identity& topic, shared_bytes body, const identity& source = {},
                          event_mode mode = event_mode::causal);
+
+  /// Publishes several events, in one commit if the topic is kept. After an error, the first `published` ones are
+  /// published. Errors: those of `publish`.
+  expected<unit> publish_all(const identity& topic, std::vector<shared_bytes> bodies, const identity& source,
+                             std::size_t& published);
 
   /// Subscribes to a topic, or to all topics of a domain that have a tag, also to later ones. A `listener`, which is a
   /// topic_listener_actor, gets the topic, publisher, place and bytes of each event. Without one, events are buffered
@@ -57,9 +62,10 @@ public:
 
   void unsubscribe(topic_subscription s);
 
-  /// Takes part in the topic even if nobody here subscribes, also after a restart. Later subscribers find the latest
-  /// events at this node, and all events since then in its archive, if the domain has blocks. Errors: `table_full`.
+  /// Stores the topic's events at this node for all members, also after a restart. Without a retention, an earlier one
+  /// stays. Errors: `table_full`, `not_found` (the topic was removed), `bad_value` (a retention of 0).
   expected<unit> keep(const identity& topic, bool wanted);
+  expected<unit> keep(const identity& topic, const topic_retention& retention);
 
   /// Waits until subscribers here get everything that is published in the topic from now on, and this node can publish.
   /// If no other node takes part, this lasts a second or two, because it waits for answers. Errors: `timed_out`, which

@@ -266,8 +266,9 @@ using topic_actor =
                      caf::result<topic_fetch>(fetch_events_atom, uint64_t, uint32_t,
                                               uint32_t),                 // subscription, events at most, ms to wait
                      caf::result<void>(keep_topic_atom, identity, bool), //
-                     caf::result<std::vector<topic_report>>(list_atom),  //
-                     caf::result<std::vector<topic_report>>(list_atom, identity), // that topic, if it is known
+                     caf::result<void>(keep_topic_atom, identity, uint64_t, uint64_t), // as topic_retention
+                     caf::result<std::vector<topic_report>>(list_atom),                //
+                     caf::result<std::vector<topic_report>>(list_atom, identity),      // that topic, if it is known
                      caf::result<uint64_t>(count_members_atom, identity),   // how many members of that domain it knows
                      caf::result<void>(check_domains_atom),                 //
                      caf::result<void>(report_trees_atom),                  //

@@ -28,6 +28,13 @@ struct trace_event {
   std::string detail;
 };
 
+/// An item of a subscription that is no event.
+struct topic_notice {
+  std::optional<topic_cursor> start = {}; ///< the subscription of a kept topic begins here
+  std::optional<topic_gap> gap = {};
+  bool is_missed = false; ///< false for history that was gone before the subscription
+};
+
 /// An event of a topic, for a subscriber at this node.
 struct topic_delivery {
   identity topic;
@@ -37,6 +44,8 @@ struct topic_delivery {
   time_ms published_ms = 0; ///< the publisher's clock
   bool is_causal = true;    ///< false: published unreliably
   shared_bytes body;
+  bool is_kept = false;                            ///< it comes from a log
+  std::shared_ptr<const topic_notice> notice = {}; ///< if set, this is no event; see subscribe_request::takes_notices
 };
 
 /// An event to publish in the name of `source`: a local engine, or the node.
@@ -45,6 +54,8 @@ struct topic_publication {
   identity source;
   shared_bytes body;
   event_mode mode = event_mode::causal;
+  std::vector<shared_bytes> more = {};         ///< further events, which end at the first one that is refused
+  std::shared_ptr<std::size_t> published = {}; ///< if set, it counts the events until the answer
 };
 
 /// A request for the events of a topic, or, without one, of all topics of a domain with a tag. `listener` is a
@@ -57,6 +68,9 @@ struct subscribe_request {
   caf::strong_actor_ptr listener = {};
   /// Tells a listener how many events it will never get. It runs in the topics' actor, so it may only send a message.
   std::function<void(std::uint64_t missed)> on_gap = {};
+  std::optional<topic_cursor> cursor = {}; ///< continues after it, instead of `history`
+  time_ms began_ms = 0;       ///< continues a subscription from this time that has got neither a start nor an event
+  bool takes_notices = false; ///< its start and its gaps come among the events
 };
 
 /// Events that were fetched. `missed`: how many were not fetched in time, or are at no node any more.
@@ -76,6 +90,9 @@ struct topic_report {
   std::optional<topic_archive_stats> archive; ///< none if this node does not keep the topic
   error why;                                  ///< why there are no topics of its domain here
   std::size_t awaiting_content = 0;           ///< events that wait for their large body, or for that of an earlier one
+  std::vector<topic_keeping> keepers = {};    ///< also this node
+  std::uint64_t unconfirmed_events = 0;       ///< that this node holds because no keeper has them yet
+  std::vector<identity> awaited_keepers = {}; ///< they may have events that are missing here, and do not answer
 };
 
 } // namespace hanse

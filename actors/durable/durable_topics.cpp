@@ -2,8 +2,59 @@
 #include "hanse/actors/durable/internal/durable_topics.hpp"
 
 #include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/protocols/turn/internal/turn_machine.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
+
+namespace {
+
+constexpr auto topic_gap_fields = [](auto& g, const auto& f) {
+  f(g.lost.chain.publisher, g.lost.chain.epoch, g.lost.first, g.lost.last, field(g.reason, gap_reason::forgotten));
+};
+
+expected<unit> with_inputs(durable_engine& engine, const std::function<expected<unit>(turn_inputs&)>& work) {
+  return with_machine(engine, [&work](turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* inputs, machine.inputs());
+    return work(*inputs);
+  });
+}
+
+/// An engine that has ended needs neither of these.
+void store_start(durable_engine& engine, const topic_cursor& start) {
+  const auto store = [start](turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* inputs, machine.inputs());
+    const auto place = inputs->place_in(start.topic);
+    return place && place->began_ms != 0 ? inputs->set_place({start}) : ok();
+  };
+  static_cast<void>(with_machine(engine, [&store](turn_machine& machine) { return machine.run_between_turns(store); }));
+}
+
+void queue_gap(durable_engine& engine, const topic_delivery& item, time_ms now) {
+  const auto& gap = *item.notice->gap;
+  bytes body;
+  topic_gap_fields(gap, [&body](const auto&... fields) { body = encode_array(fields...); });
+  static_cast<void>(with_machine(engine, [&](turn_machine& machine) {
+    machine.push({gap.topic, gap.lost.chain.publisher, shared_bytes{std::move(body)}, item.is_kept,
+                  gap.lost.chain.epoch, gap.lost.last, now, true, &gap_protocol()});
+    return ok();
+  }));
+}
+
+} // namespace
+
+const protocol_id& gap_protocol() {
+  static const protocol_id p{"hanse.topic-gap", 1, 0};
+  return p;
+}
+
+expected<topic_gap> read_gap(const envelope& message) {
+  topic_gap gap{message.destination, {}};
+  msgpack_reader in{message.body.view()};
+  transfer(in, gap, topic_gap_fields);
+  HANSE_CHECK(in.finish());
+  return gap;
+}
 
 pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
                               const identity& topic, shared_bytes body) {
@@ -25,27 +76,71 @@ pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const
   return pending<unit>{later};
 }
 
+expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request) {
+  const auto now = core.services->now_ms();
+  const topic_cursor first{request.topic, request.history > 0 ? 0 : now};
+  if (request.cursor && request.cursor->topic != request.topic)
+    return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(request.cursor->topic)};
+  HANSE_TRY(const auto is_resumed, turn.subscribe(request.topic, first.since_ms));
+  request.takes_notices = true;
+  HANSE_CHECK(
+      with_inputs(turn, [&request, &first, now, is_resumed = is_resumed](turn_inputs& inputs) -> expected<unit> {
+        if (!is_resumed)
+          return inputs.set_place(request.cursor ? topic_place{*request.cursor} : topic_place{first, now});
+        HANSE_TRY(auto place, inputs.place_in(request.topic));
+        request.began_ms = place.cursor.marks.empty() ? place.began_ms : 0;
+        request.cursor = request.began_ms == 0 ? std::optional{std::move(place.cursor)} : std::nullopt;
+        return ok();
+      }));
+  return is_resumed;
+}
+
 caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name, const std::function<void(std::uint64_t)>& on_gap) {
-  const auto take = [engine, name, on_gap, services = core.services](caf::message& content) {
+                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped,
+                                      std::function<void(const topic_delivery&)> on_gap) {
+  const auto warn = [name, services = core.services](std::uint64_t count) {
+    services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(count)}});
+  };
+  const auto push = [engine, warn, on_dropped = std::move(on_dropped)](const std::vector<topic_delivery>& events) {
+    const auto dropped = events.empty() ? 0 : engine->push(events);
+    if (dropped != 0) warn(dropped);
+    if (dropped != 0 && on_dropped) on_dropped(dropped);
+  };
+  const auto take = [=, services = core.services](caf::message& content) {
     if (!content.match_elements<std::vector<topic_delivery>>()) return;
-    const auto missed = engine->push(content.get_as<std::vector<topic_delivery>>(0));
-    if (missed == 0) return;
-    services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(missed)}});
-    if (on_gap) on_gap(missed);
+    std::vector<topic_delivery> events;
+    for (const auto& item : content.get_as<std::vector<topic_delivery>>(0)) {
+      if (!item.notice) {
+        events.push_back(item);
+        continue;
+      }
+      push(std::exchange(events, {}));
+      const auto& [start, gap, is_missed] = *item.notice;
+      if (start) store_start(*engine, *start);
+      if (is_missed) warn(gap->lost.last - gap->lost.first + 1);
+      if (gap) on_gap ? on_gap(item) : queue_gap(*engine, item, services->now_ms());
+    }
+    push(events);
   };
   return make_sink(core.system, take, engine);
 }
 
 std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& core,
-                                        const caf::strong_actor_ptr& subscriber, subscribe_request& request) {
+                                        const caf::strong_actor_ptr& subscriber, subscribe_request& request,
+                                        std::function<void(const topic_notice&)> on_gap) {
   if (turn.actor != subscriber->get()) return {};
   const auto engine = turn.share();
-  const auto is_resumed = turn.subscribe(request.topic, request.history > 0 ? 0 : core.services->now_ms());
-  if (!is_resumed) turn.spoil(is_resumed.error());
-  if (is_resumed && *is_resumed) request.history = topic_history_max;
-  request.listener =
-      make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id), request.on_gap);
+  if (const auto done = subscribe_engine(turn, core, request); !done) turn.spoil(done.error());
+  const auto take_gap = [subscriber, engine, on_gap = std::move(on_gap)](const topic_delivery& item) {
+    run_in(subscriber, [engine, on_gap, item] {
+      const auto& lost = item.notice->gap->lost;
+      const auto pass = [&](turn_inputs& inputs) { return inputs.pass(item.topic, {lost.chain, lost.last}); };
+      if (const auto passed = item.is_kept ? with_inputs(*engine, pass) : ok(); !passed) engine->spoil(passed.error());
+      on_gap(*item.notice);
+    });
+  };
+  request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id),
+                                     std::exchange(request.on_gap, {}), take_gap);
   return [engine = std::weak_ptr{engine}, topic = request.topic] {
     const auto alive = engine.lock();
     if (!alive || alive.get() != durable_engine::current()) return;

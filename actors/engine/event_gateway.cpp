@@ -9,9 +9,10 @@ namespace {
 class event_gateway final : public compat::proxy {
 public:
   event_gateway(caf::actor_config& config, const node_core& core, caf::strong_actor_ptr subscriber,
-                std::span<const handler_types> handlers, std::shared_ptr<const internal::gate> rules)
+                std::span<const handler_types> handlers, std::shared_ptr<const internal::gate> rules,
+                std::function<void(const topic_delivery&)> after_each)
       : compat::proxy(config), core_(core.weak_from_this()), table_(core.handles), subscriber_(std::move(subscriber)),
-        handlers_(handlers), rules_(std::move(rules)) {}
+        handlers_(handlers), rules_(std::move(rules)), after_each_(std::move(after_each)) {}
 
   const char* name() const override { return "hanse.event-gateway"; }
 
@@ -20,15 +21,16 @@ public:
     caf::strong_actor_ptr sender;
     identity publisher;
     for (const auto& e : what->payload.get_as<std::vector<topic_delivery>>(0)) {
-      auto call = decode(e);
-      if (!call) {
+      auto call = e.notice ? errc::bad_type : decode(e);
+      if (call) {
+        if (std::exchange(publisher, e.publisher) != e.publisher)
+          sender = table_->sender_of(std::nullopt, {e.publisher, {}}, table_->services().self, nullptr);
+        compat::deliver(subscriber_, sender, caf::make_message_id(), std::move(call->content), host);
+      } else if (!e.notice) {
         table_->services().counters.drop(call.code() == errc::permission_denied ? call.code() : errc::schema_mismatch);
         table_->warn("event_refused", e.publisher, to_string(call.error()));
-        continue;
       }
-      if (std::exchange(publisher, e.publisher) != e.publisher)
-        sender = table_->sender_of(std::nullopt, {e.publisher, {}}, table_->services().self, nullptr);
-      compat::deliver(subscriber_, sender, caf::make_message_id(), std::move(call->content), host);
+      if (after_each_) after_each_(e);
     }
     if (what->mid.is_request()) answer_after_subscriber(std::move(what), host);
     return true;
@@ -37,7 +39,7 @@ public:
   void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
 
 private:
-  /// The events of an archive come as requests, and the subscription goes on only with the answer.
+  /// The events of a log come as requests, and the subscription goes on only with the answer.
   void answer_after_subscriber(caf::mailbox_element_ptr what, compat::host_type* host) {
     auto done = [request = std::make_shared<caf::mailbox_element_ptr>(std::move(what)),
                  self = caf::strong_actor_ptr{ctrl()}](bool) {
@@ -60,15 +62,17 @@ private:
   const caf::strong_actor_ptr subscriber_;
   const std::span<const handler_types> handlers_;
   const std::shared_ptr<const internal::gate> rules_;
+  const std::function<void(const topic_delivery&)> after_each_;
 };
 
 } // namespace
 
 caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_actor_ptr subscriber,
                                          std::span<const handler_types> handlers,
-                                         std::shared_ptr<const internal::gate> rules) {
+                                         std::shared_ptr<const internal::gate> rules,
+                                         std::function<void(const topic_delivery&)> after_each) {
   return compat::make_proxy<event_gateway>(core.system, core.system.next_actor_id(), core, std::move(subscriber),
-                                           handlers, std::move(rules));
+                                           handlers, std::move(rules), std::move(after_each));
 }
 
 } // namespace hanse

@@ -28,9 +28,11 @@ caf::strong_actor_ptr make_gateway(const node_core& core, caf::strong_actor_ptr 
 
 /// Makes a topic_listener_actor, which decodes the events of a topic for a subscriber. Events that fit no handler are
 /// counted (`schema_mismatch`) and dropped. With `rules`, so are those that the subscriber's gate refuses.
+/// `after_each` gets all items, also these and notices.
 caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_actor_ptr subscriber,
                                          std::span<const handler_types> handlers,
-                                         std::shared_ptr<const internal::gate> rules = {});
+                                         std::shared_ptr<const internal::gate> rules = {},
+                                         std::function<void(const topic_delivery&)> after_each = {});
 
 /// The number of requests and bursts that the engine behind a gateway has not handled yet.
 std::size_t open_requests(const caf::strong_actor_ptr& gateway);

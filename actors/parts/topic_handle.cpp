@@ -70,6 +70,28 @@ void add_subscriber(const operation& op, const subscribe_request& request, const
                         });
 }
 
+/// Returns what the gateway does after each item, for a subscriber that wants its gaps or its cursor.
+std::function<void(const topic_delivery&)> follower_of(const caf::strong_actor_ptr& subscriber, topic_cursor first,
+                                                       subscribe_options options) {
+  struct follower {
+    topic_cursor cursor;
+    subscribe_options options;
+
+    void take(const topic_delivery& item) {
+      const auto* gap = item.notice && item.notice->gap ? &*item.notice->gap : nullptr;
+      if (item.notice && item.notice->start) cursor = *item.notice->start;
+      if (gap && item.is_kept) cursor.pass(gap->lost.chain, gap->lost.last);
+      if (item.is_causal) cursor.pass({item.publisher, item.epoch}, item.seq);
+      if (gap && options.on_lost) options.on_lost(*gap);
+      if (options.on_cursor) options.on_cursor(cursor);
+    }
+  };
+  return [subscriber,
+          f = std::make_shared<follower>(follower{std::move(first), std::move(options)})](const topic_delivery& item) {
+    if (item.notice || f->options.on_cursor) run_in(subscriber, [f, item] { f->take(item); });
+  };
+}
+
 template <class T, class Mode>
 auto perform_on_topic(const Mode& mode, const std::shared_ptr<topic_state>& topic, first_step<T> step) {
   return perform<T>(mode, topic->parts, [topic, step = std::move(step)](const operation& op, const finish<T>& done) {
@@ -124,6 +146,15 @@ auto untyped_topic<Mode>::keep(bool wanted) const -> result<unit> {
 }
 
 template <class Mode>
+auto untyped_topic<Mode>::keep(const topic_retention& retention) const -> result<unit> {
+  return perform_on_topic<unit>(
+      mode_, state_, [topic = id(), retention](const operation& op, const finish<unit>& done) {
+        op.ask<void>(op.actors().topics, std::tuple{keep_topic_atom_v, topic, retention.age_ms, retention.size_bytes},
+                     [=] { await_joined(op, topic, [done] { done({}); }); });
+      });
+}
+
+template <class Mode>
 auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<unit> {
   topic_publication event{id(), {}, body ? shared_bytes{std::move(*body)} : shared_bytes{}};
   if constexpr (std::is_same_v<Mode, non_blocking>) event.source = caller_of(mode_.self.lock(), mode_.self.lock()).id;
@@ -148,24 +179,35 @@ template <class Mode>
 auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscriber,
                                           std::span<const handler_types> handlers, subscribe_options options) const
     -> result<subscription> {
-  subscribe_request request{.topic = id(), .history = options.history};
+  subscribe_request request{.topic = id(), .history = options.history, .cursor = options.cursor};
   if (options.on_gap) // at most one call waits in the mailbox of a slow subscriber
-    request.on_gap = [subscriber, on_gap = std::move(options.on_gap),
+    request.on_gap = [subscriber, on_gap = options.on_gap,
                       untold = std::make_shared<std::atomic<std::uint64_t>>(0)](std::uint64_t missed) {
       if (untold->fetch_add(missed) == 0) run_in(subscriber, [on_gap, untold] { on_gap(untold->exchange(0)); });
     };
   std::function<void()> forget;
   if (auto* turn = durable_engine::current(); turn && subscriber && state_->refusal.code == errc::none) {
-    forget = subscribe_in_turn(*turn, state_->parts->core(), subscriber, request);
+    forget =
+        subscribe_in_turn(*turn, state_->parts->core(), subscriber, request, [options](const topic_notice& notice) {
+          if (options.on_gap && notice.is_missed) options.on_gap(notice.gap->lost.last - notice.gap->lost.first + 1);
+          if (options.on_lost) options.on_lost(*notice.gap);
+        });
     if (forget)
       check_events(turn->gateway().template as<caf::strong_actor_ptr>(), id(), options.checks_callers == true);
+  }
+  std::function<void(const topic_delivery&)> follower;
+  if (!request.listener && (options.on_lost || options.on_cursor)) {
+    const topic_cursor first{id(), options.history > 0 ? 0 : state_->parts->core().services->now_ms()};
+    request.takes_notices = true;
+    follower = follower_of(subscriber, options.cursor.value_or(first), options);
   }
   const auto step = [=, topic = state_, checks = options.checks_callers](const operation& op,
                                                                          const finish<subscription>& done) {
     if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
     await_gate(op, topic, subscriber, checks, [=](std::shared_ptr<const gate> rules) {
       auto complete = request;
-      if (!complete.listener) complete.listener = make_event_gateway(op.core(), subscriber, handlers, std::move(rules));
+      if (!complete.listener)
+        complete.listener = make_event_gateway(op.core(), subscriber, handlers, std::move(rules), follower);
       add_subscriber(op, complete, subscriber, forget, done);
     });
   };

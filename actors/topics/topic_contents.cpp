@@ -2,8 +2,8 @@
 // blocks and publishes its capability. Nodes fetch the body before they deliver the event. Later events of the topic
 // wait for it, so that the order is kept. See topic_shell.hpp.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/topics/event_content.hpp"
-#include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/actors/topics/topic_logs.hpp"
+#include "hanse/domains/history/event_content.hpp"
 
 #include <algorithm>
 
@@ -12,7 +12,7 @@ namespace hanse {
 /// Queues an event if it, or an earlier one of the topic, waits for its body. Returns false if it can be delivered now.
 bool topic_shell::contents::wait_for_content(topic_deliver& d) {
   const auto topic = d.event.topic;
-  const auto is_content = shell_.blocks_ && is_event_content(d.event.body.view());
+  const auto is_content = shell_.blocks_ && is_event_content(d.event.body.view()) && !shell_.logs_->fetches_body(d);
   const auto waiting = arriving_.find(topic);
   if (!is_content && waiting == arriving_.end()) return false;
   auto& queue = arriving_[topic];
@@ -48,6 +48,7 @@ void topic_shell::contents::fetch_contents(const identity& topic) {
       a.lost = true;
       continue;
     }
+    shell_.ask_for_secret(advert->value.domain);
     get_request wish{.domain = advert->value.domain, .content = *content, .size_max = event_content_max};
     compat::request(shell_.self_, shell_.blocks_, caf::infinite, load_atom_v, std::move(wish))
         .then([this, topic, number = a.number](std::vector<bytes>& body) { content_came(topic, number, body, {}); },
@@ -98,7 +99,7 @@ void topic_shell::contents::deliver_arrived(const identity& topic) {
     queue.arrivals.pop_front();
     queue.bytes -= std::min(queue.bytes, a.event.event.body.size());
     if (a.lost)
-      shell_.lose_events(topic, 1);
+      shell_.lose_events({topic, {a.event.event.chain, a.event.event.seq, a.event.event.seq}});
     else
       shell_.deliver_now(a.event);
   }

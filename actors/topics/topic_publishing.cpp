@@ -2,8 +2,8 @@
 // with its key from the router. Others publish in the name of their node. See topic_shell.hpp.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/engine/body.hpp"
-#include "hanse/actors/topics/event_content.hpp"
-#include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/actors/topics/topic_logs.hpp"
+#include "hanse/domains/history/event_content.hpp"
 
 #include <algorithm>
 
@@ -16,6 +16,7 @@ void topic_shell::publishing::take_message(inbound& in) {
   const auto topic = m.destination;
   publication p{m.source, std::exchange(m.body, {}), event_mode::causal, {}};
   p.needs_receipt = in.needs_outcome;
+  p.position = in.position;
   if (m.kind == message_kind::ask)
     p.done = [this, request = std::move(m)](const expected<unit>& published) {
       const auto& self = shell_.core_->services->self;
@@ -29,16 +30,41 @@ void topic_shell::publishing::take_message(inbound& in) {
   publish(topic, std::move(p));
 }
 
+/// Answers when the last event has its outcome, with the first error.
+void topic_shell::publishing::publish_all(topic_publication p, done_function done) {
+  const auto source = p.source ? p.source : shell_.core_->services->self;
+  if (p.more.empty() && !p.published) return publish(p.topic, {source, std::move(p.body), p.mode, std::move(done)});
+  struct batch {
+    done_function done;
+    std::shared_ptr<std::size_t> published;
+    std::size_t open = 0;
+    expected<unit> outcome = ok();
+  };
+  const auto b = std::make_shared<batch>(batch{std::move(done), p.published, p.more.size() + 1});
+  const auto count = [b](const expected<unit>& outcome) {
+    if (b->outcome) b->outcome = outcome;
+    if (outcome && b->published) ++*b->published;
+    if (--b->open == 0 && b->done) b->done(b->outcome);
+  };
+  const auto has_failed = std::make_shared<bool>(false);
+  p.more.insert(p.more.begin(), std::move(p.body));
+  for (auto& body : p.more)
+    publish(p.topic,
+            {.source = source, .body = std::move(body), .mode = p.mode, .done = count, .has_failed = has_failed});
+}
+
 void topic_shell::publishing::finish(const publication& p, const expected<unit>& outcome) {
-  if (!outcome) shell_.refuse("event_refused", p.source, outcome.error());
+  if (!outcome && !(p.has_failed && std::exchange(*p.has_failed, true)))
+    shell_.refuse("event_refused", p.source, outcome.error());
   if (p.done) p.done(outcome);
 }
 
 void topic_shell::publishing::publish(const identity& topic, publication p) {
   const auto* advert = shell_.machine().find(topic);
   if (!advert) return finish(p, error{errc::not_found, "no topic of that identity is known here"});
-  if (!early_.empty() || (!knows_domains_ && !shell_.settings_.contains(advert->value.domain)))
-    return await_domains(topic, std::move(p));
+  if (p.has_failed && *p.has_failed) return finish(p, error{errc::cancelled, "an earlier event was refused"});
+  const auto domain = advert->value.domain;
+  if (!early_.empty() || is_early(domain, topic)) return await_domains(topic, std::move(p));
   if (auto can = shell_.available(topic); !can) return finish(p, can);
   const auto& self = shell_.core_->services->self;
   const publisher_key key{topic, std::ranges::binary_search(advert->value.publishers, p.source) ? p.source : self};
@@ -53,22 +79,38 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
     return;
   }
   if (shell_.blocks_ && p.body.size() > event_body_max && p.body.size() <= event_content_max)
-    return put_body(key, advert->value.domain, std::move(p));
+    return put_body(key, domain, std::move(p));
   const auto known = publishers_.find(key);
   if (known == publishers_.end() && key.second != self) return find_key(key, std::move(p));
   if (known == publishers_.end())
-    if (auto ready = add_publisher(key, *shell_.core_->key); !ready) return finish(p, ready);
+    if (auto ready = add_publisher(key, signer_with(*shell_.core_->key)); !ready) return finish(p, ready);
+  if (p.mode != event_mode::unreliable && publish_in_log(key, domain, p)) return;
   auto done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   if (!done && done.code() == errc::queue_full) {
     shell_.flush();
     done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
   } else if (!done && done.code() == errc::not_found && known != publishers_.end()) {
     // This node has left the topic meanwhile, and may have joined it again.
-    done = add_publisher(key, key_pair{known->second});
-    if (done) done = shell_.machine().publish(topic, key.second, p.body, p.mode, shell_.now());
+    done = add_publisher(key, known->second);
+    if (done) return publish(topic, std::move(p));
   }
   if (!done || !p.needs_receipt) return finish(p, done);
   receipts_[key].awaited.push_back({std::move(p.done), shell_.now()});
+}
+
+/// Returns false if the topic is not kept.
+bool topic_shell::publishing::publish_in_log(const publisher_key& key, const identity& domain, publication& p) {
+  const auto& [topic, publisher] = key;
+  const auto log = shell_.logs_->touch_reviewed(topic);
+  if (log && !*log) return false;
+  internal::log_publication logged{p.body, {p.content, shell_.settings_[domain].secret}, p.source, p.position, p.done};
+  const bool may_publish =
+      shell_.machine().may_publish(topic, publisher) && !shell_.notes_[topic].forked.contains(publisher);
+  const auto queued = !log           ? log.error()
+                      : !may_publish ? expected<unit>{errc::permission_denied}
+                                     : (*log)->publish(publishers_.at(key), logged);
+  if (!queued) finish(p, queued);
+  return true;
 }
 
 void topic_shell::publishing::collect_receipts() {
@@ -101,18 +143,32 @@ void topic_shell::publishing::finish_received(const publisher_key& key, receipts
 }
 
 std::optional<time_ms> topic_shell::publishing::next_timer() const {
-  std::optional<time_ms> next;
+  auto next = early_.empty() ? std::nullopt : std::optional{early_ms_};
   for (const auto& [key, r] : receipts_) next = std::min(next.value_or(r.ask_ms), r.ask_ms);
   return next;
 }
 
-/// Right after a start, the topics have not heard of the node's domains yet, and would refuse every publisher. A look
-/// at the domains takes two questions in a row, so it is over when two later questions have been answered.
+/// Right after a start, the topics have not heard of the node's domains yet, and would refuse every publisher. Right
+/// after a join, they may not have heard that the topic is kept.
+bool topic_shell::publishing::is_early(const identity& domain, const identity& topic) const {
+  if (!shell_.settings_.contains(domain)) return !knows_domains_;
+  return !shell_.machine().knows_keepers(domain, shell_.now()) && shell_.machine().keepings(topic).empty();
+}
+
+void topic_shell::publishing::release_early() {
+  if (early_.empty()) return;
+  early_ms_ = shell_.now() + topic_receipt_again_ms;
+  const auto* advert = shell_.machine().find(early_.front().first);
+  if (advert && is_early(advert->value.domain, advert->value.topic)) return;
+  for (auto& [to, waiting] : std::exchange(early_, {})) publish(to, std::move(waiting));
+}
+
+/// A look at the domains takes two questions in a row, so it is over when two later questions have been answered.
 void topic_shell::publishing::await_domains(const identity& topic, publication p) {
   if (early_.size() >= topic_held_max)
     return finish(p, error{errc::queue_full, "events that wait for the node's start"});
   early_.emplace_back(topic, std::move(p));
-  if (early_.size() > 1) return;
+  if (early_.size() > 1 || knows_domains_) return;
   const auto after_question = [this](auto next) {
     compat::request(shell_.self_, shell_.domains_, caf::infinite, list_summaries_atom_v)
         .then([next](const std::vector<domain_report>&) { next(); }, [next](const caf::error&) { next(); });
@@ -121,7 +177,6 @@ void topic_shell::publishing::await_domains(const identity& topic, publication p
   after_question([this, after_question] {
     after_question([this] {
       knows_domains_ = true;
-      for (auto& [to, waiting] : std::exchange(early_, {})) publish(to, std::move(waiting));
       shell_.finish_burst();
     });
   });
@@ -134,7 +189,7 @@ void topic_shell::publishing::find_key(const publisher_key& key, publication fir
   compat::request(shell_.self_, shell_.core_->router, caf::infinite, get_engine_atom_v, key.second)
       .then(
           [this, key](const engine_entry& e) {
-            publish_held(key, e.key ? add_publisher(key, *e.key) : expected<unit>{errc::not_found});
+            publish_held(key, e.key ? add_publisher(key, signer_with(*e.key)) : expected<unit>{errc::not_found});
           },
           [this, key](const caf::error& why) { publish_held(key, to_hanse(why)); });
 }
@@ -144,7 +199,8 @@ void topic_shell::publishing::put_body(const publisher_key& key, const identity&
   held_[key];
   std::vector<bytes> content;
   content.push_back(to_bytes(p.body.view()));
-  p.body = {};
+  p.content = std::exchange(p.body, {});
+  shell_.ask_for_secret(domain);
   compat::request(shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
                   put_request{.domain = domain, .lease_ms = topic_content_lease_ms}, std::move(content))
       .then(
@@ -175,21 +231,25 @@ void topic_shell::publishing::publish_held(const publisher_key& key, const expec
   shell_.finish_burst();
 }
 
-expected<unit> topic_shell::publishing::add_publisher(const publisher_key& key, const key_pair& pair) {
-  if (publishers_.size() >= topic_publishers_here_max || epochs_ >= topic_epochs_max)
+std::shared_ptr<event_signer> topic_shell::publishing::signer_with(const key_pair& pair) const {
+  return std::make_shared<key_event_signer>(pair, shell_.machine_->random);
+}
+
+expected<unit> topic_shell::publishing::add_publisher(const publisher_key& key, std::shared_ptr<event_signer> signer) {
+  if (publishers_.size() >= topic_publishers_here_max || shell_.epochs_ >= topic_epochs_max / 2)
     return error{errc::table_full, "publishers at this node"};
   topics_effects out;
-  auto signer = std::make_shared<key_event_signer>(pair, shell_.machine_->random);
   auto done =
-      shell_.machine().add_publisher(key.first, std::move(signer), shell_.memory_.life + epochs_, shell_.now(), out);
+      shell_.machine().add_publisher(key.first, signer, shell_.memory_.life + shell_.epochs_, shell_.now(), out);
   shell_.machine().adopt(key.first, *shell_.core_->key, shell_.now(), out);
+  if (done) ++shell_.epochs_;
   shell_.perform(std::move(out));
   if (!done && done.code() != errc::already_exists) {
     publishers_.erase(key);
     return done;
   }
-  ++epochs_;
-  publishers_.insert_or_assign(key, pair);
+  shell_.logs_->review_later(key.first);
+  publishers_.insert_or_assign(key, std::move(signer));
   return ok();
 }
 

@@ -6,6 +6,8 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/member_domains.hpp"
 #include "hanse/actors/engine/body.hpp"
+#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/topic_view.hpp"
 
 namespace hanse {
@@ -13,18 +15,19 @@ namespace hanse {
 namespace {
 
 const protocol_id topics_protocol{std::string{topics_protocol_name}, 1, 0};
-constexpr std::uint64_t keep_token = 1;
-constexpr std::uint32_t keep_history = join_history_max;
 
 } // namespace
 
 topic_shell::topic_shell(pointer self, std::shared_ptr<node_core> core, domain_actor domains, block_actor blocks,
                          std::shared_ptr<topic_machine> machine, topic_memory memory)
     : self_(self), core_(std::move(core)), domains_(std::move(domains)), blocks_(std::move(blocks)),
-      machine_(std::move(machine)), memory_(std::move(memory)) {
+      machine_(std::move(machine)), memory_(std::move(memory)), logs_(std::make_unique<logs>(*this)),
+      archives_(std::make_unique<archives>(*this)) {
   compat::ignore_stray_errors(self_);
   internal::supervise(core_->services, self_, "the topics");
 }
+
+topic_shell::~topic_shell() = default;
 
 topic_actor::behavior_type topic_shell::make_behavior() {
   start();
@@ -58,7 +61,6 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](learn_atom, const std::vector<bytes>& adverts) { return learn(adverts); },
       [this](remove_atom, const identity& topic) { return remove(topic); },
       [this](publish_atom, topic_publication& p) -> caf::result<void> {
-        const auto source = p.source ? p.source : core_->services->self;
         caf::typed_response_promise<void> promise;
         done_function answer;
         if (self_->current_sender()) {
@@ -67,7 +69,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
             done ? promise.deliver() : promise.deliver(to_caf(done.error()));
           };
         }
-        publishing_.publish(p.topic, {source, std::move(p.body), p.mode, std::move(answer)});
+        publishing_.publish_all(std::move(p), std::move(answer));
         finish_burst();
         return promise;
       },
@@ -76,7 +78,10 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](fetch_events_atom, std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
         return fetch(token, count, wait_ms);
       },
-      [this](keep_topic_atom, const identity& topic, bool wanted) { return keep(topic, wanted); },
+      [this](keep_topic_atom, const identity& topic, bool wanted) { return answer_of(logs_->keep(topic, wanted, {})); },
+      [this](keep_topic_atom, const identity& topic, std::uint64_t age_ms, std::uint64_t size_bytes) {
+        return answer_of(logs_->keep(topic, true, topic_retention{age_ms, size_bytes}));
+      },
       [this](list_atom) { return reports(machine().all_topics()); },
       [this](list_atom, const identity& topic) { return reports({topic}); },
       [this](count_members_atom, const identity& domain) -> std::uint64_t {
@@ -87,7 +92,7 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](report_trees_atom) { tell_trees(); },
       [this](wait_over_atom, std::uint64_t token, std::uint64_t round) {
         auto i = subscriptions_.find(token);
-        if (i != subscriptions_.end() && i->second.round == round) answer_fetch(i->second);
+        if (i != subscriptions_.end() && i->second.round == round) answer_fetch(token, i->second);
       },
       [this](flush_atom) { flush(); },
   };
@@ -99,12 +104,10 @@ void topic_shell::start() {
     if (auto done = machine().add_advert(wire, now(), out); !done) refuse("topic_not_restored", {}, done.error());
   for (const auto& r : std::exchange(memory_.rulings, {}))
     if (auto done = machine().restore_ruling(r.value); !done) refuse("topic_not_restored", {}, done.error());
-  restore_archives(std::exchange(memory_.archives, {}));
-  for (const auto& topic : memory_.kept) {
-    kept_.insert(topic);
-    if (blocks_) archives_.try_emplace(topic, topic);
-    (void)machine().subscribe(topic, keep_token, keep_history, now(), out);
-  }
+  for (const auto& r : std::exchange(memory_.keepings, {}))
+    if (auto done = machine().restore_keeping(r.value); !done) refuse("topic_not_restored", {}, done.error());
+  archives_->restore(std::exchange(memory_.archives, {}));
+  logs_->restore(std::exchange(memory_.kept, {}));
   std::erase_if(out, [this](const auto& effect) { // these adverts are stored already
     const auto* advert = std::get_if<topic_known>(&effect);
     if (advert) known(advert->advert);
@@ -135,8 +138,7 @@ void topic_shell::perform(topics_effects effects) {
   for (auto* observer : core_->services->observers()) observer->performs(machine(), effects);
   std::vector<post> posts;
   std::vector<identity> joined;
-  for (std::size_t i = 0; i < effects.size(); ++i) { // `effects` may grow
-    auto& effect = effects[i];
+  for (auto& effect : effects) {
     if (auto* m = std::get_if<peer_message>(&effect)) {
       const auto domain = machine().domain_of(m->body);
       if (!domain) continue; // the topic has gone meanwhile
@@ -145,16 +147,21 @@ void topic_shell::perform(topics_effects effects) {
       p.message.routing.domain = *domain;
       posts.push_back(std::move(p));
     } else if (auto* d = std::get_if<topic_deliver>(&effect)) {
-      if (*d->to->begin() == keep_token) archive(d->event, d->where);
       deliver(*d);
-    } else if (const auto* p = std::get_if<topic_pass>(&effect)) {
-      archive(p->event, p->where);
-    } else if (auto* a = std::get_if<topic_archive_body>(&effect)) {
-      const auto body = std::move(*a); // `effects` may grow, which moves `effect`
-      take_archive_body(body, effects);
+    } else if (auto* p = std::get_if<topic_pass>(&effect)) {
+      logs_->pass(std::move(*p));
+    } else if (const auto* l = std::get_if<topic_log_body>(&effect)) {
+      logs_->receive(*l);
+    } else if (const auto* a = std::get_if<topic_archive_body>(&effect)) {
+      archives_->receive(*a);
+    } else if (const auto* v = std::get_if<topic_review>(&effect)) {
+      logs_->review_later(v->topic);
+    } else if (const auto* e = std::get_if<topic_kept>(&effect)) {
+      take_keeping(e->keeping);
     } else if (auto* k = std::get_if<topic_known>(&effect)) {
       known(k->advert);
       core_->changes->raise();
+      logs_->review_later(k->advert.value.topic);
       write(topic_advert_table, to_bytes(k->advert.value.topic.wire()), k->advert.wire);
     } else if (auto* r = std::get_if<topic_ruled>(&effect)) {
       take_ruling(std::move(*r));
@@ -163,11 +170,7 @@ void topic_shell::perform(topics_effects effects) {
       joined.push_back(j->topic);
       core_->changes->raise();
     } else if (auto* g = std::get_if<topic_gap>(&effect)) {
-      lose_events(g->topic, g->lost.last - g->lost.first + 1);
-      core_->services->log(log_level::warning, "topic_gap",
-                           {{"topic", to_short_string(g->topic)},
-                            {"publisher", to_short_string(g->lost.chain.publisher)},
-                            {"events", std::to_string(g->lost.last - g->lost.first + 1)}});
+      lose_events(*g);
     } else if (auto* f = std::get_if<topic_forked>(&effect)) {
       notes_[f->topic].forked.insert(f->publisher);
       core_->changes->raise();
@@ -180,7 +183,7 @@ void topic_shell::perform(topics_effects effects) {
                            {{"who", to_short_string(fault.peer)}, {"reason", to_string(fault.why)}});
     }
   }
-  for (const auto& topic : joined) topic_is_joined(topic);
+  for (const auto& topic : joined) archives_->topic_is_joined(topic);
   send_events();
   if (!posts.empty()) compat::send(self_, core_->router, std::move(posts));
   schedule();
@@ -193,32 +196,52 @@ void topic_shell::finish_burst() {
 
 void topic_shell::flush() {
   flush_sent_ = false;
+  publishing_.release_early();
   run([this](auto& out) { machine().flush(now(), out); });
+  logs_->flush();
+  read_logs();
   publishing_.collect_receipts();
   for (auto& [domain, roster] : machine().take_rosters())
     compat::send(self_, domains_, set_roster_atom_v, domain, std::vector<bytes>{std::move(roster)});
   count_drops();
   look_at_trees_later();
-}
-
-void topic_shell::tick() {
-  run([this](auto& out) {
-    machine().tick(now(), out);
-    machine().flush(now(), out);
-  });
-  publishing_.collect_receipts();
-  count_drops();
-  look_at_trees_later();
-  tick_archives();
-  let_idle_go();
   schedule();
 }
 
+void topic_shell::tick() {
+  run([this](auto& out) { machine().tick(now(), out); });
+  archives_->tick();
+  let_idle_go();
+  flush();
+}
+
 void topic_shell::schedule() {
-  auto next = machine().next_timer();
-  for (const auto other : {next_archive_timer(), publishing_.next_timer()})
-    if (other) next = std::min(next.value_or(*other), *other);
-  timer_.set(self_, core_->services->jumps, next, now(), [this] { tick(); });
+  auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
+                        logs_->next_timer(), archives_->next_timer()});
+  timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
+             [this] { tick(); });
+}
+
+/// Stops the actor as soon as the events that were published here are on the disk, and another node has them.
+void topic_shell::stop() {
+  flush();
+  for (const auto& [token, s] : std::exchange(subscriptions_, {})) archives_->drop_replay(token);
+  hand_over(now() + topic_hand_over_ms);
+}
+
+void topic_shell::hand_over(time_ms until) {
+  const bool awaits_keeper = logs_->hand_over();
+  flush();
+  std::uint64_t events = publishing_.waiting();
+  run([&](auto& out) { events += machine().hand_over(now(), out); });
+  if ((events > 0 || awaits_keeper || !logs_->are_committed()) && now() < until) {
+    self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
+    return;
+  }
+  if (events > 0)
+    core_->services->log(log_level::warning, "events_not_handed_over",
+                         {{"events", std::to_string(events)}, {"reason", "no other node has confirmed them"}});
+  self_->quit();
 }
 
 /// Adds up dropped events. The machines count them by topic, the node's counters by reason.
@@ -235,6 +258,7 @@ void topic_shell::count_drops() {
         continue;
       }
       const auto& is = info->multicast;
+      if (auto* log = is.pending != 0 ? logs_->touch(topic) : nullptr) log->look(now());
       auto& was = notes_[topic].counted;
       const auto report = [&](std::uint64_t before, std::uint64_t after, errc code, const char* reason) {
         const auto count = after < before ? after : after - before;
@@ -286,6 +310,18 @@ void topic_shell::write(std::string_view table, bytes key, bytes value) {
       .then([] {}, [](const caf::error&) {}); // the store stops the node
 }
 
+/// The answer comes before that to a later request to the blocks, which ask the same question.
+void topic_shell::ask_for_secret(const identity& domain) {
+  compat::request(self_, domains_, caf::infinite, get_secret_atom_v, domain)
+      .then(
+          [this, domain](const std::vector<bytes>& secret) {
+            const auto s = settings_.find(domain);
+            if (s != settings_.end() && secret.size() == 1 && secret.front().size() == s->second.secret.size())
+              std::ranges::copy(secret.front(), s->second.secret.begin());
+          },
+          [](const caf::error&) {}); // that request fails, too
+}
+
 /// Claims a topic, so that messages to it from this node are published.
 void topic_shell::known(const signed_topic_advert& advert) {
   compat::request(self_, core_->router, caf::infinite, claim_atom_v, advert.value.topic, std::string{},
@@ -325,9 +361,20 @@ void topic_shell::take_ruling(topic_ruled ruled) {
   append(key, r.topic.wire());
   write(topic_ruling_table, std::move(key), std::move(ruled.stored));
   core_->changes->raise();
+  logs_->review_later(r.topic);
   if (r.verdict == topic_verdict::removed)
     core_->services->log(log_level::warning, "topic_removed",
                          {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
+}
+
+void topic_shell::take_keeping(const signed_topic_keeping& keeping) {
+  const auto& k = keeping.value;
+  auto key = to_bytes(k.domain.wire());
+  append(key, k.topic.wire());
+  append(key, k.by.wire());
+  write(topic_keeping_table, std::move(key), keeping.wire);
+  core_->changes->raise();
+  logs_->review_later(k.topic);
 }
 
 std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topics) const {
@@ -346,9 +393,8 @@ std::vector<topic_report> topic_shell::reports(const std::vector<identity>& topi
       r.forked.assign(n->second.forked.begin(), n->second.forked.end());
       r.lost = n->second.lost;
     }
-    r.kept = kept_.contains(topic);
     r.awaiting_content = contents_.waiting(topic);
-    if (auto a = archives_.find(topic); a != archives_.end()) r.archive = a->second.stats();
+    logs_->describe(topic, r);
     all.push_back(std::move(r));
   }
   return all;
@@ -378,7 +424,8 @@ void topic_shell::look_at_domains() {
       [this](const std::set<identity>& left) {
         topics_effects out;
         for (const auto& domain : left) {
-          end_replays_in(domain);
+          archives_->end_replays_in(domain);
+          logs_->review_domain_later(domain);
           machine().domain_left(domain, now(), out);
           for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
           in_.erase(domain);
@@ -402,6 +449,7 @@ void topic_shell::take_domain(const domain_report& report, const std::vector<dom
     for (auto* observer : core_->services->observers()) observer->topics_follow(report.domain, true);
     in_.insert(report.domain);
     settings.refusal = {};
+    logs_->review_domain_later(report.domain);
   } else if (auto& why = settings.refusal; why.code != done.code() || why.detail != done.error().detail) {
     why = done.error();
     core_->services->log(log_level::error, "topics_unavailable",
@@ -409,24 +457,6 @@ void topic_shell::take_domain(const domain_report& report, const std::vector<dom
   }
   perform(std::move(out));
   finish_burst();
-}
-
-caf::result<void> topic_shell::keep(const identity& topic, bool wanted) {
-  topics_effects out;
-  if (wanted) {
-    auto done = machine().subscribe(topic, keep_token, keep_history, now(), out);
-    if (!done && done.code() != errc::already_exists) return to_caf(done.error());
-    kept_.insert(topic);
-    if (blocks_) archives_.try_emplace(topic, topic);
-  } else {
-    machine().unsubscribe(topic, keep_token, now(), out);
-    kept_.erase(topic);
-    end_archive(topic);
-  }
-  write(topic_kept_table, to_bytes(topic.wire()), wanted ? bytes{std::byte{1}} : bytes{});
-  perform(std::move(out));
-  finish_burst();
-  return caf::unit;
 }
 
 } // namespace hanse

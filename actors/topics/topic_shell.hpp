@@ -1,10 +1,11 @@
 // The actor around a node's topics (protocols/topics/topics.hpp). It publishes messages that are sent to a topic here,
 // passes events to subscribers, exchanges messages with other nodes within the topic's domain, and stores adverts.
+// topic_logs.hpp has the topics that are kept.
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
-#include "hanse/domains/history/archive_reader.hpp"
+#include "hanse/domains/history/internal/log_publishing.hpp"
 
 #include <caf/stateful_actor.hpp>
 #include <caf/typed_response_promise.hpp>
@@ -18,8 +19,9 @@ namespace hanse {
 
 inline constexpr std::string_view topic_advert_table = "topic-advert";
 inline constexpr std::string_view topic_ruling_table = "topic-ruling";   ///< by domain and topic
-inline constexpr std::string_view topic_kept_table = "topic-kept";       ///< topics that this node always takes part in
-inline constexpr std::string_view topic_archive_table = "topic-archive"; ///< the segments of kept topics
+inline constexpr std::string_view topic_kept_table = "topic-kept";       ///< until the keeping can be signed
+inline constexpr std::string_view topic_keeping_table = "topic-keeping"; ///< by domain, topic and member
+inline constexpr std::string_view topic_archive_table = "topic-archive"; ///< of release 0.5, until it is imported
 inline constexpr std::string_view topic_life_table = "topic-life"; ///< one value: the first epoch after the last start
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
@@ -38,11 +40,7 @@ inline constexpr std::size_t topic_subscriptions_max = 16'384; ///< at this node
 inline constexpr std::size_t topic_fetch_events_max = 65'536;  ///< kept for a subscription without a listener
 inline constexpr std::size_t topic_fetch_bytes_max = 16 << 20;
 inline constexpr std::size_t topic_answer_bytes_max = 512 * 1024; ///< in one answer to a fetch
-inline constexpr std::size_t topic_archive_asks = 8;              ///< nodes asked for an archive at once
-inline constexpr std::uint32_t topic_put_wait_ms = 30'000;        ///< how long storing a segment may take
-inline constexpr std::uint32_t topic_archive_get_ms = 20'000;     ///< how long fetching a segment or a body may take
-inline constexpr std::size_t topic_archive_losses_max = 3;        ///< missing segments before the rest is given up
-inline constexpr std::uint32_t topic_archive_wait_ms = 2000;      ///< how long to wait for answers about archives
+inline constexpr subscriber_token topic_log_token = 1;            ///< by which a log takes part in its topic
 inline constexpr std::uint32_t topic_fetch_idle_ms = 60'000;  ///< a subscription that is not fetched for this long ends
 inline constexpr std::uint32_t topic_hand_over_ms = 2000;     ///< how long a stop waits for others to have its events
 inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two questions to them
@@ -64,7 +62,7 @@ struct topic_memory {
   std::uint64_t life = 1;
   std::vector<bytes> adverts;
   std::vector<record> rulings;
-  std::vector<identity> kept;
+  std::vector<record> kept, keepings;
   std::vector<record> archives;
 };
 
@@ -77,6 +75,8 @@ public:
   topic_shell(pointer self, std::shared_ptr<node_core> core, domain_actor domains, block_actor blocks,
               std::shared_ptr<topic_machine> machine, topic_memory memory);
 
+  ~topic_shell();
+
   topic_actor::behavior_type make_behavior();
 
 private:
@@ -88,7 +88,21 @@ private:
     done_function done;         ///< empty if nobody waits
     bool is_content = false;    ///< the body is a capability; see event_content.hpp
     bool needs_receipt = false; ///< it is done only when another node has the event
+    outbox_position position = {};
+    shared_bytes content = {};             ///< if `is_content`
+    std::shared_ptr<bool> has_failed = {}; ///< an earlier event of its batch was refused
   };
+
+  /// How far a subscription is in one topic.
+  struct stream {
+    topic_cursor cursor;
+    bool has_start = false;       ///< the cursor also covers what was before the subscription
+    bool is_logged = false;       ///< it reads the topic's log
+    bool is_resumed = false;      ///< the multicast may not reach back to the cursor
+    bool may_have_gap = false;    ///< so far it has not
+    std::set<chain_key> met = {}; ///< chains of which the multicast has brought an event since then
+  };
+
   /// A subscription. Without a listener its events wait here.
   struct subscription {
     subscribe_request request;
@@ -100,26 +114,14 @@ private:
     std::uint32_t wanted = 0;
     std::uint64_t round = 0;
     time_ms fetched_ms = 0;
-    std::map<chain_key, std::uint64_t> given; ///< read from an archive, and not yet delivered by multicast
+    time_ms began_ms = 0;
+    std::map<identity, stream> streams;                            ///< by topic
+    std::size_t unanswered = 0;                                    ///< batches from logs that the listener still has
+    std::map<std::pair<identity, chain_key>, chain_range> dropped; ///< from `events`, by topic and chain
   };
 
-  /// A subscription that first gets history from an archive. Events that come by multicast are held back meanwhile.
-  struct replay {
-    identity topic, domain;
-    std::uint32_t wanted = 0;
-    std::map<chain_key, std::uint64_t> first; ///< the first event of each chain that came by multicast
-    std::deque<topic_delivery> held;
-    std::size_t bytes = 0;
-    std::unique_ptr<archive_reader> reader; ///< set once the topic is joined
-    std::vector<identity> to_ask;           ///< nodes to ask for archives, the last one first
-    std::set<identity> asked;               ///< nodes that have not answered yet
-    bool asked_others = false;
-    time_ms answers_by = 0;         ///< when to stop waiting for answers; 0: not waiting
-    std::deque<topic_event> events; ///< read, but not yet handed over
-    std::size_t losses = 0;         ///< segments that no node had
-    bool is_last = false;           ///< there are no more segments
-    bool waits = false;             ///< for bytes, or for the listener
-  };
+  class logs;     ///< in topic_logs.hpp
+  class archives; ///< of releases up to 0.5
 
   /// Publishes events for this node and its engines. Events keep their order while they wait for a key or for storage.
   class publishing {
@@ -128,6 +130,10 @@ private:
     void take_message(inbound& in);
     void publish(const identity& topic, publication p);
     std::size_t waiting() const noexcept { return std::max(held_count_, held_.size()) + early_.size(); }
+
+    /// Publishes what has waited until this node knows whether its topic is kept.
+    void release_early();
+    void publish_all(topic_publication p, done_function done);
 
     /// Finishes the publications that another node now has, and asks for the others. Call it after each flush.
     void collect_receipts();
@@ -147,20 +153,24 @@ private:
     };
     void finish_received(const publisher_key& key, receipts& r);
     void finish(const publication& p, const expected<unit>& outcome);
+    bool is_early(const identity& domain, const identity& topic) const;
     void await_domains(const identity& topic, publication p);
+    bool publish_in_log(const publisher_key& key, const identity& domain, publication& p);
     void find_key(const publisher_key& key, publication first);
     void put_body(const publisher_key& key, const identity& domain, publication p);
     void publish_held(const publisher_key& key, const expected<unit>& ready);
-    expected<unit> add_publisher(const publisher_key& key, const key_pair& pair);
+    expected<unit> add_publisher(const publisher_key& key, std::shared_ptr<event_signer> signer);
+    std::shared_ptr<event_signer> signer_with(const key_pair& pair) const;
 
     topic_shell& shell_;
-    std::uint64_t epochs_ = 0; ///< used since this start
-    std::map<publisher_key, key_pair> publishers_;
+    std::map<publisher_key, std::shared_ptr<event_signer>> publishers_;
     std::map<publisher_key, std::vector<publication>> held_;
     std::size_t held_count_ = 0;
     std::map<publisher_key, receipts> receipts_;
-    std::vector<std::pair<identity, publication>> early_; ///< with their topics; they wait for the node's domains
+    std::vector<std::pair<identity, publication>>
+        early_; ///< with their topics; they wait for the domains or their keepers
     bool knows_domains_ = false;
+    time_ms early_ms_ = 0; ///< when they are tried again
   };
 
   /// Fetches the bodies of large events, and holds later events back meanwhile.
@@ -202,7 +212,8 @@ private:
   struct domain_settings {
     std::size_t members = 0;
     std::string dissemination;
-    error refusal; ///< set if the machine has refused these settings
+    error refusal;        ///< set if the machine has refused these settings
+    eris_key secret = {}; ///< of its content, as of the last large event
   };
 
   topics& machine() { return machine_->node; }
@@ -229,6 +240,10 @@ private:
   void look_at_trees_later();
   void tell_trees();
   void write(std::string_view table, bytes key, bytes value);
+  std::uint64_t next_epoch() { return memory_.life + epochs_++; }
+  void ask_for_secret(const identity& domain);
+  void stop();
+  void hand_over(time_ms until);
   void known(const signed_topic_advert& advert);
   void domains_changed();
   void look_at_domains();
@@ -236,6 +251,7 @@ private:
   caf::result<void> learn(const std::vector<bytes>& adverts);
   caf::result<void> remove(const identity& topic);
   void take_ruling(topic_ruled ruled);
+  void take_keeping(const signed_topic_keeping& keeping);
   std::vector<topic_report> reports(const std::vector<identity>& topics) const;
   expected<unit> available(const identity& topic) const;
 
@@ -245,45 +261,19 @@ private:
   void deliver(topic_deliver& d);
   void note_hosts(const topic_event& event);
   void deliver_now(topic_deliver& d);
+  stream& stream_of(subscription& s, const identity& topic);
   void hand(std::uint64_t token, subscription& s, topic_delivery event);
+  void enqueue(std::uint64_t token, subscription& s, topic_delivery item);
+  void read_logs();
+  void hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry);
   void send_events();
   caf::result<topic_fetch> fetch(std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms);
-  void answer_fetch(subscription& s);
-  topic_fetch take_fetched(subscription& s, std::uint32_t count);
-  caf::result<void> keep(const identity& topic, bool wanted);
+  void answer_fetch(std::uint64_t token, subscription& s);
+  topic_fetch take_fetched(std::uint64_t token, subscription& s, std::uint32_t count);
   void let_idle_go();
-  void lose_events(const identity& topic, std::uint64_t count);
-  void tell_gap(std::uint64_t token, subscription& s, std::uint64_t count);
-
-  // topic_archiving.cpp
-  void restore_archives(std::vector<record> records);
-  void archive(const topic_event& event, const parcel_place& where);
-  void perform(const identity& topic, archive_effects effects);
-  void put_segment(const identity& topic, archive_store segment);
-  void end_archive(const identity& topic);
-  void take_archive_body(const topic_archive_body& body, topics_effects& out);
-  void tick_archives();
-  std::optional<time_ms> next_archive_timer() const;
-  void stop();
-  void hand_over(time_ms until);
-  void quit_if_settled();
-
-  // topic_history.cpp
-  void note_first(const topic_deliver& d);
-  void topic_is_joined(const identity& topic);
-  void begin_replay(std::uint64_t token, replay& r);
-  void ask_archives(std::uint64_t token, replay& r);
-  void archive_told(const identity& topic, const identity& from, const archive_message& told);
-  void read_on(std::uint64_t token);
-  using bytes_function = std::function<void(replay& r, std::vector<bytes>& data)>;
-  void get_bytes(std::uint64_t token, replay& r, const eris_capability& content, std::size_t size_max,
-                 bytes_function then);
-  void resume(std::uint64_t token, const std::function<void(replay& r)>& then);
-  void continue_history(std::uint64_t token);
-  bool send_history(std::uint64_t token, replay& r);
-  void get_body(std::uint64_t token, replay& r);
-  void end_replay(std::uint64_t token);
-  void end_replays_in(const identity& domain);
+  void lose_events(const topic_gap& gap);
+  void tell_gap(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept = false,
+                bool is_missed = true);
 
   pointer self_;
   std::shared_ptr<node_core> core_;
@@ -298,21 +288,20 @@ private:
 
   publishing publishing_{*this};
   contents contents_{*this};
+  std::unique_ptr<logs> logs_;
+  std::unique_ptr<archives> archives_;
+  std::uint64_t epochs_ = 0; ///< used since this start
 
   std::map<std::uint64_t, subscription> subscriptions_;
-  std::uint64_t last_token_ = 1; ///< never reused; 1 is for kept topics
+  std::uint64_t last_token_ = topic_log_token; ///< never reused
   std::map<std::uint64_t, std::vector<topic_delivery>> to_listeners_;
   std::set<std::uint64_t> fetchable_; ///< subscriptions with new events and a waiting caller
-  std::set<identity> kept_;
-  std::map<identity, topic_archive> archives_; ///< of kept topics whose domain has blocks
-  std::map<std::uint64_t, replay> replays_;    ///< by subscription
-  bool stopping_ = false;
+  std::set<std::uint64_t> readable_;  ///< subscriptions whose logs may have more for them
 
   bool trees_scheduled_ = false;
   std::map<identity, topic_tree> told_trees_; ///< topic -> the tree that the blocks know
   std::map<identity, topic_notes> notes_;
-  time_ms look_at_ = 0;      ///< the earliest time for the next look at the domains
-  time_ms archives_due_ = 0; ///< at or before the first timer of an archive
+  time_ms look_at_ = 0; ///< the earliest time for the next look at the domains
   time_ms counted_ms_ = 0;
   time_ms survey_ms_ = 0; ///< the least pause between two looks at all topics
   bool flush_sent_ = false;

@@ -1,36 +1,63 @@
-// The subscribers of topics on this node: actors, and clients that fetch events, such as the control socket.
+// The subscribers of topics on this node: actors, and clients that fetch events, such as the control socket. All events
+// pass `hand`, which moves the subscription's cursor. The multicast pushes them there. From a log they are read only
+// when the subscriber has room.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/topics/topic_logs.hpp"
 
 #include <algorithm>
 
 namespace hanse {
 
+namespace {
+
+topic_delivery delivery_of_notice(const identity& topic, topic_notice notice, bool is_kept) {
+  return {topic, {}, 0, 0, 0, false, {}, is_kept, std::make_shared<const topic_notice>(std::move(notice))};
+}
+
+std::uint64_t events_in(const chain_range& range) {
+  return range.last - range.first + 1;
+}
+
+} // namespace
+
 expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   if (subscriptions_.size() >= topic_subscriptions_max) return error{errc::table_full, "subscriptions"};
   if (wish.topic) HANSE_CHECK(available(wish.topic));
+  if (wish.cursor && wish.cursor->topic != wish.topic)
+    return error{errc::bad_value, "the cursor belongs to another topic, " + to_string(wish.cursor->topic)};
   const auto token = ++last_token_;
   auto& s = subscriptions_[token];
   s.request = wish;
   s.fetched_ms = now();
+  s.began_ms = wish.began_ms != 0 ? std::min(wish.began_ms, now()) : now();
   if (wish.listener) s.listener = caf::actor_cast<topic_listener_actor>(wish.listener);
-  const auto history = static_cast<std::uint32_t>(std::min<std::size_t>(wish.history, join_history_max));
-  if (blocks_ && wish.topic && wish.history > 0) {
-    auto& r = replays_[token];
-    r.topic = wish.topic;
-    r.wanted = std::min(wish.history, topic_history_max);
+  const bool is_resumed = wish.topic && (wish.cursor || wish.began_ms != 0);
+  if (is_resumed) {
+    auto& stream = stream_of(s, wish.topic);
+    stream.is_resumed = stream.may_have_gap = true;
+    stream.has_start = wish.cursor.has_value();
+    if (wish.cursor) stream.cursor = *std::exchange(s.request.cursor, std::nullopt);
   }
+  const auto wanted = is_resumed ? topic_history_max : std::min(wish.history, topic_history_max);
+  const auto at_hand =
+      static_cast<std::uint32_t>(logs_->find(wish.topic) ? 0 : std::min<std::size_t>(wanted, join_history_max));
+  if (wish.topic && at_hand > 0) archives_->expect_replay(token, wish.topic, wanted);
   topics_effects out;
-  auto done = wish.topic ? machine().subscribe(wish.topic, token, history, now(), out)
-                         : machine().subscribe_tag(wish.domain, wish.tag, token, history, now(), out);
+  auto done = wish.topic ? machine().subscribe(wish.topic, token, at_hand, now(), out)
+                         : machine().subscribe_tag(wish.domain, wish.tag, token, at_hand, now(), out);
   if (!done) {
     subscriptions_.erase(token);
-    replays_.erase(token);
+    archives_->drop_replay(token);
     return done.error();
   }
   machine().adopt(wish.topic, *core_->key, now(), out);
   perform(std::move(out));
-  if (wish.topic) topic_is_joined(wish.topic); // if it is
+  if (const auto log = logs_->touch_reviewed(wish.topic); !log) {
+    unsubscribe(token);
+    return log.error();
+  }
+  if (wish.topic) archives_->topic_is_joined(wish.topic); // if it is
   send_events();
   finish_burst();
   if (wish.listener)
@@ -46,13 +73,21 @@ void topic_shell::unsubscribe(std::uint64_t token) {
   if (node.mapped().waiting) node.mapped().waiting->deliver(topic_fetch{});
   to_listeners_.erase(token);
   fetchable_.erase(token);
-  replays_.erase(token);
+  archives_->drop_replay(token);
   run([&](auto& out) { machine().unsubscribe(token, now(), out); });
   finish_burst();
 }
 
+topic_shell::stream& topic_shell::stream_of(subscription& s, const identity& topic) {
+  const auto [found, is_new] = s.streams.try_emplace(topic);
+  if (is_new) found->second.cursor = {topic, s.request.history > 0 ? 0 : s.began_ms};
+  return found->second;
+}
+
+// --- from the multicast ---
+
 void topic_shell::deliver(topic_deliver& d) {
-  if (!replays_.empty()) note_first(d);
+  archives_->note_first(d);
   note_hosts(d.event);
   if (!contents_.wait_for_content(d)) deliver_now(d);
 }
@@ -75,70 +110,170 @@ void topic_shell::note_hosts(const topic_event& event) {
   });
 }
 
-/// Queues an event for its subscribers. `send_events` sends it.
+/// Queues an event for its subscribers, or for the topic's log. `send_events` sends it.
 void topic_shell::deliver_now(topic_deliver& d) {
   auto& e = d.event;
+  if (e.mode != event_mode::unreliable && logs_->find(e.topic)) {
+    if (d.to->front() == topic_log_token) logs_->offer(d);
+    return;
+  }
+  if (e.mode == event_mode::join) return;
   topic_delivery event{
       e.topic,          e.chain.publisher, e.chain.epoch, e.seq, e.published_ms, e.mode != event_mode::unreliable,
       std::move(e.body)};
-  for (const auto token : *d.to) {
-    const auto i = subscriptions_.find(token);
-    if (i == subscriptions_.end()) continue; // keep_token
-    if (const auto r = replays_.find(token); r != replays_.end()) {
-      r->second.bytes += event.body.size();
-      r->second.held.push_back(event);
-      if (r->second.held.size() > topic_fetch_events_max || r->second.bytes > topic_fetch_bytes_max)
-        end_replay(token); // continues without the rest of the history
-      continue;
-    }
-    hand(token, i->second, token == d.to->back() ? std::move(event) : event);
+  for (const auto token : *d.to)
+    if (const auto i = subscriptions_.find(token); i != subscriptions_.end() && !archives_->holds(token, event))
+      hand(token, i->second, token == d.to->back() ? std::move(event) : event);
+}
+
+/// Counts events that no node has any more, and tells the topic's subscribers. In a kept topic, the log decides that.
+void topic_shell::lose_events(const topic_gap& gap) {
+  if (auto* log = logs_->touch(gap.topic)) return log->look(now());
+  notes_[gap.topic].lost += events_in(gap.lost);
+  core_->services->log(log_level::warning, "topic_gap",
+                       {{"topic", to_short_string(gap.topic)},
+                        {"publisher", to_short_string(gap.lost.chain.publisher)},
+                        {"events", std::to_string(events_in(gap.lost))}});
+  const auto* advert = machine().find(gap.topic);
+  for (auto& [token, s] : subscriptions_) {
+    const bool has_tag = advert && s.request.domain == advert->value.domain &&
+                         std::ranges::binary_search(advert->value.tags, s.request.tag);
+    if (s.request.topic != gap.topic && !has_tag) continue;
+    if (auto& stream = stream_of(s, gap.topic); stream.is_resumed) stream.met.insert(gap.lost.chain);
+    tell_gap(token, s, gap);
   }
 }
 
-/// Skips events that the subscriber already has from an archive. Unreliable events are never in an archive.
-void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery event) {
-  if (!s.given.empty() && event.is_causal) {
-    const auto g = s.given.find({event.publisher, event.epoch});
-    if (g != s.given.end() && event.seq <= g->second) return;
-    if (g != s.given.end()) s.given.erase(g);
+// --- from logs ---
+
+/// Reads one batch for each subscriber that has room, so that none of them holds up the actor.
+void topic_shell::read_logs() {
+  const auto bytes_max = std::min(topic_answer_bytes_max, core_->services->capacity().queued_event_bytes.size() / 8);
+  for (const auto token : std::exchange(readable_, {})) {
+    const auto found = subscriptions_.find(token);
+    if (found == subscriptions_.end() || found->second.unanswered != 0) continue;
+    auto& s = found->second;
+    for (auto& [topic, stream] : s.streams) {
+      if (s.bytes > topic_answer_bytes_max || s.events.size() > topic_fetch_events_max / 8) break;
+      auto* log = stream.is_logged ? logs_->touch(topic) : nullptr;
+      auto batch = log ? log->read(token, bytes_max, now()) : internal::log_batch{};
+      if (batch.start) {
+        stream.cursor = *batch.start;
+        stream.has_start = true;
+        if (s.request.takes_notices) enqueue(token, s, delivery_of_notice(topic, {std::move(batch.start)}, true));
+      }
+      for (const auto& entry : batch.entries) hand(token, s, topic, *entry);
+      if (!batch.entries.empty()) readable_.insert(token);
+    }
   }
-  if (s.listener) {
-    to_listeners_[token].push_back(std::move(event));
+  send_events();
+}
+
+void topic_shell::hand(std::uint64_t token, subscription& s, const identity& topic, const internal::log_entry& entry) {
+  auto& stream = s.streams.at(topic);
+  const auto& [chain, first, last] = entry.range;
+  const bool is_refused =
+      notes_[topic].forked.contains(chain.publisher) || machine().is_uninvited(topic, token, chain.publisher);
+  if (!entry.gap && !is_refused) {
+    note_hosts(entry.events.front());
+    for (const auto& e : entry.events)
+      if (e.mode != event_mode::join)
+        hand(token, s, {topic, chain.publisher, chain.epoch, e.seq, e.published_ms, true, e.body, true});
     return;
   }
-  s.bytes += event.body.size();
-  s.events.push_back(std::move(event));
+  const auto mark = stream.cursor.mark_of(chain);
+  const auto reason = entry.gap.value_or(gap_reason::refused);
+  const auto date_ms = entry.gap ? entry.gap_ms : entry.events.back().published_ms;
+  const bool is_before_keeping = mark == 0 && reason == gap_reason::not_kept && !stream.is_resumed;
+  if (stream.cursor.covers(chain, last, date_ms) || (is_before_keeping && stream.cursor.since_ms != 0)) return;
+  const bool is_old_history = mark == 0 && !stream.is_resumed && stream.cursor.since_ms == 0 && date_ms < s.began_ms &&
+                              (reason == gap_reason::expired || reason == gap_reason::forgotten);
+  const topic_gap gap{topic, {chain, std::max(first, mark + 1), last}, reason};
+  const bool is_missed = !is_before_keeping && !is_old_history;
+  stream.cursor.pass(chain, last);
+  if (is_missed) {
+    notes_[topic].lost += events_in(gap.lost);
+    core_->services->log(log_level::warning, "topic_gap",
+                         {{"topic", to_short_string(topic)},
+                          {"publisher", to_short_string(chain.publisher)},
+                          {"events", std::to_string(events_in(gap.lost))},
+                          {"reason", std::string{to_string(reason)}}});
+  }
+  tell_gap(token, s, gap, true, is_missed);
+}
+
+// --- to subscribers ---
+
+/// Skips the events that the subscriber has had. After a resumption, it notices those that the multicast lacks.
+void topic_shell::hand(std::uint64_t token, subscription& s, topic_delivery event) {
+  if (event.is_causal) {
+    auto& stream = stream_of(s, event.topic);
+    const chain_key chain{event.publisher, event.epoch};
+    const auto mark = stream.cursor.mark_of(chain);
+    const bool is_first = stream.is_resumed && !event.is_kept && stream.met.insert(chain).second;
+    const bool has_date = stream.has_start || stream.is_resumed;
+    if (mark == 0 ? has_date && event.published_ms < stream.cursor.since_ms : event.seq <= mark) {
+      stream.may_have_gap = false;
+      return;
+    }
+    if (is_first && event.seq > mark + 1 && (mark != 0 || stream.may_have_gap))
+      tell_gap(token, s, {event.topic, {chain, mark + 1, event.seq - 1}, gap_reason::not_kept});
+    stream.cursor.pass(chain, event.seq);
+  }
+  enqueue(token, s, std::move(event));
+}
+
+/// Only the multicast can exceed the room of a subscriber that fetches. Its oldest events go then.
+void topic_shell::enqueue(std::uint64_t token, subscription& s, topic_delivery item) {
+  if (s.listener) return to_listeners_[token].push_back(std::move(item));
+  s.bytes += item.body.size();
+  s.events.push_back(std::move(item));
   while (s.events.size() > topic_fetch_events_max || s.bytes > topic_fetch_bytes_max) {
-    s.bytes -= s.events.front().body.size();
-    s.events.pop_front();
+    const auto oldest = std::ranges::find_if(s.events, [](const auto& e) { return !e.is_kept && !e.notice; });
+    if (oldest == s.events.end()) break;
+    if (s.request.takes_notices && oldest->is_causal) {
+      const chain_range event{{oldest->publisher, oldest->epoch}, oldest->seq, oldest->seq};
+      s.dropped.try_emplace({oldest->topic, event.chain}, event).first->second.last = event.last;
+    }
+    s.bytes -= oldest->body.size();
+    s.events.erase(oldest);
     ++s.missed;
   }
   if (s.waiting) fetchable_.insert(token);
 }
 
-/// Counts events that no node has any more, and tells the topic's subscribers.
-void topic_shell::lose_events(const identity& topic, std::uint64_t count) {
-  notes_[topic].lost += count;
-  const auto* advert = machine().find(topic);
-  for (auto& [token, s] : subscriptions_) {
-    const bool has_tag = advert && s.request.domain == advert->value.domain &&
-                         std::ranges::binary_search(advert->value.tags, s.request.tag);
-    if (s.request.topic == topic || has_tag) tell_gap(token, s, count);
+void topic_shell::tell_gap(std::uint64_t token, subscription& s, const topic_gap& gap, bool is_kept, bool is_missed) {
+  if (s.request.takes_notices) enqueue(token, s, delivery_of_notice(gap.topic, {{}, gap, is_missed}, is_kept));
+  if (!is_missed) return;
+  if (s.request.on_gap) {
+    send_events(); // those before it
+    s.request.on_gap(events_in(gap.lost));
   }
-}
-
-void topic_shell::tell_gap(std::uint64_t token, subscription& s, std::uint64_t count) {
-  if (s.request.on_gap) s.request.on_gap(count);
-  s.missed += count;
+  if (s.request.takes_notices) return;
+  s.missed += events_in(gap.lost);
   if (s.waiting) fetchable_.insert(token);
 }
 
+/// A listener answers when it has handled the events of a log. Only then does it get more.
 void topic_shell::send_events() {
-  for (auto& [token, events] : std::exchange(to_listeners_, {}))
-    if (const auto i = subscriptions_.find(token); i != subscriptions_.end())
+  for (auto& [token, events] : std::exchange(to_listeners_, {})) {
+    const auto i = subscriptions_.find(token);
+    if (i == subscriptions_.end()) continue;
+    if (std::ranges::none_of(events, &topic_delivery::is_kept)) {
       compat::tell(self_, i->second.listener, std::move(events));
+      continue;
+    }
+    ++i->second.unanswered;
+    const auto go_on = [this, token = token] {
+      if (const auto s = subscriptions_.find(token); s != subscriptions_.end()) --s->second.unanswered;
+      readable_.insert(token);
+      finish_burst();
+    };
+    compat::request(self_, i->second.listener, caf::infinite, std::move(events))
+        .then([go_on] { go_on(); }, [go_on](const caf::error&) { go_on(); });
+  }
   for (const auto token : std::exchange(fetchable_, {}))
-    if (const auto i = subscriptions_.find(token); i != subscriptions_.end()) answer_fetch(i->second);
+    if (const auto i = subscriptions_.find(token); i != subscriptions_.end()) answer_fetch(token, i->second);
 }
 
 caf::result<topic_fetch> topic_shell::fetch(std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
@@ -149,11 +284,7 @@ caf::result<topic_fetch> topic_shell::fetch(std::uint64_t token, std::uint32_t c
   if (s.events.empty() && machine().is_removed(s.request.topic)) return to_caf(available(s.request.topic).error());
   s.fetched_ms = now();
   if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(topic_fetch{}); // it was replaced
-  if (!s.events.empty() || s.missed != 0 || wait_ms == 0) {
-    auto fetched = take_fetched(s, count);
-    if (!replays_.empty()) continue_history(token); // there is room again
-    return fetched;
-  }
+  if (!s.events.empty() || s.missed != 0 || wait_ms == 0) return take_fetched(token, s, count);
   s.waiting = self_->make_response_promise<topic_fetch>();
   s.wanted = count;
   compat::delayed_send_to_self(self_, std::chrono::milliseconds{wait_ms}, wait_over_atom_v, token, ++s.round);
@@ -161,21 +292,30 @@ caf::result<topic_fetch> topic_shell::fetch(std::uint64_t token, std::uint32_t c
 }
 
 /// Answers the caller that waits for events, if there is one.
-void topic_shell::answer_fetch(subscription& s) {
-  if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(take_fetched(s, s.wanted));
+void topic_shell::answer_fetch(std::uint64_t token, subscription& s) {
+  if (s.waiting) std::exchange(s.waiting, std::nullopt)->deliver(take_fetched(token, s, s.wanted));
 }
 
-topic_fetch topic_shell::take_fetched(subscription& s, std::uint32_t count) {
+topic_fetch topic_shell::take_fetched(std::uint64_t token, subscription& s, std::uint32_t count) {
   topic_fetch result;
   result.missed = std::exchange(s.missed, 0);
-  std::size_t bytes = 0;
-  while (!s.events.empty() && result.events.size() < count && bytes < topic_answer_bytes_max) {
-    bytes += s.events.front().body.size();
-    s.bytes -= s.events.front().body.size();
-    result.events.push_back(std::move(s.events.front()));
-    s.events.pop_front();
+  for (const auto& [place, range] : std::exchange(s.dropped, {}))
+    result.events.push_back(
+        delivery_of_notice(place.first, {{}, topic_gap{place.first, range, gap_reason::too_slow}, true}, false));
+  for (std::size_t bytes = 0; !s.events.empty() && count > 0 && bytes < topic_answer_bytes_max; s.events.pop_front()) {
+    auto& item = s.events.front();
+    if (item.notice && item.notice->is_missed) result.missed += events_in(item.notice->gap->lost);
+    if (!item.notice || item.notice->gap) --count;
+    bytes += item.body.size();
+    s.bytes -= item.body.size();
+    result.events.push_back(std::move(item));
   }
   s.fetched_ms = now();
+  if (!result.events.empty()) { // there is room again
+    readable_.insert(token);
+    archives_->continue_replay_later(token);
+    finish_burst();
+  }
   return result;
 }
 

@@ -337,7 +337,7 @@ std::uint64_t turn_shell::push(const std::vector<topic_delivery>& events) {
   const step machine{*this};
   std::uint64_t missed = 0;
   for (const auto& e : events)
-    missed += machine->push({e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms});
+    missed += machine->push({e.topic, e.publisher, e.body, e.is_causal, e.epoch, e.seq, e.published_ms, e.is_kept});
   return missed;
 }
 

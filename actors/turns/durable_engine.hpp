@@ -125,8 +125,7 @@ public:
   virtual expected<bool> subscribe(const identity& topic, time_ms since_ms) = 0;
   virtual expected<unit> unsubscribe(const identity& topic) = 0;
 
-  /// Queues the events that the engine has not committed yet. Returns how many are missing before them, or find no
-  /// room.
+  /// Queues the events that the engine has not committed yet. Returns how many of them find no room.
   virtual std::uint64_t push(const std::vector<topic_delivery>& events) = 0;
 
   /// Calls `action`, from any thread, when nothing that is queued now waits for its turn any more.

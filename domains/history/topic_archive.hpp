@@ -16,8 +16,7 @@ namespace hanse {
 inline constexpr std::size_t archive_segment_max = 700 * 1024; ///< bytes: one parcel of the largest size, and its frame
 inline constexpr std::size_t archive_segments_max = 2048;      ///< per topic and node; the oldest are dropped
 inline constexpr std::size_t archive_segment_events_max = 1024;
-inline constexpr std::size_t archive_lost_chains_max = 1024;  ///< whose lost end is remembered; the oldest is dropped
-inline constexpr std::uint32_t topic_history_max = 1'000'000; ///< events that a subscriber may ask for
+inline constexpr std::size_t archive_lost_chains_max = 1024; ///< whose lost end is remembered; the oldest is dropped
 
 /// Limits and timers.
 struct topic_archive_config {

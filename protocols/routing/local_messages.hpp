@@ -177,7 +177,7 @@ struct inbound {
   time_ms deadline_ms = 0;    ///< of a request, by this node's clock; 0: its caller has not said
   bool needs_outcome = false; ///< its caller may rely on the three outcomes: it is reliable, or a request to a domain
   bool was_kept = false;      ///< a durable engine has skipped or postponed it, and now reads it from its store
-  outbox_position position = {}; ///< of a reliable message to a program's engine, whose header the router removes
+  outbox_position position = {}; ///< from the header that the router removes for a service or a program's engine
 };
 
 /// The engine has handled (or refused) a reliable delivery.

@@ -41,9 +41,10 @@ impl::chain* impl::find_or_make(const chain_key& key, bool verified) {
        ++it) {
     if (!it->second.verified) continue;
     ++lives;
-    if (!oldest) oldest = &it->second;
+    const auto own = publishers_.find(key.publisher);
+    if (!oldest && (own == publishers_.end() || own->second.key != it->first)) oldest = &it->second;
   }
-  if (lives > config_.chains_per_publisher_max && oldest != &c) evict(*oldest);
+  if (lives > config_.chains_per_publisher_max && oldest && oldest != &c) evict(*oldest);
   return &c;
 }
 
@@ -148,6 +149,7 @@ void impl::accept(topic_event&& e, slot&& where, const identity& from, bool is_r
   auto* c = find_or_make(e.chain, true);
   if (!c || forked_.contains(e.chain.publisher)) return;
   if (e.mode == event_mode::unreliable) return accept_loose(*c, std::move(e), where.id(), out);
+  if (e.seq > c->delivered + 1 && logged(e.chain) >= e.seq - 1) skip_to(*c, e.seq - 1);
   if (e.seq <= c->delivered) {
     if (const auto* s = stored(*c, e.seq); s && s->id() != where.id()) fork(*s, where, e.chain.publisher, out);
     return;
@@ -214,7 +216,7 @@ bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms ar
   bool all = true;
   const auto require = [&](const chain_key& key, std::uint64_t seq) {
     auto* c = find(key);
-    if ((c && c->delivered >= seq) || forked_.contains(key.publisher) || is_over(key)) return;
+    if ((c && c->delivered >= seq) || forked_.contains(key.publisher) || is_over(key) || logged(key) >= seq) return;
     if (c && is_impossible(seq - c->delivered, c->published_ms, arrived_ms)) return; // it is invented
     if (c && key != e.chain && !c->pending.empty() && c->pending.begin()->first <= seq) {
       // Two events wait for each other only if one of them lies. Then either may come first.
@@ -283,12 +285,24 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
     pass_over(dep, out);
     if (auto* other = find(dep.chain); other && other->delivered <= dep.seq) set_head(*other, false);
   }
+  const auto id = where.id();
+  parcel_place place{where.parcel, where.index};
+  advance(c, std::move(where), e.published_ms, now);
+  if (e.mode == event_mode::join) {
+    out.emplace_back(multicast_pass{std::move(e), std::move(place)});
+    return;
+  }
+  ++stats_.delivered;
+  out.emplace_back(multicast_deliver{std::move(e), id, std::move(place)});
+}
+
+// Makes an event the last one of its chain, and stores it for others.
+void impl::advance(chain& c, slot&& where, time_ms published_ms, time_ms now) {
   c.is_passed_over = false;
-  c.delivered = e.seq;
+  c.known = std::max(c.known, ++c.delivered);
   c.tip = where.id();
-  c.known = std::max(c.known, e.seq);
   c.changed_ms = now;
-  c.published_ms = std::min(e.published_ms, now);
+  c.published_ms = std::min(published_ms, now);
   if (c.want_at != 0) {
     c.since = now;
     c.attempts = 0;
@@ -299,17 +313,9 @@ void impl::deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multica
   store_.bytes += where.size();
   store_.order.push_back(&c);
   ++store_.unbroken;
-  const auto id = where.id();
-  parcel_place place{where.parcel, where.index};
   c.stored.push_back(std::move(where));
   news(now);
   trim_store();
-  if (e.mode == event_mode::join) {
-    out.emplace_back(multicast_pass{std::move(e), std::move(place)});
-    return;
-  }
-  ++stats_.delivered;
-  out.emplace_back(multicast_deliver{std::move(e), id, std::move(place)});
 }
 
 void impl::trim_store() {

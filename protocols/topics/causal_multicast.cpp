@@ -213,6 +213,32 @@ std::vector<chain_mark> causal_multicast::marks() const {
   return marks;
 }
 
+std::uint64_t causal_multicast::mark_of(const chain_key& chain) const {
+  const auto* c = impl_->find(chain);
+  return c ? c->delivered : 0;
+}
+
+void causal_multicast::rely_on_log(std::function<std::uint64_t(const chain_key&)> top_of) {
+  impl_->log_top_ = std::move(top_of);
+}
+
+void causal_multicast::follow_log(const logged_events& events, time_ms now, multicast_effects& out) {
+  auto& m = *impl_;
+  const auto& [key, first, last] = events.range;
+  if (events.is_own) {
+    m.stats_.published += events.places.size();
+    out.emplace_back(multicast_broadcast{events.parcel->wire});
+  }
+  auto* c = m.forked_.contains(key.publisher) ? nullptr : m.find_or_make(key, true);
+  if (c && c->delivered < last) {
+    if (const auto before = events.parcel ? first - 1 : last; c->delivered < before) m.skip_to(*c, before);
+    m.stats_.delivered += last - c->delivered;
+    while (c->delivered < last) m.advance(*c, {events.parcel, events.places[c->delivered + 1 - first]}, now, now);
+    m.forget_pending(*c, last);
+  }
+  if (!m.waiting_.empty()) m.drain_all(now, out);
+}
+
 expected<unit> causal_multicast::add_publisher(std::shared_ptr<event_signer> signer, std::uint64_t epoch) {
   const auto publisher = signer->publisher();
   const chain_key key{publisher, std::min(epoch, wire_number_max)};
@@ -247,14 +273,22 @@ void causal_multicast::tick(time_ms now, multicast_effects& out) {
 }
 
 std::vector<multicast_deliver> causal_multicast::history(std::size_t count) const {
+  return impl_->latest(count, false);
+}
+
+std::vector<multicast_deliver> causal_multicast::stored_events() const {
+  return impl_->latest(SIZE_MAX, true);
+}
+
+std::vector<multicast_deliver> causal_multicast::impl::latest(std::size_t count, bool with_joins) const {
   std::vector<multicast_deliver> events;
-  std::map<const impl::chain*, std::size_t> taken; // from the end of each chain's store
-  auto& order = impl_->store_.order;
+  std::map<const chain*, std::size_t> taken; // from the end of each chain's store
+  const auto& order = store_.order;
   for (auto it = order.rbegin(); it != order.rend() && events.size() < count; ++it) {
     const auto& stored = (*it)->stored;
     const auto& where = stored[stored.size() - ++taken[*it]];
     auto event = decode_event(where.parcel->wire.slice(where.parcel->events[where.index]));
-    if (event && event->mode != event_mode::join)
+    if (event && (with_joins || event->mode != event_mode::join))
       events.push_back({*std::move(event), where.id(), {where.parcel, where.index}});
   }
   std::ranges::reverse(events);

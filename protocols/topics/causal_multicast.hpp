@@ -68,10 +68,18 @@ struct multicast_deliver {
   std::uint32_t age = 0; ///< of an event from before the join: 1 for the latest, 2 for the one before it
 };
 
-/// A join event took its place in that order. Subscribers do not get it, but an archive of the topic needs it.
+/// A join event took its place in that order. Subscribers do not get it, but a log of the topic needs it.
 struct multicast_pass {
   topic_event event;
   parcel_place where;
+};
+
+/// Consecutive events that a log of the topic has stored.
+struct logged_events {
+  chain_range range;
+  std::shared_ptr<const event_parcel> parcel = {}; ///< null: the events are passed over
+  std::span<const std::uint32_t> places = {};      ///< of the events in the parcel
+  bool is_own = false;                             ///< they were published here, and are still to be sent
 };
 
 /// Pass this parcel to the dissemination protocol.
@@ -144,6 +152,15 @@ public:
 
   /// How far each chain was delivered; for `resume`.
   std::vector<chain_mark> marks() const;
+  std::uint64_t mark_of(const chain_key& chain) const;
+
+  // --- beside a log ---
+
+  /// Sets how far each chain is in the node's log of the topic. No event waits for one that the log has.
+  void rely_on_log(std::function<std::uint64_t(const chain_key&)> top_of);
+
+  /// Counts events of the log as delivered, without an effect for them. Other nodes can then get them from here.
+  void follow_log(const logged_events& events, time_ms now, multicast_effects& out);
 
   // --- publishing ---
 
@@ -180,6 +197,7 @@ public:
 
   /// The latest delivered events that are still stored, oldest first, at most `count`.
   std::vector<multicast_deliver> history(std::size_t count) const;
+  std::vector<multicast_deliver> stored_events() const; ///< all of them, with the join events
 
   bool joined() const noexcept;
   multicast_stats stats() const;

@@ -15,14 +15,6 @@ inline constexpr std::size_t join_marks_max = 1024;         ///< chains in one a
 inline constexpr std::size_t join_history_max = 1024;       ///< events in one answer to a join
 inline constexpr std::size_t answer_bytes_max = 700 * 1024; ///< bytes of the parcels in one answer
 
-/// Events `first`..`last` of a chain.
-struct chain_range {
-  chain_key chain;
-  std::uint64_t first = 0;
-  std::uint64_t last = 0;
-  friend auto operator<=>(const chain_range&, const chain_range&) = default;
-};
-
 /// How far the sender has delivered these chains.
 struct multicast_digest {
   std::vector<chain_mark> marks; ///< strictly ascending, at most digest_marks_max

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "hanse/crypto/signatures/signature.hpp"
-#include "hanse/protocols/wire/envelope.hpp"
+#include "hanse/protocols/topics/topic_cursor.hpp"
 
 namespace hanse {
 
@@ -23,21 +23,6 @@ enum class event_mode : std::uint8_t {
   causal = 0,     ///< reliable and in causal order
   unreliable = 1, ///< at most once, in no order, never repaired
   join = 2,       ///< causal, but only for the order: takes in more heads than one event holds; not for subscribers
-};
-
-/// The events of one publisher between two restarts are a chain. After a restart, it begins another chain with a higher
-/// epoch, so nothing needs to be durable before an event is sent.
-struct chain_key {
-  identity publisher;
-  std::uint64_t epoch = 0;
-  friend auto operator<=>(const chain_key&, const chain_key&) = default;
-};
-
-/// A position in a chain. It stands for all events up to it.
-struct chain_mark {
-  chain_key chain;
-  std::uint64_t seq = 0;
-  friend auto operator<=>(const chain_mark&, const chain_mark&) = default;
 };
 
 /// An event that another one depends on.

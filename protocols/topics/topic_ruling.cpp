@@ -29,16 +29,7 @@ expected<signed_topic_ruling> decode_topic_ruling(byte_view wire) {
 }
 
 expected<topic_ruling> read_unverified_ruling(byte_view wire) {
-  msgpack_reader outer{wire, advert_size_max};
-  outer.array_exactly(2);
-  msgpack_reader in{outer.blob(advert_size_max)};
-  topic_ruling ruling;
-  ruling_codec.list_fields(ruling, [&in](auto&&... fields) {
-    internal::read_head(in, 2 + sizeof...(fields), ruling_codec.version, ruling_codec.kind);
-    internal::read_values(in, fields...);
-  });
-  HANSE_CHECK(in.finish());
-  return ruling;
+  return ruling_codec.read_unverified(wire);
 }
 
 } // namespace hanse

@@ -83,12 +83,13 @@ void topics::impl::refresh_members(instance& i, time_ms now, topics_effects& out
   i.multicast.peers_changed(nodes, std::move(asked_first), now);
   start_if_ready(i, now);
   perform(i, now, out);
+  review(i, out);
 }
 
 // If we joined before hearing from other members, we would start a group of one.
 void topics::impl::start_if_ready(instance& i, time_ms now) {
   if (i.started) return;
-  if (now < i.start_by && !heard_all(domains_.at(i.domain))) return;
+  if (const auto& d = domains_.at(i.domain); now < i.start_by && (!heard_all(d) || !knows_keepers(d, now))) return;
   i.started = true;
   touched_.insert(i.topic);
   i.multicast.start(join_history_max, now); // all of it, because a later subscriber cannot ask any more
@@ -134,7 +135,8 @@ void topics::impl::deliver(instance& i, multicast_deliver delivery, time_ms now,
   }
   if (!i.led_by_name.empty() && is_uninvited(i, delivery.event.chain.publisher)) {
     leave_out([&i](auto token) { return i.led_by_name.contains(token); });
-    out.emplace_back(topic_gap{i.topic, {delivery.event.chain, delivery.event.seq, delivery.event.seq}});
+    out.emplace_back(
+        topic_gap{i.topic, {delivery.event.chain, delivery.event.seq, delivery.event.seq}, gap_reason::refused});
   }
   if (!to->empty())
     out.emplace_back(topic_deliver{std::move(delivery.event), delivery.id, std::move(to), std::move(delivery.where)});
@@ -162,6 +164,7 @@ void topics::impl::perform(instance& i, time_ms now, topics_effects& out) {
       out.emplace_back(topic_forked{i.topic, fork->publisher, std::move(fork->proof)});
     } else if (std::holds_alternative<multicast_joined>(effect)) {
       out.emplace_back(topic_joined{i.topic});
+      review(i, out);
     } else if (const auto* fault = std::get_if<peer_faulted>(&effect)) {
       out.emplace_back(*fault);
     }
@@ -206,6 +209,7 @@ expected<unit> topics::impl::subscribe(const identity& topic, subscriber_token t
         out.emplace_back(topic_deliver{std::move(event.event), event.id, alone, std::move(event.where)});
   }
   start_if_ready(*i, now);
+  review(*i, out);
   return ok();
 }
 
@@ -229,6 +233,8 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
   const auto rulings_before = impl_->rulings_mark(domain);
   d.view = std::move(view);
   d.rulings.reset(); // they count by the levels of their members
+  d.keepings.reset();
+  if (d.version == 0) d.began_ms = now;
   if (impl_->rulings_mark(domain) != rulings_before) impl_->tell_rulings(d, false, now);
   if (d.version == 0) impl_->roster_changed(domain, now, out);
   impl_->follow_overlay(d, now);
@@ -336,6 +342,11 @@ std::vector<chain_mark> topics::marks(const identity& topic) const {
   return it == impl_->instances_.end() ? std::vector<chain_mark>{} : it->second->multicast.marks();
 }
 
+std::uint64_t topics::mark_of(const identity& topic, const chain_key& chain) const {
+  const auto it = impl_->instances_.find(topic);
+  return it == impl_->instances_.end() ? 0 : it->second->multicast.mark_of(chain);
+}
+
 void topics::tell_archive(const identity& to, const identity& topic, byte_view body, topics_effects& out) const {
   impl::wrap(to, topic, topics_channel::archive, body, out);
 }
@@ -366,9 +377,10 @@ void topics::impl::unsubscribe(const identity& topic, subscriber_token token, ti
   const auto it = instances_.find(topic);
   if (it == instances_.end()) return;
   auto list = *it->second->subscribers;
-  std::erase(list, token);
+  if (std::erase(list, token) == 0) return;
   it->second->led_by_name.erase(token);
   it->second->subscribers = std::make_shared<const std::vector<subscriber_token>>(std::move(list));
+  review(*it->second, out);
   close_if_unused(topic, now, out);
 }
 
@@ -440,16 +452,19 @@ publisher_progress topics::progress_of(const identity& topic, const identity& pu
 
 expected<unit> topics::impl::receive_inner(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out) {
   const auto topic = internal::read_identity(in);
-  const auto channel = internal::read_number<topics_channel>(in, topics_channel::archive);
+  const auto channel = internal::read_number<topics_channel>(in, topics_channel::log);
   const auto body = in.blob(codec_size_max);
   HANSE_CHECK(in.finish());
   const auto it = instances_.find(topic);
   if (it == instances_.end()) return error{errc::not_found, "not in this topic"};
   auto& i = *it->second;
-  if (channel == topics_channel::archive) {
-    if (body.size() > topic_archive_body_max) return errc::too_long;
+  if (channel == topics_channel::archive && body.size() > topic_archive_body_max) return errc::too_long;
+  if (channel == topics_channel::archive || channel == topics_channel::log) {
     if (!domain_with(i.domain, from)) return error{errc::permission_denied, "not a member of the domain"};
-    out.emplace_back(topic_archive_body{topic, from, to_bytes(body)});
+    if (channel == topics_channel::log)
+      out.emplace_back(topic_log_body{topic, from, to_bytes(body)});
+    else
+      out.emplace_back(topic_archive_body{topic, from, to_bytes(body)});
     return ok();
   }
   const auto result = channel == topics_channel::dissemination ? i.spread->receive(from, body, now, i.spread_effects)
@@ -464,12 +479,14 @@ void topics::peer_up(const identity& peer, time_ms now, topics_effects& out) {
     const auto m = d.members.find(peer);
     if (m == d.members.end()) continue;
     m->second.down_ms.reset();
+    if (impl_->keepings_mark(domain)) m->second.acked = 0; // it may lack a statement
     if (m->second.acked != d.version && !m->second.is_distant) impl_->tell_roster(d, m->second, now);
   }
   for (auto& [topic, i] : impl_->instances_) {
     i->spread->peer_up(peer, now, i->spread_effects);
     i->multicast.peer_up(peer, now, i->effects);
     impl_->perform(*i, now, out);
+    impl_->review(*i, out);
   }
 }
 
@@ -479,6 +496,7 @@ void topics::peer_down(const identity& peer, time_ms now, topics_effects& out) {
   for (auto& [topic, i] : impl_->instances_) {
     i->spread->peer_down(peer, now, i->spread_effects);
     impl_->perform(*i, now, out);
+    impl_->review(*i, out);
   }
 }
 
@@ -505,8 +523,10 @@ void topics::tick(time_ms now, topics_effects& out) {
     impl_->start_if_ready(*i, now);
     const auto before = i->spread->neighbours();
     i->spread->tick(now, i->spread_effects);
-    if (const auto after = i->spread->neighbours(); after != before)
+    if (const auto after = i->spread->neighbours(); after != before) {
       i->multicast.peers_changed(impl_->nodes_of(i->domain, topic), after, now);
+      impl_->review(*i, out);
+    }
     i->multicast.tick(now, i->effects);
     impl_->perform(*i, now, out);
   }

@@ -14,6 +14,7 @@
 #include "hanse/protocols/dissemination/rings.hpp"
 #include "hanse/protocols/topics/causal_multicast.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
+#include "hanse/protocols/topics/topic_keeping.hpp"
 #include "hanse/protocols/topics/topic_ruling.hpp"
 
 namespace hanse {
@@ -39,6 +40,7 @@ struct topics_config {
   std::uint32_t roster_wait_ms = 2000;    ///< how long a subscriber waits for the rosters of others before it joins
   std::uint32_t catalogue_ms = 500;       ///< between two requests for the adverts of a domain; doubles after four
   multicast_config multicast;             ///< for every topic
+  std::size_t keepings_max = 65'536;      ///< pairs of a topic and a member that keeps it, or has kept it
 };
 
 /// The levels of members, as their domain has them. A smaller number ranks higher.
@@ -67,8 +69,7 @@ struct topic_deliver {
   parcel_place where = {};
 };
 
-/// A join event took its place in the order of a topic with subscribers here. They do not get it, but an archive needs
-/// it.
+/// A join event took its place in the order of a topic with subscribers here. They do not get it, but a log needs it.
 struct topic_pass {
   topic_event event;
   parcel_place where;
@@ -80,15 +81,25 @@ struct topic_archive_body {
   bytes body;
 };
 
-/// Everything that is published in `topic` from now on is delivered to the subscribers here.
-struct topic_joined {
+/// The same for the topic's log (domains/history/internal/kept_topic.hpp).
+struct topic_log_body {
+  identity topic, from;
+  bytes body;
+};
+
+/// A member has begun, changed or ended its keeping of a topic. Store the bytes for `restore_keeping`.
+struct topic_kept {
+  signed_topic_keeping keeping;
+};
+
+/// The company of a topic that has or had keepers may have changed.
+struct topic_review {
   identity topic;
 };
 
-/// Events were skipped because no node has them any more.
-struct topic_gap {
+/// Everything that is published in `topic` from now on is delivered to the subscribers here.
+struct topic_joined {
   identity topic;
-  chain_range lost;
 };
 
 /// A publisher contradicted itself. None of its events are delivered in `topic` any more.
@@ -109,8 +120,9 @@ struct topic_ruled {
   bytes stored;
 };
 
-using topics_effect = std::variant<peer_message, topic_deliver, topic_joined, topic_gap, topic_forked, topic_known,
-                                   topic_pass, topic_archive_body, peer_faulted, topic_ruled>;
+using topics_effect =
+    std::variant<peer_message, topic_deliver, topic_joined, topic_gap, topic_forked, topic_known, topic_pass,
+                 topic_archive_body, peer_faulted, topic_ruled, topic_log_body, topic_kept, topic_review>;
 using topics_effects = std::vector<topics_effect>;
 
 /// The claim that a topic has to its name and tags.
@@ -133,6 +145,14 @@ struct topic_info {
   dissemination_stats dissemination;
   std::vector<identity> neighbours = {}, eager = {}; ///< of the dissemination protocol here
   topic_standing standing = {};
+};
+
+/// Who uses a topic at this node, and with whom its log is reconciled.
+struct topic_company {
+  std::vector<subscriber_token> subscribers = {};
+  bool has_publishers = false;
+  bool has_joined = false;
+  std::vector<identity> near = {}; ///< the neighbours that have logs, unless their link is down
 };
 
 /// Handles all topics of a node. Not thread-safe. Sans-IO. `now` must not go backwards.
@@ -194,6 +214,7 @@ public:
 
   /// How far each chain of the topic was delivered here; empty if this node does not take part.
   std::vector<chain_mark> marks(const identity& topic) const;
+  std::uint64_t mark_of(const identity& topic, const chain_key& chain) const; ///< 0 if it is unknown
 
   // --- subscribing ---
 
@@ -228,6 +249,41 @@ public:
 
   /// Like causal_multicast::progress_of. Events count as handed over if no other node can take them.
   publisher_progress progress_of(const identity& topic, const identity& publisher) const;
+
+  // --- keepers and logs ---
+
+  /// Tells all members that this node keeps a topic. Without a retention, it ends that. Errors: `not_found`,
+  /// `table_full`.
+  expected<unit> keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
+                      const key_pair& key, time_ms now, topics_effects& out);
+
+  /// Restores what a `topic_kept` had. Errors: those of decode_topic_keeping, `table_full`.
+  expected<unit> restore_keeping(byte_view wire);
+
+  /// Returns the statements that count, also of members that have ended their keeping.
+  std::vector<topic_keeping> keepings(const identity& topic) const;
+
+  /// False while the members that can be reached may still tell this node of keepers.
+  bool knows_keepers(const identity& domain, time_ms now) const;
+
+  topic_company company_of(const identity& topic) const;
+
+  /// Whether a node takes part in the topic with a release that has no logs.
+  bool lacks_logs(const identity& topic, const identity& node) const;
+
+  /// Whether a node's log is believed about publishers that have lost their permission since.
+  bool may_vouch(const identity& topic, const identity& node) const;
+
+  /// Whether a name has led the subscriber to this topic, and the topic's key has brought in the publisher afterwards.
+  bool is_uninvited(const identity& topic, subscriber_token token, const identity& publisher) const;
+
+  /// As those of causal_multicast. They do nothing unless this node takes part in the topic.
+  void rely_on_log(const identity& topic, std::function<std::uint64_t(const chain_key&)> top_of);
+  void follow_log(const identity& topic, const logged_events& events, time_ms now, topics_effects& out);
+  std::vector<multicast_deliver> stored_events(const identity& topic) const;
+
+  /// Sends `body` to the topic's log at `to`.
+  void tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const;
 
   // --- network ---
 

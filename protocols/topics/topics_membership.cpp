@@ -4,8 +4,8 @@
 //   roster ack 1      [domain, roster version, catalogue]
 //   adverts 2         [[advert, …]]
 //   catalogue want 3  [domain]
-//   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1) or archives (2)
-// Kinds 5 and 6, and the mark of a roster that belongs to them, are in topics_rulings.cpp.
+//   inner 4           [topic, channel, body]     of dissemination (0), causal multicast (1), archives (2) or logs (3)
+// The other kinds, and the marks of a roster that belong to them, are in topics_rulings.cpp and topics_keepings.cpp.
 // Among its topics, a roster has a `host_mark` for each engine that publishes from the sender in its own name.
 // A catalogue is a hash of all adverts of a domain that the sender knows. Different hashes show that adverts differ.
 #include "hanse/protocols/topics/internal/topics_state.hpp"
@@ -156,7 +156,7 @@ void topics::impl::tell_roster(domain_state& d, internal::roster_entry& m, time_
 }
 
 std::vector<identity> topics::impl::own_topics(const identity& domain) const {
-  std::vector<identity> mine;
+  std::vector<identity> mine{internal::log_mark()};
   std::set<identity> engines;
   for (const auto& [topic, i] : instances_) {
     if (i->domain != domain) continue;
@@ -164,7 +164,6 @@ std::vector<identity> topics::impl::own_topics(const identity& domain) const {
     engines.insert(i->publishers.begin(), i->publishers.end());
   }
   engines.erase(self_);
-  if (engines.empty()) return mine;
   for (const auto& engine : engines)
     if (mine.size() < roster_topics_max) mine.push_back(host_mark(engine));
   std::ranges::sort(mine);
@@ -186,8 +185,8 @@ void topics::impl::send_roster(const identity& domain, domain_state& d, const id
   m.sent_ms = now;
   const auto known = m.version.value_or(0);
   auto listed = own_topics(domain);
-  if (const auto& mark = rulings_mark(domain); mark && listed.size() < roster_topics_max)
-    listed.insert(std::ranges::lower_bound(listed, mark), mark);
+  for (const auto& mark : {rulings_mark(domain), keepings_mark(domain)})
+    if (mark && listed.size() < roster_topics_max) listed.insert(std::ranges::lower_bound(listed, mark), mark);
   out.emplace_back(peer_message{to, internal::encode_array(topics_kind::roster, internal::topics_version, domain,
                                                            d.version, catalogue_of(domain), known, listed)});
 }
@@ -197,6 +196,7 @@ void topics::impl::send_rosters(time_ms now, topics_effects& out) {
     if (d.due > now) continue;
     want_catalogue(domain, d, now, out);
     want_rulings(domain, d, now, out);
+    want_keepings(domain, d, now, out);
     std::vector<identity> silent;
     for (auto& [id, m] : d.members) {
       if (!m.is_away && d.view.overlay.contains(id)) m.heard_ms = now;
@@ -206,7 +206,7 @@ void topics::impl::send_rosters(time_ms now, topics_effects& out) {
       m.send_at = m.is_distant ? UINT64_MAX : now + m.retry_ms;
       m.retry_ms = std::min(std::max(2 * m.retry_ms, config_.roster_retry_ms), config_.roster_retry_max_ms);
     }
-    d.due = UINT64_MAX;
+    d.due = d.has_other_keepings ? d.keepings_at : UINT64_MAX;
     for (const auto& [id, m] : d.members)
       d.due = std::min(
           {d.due, m.send_at, m.catalogue ? d.catalogue_at : UINT64_MAX, m.rulings ? d.rulings_at : UINT64_MAX});
@@ -235,7 +235,10 @@ expected<unit> topics::impl::receive_roster(const identity& from, msgpack_reader
   compare_catalogue(domain, *d, from, catalogue, now, out);
   if (const auto mark = std::ranges::find_if(listed, internal::is_rulings_mark); mark != listed.end())
     compare_rulings(domain, *d, from, listed.extract(mark).value(), now, out);
-  if (known != d->version) { // it is new or has restarted, and needs our roster
+  if (const auto mark = std::ranges::find_if(listed, internal::is_keepings_mark); mark != listed.end())
+    compare_keepings(domain, *d, from, listed.extract(mark).value(), now, out);
+  m.has_sent_roster = true;
+  if (known != d->version || (is_first && keepings_mark(domain))) { // it needs our roster, or its marks
     m.acked = 0;
     tell_roster(*d, m, is_first ? now : std::max(now, m.sent_ms + roster_again_ms));
   }
@@ -394,7 +397,7 @@ expected<unit> topics::receive(const identity& from, byte_view body, time_ms now
   const auto fields = in.array(7);
   const auto kind = in.unsigned_integer();
   if (in.unsigned_integer() != internal::topics_version) in.fail(errc::bad_version);
-  constexpr std::array<std::size_t, 7> field_counts{7, 5, 3, 3, 5, 3, 5};
+  constexpr std::array<std::size_t, 8> field_counts{7, 5, 3, 3, 5, 3, 5, 5};
   if (kind >= field_counts.size()) {
     in.fail(errc::bad_type);
   } else if (fields != field_counts[kind]) {
@@ -416,6 +419,8 @@ expected<unit> topics::receive(const identity& from, byte_view body, time_ms now
     return impl_->receive_rulings_want(from, in, now, out);
   case topics_kind::rulings:
     return impl_->receive_rulings(from, in, now, out);
+  case topics_kind::keepings:
+    return impl_->receive_keepings(from, in, now, out);
   }
   return errc::bad_type;
 }

@@ -213,16 +213,18 @@ std::vector<byte_view> topics::impl::valid_rulings(const identity& domain) const
   return wires;
 }
 
-// The mark looks like the identity of a group. Its first half says what it is, and the second one is a hash.
+identity internal::mark_of_all(std::string_view head, const std::vector<byte_view>& wires) {
+  if (wires.empty()) return {};
+  bytes all;
+  for (const auto wire : wires) append(all, wire);
+  auto mark = blake2b_256(all).bytes;
+  std::ranges::copy(as_byte_view(head), mark.begin());
+  return identity::trusted(identity_kind::composite, mark);
+}
+
 const identity& topics::impl::rulings_mark(const identity& domain) {
   auto& known = domains_.at(domain).rulings;
-  if (known) return *known;
-  bytes all;
-  for (const auto wire : valid_rulings(domain)) append(all, wire);
-  if (all.empty()) return known.emplace();
-  auto mark = blake2b_256(all).bytes;
-  std::ranges::copy(as_byte_view(rulings_mark_head), mark.begin());
-  return known.emplace(identity::trusted(identity_kind::composite, mark));
+  return known ? *known : known.emplace(internal::mark_of_all(rulings_mark_head, valid_rulings(domain)));
 }
 
 bool internal::is_rulings_mark(const identity& listed) {

@@ -22,6 +22,11 @@ expected<std::uint64_t> first_number_of(byte_view row) {
   return number;
 }
 
+std::string cursor_row_of(const identity& topic, const chain_key& chain) {
+  return row_key(row_kind::cursor, as_text(topic.wire())).append(as_text(chain.publisher.wire())) +
+         sortable(chain.epoch);
+}
+
 } // namespace
 
 void turn_input::read_header() {
@@ -132,12 +137,45 @@ expected<bool> turn_inputs::subscribe(const identity& topic, time_ms since_ms) {
     subscriptions_[topic] = {};
     return false;
   }
-  HANSE_TRY(const auto began_ms, first_number_of(stored));
-  auto& s = subscriptions_[topic];
-  s.since_ms = began_ms;
-  s.may_have_gap = true;
-  s.resumed.clear();
+  subscriptions_.try_emplace(topic);
   return true;
+}
+
+expected<topic_place> turn_inputs::place_in(const identity& topic) const {
+  HANSE_TRY(const auto stored, rows_.get(row_key(row_kind::subscription, as_text(topic.wire()))));
+  if (stored.empty()) return errc::not_found;
+  topic_place place{{topic}};
+  msgpack_reader in{stored};
+  const auto numbers = in.array(2);
+  place.cursor.since_ms = in.unsigned_integer();
+  if (numbers == 2) place.began_ms = in.unsigned_integer();
+  HANSE_CHECK(in.finish());
+  const auto prefix = row_key(row_kind::cursor, as_text(topic.wire()));
+  HANSE_TRY(const auto cursors, rows_.scan(prefix));
+  for (const auto& [key, value] : cursors) {
+    const auto chain = std::string_view{key}.substr(prefix.size());
+    HANSE_TRY(const auto publisher, identity::decode_unchecked(as_byte_view(chain.substr(0, identity::size_bytes))));
+    HANSE_TRY(const auto seq, first_number_of(value));
+    place.cursor.pass({publisher, from_sortable(chain.substr(identity::size_bytes))}, seq);
+  }
+  return place;
+}
+
+expected<unit> turn_inputs::set_place(const topic_place& place) {
+  const auto& cursor = place.cursor;
+  rows_.turn[row_key(row_kind::subscription, as_text(cursor.topic.wire()))] =
+      place.began_ms == 0 ? encode_array(cursor.since_ms) : encode_array(cursor.since_ms, place.began_ms);
+  for (const auto& [chain, seq] : cursor.marks) HANSE_CHECK(pass(cursor.topic, {chain, seq}));
+  return ok();
+}
+
+expected<unit> turn_inputs::pass(const identity& topic, const chain_mark& mark) {
+  if (!subscriptions_.contains(topic)) return ok();
+  const auto key = cursor_row_of(topic, mark.chain);
+  HANSE_TRY(const auto stored, rows_.get(key));
+  HANSE_TRY(const auto last, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
+  if (last < mark.seq) rows_.turn[key] = encode_array(mark.seq);
+  return ok();
 }
 
 expected<unit> turn_inputs::unsubscribe(const identity& topic) {
@@ -157,39 +195,31 @@ expected<unit> turn_inputs::unsubscribe(const identity& topic) {
 expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound& pattern) {
   const auto known = subscriptions_.find(event.topic);
   if (known == subscriptions_.end()) return std::uint64_t{0};
-  auto& s = known->second;
   turn_input input{pattern, next_arrival()};
   input.in.message.source = event.publisher;
   input.in.message.destination = event.topic;
   input.in.message.body = event.body;
   input.in.peer = {};
-  std::uint64_t missed = 0;
+  if (event.protocol) input.in.message.protocol = *event.protocol;
   if (event.is_causal) {
-    input.cursor = row_key(row_kind::cursor, as_text(event.topic.wire()));
-    input.cursor.append(as_text(event.publisher.wire())).append(sortable(event.epoch));
-    const auto [last, is_first] = s.queued.try_emplace(input.cursor, 0);
+    input.cursor = cursor_row_of(event.topic, {event.publisher, event.epoch});
+    const auto [last, is_first] = known->second.try_emplace(input.cursor, 0);
     if (is_first) {
       HANSE_TRY(const auto stored, rows_.get(input.cursor));
       if (!stored.empty()) {
         HANSE_TRY(last->second, first_number_of(stored));
       }
     }
-    if (event.seq <= last->second || (last->second == 0 && event.published_ms < s.since_ms)) {
-      s.may_have_gap = false;
-      s.resumed.insert(input.cursor);
-      return missed;
-    }
-    if (s.resumed.insert(input.cursor).second && (last->second != 0 || s.may_have_gap))
-      missed = event.seq - last->second - 1;
+    if (event.seq <= last->second) return std::uint64_t{0};
     last->second = input.seq = event.seq;
     input.name = input.cursor + sortable(event.seq);
     input.made_ms = event.published_ms;
   }
-  if (event_bytes_max_.is_reached_by(event_bytes_)) return missed + 1;
+  if (!event.is_paced && event_bytes_max_.is_reached_by(event_bytes_)) return std::uint64_t{1};
   input.event_bytes = 1024 + event.body.size();
   event_bytes_ += input.event_bytes;
   queue_.push_back(std::move(input));
-  return missed;
+  return std::uint64_t{0};
 }
 
 turn_input turn_inputs::pop() {

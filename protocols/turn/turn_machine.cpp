@@ -624,6 +624,11 @@ expected<unit> turn_machine::unsubscribe(const identity& topic) {
   return inputs_.unsubscribe(topic);
 }
 
+expected<turn_inputs*> turn_machine::inputs() {
+  HANSE_CHECK(check_turn());
+  return &inputs_;
+}
+
 expected<unit> turn_machine::put_child(const identity& child, const child_row& row) {
   HANSE_CHECK(check_turn());
   rows_.turn[child_key(child)] = encode(row);

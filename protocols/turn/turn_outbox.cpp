@@ -419,7 +419,7 @@ void turn_outbox::transmit(std::uint64_t number, outbox_effects& out) {
   limits_.sent_piece_bytes.charge(u.holder.node, u.piece_bytes);
   p.token = number;
   p.message.transport.patient = true;
-  // The next life sends it. But a topic would publish an event again, so a stop waits for its receipt.
+  // The next life sends it. But a topic without a log would publish an event again, so a stop waits for its receipt.
   p.delays_stop = p.message.kind == message_kind::ask && p.message.protocol.name == actors_protocol().name;
   if (!u.is_numbered) return;
   const auto self = l.calls.find(number);

@@ -269,6 +269,7 @@ void router::to_service(const receiver& service, inbound in) {
   const auto call = internal::read_call(in.message.body.view());
   const auto decided = ask_gate_of_services(in, call);
   if (!decided) return reject(in, decided.why);
+  if (call && in.peer == scope_.self) in.position = call->header.position;
   if (!is_for_actors && !remove_header(in, call)) return;
   if (is_for_actors && is_window_barrier(in.message, call))
     return take_barrier({{scope_.self, call->header.target}}, in, call->header);

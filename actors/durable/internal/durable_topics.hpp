@@ -11,14 +11,26 @@ namespace hanse::internal {
 pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
                               const identity& topic, shared_bytes body);
 
-/// Returns the topic_listener_actor of a durable engine. It logs the events that the engine misses under its `name`,
-/// and lets the reader of an archive wait for the engine.
-caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name, const std::function<void(std::uint64_t)>& on_gap = {});
+/// Makes the engine a subscriber in its open turn, and changes `request` so that it continues after the last event that
+/// it has committed. Returns whether it was a subscriber before.
+expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request);
 
-/// If `subscriber` is the engine of the turn, changes `request` so that the engine continues after the last event that
-/// it has committed. Then returns the function by which a later turn ends that.
+/// Returns the topic_listener_actor of a durable engine. It logs the events that the engine misses under its `name`,
+/// and lets a log wait for the engine. `on_dropped` gets the number of events that have found no room. Without
+/// `on_gap`, a gap gets a turn, as a message of `gap_protocol`.
+caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
+                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped = {},
+                                      std::function<void(const topic_delivery&)> on_gap = {});
+
+const protocol_id& gap_protocol();
+
+/// Errors: those of msgpack_reader.
+expected<topic_gap> read_gap(const envelope& message);
+
+/// If `subscriber` is the engine of the turn, prepares `request` for it. `on_gap` then runs in the turn that moves the
+/// engine's cursor past the gap. Returns the function by which a later turn ends the subscription.
 std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& core,
-                                        const caf::strong_actor_ptr& subscriber, subscribe_request& request);
+                                        const caf::strong_actor_ptr& subscriber, subscribe_request& request,
+                                        std::function<void(const topic_notice&)> on_gap);
 
 } // namespace hanse::internal

@@ -50,19 +50,31 @@ struct advert_codec {
     return attach(advert, message_signature{sign_single(key, hash_of(payload_of(advert)))});
   }
 
+  expected<Advert> read_unverified(byte_view wire) const {
+    msgpack_reader outer{wire, size_max};
+    outer.array_exactly(2);
+    return read_payload(outer.blob(size_max));
+  }
+
+  expected<Advert> read_payload(byte_view payload) const {
+    Advert advert{};
+    msgpack_reader values{payload, payload_max};
+    list_fields(advert, [&](auto&&... fields) {
+      read_head(values, 2 + sizeof...(fields), version, kind);
+      read_values(values, fields...);
+    });
+    HANSE_CHECK(values.finish());
+    return advert;
+  }
+
   expected<signed_advert<Advert>> decode(byte_view wire) const {
     msgpack_reader in{wire, size_max};
     byte_view payload, signature_wire;
     read_array(in, field(payload, size_max), field(signature_wire, size_max));
     HANSE_CHECK(in.finish());
     HANSE_TRY(const auto signature, decode_message_signature(signature_wire));
-    signed_advert<Advert> advert{{}, to_bytes(wire)};
-    msgpack_reader values{payload, payload_max};
-    list_fields(advert.value, [&](auto&&... fields) {
-      read_head(values, 2 + sizeof...(fields), version, kind);
-      read_values(values, fields...);
-    });
-    HANSE_CHECK(values.finish());
+    HANSE_TRY(auto value, read_payload(payload));
+    signed_advert<Advert> advert{std::move(value), to_bytes(wire)};
     HANSE_CHECK(check_fields(advert.value));
     HANSE_CHECK(verify(advert.value.*subject, hash_of(payload), signature));
     return advert;

@@ -79,6 +79,7 @@ public:
             time_ms now, multicast_effects& out);
   void take_past(topic_event& e);
   void note_confirmed(const std::vector<chain_mark>& marks);
+  std::vector<multicast_deliver> latest(std::size_t count, bool with_joins) const;
 
   // causal_delivery.cpp
   payload_verdict offer(const identity& from, const shared_bytes& wire, bool is_repair, time_ms now,
@@ -90,6 +91,8 @@ public:
   std::size_t weight_of(const slot& s) const;
   void hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now);
   void deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multicast_effects& out);
+  void advance(chain& c, slot&& where, time_ms published_ms, time_ms now);
+  std::uint64_t logged(const chain_key& key) const { return log_top_ ? log_top_(key) : 0; }
   bool deps_satisfied(const topic_event& e, const identity& from, time_ms arrived_ms, time_ms now);
   bool is_awaited(const identity& stranger, time_ms now);
   void pass_over(const event_dep& dep, multicast_effects& out);
@@ -151,6 +154,7 @@ public:
   random_source& random_;
   multicast_config config_;
   std::function<bool(const identity&)> authorised_;
+  std::function<std::uint64_t(const chain_key&)> log_top_;
   multicast_stats stats_;
 
   std::map<chain_key, chain> chains_;

@@ -16,9 +16,11 @@ enum class topics_kind : std::uint8_t {
   catalogue_want = 3,
   inner = 4,
   rulings_want = 5,
-  rulings = 6
+  rulings = 6,
+  keepings = 7
 };
-enum class topics_channel : std::uint8_t { dissemination = 0, multicast = 1, archive = 2 };
+enum class topics_channel : std::uint8_t { dissemination = 0, multicast = 1, archive = 2, log = 3 };
+enum class keepings_purpose : std::uint8_t { news = 0, question = 1, answer = 2 };
 inline constexpr std::uint8_t topics_version = 1;
 
 /// Which events a new subscriber gets of those that were published before its node has joined.
@@ -74,6 +76,10 @@ struct roster_entry {
   identity rulings;                ///< the mark of its rulings, while we ask for them
   std::uint32_t rulings_tries = 0;
   time_ms rulings_answer_at = 0; ///< the earliest time at which it gets our rulings again
+  identity keepings;             ///< the mark of its statements about keepers, while we ask for them
+  std::uint32_t keepings_tries = 0;
+  time_ms keepings_answer_at = 0;
+  bool has_sent_roster = false; ///< itself, so with its marks
   // delivery of our roster to it
   std::uint64_t sent = 0;
   std::uint64_t acked = 0;
@@ -93,9 +99,13 @@ struct roster_domain {
   identity catalogue_asked;                 ///< the member that got the last one
   std::uint32_t catalogue_tries = 0;
   std::map<identity, time_ms> catalogue_sent; ///< when our adverts were last sent to each member
-  std::optional<identity> rulings; ///< the mark of ours, which is none without any; empty: it has to be computed again
-  time_ms rulings_at = 0;          ///< earliest time for the next request for rulings
-  identity rulings_asked;          ///< the member that got the last one
+  std::optional<identity> rulings;  ///< the mark of ours, which is none without any; empty: it has to be computed again
+  time_ms rulings_at = 0;           ///< earliest time for the next request for rulings
+  identity rulings_asked;           ///< the member that got the last one
+  std::optional<identity> keepings; ///< like `rulings`
+  time_ms keepings_at = 0;
+  bool has_other_keepings = false; ///< a member may have statements that we lack
+  time_ms began_ms = 0;
 };
 
 struct kept_ruling {
@@ -105,6 +115,14 @@ struct kept_ruling {
 
 /// Whether an entry of a roster stands for the sender's rulings.
 bool is_rulings_mark(const identity& listed);
+bool is_keepings_mark(const identity& listed); ///< likewise
+
+/// Returns an entry of a roster that looks like the identity of a group. Its first half is `head`, and the second one
+/// is a hash of `wires`. Returns none without any.
+identity mark_of_all(std::string_view head, const std::vector<byte_view>& wires);
+
+/// The entry of a roster whose sender has a log of each kept topic in which it takes part.
+const identity& log_mark();
 
 struct tag_subscription {
   identity domain;
@@ -122,7 +140,7 @@ public:
   impl(const identity& self, event_verifier& verifier, random_source& random, dissemination_registry registry,
        const topics_config& config)
       : self_(self), verifier_(verifier), random_(random), registry_(std::move(registry)), config_(config),
-        told_(config.adverts_max) {}
+        told_(config.adverts_max), keeping_shares_(config.keepings_max) {}
 
   using instance = internal::topic_instance;
   using domain_state = internal::roster_domain;
@@ -187,6 +205,21 @@ public:
   expected<unit> receive_rulings_want(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
   expected<unit> receive_rulings(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
 
+  // topics_keepings.cpp
+  bool is_valid(const topic_keeping& keeping) const;
+  bool is_news(const topic_keeping& keeping) const;
+  bool knows_keepers(const domain_state& d, time_ms now) const;
+  void review(const instance& i, topics_effects& out) const;
+  bool store_keeping(signed_topic_keeping keeping);
+  std::vector<byte_view> valid_keepings(const identity& domain) const;
+  const identity& keepings_mark(const identity& domain);
+  static void send_keepings(const identity& to, const identity& domain, internal::keepings_purpose purpose,
+                            const std::vector<byte_view>& wires, topics_effects& out);
+  void compare_keepings(const identity& domain, domain_state& d, const identity& from, const identity& theirs,
+                        time_ms now, topics_effects& out);
+  void want_keepings(const identity& domain, domain_state& d, time_ms now, topics_effects& out);
+  expected<unit> receive_keepings(const identity& from, msgpack_reader& in, time_ms now, topics_effects& out);
+
   identity self_;
   event_verifier& verifier_;
   random_source& random_;
@@ -196,6 +229,9 @@ public:
   std::map<identity, signed_topic_advert> adverts_;
   quota<> told_; ///< places in adverts_, charged to the member that told of them first
   std::map<std::pair<identity, identity>, internal::kept_ruling> rulings_; ///< by domain and topic of an advert
+  /// By domain and topic, and then by member.
+  std::map<std::pair<identity, identity>, std::map<identity, signed_topic_keeping>> keepings_;
+  quota<> keeping_shares_;
   std::map<identity, std::unique_ptr<instance>> instances_;
   std::set<identity> touched_;                    ///< instances that had input since the last flush
   std::set<std::pair<time_ms, identity>> timers_; ///< of the instances, as of the last flush

@@ -2,6 +2,7 @@
 // It also counts the turns that did not commit, so that one input cannot end the engine, or its process, for ever.
 #pragma once
 
+#include "hanse/protocols/topics/topic_cursor.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
@@ -18,6 +19,14 @@ struct turn_event {
   bool is_causal = false; ///< it has the position below in its publisher's chain
   std::uint64_t epoch = 0, seq = 0;
   time_ms published_ms = 0;
+  bool is_paced = false;                 ///< its source waits for the engine, so it is never dropped
+  const protocol_id* protocol = nullptr; ///< of its message, if that is not the engine's own
+};
+
+/// How far an engine has committed the events of a topic.
+struct topic_place {
+  topic_cursor cursor;
+  time_ms began_ms = 0; ///< of the subscription, until the topic has said where that begins
 };
 
 struct turn_input {
@@ -83,6 +92,13 @@ public:
   expected<unit> unsubscribe(const identity& topic);
   expected<std::uint64_t> add(const turn_event& event, const inbound& pattern);
 
+  /// Error: `not_found` if the engine is no subscriber.
+  expected<topic_place> place_in(const identity& topic) const;
+
+  /// These move the engine's cursor forward, in the open turn.
+  expected<unit> set_place(const topic_place& place);
+  expected<unit> pass(const identity& topic, const chain_mark& mark);
+
   turn_input* front() noexcept { return queue_.empty() ? nullptr : &queue_.front(); }
   turn_input pop();
   void put_back(turn_input input);
@@ -99,13 +115,6 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
-  struct subscription {
-    time_ms since_ms = 0;      ///< events of unknown chains that were published before are left out
-    bool may_have_gap = false; ///< it is resumed, and the topic's history has not reached back to what it has seen
-    std::map<std::string, std::uint64_t> queued = {}; ///< the last event of each chain, by its cursor
-    std::set<std::string> resumed = {};               ///< the chains of which an event has come since `subscribe`
-  };
-
   turn_rows& rows_;
   const time_ms started_ms_;
   const limit event_bytes_max_;
@@ -116,7 +125,8 @@ private:
   bool has_skipped_ = true;                         ///< there may be such rows
   std::size_t queued_timers_ = 0, counted_ = 0, event_bytes_ = 0;
   std::map<std::string, std::uint32_t> tries_;
-  std::map<identity, subscription> subscriptions_;
+  /// The last queued event of each chain, by topic and by the row of its cursor.
+  std::map<identity, std::map<std::string, std::uint64_t>> subscriptions_;
 };
 
 } // namespace hanse::internal

@@ -91,6 +91,7 @@ public:
   expected<unit> cancel_timer(std::string_view name);
   expected<bool> subscribe(const identity& topic, time_ms since_ms);
   expected<unit> unsubscribe(const identity& topic);
+  expected<turn_inputs*> inputs(); ///< for the engine's places in topics
   expected<unit> put_child(const identity& child, const child_row& row);
   expected<std::optional<child_row>> child(const identity& child) const;
   expected<turn_objects*> objects();

@@ -33,7 +33,7 @@ enum class row_kind : char {
   tail = 'p',         ///< number, offset -> more of the body of a large message
   conversation = 'q', ///< see object_rows.hpp
   outcome = 'r',      ///< likewise
-  subscription = 's', ///< topic -> when it began
+  subscription = 's', ///< topic -> the date of its cursor, and topic_place::began_ms if there is one
   timer = 't',        ///< name -> time, body
   forgotten = 'u',    ///< node -> the highest number in the marks of its senders that were erased to make room
   value = 'v',

@@ -1,0 +1,447 @@
+#include "hanse/actors/topics/topic_logs.hpp"
+
+#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
+#include "hanse/domains/history/event_content.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+using internal::kept_topic;
+using internal::live_origin;
+
+// --- the disk ---
+
+internal::log_disk topic_shell::logs::disk() const {
+  return [durable = shell_.core_->durable](byte_view from, byte_view to, std::size_t limit,
+                                           bool with_values) -> expected<internal::log_writes> {
+    HANSE_TRY(const auto weak, durable->disk());
+    const auto store = weak.lock();
+    if (!store) return error{errc::cancelled, "the node has stopped"};
+    HANSE_TRY(auto records, with_values ? store->scan(internal::topic_log_table, from, to, limit)
+                                        : store->scan_keys(internal::topic_log_table, from, to, limit));
+    internal::log_writes rows;
+    rows.reserve(records.size());
+    for (auto& r : records) rows.push_back({std::move(r.key), std::move(r.value)});
+    return rows;
+  };
+}
+
+/// If the write fails, the store stops the node.
+void topic_shell::logs::write(internal::log_writes writes, std::function<void()> then) {
+  std::vector<record> records;
+  records.reserve(writes.size());
+  for (auto& [key, value] : writes)
+    records.push_back({std::string{internal::topic_log_table}, std::move(key), std::move(value).value_or(bytes{})});
+  const auto& core = *shell_.core_;
+  core.durable->write(core, std::move(records),
+                      [self = caf::strong_actor_ptr{shell_.self_->ctrl()}, then = std::move(then)](const error& why) {
+                        if (why.code == errc::none) internal::run_in(self, then);
+                      });
+}
+
+void topic_shell::logs::restore(const std::vector<record>& wishes) {
+  for (const auto& r : wishes) {
+    topic_retention retention;
+    msgpack_reader in{r.value};
+    internal::read_array(in, retention.age_ms, retention.size_bytes);
+    if (const auto topic = identity::decode(r.key)) // release 0.5 has stored no retention
+      wishes_[*topic] = in.finish() ? retention : topic_retention{};
+  }
+  if (!shell_.core_->durable->has_disk()) return;
+  const auto labels = internal::read_labels(disk());
+  if (!labels) {
+    const auto& services = *shell_.core_->services;
+    services.log(log_level::error, "not_restored", {{"reason", to_string(labels.error())}});
+    if (services.on_fatal) services.on_fatal(labels.error());
+    return;
+  }
+  for (const auto& label : *labels)
+    if (label.kind == internal::log_kind::ended)
+      sweep(label.number);
+    else
+      closed_[label.topic].push_back(label);
+}
+
+void topic_shell::logs::erase(internal::log_label label) {
+  label.kind = internal::log_kind::ended;
+  write({internal::write_of(label)}, [this, number = label.number] { sweep(number); });
+}
+
+void topic_shell::logs::sweep(std::uint64_t number) {
+  auto writes = internal::erase_more(disk(), number);
+  if (!writes) return shell_.refuse("topic_log_not_erased", {}, writes.error());
+  if (!writes->empty()) write(*std::move(writes), [this, number] { sweep(number); });
+}
+
+// --- keeping ---
+
+expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention) {
+  if (wanted) HANSE_CHECK(shell_.available(topic));
+  const auto is_valid = [](std::uint64_t bound) { return bound != 0 && bound <= topic_retention::unlimited; };
+  if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
+    return error{errc::bad_value, "a retention is at least 1, and at most topic_retention::unlimited"};
+  std::optional<topic_retention> before;
+  if (const auto wish = wishes_.extract(topic)) {
+    before = wish.mapped();
+    shell_.write(topic_kept_table, to_bytes(topic.wire()), {});
+  }
+  std::optional<topic_retention> stated;
+  for (const auto& k : shell_.machine().keepings(topic))
+    if (k.by == shell_.core_->services->self && k.keeps) before = stated = k.retention;
+  const auto after = wanted ? std::optional{retention.value_or(before.value_or(topic_retention{}))} : std::nullopt;
+  const auto* advert = shell_.machine().find(topic);
+  if (!advert || !shell_.in_.contains(advert->value.domain)) {
+    const auto wish = after.value_or(topic_retention{0, 0});
+    wishes_[topic] = wish;
+    shell_.write(topic_kept_table, to_bytes(topic.wire()), internal::encode_array(wish.age_ms, wish.size_bytes));
+    return ok();
+  }
+  if (after == stated) return ok();
+  topics_effects out;
+  HANSE_CHECK(
+      shell_.machine().keep(topic, after, shell_.core_->durable->has_disk(), *shell_.core_->key, shell_.now(), out));
+  shell_.perform(std::move(out));
+  return review(topic);
+}
+
+/// A retention of 0 wishes to end the keeping.
+void topic_shell::logs::fulfil_wish(const identity& topic) {
+  const auto wish = wishes_.find(topic);
+  if (wish == wishes_.end()) return;
+  const auto retention = wish->second;
+  const bool is_wanted = retention.age_ms != 0 && !shell_.machine().is_removed(topic);
+  wishes_.erase(wish);
+  const bool has_own = retention != topic_retention{};
+  if (const auto done = keep(topic, is_wanted, is_wanted && has_own ? std::optional{retention} : std::nullopt); !done)
+    return shell_.core_->services->log(log_level::error, "topic_not_kept",
+                                       {{"topic", to_short_string(topic)}, {"reason", to_string(done.error())}});
+  shell_.write(topic_kept_table, to_bytes(topic.wire()), {});
+}
+
+// --- which logs are open ---
+
+void topic_shell::logs::review_later(const identity& topic) {
+  unreviewed_.insert(topic);
+  shell_.finish_burst();
+}
+
+void topic_shell::logs::review_domain_later(const identity& domain) {
+  const auto review_those = [&](const auto& by_topic) {
+    for (const auto& entry : by_topic)
+      if (const auto* advert = shell_.machine().find(entry.first); advert && advert->value.domain == domain)
+        review_later(entry.first);
+  };
+  review_those(open_);
+  review_those(wishes_);
+  review_those(closed_);
+  for (const auto& topic : shell_.machine().topics_of(domain))
+    if (!open_.contains(topic) && !shell_.machine().keepings(topic).empty()) review_later(topic);
+}
+
+expected<unit> topic_shell::logs::review(const identity& topic) {
+  auto& machine = shell_.machine();
+  const auto* advert = machine.find(topic);
+  const auto domain = advert ? advert->value.domain : identity{};
+  if (shell_.in_.contains(domain)) fulfil_wish(topic);
+  unreviewed_.erase(topic);
+  internal::log_company company;
+  for (const auto& k : machine.keepings(topic)) {
+    if (k.keeps && k.by == shell_.core_->services->self) company.retention = k.retention;
+    if (k.keeps && k.by != shell_.core_->services->self) company.keepers[k.by] = k.has_disk;
+  }
+  auto users = machine.company_of(topic);
+  std::erase(users.subscribers, topic_log_token);
+  const bool is_kept = (company.retention || !company.keepers.empty()) && !machine.is_removed(topic);
+  const bool is_used = company.retention || users.has_publishers || !users.subscribers.empty();
+  const bool opens = !open_.contains(topic);
+  if (opens) {
+    erase_if_ended(topic);
+    const bool is_due = closed_.contains(topic) && !looked_at_.contains(topic);
+    if (!is_kept || (!is_used && !is_due)) return ok();
+    HANSE_CHECK(open(topic, domain));
+    company.near = machine.company_of(topic).near;
+  } else {
+    company.near = std::move(users.near);
+  }
+  auto& log = open_.at(topic);
+  touched_.insert(topic);
+  log.is_kept = is_kept && log.machine->log().label().domain == domain;
+  log.is_used = is_used;
+  if (!log.is_kept) return ok();
+  company.has_joined = users.has_joined;
+  log.machine->set_company(std::move(company), shell_.now());
+  machine.rely_on_log(topic, [this, topic](const chain_key& chain) {
+    const auto* kept = find(topic);
+    return kept ? kept->log().stored_top(chain) : 0;
+  });
+  seat_readers(topic, log, users.subscribers, opens && users.has_joined);
+  return ok();
+}
+
+expected<unit> topic_shell::logs::open(const identity& topic, const identity& domain) {
+  auto& machine = shell_.machine();
+  auto& services = *shell_.core_->services;
+  const auto earlier = machine.stored_events(topic);
+  topics_effects out;
+  const auto joined =
+      machine.subscribe(topic, topic_log_token, earlier.empty() ? join_history_max : 0, shell_.now(), out);
+  if (!joined && joined.code() != errc::already_exists) return joined;
+  internal::log_host host{
+      topic,
+      domain,
+      disk(),
+      shell_.core_->durable->has_disk(),
+      services.capacity(),
+      shell_.machine_->verifier,
+      services.random(),
+      [this] { return shell_.next_epoch(); },
+      [&machine, topic](const identity& publisher) { return machine.may_publish(topic, publisher); },
+      [&machine, topic](const identity& node) { return machine.may_vouch(topic, node); },
+      [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); }};
+  const auto labels = std::move(closed_[topic]);
+  closed_.erase(topic);
+  looked_at_.insert(topic);
+  open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now())});
+  shell_.archives_->import(topic);
+  for (const auto& d : earlier) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
+  shell_.perform(std::move(out));
+  return ok();
+}
+
+/// `was_live`: the multicast has served the subscribers so far, with their history.
+void topic_shell::logs::seat_readers(const identity& topic, open_log& log, const std::vector<subscriber_token>& tokens,
+                                     bool was_live) {
+  for (const auto token : log.machine->subscribers())
+    if (!std::ranges::binary_search(tokens, token)) {
+      log.machine->unsubscribe(token);
+      if (const auto s = shell_.subscriptions_.find(token); s != shell_.subscriptions_.end())
+        shell_.stream_of(s->second, topic).is_logged = false;
+    }
+  for (const auto token : tokens) {
+    const auto found = shell_.subscriptions_.find(token);
+    if (found == shell_.subscriptions_.end()) continue;
+    auto& s = found->second;
+    auto& stream = shell_.stream_of(s, topic);
+    if (stream.is_logged) continue;
+    shell_.archives_->end_replay(token);
+    stream.is_logged = true;
+    if (!stream.has_start && (was_live || !stream.cursor.marks.empty())) {
+      stream.has_start = true;
+      if (s.request.history < topic_history_max) stream.cursor.since_ms = s.began_ms;
+    }
+    if (stream.has_start)
+      log.machine->subscribe(token, stream.cursor);
+    else
+      log.machine->subscribe(token, s.request.history, s.began_ms, shell_.now());
+  }
+}
+
+void topic_shell::logs::close(const identity& topic) {
+  const auto log = std::move(open_.extract(topic).mapped());
+  timers_.erase({log.due_ms, topic});
+  closed_[topic] = log.machine->labels();
+  if (!log.is_kept) looked_at_.erase(topic);
+  return_to_multicast(topic, log.machine->log());
+  shell_.run([&](auto& out) { shell_.machine().unsubscribe(topic, topic_log_token, shell_.now(), out); });
+  review_later(topic);
+}
+
+/// Subscribers that are behind get what the multicast still has. The rest is a gap.
+void topic_shell::logs::return_to_multicast(const identity& topic, const internal::topic_log& log) {
+  const bool is_live = !shell_.machine().is_removed(topic) && shell_.machine().company_of(topic).has_joined;
+  const auto stored = is_live ? shell_.machine().stored_events(topic) : std::vector<multicast_deliver>{};
+  for (auto& [token, s] : shell_.subscriptions_) {
+    const auto found = s.streams.find(topic);
+    if (found == s.streams.end() || !std::exchange(found->second.is_logged, false)) continue;
+    auto& stream = found->second;
+    if (!stream.has_start) continue;
+    stream = {.cursor = stream.cursor, .has_start = true, .is_resumed = true};
+    if (!is_live) continue;
+    auto tops = log.tops().marks;
+    const auto to = std::make_shared<const std::vector<subscriber_token>>(1, token);
+    for (const auto& d : stored) {
+      tops.erase(d.event.chain);
+      topic_deliver again{d.event, d.id, to, d.where};
+      if (!stream.cursor.covers(d.event.chain, d.event.seq, d.event.published_ms)) shell_.deliver(again);
+    }
+    for (const auto& [chain, top] : tops)
+      if (const auto mark = stream.cursor.mark_of(chain); mark < top && (mark != 0 || stream.cursor.since_ms == 0))
+        shell_.tell_gap(token, s, {topic, {chain, mark + 1, top}, gap_reason::not_kept});
+  }
+}
+
+/// Erases the log of a topic that was removed, or whose keepers have all ended. Events that no keeper has got stay for
+/// a week, because the statement of a new keeper may be on its way.
+void topic_shell::logs::erase_if_ended(const identity& topic) {
+  const auto* advert = shell_.machine().find(topic);
+  if (!advert || !shell_.in_.contains(advert->value.domain)) return;
+  const bool is_removed = shell_.machine().is_removed(topic);
+  if (is_removed) shell_.archives_->forget(topic);
+  const auto labels = closed_.find(topic);
+  if (labels == closed_.end()) return;
+  if (!is_removed && labels->second.front().domain == advert->value.domain) {
+    const auto keepings = shell_.machine().keepings(topic);
+    if (keepings.empty() || std::ranges::any_of(keepings, &topic_keeping::keeps)) return;
+    const auto ended_ms = std::ranges::max_element(keepings, {}, &topic_keeping::at_ms)->at_ms;
+    internal::topic_log log{disk(), labels->second.front()};
+    if (shell_.now() < ended_ms + internal::tail_age_ms && log.load() && log.unsafe_own_events() != 0) return;
+  }
+  for (const auto& label : labels->second) erase(label);
+  closed_.erase(labels);
+}
+
+// --- inputs ---
+
+const kept_topic* topic_shell::logs::find(const identity& topic) const {
+  const auto log = open_.find(topic);
+  return log == open_.end() ? nullptr : log->second.machine.get();
+}
+
+kept_topic* topic_shell::logs::touch(const identity& topic) {
+  const auto log = open_.find(topic);
+  if (log == open_.end()) return nullptr;
+  end_run(topic, log->second);
+  touched_.insert(topic);
+  shell_.finish_burst();
+  return log->second.machine.get();
+}
+
+expected<kept_topic*> topic_shell::logs::touch_reviewed(const identity& topic) {
+  if (unreviewed_.contains(topic)) HANSE_CHECK(review(topic));
+  return touch(topic);
+}
+
+live_origin topic_shell::logs::origin_of(const topic_deliver& d) const {
+  const auto& topic = d.event.topic;
+  const auto hosts = shell_.machine().hosts_of(topic, d.event.chain.publisher);
+  if (d.to == of_earlier_) return live_origin::earlier;
+  const auto lacks_logs = [&](const identity& node) { return shell_.machine().lacks_logs(topic, node); };
+  return !hosts.empty() && std::ranges::all_of(hosts, lacks_logs) ? live_origin::unlogged : live_origin::logged;
+}
+
+bool topic_shell::logs::fetches_body(const topic_deliver& d) const {
+  return open_.contains(d.event.topic) && d.where.parcel && origin_of(d) == live_origin::logged;
+}
+
+void topic_shell::logs::offer(const topic_deliver& d) {
+  const auto& e = d.event;
+  auto& log = open_.at(e.topic);
+  if (is_event_content(e.body.view())) return touch(e.topic)->look(shell_.now());
+  if (log.run && log.run->parcel == d.where.parcel && log.run->range.chain == e.chain &&
+      log.run->range.last + 1 == e.seq) {
+    log.run->range.last = e.seq;
+  } else {
+    touch(e.topic);
+    log.run = {{e.chain, e.seq, e.seq}, d.where.parcel, origin_of(d)};
+  }
+  if (e.body.size() > event_body_max)
+    end_run(e.topic, log, {e.body, shell_.settings_[log.machine->log().label().domain].secret});
+}
+
+void topic_shell::logs::pass(topic_pass join) {
+  if (!open_.contains(join.event.topic)) return;
+  topic_deliver d{
+      std::move(join.event), {}, std::make_shared<const std::vector<subscriber_token>>(*of_earlier_), join.where};
+  shell_.deliver(d);
+}
+
+void topic_shell::logs::end_run(const identity& topic, open_log& log, internal::large_body large) {
+  const auto run = std::exchange(log.run, std::nullopt);
+  if (!run || run->range.last <= log.machine->log().tops().mark_of(run->range.chain)) return;
+  const auto entry = internal::open_entry(topic, run->range, run->parcel, std::move(large));
+  const auto checked = entry ? internal::verify_large_body(**entry) : entry.error();
+  if (!checked) return shell_.refuse("event_refused", run->range.chain.publisher, checked.error());
+  log.machine->offer(*entry, run->origin, shell_.now());
+}
+
+void topic_shell::logs::receive(const topic_log_body& body) {
+  auto* log = touch(body.topic);
+  if (const auto done = log ? log->receive(body.from, body.body, shell_.now()) : ok(); !done)
+    shell_.refuse("topic_body_refused", body.from, done.error());
+}
+
+// --- effects ---
+
+void topic_shell::logs::flush() {
+  for (const auto& topic : std::exchange(unreviewed_, {}))
+    if (const auto done = review(topic); !done)
+      shell_.core_->services->log(log_level::error, "topic_log_failed",
+                                  {{"topic", to_short_string(topic)}, {"reason", to_string(done.error())}});
+  for (auto t = timers_.begin(); t != timers_.end() && t->first <= shell_.now(); ++t) touched_.insert(t->second);
+  for (const auto& topic : std::exchange(touched_, {})) {
+    const auto found = open_.find(topic);
+    if (found == open_.end()) continue;
+    auto& log = found->second;
+    perform(topic, log);
+    const auto& rows = log.machine->log();
+    const bool is_needed = log.is_used || rows.unsafe_own_events() != 0 || rows.next_trim_ms() <= shell_.now();
+    if ((!log.is_kept || !is_needed) && log.machine->is_idle() && !log.run) close(topic);
+  }
+}
+
+void topic_shell::logs::perform(const identity& topic, open_log& log) {
+  auto& machine = shell_.machine();
+  auto& services = *shell_.core_->services;
+  const auto now = shell_.now();
+  end_run(topic, log);
+  auto effects = log.machine->take_effects(now);
+  timers_.erase({log.due_ms, topic});
+  log.due_ms = log.machine->next_timer();
+  if (log.due_ms != UINT64_MAX) timers_.emplace(log.due_ms, topic);
+  if (effects.commit)
+    write(*std::move(effects.commit), [this, topic, ended = effects.ended_log] {
+      touch(topic)->committed(shell_.now());
+      if (ended) sweep(ended->number);
+    });
+  topics_effects out;
+  // Nodes of 0.5 learn from the multicast's join which old events they need not wait for.
+  if (log.machine->is_current() && !std::exchange(log.has_told_heads, true))
+    for (const auto& [chain, seq] : log.machine->log().heads())
+      machine.follow_log(topic, {{chain, seq, seq}}, now, out);
+  for (const auto& [entry, is_own] : effects.stored) {
+    const bool is_live = is_own || (!entry->gap && entry->events.back().published_ms + internal::tail_age_ms > now);
+    machine.follow_log(topic, {entry->range, is_live ? entry->parcel : nullptr, entry->places, is_own}, now, out);
+  }
+  if (!effects.stored.empty()) machine.flush(now, out);
+  for (const auto& m : effects.messages) machine.tell_log(m.to, topic, m.body, out);
+  for (auto& fault : effects.faults) out.emplace_back(std::move(fault));
+  for (const auto& [event, why] : effects.warnings)
+    services.log(log_level::warning, event, {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
+  if (effects.wakes)
+    for (const auto token : log.machine->subscribers()) shell_.readable_.insert(token);
+  shell_.perform(std::move(out));
+  for (const auto& [done, outcome] : effects.outcomes) done(outcome);
+}
+
+bool topic_shell::logs::hand_over() {
+  bool waits = false;
+  for (const auto& [topic, log] : open_) waits |= touch(topic)->hand_over(shell_.now());
+  return waits;
+}
+
+bool topic_shell::logs::are_committed() const {
+  return std::ranges::all_of(open_, [](const auto& log) { return log.second.machine->is_idle(); });
+}
+
+void topic_shell::logs::describe(const identity& topic, topic_report& report) const {
+  report.kept = wishes_.contains(topic) && wishes_.at(topic).age_ms != 0;
+  for (const auto& k : shell_.machine_->node.keepings(topic)) {
+    if (k.keeps) report.keepers.push_back(k);
+    report.kept |= k.keeps && k.by == shell_.core_->services->self;
+  }
+  const auto* kept = find(topic);
+  if (!kept) return;
+  const auto& log = kept->log();
+  if (report.kept)
+    report.archive = {log.totals().events - std::min(log.totals().events, log.uncommitted_events()),
+                      log.totals().size_bytes, static_cast<std::size_t>(log.totals().entries),
+                      static_cast<std::size_t>(log.uncommitted_events()), log.totals().lost};
+  report.unconfirmed_events = log.unsafe_own_events();
+  report.awaited_keepers = kept->awaited_keepers();
+  if (kept->failure().code != errc::none) report.why = kept->failure();
+}
+
+} // namespace hanse

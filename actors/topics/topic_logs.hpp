@@ -1,0 +1,92 @@
+// The logs of the kept topics in which this node takes part (domains/history/internal/kept_topic.hpp). It opens, closes
+// and erases them, and connects them to the store, the multicast and the subscribers.
+#pragma once
+
+#include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/domains/history/internal/kept_topic.hpp"
+
+namespace hanse {
+
+class topic_shell::logs {
+public:
+  explicit logs(topic_shell& shell) : shell_(shell) {}
+
+  /// Reads which logs the disk has. `wishes`: the records of topic_kept_table.
+  void restore(const std::vector<record>& wishes);
+
+  /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
+  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);
+
+  /// Lets the next `flush` look whether a topic needs a log, and who reads it.
+  void review_later(const identity& topic);
+  void review_domain_later(const identity& domain);
+
+  /// Returns the open log of a topic, or null.
+  const internal::kept_topic* find(const identity& topic) const;
+
+  /// The same, for an input. `flush` performs its effects.
+  internal::kept_topic* touch(const identity& topic);
+
+  /// The same, but first opens the log if that is due.
+  expected<internal::kept_topic*> touch_reviewed(const identity& topic);
+
+  /// Whether the body of a large event comes from its publisher's log, and not from the blocks.
+  bool fetches_body(const topic_deliver& d) const;
+
+  /// Takes an event that the multicast has delivered.
+  void offer(const topic_deliver& d);
+  void pass(topic_pass join);
+  void receive(const topic_log_body& body);
+
+  void flush();
+  time_ms next_timer() const { return timers_.empty() ? UINT64_MAX : timers_.begin()->first; }
+
+  /// For a node that stops. Returns whether it should wait for a keeper.
+  bool hand_over();
+  bool are_committed() const;
+
+  void describe(const identity& topic, topic_report& report) const;
+
+private:
+  /// Consecutive events of one parcel.
+  struct live_run {
+    chain_range range;
+    std::shared_ptr<const event_parcel> parcel;
+    internal::live_origin origin = internal::live_origin::logged;
+  };
+  struct open_log {
+    std::unique_ptr<internal::kept_topic> machine;
+    std::optional<live_run> run = {};
+    time_ms due_ms = UINT64_MAX;
+    bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
+    bool has_told_heads = false;         ///< to the multicast
+  };
+
+  internal::log_disk disk() const;
+  void write(internal::log_writes writes, std::function<void()> then);
+  void fulfil_wish(const identity& topic);
+  expected<unit> review(const identity& topic);
+  expected<unit> open(const identity& topic, const identity& domain);
+  void seat_readers(const identity& topic, open_log& log, const std::vector<subscriber_token>& tokens, bool was_live);
+  void close(const identity& topic);
+  void return_to_multicast(const identity& topic, const internal::topic_log& log);
+  void erase_if_ended(const identity& topic);
+  void erase(internal::log_label label);
+  void sweep(std::uint64_t number);
+  internal::live_origin origin_of(const topic_deliver& d) const;
+  void end_run(const identity& topic, open_log& log, internal::large_body large = {});
+  void perform(const identity& topic, open_log& log);
+
+  topic_shell& shell_;
+  std::map<identity, open_log> open_;
+  std::map<identity, std::vector<internal::log_label>> closed_;
+  std::map<identity, topic_retention> wishes_; ///< to keep topics whose domain is not known yet
+  std::set<identity> unreviewed_, touched_;
+  std::set<identity> looked_at_; ///< a log opens once after a start, because it may hold events for a keeper
+  std::set<std::pair<time_ms, identity>> timers_;
+  /// The receivers of the events that the multicast had before their log was opened.
+  const std::shared_ptr<const std::vector<subscriber_token>> of_earlier_ =
+      std::make_shared<const std::vector<subscriber_token>>(1, topic_log_token);
+};
+
+} // namespace hanse

@@ -1,0 +1,136 @@
+// A kept topic at one node. Start here. Sans-IO.
+//
+// Every node that takes part has a log (topic_log.hpp). A keeper's log is whole. Any other one is a tail, which has the
+// latest events and all that no keeper has yet. A log takes an event only after all that it depends on, so a node that
+// hands over its own events can also hand over their past.
+//
+// Events reach a log in three ways: its node publishes them (log_publishing.hpp), the multicast brings them, or the log
+// fetches them from another one (log_fetch.hpp). It asks each new neighbour, and then one of them now and then.
+// Subscribers only read logs (log_readers.hpp).
+#pragma once
+
+#include "hanse/domains/history/internal/log_publishing.hpp"
+#include "hanse/domains/history/internal/log_readers.hpp"
+
+namespace hanse::internal {
+
+inline constexpr time_ms tail_age_ms = 7ULL * 24 * 3'600'000; ///< then a tail drops what a keeper has
+
+/// Where the multicast has an event from.
+enum class live_origin : std::uint8_t {
+  logged,   ///< its publisher has a log, from which its past can be fetched
+  unlogged, ///< from a node of 0.5
+  earlier,  ///< from before this node knew that the topic is kept
+};
+
+/// Not thread-safe. After its inputs, and when `next_timer` is due, call `take_effects`.
+class kept_topic {
+public:
+  /// `labels`: of the logs that the disk has for the topic.
+  kept_topic(log_host host, const std::vector<log_label>& labels, time_ms now);
+  kept_topic(const kept_topic&) = delete;
+  kept_topic& operator=(const kept_topic&) = delete;
+
+  void set_company(log_company company, time_ms now);
+
+  /// Takes an entry that the multicast has delivered.
+  void offer(entry_ptr entry, live_origin origin, time_ms now);
+
+  /// Asks another log soon, because this one may lack something.
+  void look(time_ms now);
+
+  /// While an archive of an earlier release is imported, nothing else enters the log, and nobody reads it.
+  void set_importing(bool is_importing) { is_importing_ = is_importing; }
+  void import(const entry_ptr& entry, time_ms now) { survives(log_->append(entry, now)); }
+
+  /// Errors: those of log_publishing::add, and of the disk.
+  expected<unit> publish(const std::shared_ptr<event_signer>& signer, log_publication& p);
+
+  /// Handles a body from a member's log. Errors: those of decode_log_message.
+  expected<unit> receive(const identity& from, byte_view body, time_ms now);
+
+  // --- as those of log_readers ---
+
+  void subscribe(std::uint64_t token, topic_cursor from) { readers_.open(token, std::move(from)); }
+  void subscribe(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now);
+  void unsubscribe(std::uint64_t token) { readers_.close(token); }
+  std::vector<std::uint64_t> subscribers() const { return readers_.tokens(); }
+  log_batch read(std::uint64_t token, std::size_t bytes_max, time_ms now);
+
+  void committed(time_ms now);
+  log_effects take_effects(time_ms now);
+  time_ms next_timer() const;
+
+  /// For a node that stops: asks a keeper how far it is. Returns whether one that is near lacks events of this node.
+  bool hand_over(time_ms now);
+
+  /// Whether nothing waits for the disk or for a confirmation.
+  bool is_idle() const;
+
+  bool is_current() const noexcept { return readers_.is_current(); }
+  const topic_log& log() const noexcept { return *log_; }
+  std::vector<log_label> labels() const;
+  const error& failure() const noexcept { return failure_; }
+  std::vector<identity> awaited_keepers() const;
+
+private:
+  struct early_entry {
+    entry_ptr entry;
+    live_origin origin = live_origin::logged;
+    time_ms came_ms = 0;
+  };
+  struct served {
+    time_ms since_ms = 0;
+    std::size_t size_bytes = 0;
+  };
+
+  // kept_topic.cpp
+  bool survives(const expected<unit>& done);
+  bool is_paused() const noexcept { return is_importing_ || is_swapping_; }
+  bool is_full() const;
+  bool has_room() const;
+  bool place(const early_entry& e, time_ms now);
+  void append_gap(const entry_ptr& gap, time_ms now);
+  void place_early(time_ms now);
+  void follow_role();
+  void grow(time_ms now);
+  void submit(time_ms now);
+
+  // log_exchange.cpp
+  void poll_soon(time_ms delay_ms, time_ms now);
+  time_ms busy_pause_ms() const;
+  void reconcile(time_ms now);
+  void note_ahead(const identity& node, const chain_mark& mark, time_ms now);
+  bool counts_as_keeper(const identity& node, log_medium medium) const;
+  void skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now);
+  void take(const identity& from, log_answer answer, time_ms now);
+  void take(const identity& from, log_ask ask, time_ms now);
+  void take(const identity& from, const log_start_ask& ask, time_ms now);
+  void take(const identity& from, log_start_answer answer, time_ms) { readers_.take(from, std::move(answer)); }
+  void take(const identity& from, const log_news& news, time_ms now) { note_ahead(from, news.mark, now); }
+  void answer(const identity& to, const log_ask& ask, time_ms now);
+  served* allowance_of(const identity& node, time_ms now);
+
+  log_context context_;
+  std::unique_ptr<topic_log> log_, growing_;
+  log_publishing publishing_{context_};
+  log_readers readers_{context_};
+  log_fetch fetch_{context_, 0};
+  error failure_;
+  bool is_importing_ = false, is_swapping_ = false, is_committing_ = false;
+
+  std::deque<early_entry> early_; ///< in the order of their arrival
+  std::size_t early_bytes_ = 0;
+  time_ms early_ms_ = UINT64_MAX; ///< when they are tried again
+
+  time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0;
+  bool may_skip_ = true;
+  std::map<identity, std::vector<chain_mark>> ahead_;   ///< what other logs have said that they have
+  time_ms ahead_ms_ = UINT64_MAX;                       ///< when they are asked, unless the multicast has brought it
+  std::optional<std::pair<identity, chain_mark>> news_; ///< the last event that was fetched, and from whom
+  time_ms news_ms_ = 0;
+  std::map<identity, log_ask> deferred_; ///< are answered after the next commit
+  std::map<identity, served> served_;    ///< in this second
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,61 @@
+// What the parts of a kept_topic share: what their host provides, and what they ask of it.
+#pragma once
+
+#include "hanse/domains/history/internal/log_message.hpp"
+#include "hanse/protocols/dissemination/dissemination.hpp"
+#include "hanse/protocols/wire/capacity.hpp"
+
+namespace hanse::internal {
+
+/// What does not change while a log is open.
+struct log_host {
+  identity topic, domain;
+  log_disk disk;
+  bool has_disk = false; ///< otherwise `disk` is in memory
+  const capacity& limits;
+  event_verifier& verifier;
+  random_source& random;
+  std::function<std::uint64_t()> next_number; ///< for epochs and logs; it rises across restarts
+  std::function<bool(const identity& publisher)> may_publish;
+  std::function<bool(const identity& node)> may_vouch;      ///< see topics::may_vouch
+  std::function<std::uint64_t(const chain_key&)> live_mark; ///< how far the multicast has delivered a chain
+};
+
+/// Who else has logs of the topic, and what this node is.
+struct log_company {
+  std::map<identity, bool> keepers = {}; ///< the other ones; true: it has a disk, so readers wait for it
+  std::vector<identity> near = {};
+  std::optional<topic_retention> retention = {}; ///< set if this node keeps the topic
+  bool has_joined = false;                       ///< the multicast
+};
+
+using publication_done = std::function<void(const expected<unit>&)>;
+
+struct log_effects {
+  std::optional<log_writes> commit; ///< call `committed` when it is durable
+  std::vector<peer_message> messages;
+  std::vector<topic_log::appended> stored; ///< for the multicast, in order
+  std::vector<std::pair<publication_done, expected<unit>>> outcomes;
+  std::vector<peer_faulted> faults;
+  std::vector<std::pair<std::string_view, error>> warnings;
+  std::optional<log_label> ended_log; ///< the commit ends it; erase it then
+  bool wakes = false;                 ///< subscribers may be able to read on
+};
+
+struct log_context {
+  log_host host;
+  log_company company = {};
+  log_effects out = {};
+  std::uint64_t last_ticket = 0;
+
+  void send(const identity& to, const log_message& message) { out.messages.push_back({to, encode(message)}); }
+
+  /// Returns a few nodes to ask. Neighbours come first, and among them keepers, so that a large domain needs no further
+  /// links.
+  std::vector<identity> partners(std::size_t count);
+
+  /// Returns any other keeper, a neighbour if possible, or none.
+  identity any_keeper();
+};
+
+} // namespace hanse::internal

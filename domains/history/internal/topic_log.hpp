@@ -1,0 +1,203 @@
+// The log of one topic on a node's disk: each publisher's chains, and a causal order of all their entries. Its memory
+// grows with the number of chains, and not with that of events. kept_topic.hpp fills it. Layout:
+// docs/reference/topics.md.
+#pragma once
+
+#include "hanse/domains/history/internal/log_entry.hpp"
+#include "hanse/protocols/wire/durable.hpp"
+
+#include <set>
+
+namespace hanse::internal {
+
+inline constexpr std::string_view topic_log_table = "topic-log";
+inline constexpr std::size_t log_chains_max = 2 * cursor_chains_max; ///< if no publisher has chains to forget
+
+using log_writes = std::vector<key_value_write>;
+
+/// Returns at most `limit` committed rows with `from` <= key < `to`. Without `with_values`, values may be missing.
+using log_disk = std::function<expected<log_writes>(byte_view from, byte_view to, std::size_t limit, bool with_values)>;
+
+/// The numbers are stored.
+enum class log_kind : std::uint8_t {
+  tail = 0,    ///< has the latest events, and those that no keeper has yet
+  whole = 1,   ///< of a keeper
+  growing = 2, ///< will be whole, and then replaces the tail
+  ended = 3,   ///< is being erased
+};
+
+/// Names a log on the disk.
+struct log_label {
+  std::uint64_t number = 0;
+  identity topic, domain;
+  log_kind kind = log_kind::tail;
+};
+
+expected<std::vector<log_label>> read_labels(const log_disk& disk);
+key_value_write write_of(const log_label& label);
+
+/// Returns the next writes that erase an ended log, or none if it is gone.
+expected<log_writes> erase_more(const log_disk& disk, std::uint64_t number);
+
+/// Why a log cannot give a reader the next events of a chain.
+struct log_obstacle {
+  chain_range range;
+  std::optional<gap_reason> gap = {}; ///< none: it has them, but they depend on events behind another obstacle
+  time_ms stored_ms = 0;              ///< see log_entry::gap_ms
+};
+
+/// The next entries for a reader, in causal order. If there are none, `obstacles` says what else there is.
+struct log_page {
+  std::vector<packed_entry> entries;
+  std::vector<log_obstacle> obstacles; ///< ascending
+};
+
+struct log_totals {
+  std::uint64_t events = 0, size_bytes = 0, entries = 0;
+  std::uint64_t lost = 0; ///< events in the gaps that were appended since the start
+};
+
+/// Not thread-safe. Readers see an entry once it is committed. Errors are those of the disk.
+class topic_log {
+public:
+  topic_log(log_disk disk, const log_label& label) : disk_(std::move(disk)), label_(label), tops_{label.topic} {}
+
+  expected<unit> load();
+
+  const log_label& label() const noexcept { return label_; }
+  void set_kind(log_kind kind);
+
+  // --- appending ---
+
+  /// The last entry of each chain, committed or not.
+  const topic_cursor& tops() const noexcept { return tops_; }
+  std::uint64_t stored_top(const chain_key& chain) const; ///< the last committed one
+
+  /// Whether the entry continues its chain, and the log has all that it depends on.
+  bool fits(const log_entry& entry) const;
+
+  /// Appends what the log lacks of an entry. A hole before it becomes a gap. Error: `table_full`.
+  expected<unit> append(const entry_ptr& entry, time_ms now, bool is_own = false);
+
+  /// Makes the entry a head, although the log has skipped it.
+  void note_seen(const log_entry& entry);
+
+  /// The events on which no other one depends.
+  std::vector<chain_mark> heads() const;
+
+  /// The number of the last message of each durable engine that was published (call_header.hpp).
+  const std::map<identity, std::uint64_t>& senders() const noexcept { return senders_; }
+  void note_sender(const identity& engine, std::uint64_t number);
+
+  // --- what keepers have ---
+
+  void note_safe(const chain_key& chain, std::uint64_t seq);
+  std::uint64_t safe_top(const chain_key& chain) const;
+
+  /// Chains with events that no keeper is known to have, those of this node first.
+  std::vector<chain_key> unsafe_chains(std::size_t count_max) const;
+  std::uint64_t unsafe_own_events() const;
+
+  /// Returns the ranges beyond `from` that keepers have, if they hold more than `events_min` events.
+  std::vector<log_obstacle> skippable(const topic_cursor& from, std::uint64_t events_min) const;
+
+  // --- retention ---
+
+  /// Drops some of what exceeds the retention. A tail drops only what a keeper has.
+  expected<unit> trim(const topic_retention& retention, time_ms now);
+  time_ms next_trim_ms() const noexcept { return trim_ms_; }
+  void trim_soon() noexcept { trim_ms_ = 0; }
+
+  // --- reading ---
+
+  /// Returns at least one entry if there is one, and more up to `bytes_max`. A large body comes alone.
+  expected<log_page> read(const topic_cursor& from, std::size_t bytes_max) const;
+
+  /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
+  expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now) const;
+
+  bool has_gaps() const;
+  const log_totals& totals() const noexcept { return totals_; }
+  std::uint64_t bytes_of(const identity& publisher) const;
+
+  // --- commits ---
+
+  struct appended {
+    entry_ptr entry;
+    bool is_own = false;
+  };
+
+  /// Adds the changes to `writes`. Call `committed` before the next call.
+  void take_writes(log_writes& writes);
+  std::vector<appended> committed();
+  std::size_t uncommitted_bytes() const noexcept { return uncommitted_bytes_; }
+  std::uint64_t uncommitted_events() const noexcept { return end_ - committed_end_; }
+  bool is_committed() const noexcept { return next_.empty() && committing_.empty(); }
+
+  void audit() const; ///< see crypto/internal/assertions.hpp
+
+private:
+  /// What the key of an entry's row says. So finding entries reads no events.
+  struct entry_key {
+    std::uint64_t last = 0;
+    std::uint64_t position = 0; ///< of its last event among all events of the log
+    time_ms stored_ms = 0;
+    std::uint64_t size = 0; ///< 0: a gap
+  };
+
+  /// The log has entries for the events after `floor`.
+  struct chain {
+    std::uint64_t floor = 0;
+    gap_reason floor_reason = gap_reason::lost;
+    time_ms floor_ms = 0;
+    entry_key top;
+    std::uint64_t safe = 0;
+    std::uint64_t head = 0; ///< 0: other chains depend on all of this one
+    log_totals totals;
+    bool is_own = false;
+    std::uint64_t stored = 0;                    ///< the last committed event
+    mutable std::optional<entry_key> first = {}; ///< of its first entry, once that was read
+  };
+
+  struct stored_entry {
+    packed_entry packed;
+    std::optional<gap_reason> gap;
+    std::vector<chain_mark> needs;
+  };
+
+  bytes key_of(char kind, byte_view rest = {}) const;
+  bytes key_of(char kind, const chain_key& key) const;
+  bytes key_of(const chain_key& key, const entry_key& entry) const;
+  expected<unit> load_row(const key_value_write& row);
+  void put(const chain_key& key, chain& c, const log_entry& entry, time_ms now);
+  void count(const chain_key& key, chain& c, std::uint64_t events, std::uint64_t size, std::int64_t sign);
+
+  expected<std::vector<entry_key>> keys_from(const chain_key& key, std::uint64_t seq, std::size_t limit) const;
+  expected<entry_key> first_of(const chain_key& key, const chain& c) const;
+  expected<stored_entry> read_entry(const chain_key& key, const entry_key& entry) const;
+  using key_test = std::function<bool(const entry_key&)>;
+  expected<std::pair<std::uint64_t, entry_key>> find_first(const chain_key& key, const chain& c,
+                                                           const key_test& test) const;
+
+  expected<bool> may_drop(const chain_key& key, const chain& c) const;
+  void drop_first(const chain_key& key, chain& c);
+  expected<bool> forget_a_chain();
+
+  log_disk disk_;
+  log_label label_;
+  std::map<chain_key, chain> chains_;
+  topic_cursor tops_;
+  std::set<chain_key> heads_, unsafe_;
+  std::map<identity, std::uint64_t> publisher_bytes_, senders_;
+  log_totals totals_;
+  std::uint64_t end_ = 0; ///< the position of the last event
+  time_ms trim_ms_ = 0;
+
+  log_writes writes_;
+  std::set<chain_key> changed_;
+  std::vector<appended> next_, committing_;
+  std::uint64_t committing_end_ = 0, committed_end_ = 0;
+  std::size_t uncommitted_bytes_ = 0;
+};
+
+} // namespace hanse::internal

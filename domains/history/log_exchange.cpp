@@ -1,0 +1,233 @@
+// How the log of a kept topic is reconciled with others: whom it asks and when, and what it answers.
+#include "hanse/domains/history/internal/kept_topic.hpp"
+
+#include "hanse/protocols/topics/multicast_control.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr time_ms poll_pause_min_ms = 1000, poll_pause_max_ms = 320'000; ///< it doubles while nothing happens
+constexpr time_ms live_lead_ms = 200; ///< how long the multicast may take to bring what another log has
+constexpr time_ms receipt_pause_ms = 2;
+constexpr std::size_t ahead_marks_max = 16;
+constexpr std::size_t first_partners_max = 3;
+constexpr std::size_t deferred_asks_max = 64;
+constexpr std::size_t served_bytes_per_second = 64 << 20; ///< to each member
+
+} // namespace
+
+// --- whom to ask ---
+
+/// A keeper asks all new neighbours, because any of them may hold events for it. A tail asks a few, and only keepers
+/// while one is near.
+void kept_topic::set_company(log_company company, time_ms now) {
+  const auto before = std::exchange(context_.company, std::move(company));
+  const auto& c = context_.company;
+  const auto is_keeper = [&c](const identity& node) { return c.keepers.contains(node); };
+  const bool has_near_keeper = std::ranges::any_of(c.near, is_keeper);
+  std::vector<identity> met;
+  for (const auto& node : c.near) {
+    const bool is_new = std::ranges::find(before.near, node) == before.near.end() ||
+                        is_keeper(node) != before.keepers.contains(node) || (c.retention && !before.retention);
+    if (is_new && (c.retention || (met.size() < first_partners_max && (is_keeper(node) || !has_near_keeper))))
+      met.push_back(node);
+  }
+  for (const auto& node : met) fetch_.wake(node, now);
+  if (!met.empty()) may_skip_ = true;
+  if (!met.empty() || c.keepers != before.keepers) readers_.wake(met, now);
+  if (c.retention != before.retention) log_->trim_soon();
+  if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
+}
+
+/// A question names all chains, so with many chains it is asked more rarely.
+time_ms kept_topic::busy_pause_ms() const {
+  return std::max<time_ms>(poll_pause_min_ms, 2 * log_->tops().marks.size());
+}
+
+void kept_topic::poll_soon(time_ms delay_ms, time_ms now) {
+  poll_pause_ms_ = 0;
+  poll_ms_ = std::min(poll_ms_, now + delay_ms);
+}
+
+void kept_topic::look(time_ms now) {
+  poll_soon(live_lead_ms, now);
+}
+
+void kept_topic::note_ahead(const identity& node, const chain_mark& mark, time_ms now) {
+  if (mark.seq <= log_->tops().mark_of(mark.chain)) return;
+  if (auto& marks = ahead_[node]; marks.size() < ahead_marks_max) marks.push_back(mark);
+  ahead_ms_ = std::min(ahead_ms_, now + live_lead_ms);
+}
+
+bool kept_topic::hand_over(time_ms now) {
+  const auto keeper = context_.any_keeper();
+  if (log_->unsafe_own_events() == 0 || std::ranges::find(context_.company.near, keeper) == context_.company.near.end())
+    return false;
+  fetch_.add(keeper, now);
+  return true;
+}
+
+void kept_topic::reconcile(time_ms now) {
+  const auto& company = context_.company;
+  if (now >= poll_ms_) {
+    for (const auto& node : context_.partners(1)) fetch_.add(node, now);
+    const bool is_crowded = log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
+    if (company.has_joined && (log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty())))
+      fetch_.add(context_.any_keeper(), now);
+    may_skip_ = true;
+    poll_pause_ms_ = std::clamp(2 * poll_pause_ms_, busy_pause_ms(), poll_pause_max_ms);
+    poll_ms_ = (now + poll_pause_ms_ + 999) / 1000 * 1000; // the polls of many topics share a signature
+  }
+  if (now >= ahead_ms_) {
+    const auto is_lacked = [this](const chain_mark& m) { return m.seq > log_->tops().mark_of(m.chain); };
+    for (const auto& [node, marks] : std::exchange(ahead_, {}))
+      if (std::ranges::any_of(marks, is_lacked)) fetch_.add(node, now);
+    ahead_ms_ = UINT64_MAX;
+  }
+  for (const auto& node : readers_.take_leaders()) fetch_.add(node, now);
+  if (publishing_.awaits_receipts(*log_) && now >= receipt_ms_) {
+    if (!fetch_.is_busy(now))
+      for (const auto& node : context_.partners(1)) fetch_.add(node, now);
+    receipt_ms_ = now + live_lead_ms / 4;
+  }
+  if (news_ && now >= news_ms_ && !is_committing_) {
+    for (const auto& node : company.near)
+      if (node != news_->first) context_.send(node, log_news{news_->second});
+    news_.reset();
+    news_ms_ = now + live_lead_ms;
+  }
+  if (!has_room()) return;
+  for (const auto& gap : fetch_.gaps(log_->tops(), {}, now)) append_gap(gap, now);
+  if (const auto next = fetch_.next(now)) {
+    auto ask = fetch_.ask(next->second, log_->tops());
+    if (is_full()) ask.page_bytes = 0;
+    ask.may_skip = may_skip_ && !company.retention;
+    ask.receipts =
+        publishing_.awaits_receipts(*log_) ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
+    ask.receipts.resize(std::min(ask.receipts.size(), log_receipts_max));
+    context_.send(next->first, ask);
+  }
+  if (company.has_joined && !readers_.is_current() && !fetch_.is_busy(now)) readers_.set_current();
+}
+
+std::vector<identity> kept_topic::awaited_keepers() const {
+  const auto silent = fetch_.silent_keepers();
+  std::set<identity> keepers{silent.begin(), silent.end()};
+  readers_.add_silent_keepers(keepers);
+  return {keepers.begin(), keepers.end()};
+}
+
+// --- answers ---
+
+expected<unit> kept_topic::receive(const identity& from, byte_view body, time_ms now) {
+  HANSE_TRY(auto message, decode_log_message(body));
+  if (failure_.code == errc::none && !is_importing_)
+    std::visit([&](auto& m) { this->take(from, std::move(m), now); }, message);
+  return ok();
+}
+
+/// A keeper without a disk counts only if no keeper has one.
+bool kept_topic::counts_as_keeper(const identity& node, log_medium medium) const {
+  const auto& keepers = context_.company.keepers;
+  const auto has_disk = [](const auto& keeper) { return keeper.second; };
+  return medium == log_medium::keeper && keepers.contains(node) &&
+         (keepers.at(node) || std::ranges::none_of(keepers, has_disk));
+}
+
+/// Leaves out what keepers have, instead of fetching it. The multicast's join has heard several members, so one of
+/// them cannot make this node skip events that are still to come.
+void kept_topic::skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now) {
+  fetch_.forget(from);
+  if (ranges.empty()) return;
+  fetch_.add(from, context_.company.has_joined ? now : now + live_lead_ms);
+  if (!context_.company.has_joined || !std::exchange(may_skip_, false) || context_.company.retention) return;
+  for (const auto& o : ranges) {
+    const auto& chain = o.range.chain;
+    const auto live = context_.host.live_mark(chain), top = log_->tops().mark_of(chain);
+    const auto last = live > top ? std::min(live, o.range.last) : o.range.last;
+    if (last <= top || publishing_.is_open(chain)) continue;
+    append_gap(gap_entry({chain, top + 1, last}, gap_reason::lost, o.stored_ms), now);
+    log_->note_safe(chain, last);
+  }
+}
+
+void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
+  if (answer.ticket.reader != 0) return readers_.take(from, std::move(answer), now);
+  if (!fetch_.expects(from, answer.ticket)) return;
+  const bool is_keeper = counts_as_keeper(from, answer.medium);
+  for (const auto& mark : answer.receipts) {
+    if (is_keeper || answer.medium == log_medium::disk) publishing_.note_receipt(mark);
+    if (is_keeper) log_->note_safe(mark.chain, mark.seq);
+  }
+  if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
+  if (answer.is_skip) return skip(from, answer.page.obstacles, now);
+  if (is_paused()) return fetch_.wake(from, now);
+  for (const auto& entry : fetch_.take(from, std::move(answer), log_->tops(), true, now)) {
+    if (!survives(log_->append(entry, now))) return fetch_.forget(from);
+    if (is_keeper) log_->note_safe(entry->range.chain, entry->range.last);
+    news_ = {from, {entry->range.chain, entry->range.last}};
+  }
+}
+
+// --- questions ---
+
+/// Returns null if the node has had its share of this second.
+kept_topic::served* kept_topic::allowance_of(const identity& node, time_ms now) {
+  if (!served_.contains(node)) std::erase_if(served_, [now](const auto& s) { return now >= s.second.since_ms + 1000; });
+  auto& s = served_[node];
+  if (now >= s.since_ms + 1000) s = {now, 0};
+  s.size_bytes += 4096 + 64 * log_->tops().marks.size();
+  return s.size_bytes <= served_bytes_per_second ? &s : nullptr;
+}
+
+/// A question for receipts waits for the commit that is under way, which probably has the asker's events.
+void kept_topic::take(const identity& from, log_ask ask, time_ms now) {
+  if (ask.ticket.reader == 0)
+    for (const auto& [chain, seq] : ask.from.marks) note_ahead(from, {chain, seq}, now);
+  if (!ask.receipts.empty() && !log_->is_committed() && deferred_.size() < deferred_asks_max)
+    deferred_.insert_or_assign(from, std::move(ask));
+  else
+    answer(from, ask, now);
+}
+
+void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
+  auto* allowance = allowance_of(to, now);
+  if (!allowance) return;
+  log_answer a{ask.ticket};
+  a.medium = log_->label().kind == log_kind::whole ? log_medium::keeper
+             : context_.host.has_disk              ? log_medium::disk
+                                                   : log_medium::memory;
+  for (const auto& chain : ask.receipts) a.receipts.push_back({chain, log_->stored_top(chain)});
+  const auto few = std::min(join_history_max, context_.host.limits.kept_events.size());
+  if (ask.may_skip) a.page.obstacles = log_->skippable(ask.from, few);
+  a.is_skip = ask.page_bytes == 0 || !a.page.obstacles.empty();
+  if (!a.is_skip) {
+    auto page = log_->read(ask.from, ask.page_bytes);
+    if (!page) return static_cast<void>(survives(page.error()));
+    a.page = *std::move(page);
+  }
+  a.page.obstacles.resize(std::min(a.page.obstacles.size(), log_obstacles_max));
+  for (auto& entry : a.page.entries) {
+    auto& body = entry.large.content;
+    allowance->size_bytes += entry.parcel.size() + body.size();
+    if (entry.parcel.size() + body.size() <= log_answer_bytes_max) continue;
+    a.body_size = static_cast<std::uint32_t>(body.size());
+    a.body_offset = ask.body_offset < body.size() ? ask.body_offset : 0;
+    const auto rest = body.view().subspan(a.body_offset);
+    body = body.slice(rest.first(std::min(rest.size(), log_answer_bytes_max - entry.parcel.size())));
+  }
+  context_.send(to, a);
+}
+
+void kept_topic::take(const identity& from, const log_start_ask& ask, time_ms now) {
+  if (!allowance_of(from, now)) return;
+  const auto at_ms = std::min(ask.began_ms, now - std::min(now, ask.waited_ms));
+  auto start = readers_.is_current() ? readers_.start_of(ask.history, at_ms, now) : std::optional<topic_cursor>{};
+  if (!start) return static_cast<void>(survives(start.error()));
+  context_.send(from, log_start_answer{ask.ticket, start->has_value(), start->value_or(topic_cursor{})});
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,330 @@
+#include "hanse/domains/history/internal/log_fetch.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr time_ms fetch_patience_ms = 400;       ///< then the next node is asked, too
+constexpr time_ms fetch_retry_ms = 1000;         ///< doubles with each try
+constexpr time_ms fetch_retry_max_ms = 30'000;   ///< an answer also counts for so long
+constexpr std::uint32_t fetch_tries_max = 3;     ///< at a node that nobody waits for
+constexpr time_ms others_patience_ms = 3000;     ///< how long a gap waits for nodes that are no keepers
+constexpr time_ms quick_page_ms = 2000;          ///< after a quicker page, the next one is twice as large
+constexpr time_ms stranger_patience_ms = 10'000; ///< an unknown publisher may turn out to be a new member
+constexpr std::size_t fetch_strangers_max = 64;
+
+/// In a chain without a mark, the cursor's date may cover the first events.
+bool continues(const topic_cursor& at, std::uint64_t mark, std::uint64_t first) {
+  return first <= mark + 1 || (mark == 0 && at.since_ms != 0);
+}
+
+bool has_gap(const std::vector<log_obstacle>& obstacles) {
+  return std::ranges::any_of(obstacles, [](const log_obstacle& o) { return o.gap.has_value(); });
+}
+
+} // namespace
+
+std::vector<identity> log_context::partners(std::size_t count) {
+  auto nodes = company.near;
+  for (auto i = nodes.size(); i > 1; --i) std::swap(nodes[i - 1], nodes[host.random.below(i)]);
+  std::stable_partition(nodes.begin(), nodes.end(), [this](const auto& n) { return company.keepers.contains(n); });
+  nodes.resize(std::min(nodes.size(), count));
+  if (const auto keeper = nodes.empty() && company.has_joined ? any_keeper() : identity{}) nodes.push_back(keeper);
+  return nodes;
+}
+
+identity log_context::any_keeper() {
+  std::vector<identity> nodes;
+  for (const auto& node : company.near)
+    if (company.keepers.contains(node)) nodes.push_back(node);
+  if (nodes.empty())
+    for (const auto& [node, has_disk] : company.keepers) nodes.push_back(node);
+  return nodes.empty() ? identity{} : nodes[host.random.below(nodes.size())];
+}
+
+// --- asking ---
+
+void log_fetch::add(const identity& node, time_ms at_ms) {
+  if (!node) return;
+  const auto [found, is_new] = sources_.try_emplace(node, source{at_ms});
+  auto& s = found->second;
+  if (is_new) s.rank = ++last_rank_;
+  if (s.tries != 0 && s.ask_ms != UINT64_MAX) return;
+  s.ask_ms = std::min(s.ask_ms, at_ms);
+  s.tries = 0;
+  s.obstacles.reset();
+}
+
+void log_fetch::wake(const identity& node, time_ms now) {
+  if (const auto s = sources_.find(node); s != sources_.end()) s->second.tries = 0;
+  add(node, now);
+}
+
+void log_fetch::forget(const identity& node) {
+  sources_.erase(node);
+  if (busy_ && busy_->first == node) busy_.reset();
+}
+
+void log_fetch::clear() {
+  sources_.clear();
+  busy_.reset();
+  stuck_ms_.reset();
+  verdict_ms_ = UINT64_MAX;
+  body_ = {};
+}
+
+bool log_fetch::is_awaited(const identity& node) const {
+  const auto keeper = context_.company.keepers.find(node);
+  return is_stuck() && keeper != context_.company.keepers.end() && keeper->second;
+}
+
+std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
+  if (busy_ && now < busy_->second) return std::nullopt;
+  busy_.reset();
+  auto best = sources_.end();
+  for (auto i = sources_.begin(); i != sources_.end(); ++i) {
+    auto& s = i->second;
+    if (s.ask_ms > now) continue;
+    if (s.tries >= fetch_tries_max && !is_awaited(i->first))
+      s.ask_ms = UINT64_MAX; // a late answer is still taken
+    else if (best == sources_.end() || std::pair{s.tries, s.rank} < std::pair{best->second.tries, best->second.rank})
+      best = i;
+  }
+  if (best == sources_.end()) return std::nullopt;
+  auto& [node, s] = *best;
+  if (s.number == 0) s.number = ++context_.last_ticket;
+  if (s.tries == 0) {
+    s.asked_ms = now;
+    busy_ = {node, now + std::max(fetch_patience_ms, 2 * round_trip_ms_)};
+  }
+  s.obstacles.reset();
+  const auto pause_ms = std::max(fetch_retry_ms, 4 * round_trip_ms_) << std::min(s.tries++, 5U);
+  s.ask_ms = now + std::min(pause_ms, fetch_retry_max_ms);
+  return std::pair{node, log_ticket{reader_, s.number}};
+}
+
+log_ask log_fetch::ask(const log_ticket& ticket, const topic_cursor& from) const {
+  const auto page_bytes = std::min(page_bytes_, context_.host.limits.held_event_bytes.size());
+  return {ticket, from, static_cast<std::uint32_t>(page_bytes), static_cast<std::uint32_t>(body_.size())};
+}
+
+bool log_fetch::is_busy(time_ms now) const {
+  const auto is_planned = [now](const auto& s) {
+    return s.second.tries == 0 && !s.second.obstacles && s.second.ask_ms <= now + fetch_patience_ms;
+  };
+  return (busy_ && now < busy_->second) || std::ranges::any_of(sources_, is_planned);
+}
+
+std::vector<identity> log_fetch::silent_keepers() const {
+  std::vector<identity> nodes;
+  for (const auto& [node, s] : sources_)
+    if (s.tries > 1 && is_awaited(node)) nodes.push_back(node);
+  return nodes;
+}
+
+time_ms log_fetch::next_timer() const {
+  if (busy_) return std::min(verdict_ms_, busy_->second);
+  auto next = verdict_ms_;
+  for (const auto& [node, s] : sources_) next = std::min(next, s.ask_ms);
+  return next;
+}
+
+// --- answers ---
+
+bool log_fetch::expects(const identity& from, const log_ticket& ticket) const {
+  const auto s = sources_.find(from);
+  return s != sources_.end() && s->second.number != 0 && s->second.number == ticket.number;
+}
+
+/// Plans the next question to that node.
+void log_fetch::note_answer(const identity& from, time_ms now) {
+  auto& s = sources_.at(from);
+  const auto took_ms = now - std::min(now, s.asked_ms);
+  if (took_ms < fetch_retry_max_ms / 4) round_trip_ms_ = took_ms;
+  page_bytes_ =
+      std::clamp(took_ms < quick_page_ms ? 2 * page_bytes_ : page_bytes_ / 2, log_page_bytes_min, log_page_bytes_max);
+  s = {now, s.rank};
+  if (busy_ && busy_->first == from) busy_.reset();
+}
+
+void log_fetch::ask_the_blocked_again(time_ms now) {
+  for (const auto& [node, s] : sources_)
+    if (s.obstacles && !s.obstacles->empty()) add(node, now);
+}
+
+/// Collects a part of a large body. Returns true if the entry has all of it now.
+bool log_fetch::complete_body(packed_entry& entry, const log_answer& answer) {
+  const chain_mark event{entry.range.chain, entry.range.last};
+  if (std::exchange(body_of_, event) != event || answer.body_offset == 0) body_.clear();
+  if (answer.body_offset != body_.size()) return false;
+  append(body_, entry.large.content.view());
+  if (body_.size() < answer.body_size) return false;
+  entry.large.content = shared_bytes{std::exchange(body_, {})};
+  return true;
+}
+
+expected<unit> log_fetch::verify(const std::vector<entry_ptr>& entries, bool are_stored) const {
+  std::map<chain_key, std::optional<digest>> named; // by the next entry of each chain, which is authentic
+  for (auto i = entries.rbegin(); i != entries.rend(); ++i) {
+    const auto& entry = **i;
+    auto& previous = named[entry.range.chain];
+    if (are_stored || previous != entry.parcel->ids[entry.places.back()])
+      HANSE_CHECK(verify_signature(entry, context_.host.verifier));
+    previous = entry.events.front().previous;
+    HANSE_CHECK(verify_large_body(entry));
+  }
+  return ok();
+}
+
+std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, const topic_cursor& at, bool are_stored,
+                                       time_ms now) {
+  note_answer(from, now);
+  auto& s = sources_.at(from);
+  const auto end_with = [&](std::vector<log_obstacle> obstacles) {
+    s.obstacles = std::move(obstacles);
+    s.ask_ms = now + fetch_retry_max_ms;
+    return std::vector<entry_ptr>{};
+  };
+  const auto put_off = [&](time_ms pause_ms) { // only a keeper must be heard
+    s = {now + pause_ms, ++last_rank_};
+    if (!context_.company.keepers.contains(from)) forget(from);
+    return std::vector<entry_ptr>{};
+  };
+  const auto blame = [&](const error& why) {
+    context_.out.faults.push_back({from, why});
+    return put_off(fetch_retry_max_ms);
+  };
+  if (answer.page.entries.empty()) return end_with(std::move(answer.page.obstacles));
+  std::vector<entry_ptr> entries;
+  std::map<chain_key, std::uint64_t> reached;
+  for (auto& packed : answer.page.entries) {
+    const auto range = packed.range;
+    auto& mark = reached.try_emplace(range.chain, at.mark_of(range.chain)).first->second;
+    if (range.last <= mark) continue;
+    if (!continues(at, mark, range.first)) return blame({errc::bad_value, "a page of a log leaves events out"});
+    if (!context_.host.may_publish(range.chain.publisher) && !context_.host.may_vouch(from)) {
+      if (!entries.empty()) break;
+      s.is_refused = true;
+      return end_with({{{range.chain, std::max(range.first, mark + 1), range.last}, gap_reason::refused, now}});
+    }
+    if (const auto part = packed.large.content.size(); part != 0 && part < answer.body_size) {
+      if (part < log_page_bytes_min && answer.body_offset + part < answer.body_size)
+        return blame({errc::bad_value, "a part of a large body is too small"});
+      const auto had = body_.size();
+      if (!complete_body(packed, answer))
+        return body_.size() > had ? std::vector<entry_ptr>{} : put_off(fetch_patience_ms / 4);
+    }
+    auto entry = open_entry(context_.host.topic, std::move(packed));
+    if (!entry) return blame(entry.error());
+    entries.push_back(*std::move(entry));
+    mark = range.last;
+  }
+  if (const auto verified = verify(entries, are_stored); !verified) return blame(verified.error());
+  if (entries.empty()) return put_off(fetch_patience_ms / 4);
+  body_ = {};
+  ask_the_blocked_again(now);
+  return entries;
+}
+
+// --- gaps ---
+
+/// Whether all answers that matter are there, and fit the cursor. Asks for those that are not.
+bool log_fetch::are_answers_complete(const topic_cursor& at, time_ms now) {
+  const auto is_stale = [&at](const log_obstacle& o) {
+    const auto mark = at.mark_of(o.range.chain);
+    return o.range.first <= mark || !continues(at, mark, o.range.first);
+  };
+  const bool is_new = !std::exchange(stuck_ms_, stuck_ms_.value_or(now));
+  for (const auto& [node, has_disk] : context_.company.keepers) {
+    const auto s = sources_.find(node);
+    if ((is_new || has_disk) && (s == sources_.end() || s->second.ask_ms == UINT64_MAX)) add(node, now);
+  }
+  bool are_complete = true;
+  for (auto i = sources_.begin(); i != sources_.end();) {
+    const auto node = i->first;
+    auto& s = i++->second;
+    if (s.obstacles && (std::ranges::any_of(*s.obstacles, is_stale) ||
+                        (s.is_refused && context_.host.may_publish(s.obstacles->front().range.chain.publisher)))) {
+      s = {now + fetch_patience_ms / 4, s.rank};
+      if (!context_.company.keepers.contains(node)) {
+        forget(node);
+        continue;
+      }
+    }
+    if (s.obstacles && now < s.ask_ms) continue;
+    const auto patience_ms = *stuck_ms_ + others_patience_ms;
+    if (!is_awaited(node) && (now >= patience_ms || s.tries > 1)) continue;
+    if (!is_awaited(node)) verdict_ms_ = patience_ms;
+    are_complete = false;
+  }
+  return are_complete;
+}
+
+/// Returns the entries that are in the way because their publisher has had no permission for a while.
+std::vector<entry_ptr> log_fetch::refusals(time_ms now) {
+  std::vector<entry_ptr> refused;
+  if (strangers_.size() >= fetch_strangers_max) strangers_.clear();
+  for (const auto& [node, s] : sources_) {
+    if (!s.obstacles || !s.is_refused) continue;
+    const auto& range = s.obstacles->front().range;
+    const auto due_ms = strangers_.try_emplace(range.chain.publisher, now).first->second + stranger_patience_ms;
+    if (due_ms > now)
+      verdict_ms_ = std::min(verdict_ms_, due_ms);
+    else if (refused.empty())
+      refused.push_back(gap_entry(range, gap_reason::refused, now));
+  }
+  return refused;
+}
+
+/// Returns the ranges that all logs lack. A log that names no obstacle in a chain has nothing more of it. One that has
+/// the next events of a chain saves them, if it is a keeper or this node's, or with `heeds_all`.
+std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const {
+  std::map<chain_key, log_obstacle> lacked;
+  std::set<chain_key> held;
+  std::optional<chain_key> known_until;
+  const auto note = [&](const std::vector<log_obstacle>& obstacles, bool is_heeded) {
+    for (const auto& o : obstacles) {
+      if (!o.gap && is_heeded) held.insert(o.range.chain);
+      if (!o.gap) continue;
+      auto& common = lacked.try_emplace(o.range.chain, o).first->second;
+      common.range = {o.range.chain, std::min(common.range.first, o.range.first),
+                      std::min(common.range.last, o.range.last)};
+      common.stored_ms = std::min(common.stored_ms, o.stored_ms);
+      if (common.gap == gap_reason::lost) common.gap = o.gap; // a tail does not know why keepers lack them
+    }
+  };
+  note(here, true);
+  for (const auto& [node, s] : sources_) {
+    if (!s.obstacles) continue;
+    const bool is_keeper = context_.company.keepers.contains(node);
+    note(*s.obstacles, heeds_all || is_keeper);
+    if (is_keeper && s.obstacles->size() == log_obstacles_max)
+      known_until = std::min(known_until.value_or(s.obstacles->back().range.chain), s.obstacles->back().range.chain);
+  }
+  std::vector<entry_ptr> gaps;
+  for (const auto& [chain, o] : lacked)
+    if (!held.contains(chain) && chain <= known_until.value_or(chain))
+      gaps.push_back(gap_entry(o.range, *o.gap, o.stored_ms));
+  return gaps;
+}
+
+std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector<log_obstacle>& here, time_ms now) {
+  verdict_ms_ = UINT64_MAX;
+  const auto is_blocked = [](const auto& s) { return s.second.obstacles && has_gap(*s.second.obstacles); };
+  if (!has_gap(here) && std::ranges::none_of(sources_, is_blocked)) {
+    stuck_ms_.reset();
+    std::erase_if(sources_, [](const auto& s) { return s.second.obstacles.has_value(); });
+    return {};
+  }
+  if (!are_answers_complete(at, now)) return {};
+  auto found = refusals(now);
+  if (found.empty() && verdict_ms_ != UINT64_MAX) return {};
+  if (found.empty()) found = common_gaps(here, true);
+  if (found.empty()) found = common_gaps(here, false);
+  if (!found.empty()) ask_the_blocked_again(now);
+  return found;
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,266 @@
+#include "hanse/domains/history/internal/log_readers.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr time_ms reader_rest_ms = 500;
+constexpr time_ms search_pause_ms = 250, search_pause_max_ms = 30'000;
+
+} // namespace
+
+void log_readers::use(topic_log& log) {
+  log_ = &log;
+  for (auto& [token, r] : readers_) r.recent.reset();
+}
+
+void log_readers::set_current() {
+  is_current_ = true;
+  for (const auto token : asking_) readers_.at(token).has_news = true;
+}
+
+// --- where a subscription begins ---
+
+void log_readers::open(std::uint64_t token, topic_cursor from) {
+  from.topic = context_.host.topic;
+  readers_.try_emplace(token, reader{{context_, token}, std::move(from)});
+  context_.out.wakes = true;
+}
+
+expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, time_ms began_ms, time_ms now) {
+  auto& r = readers_.try_emplace(token, reader{{context_, token}}).first->second;
+  std::optional<topic_cursor> start;
+  if (history >= topic_history_max) {
+    start = topic_cursor{context_.host.topic};
+  } else if (is_current_) {
+    HANSE_TRY(start, start_of(history, began_ms < now ? began_ms : UINT64_MAX, now));
+  }
+  if (start) {
+    begin(token, r, *std::move(start));
+  } else {
+    r.searches = search{history, began_ms};
+    asking_.insert(token);
+  }
+  return ok();
+}
+
+void log_readers::begin(std::uint64_t token, reader& r, topic_cursor start) {
+  r.untold_start = r.at = std::move(start);
+  r.searches.reset();
+  r.fetch.clear();
+  asking_.erase(token);
+  context_.out.wakes = true;
+}
+
+expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t history, time_ms at_ms, time_ms now) const {
+  HANSE_TRY(auto start, log_->cursor_before(history, at_ms, now));
+  if (!start && (log_->label().kind == log_kind::whole || !log_->has_gaps())) start = topic_cursor{context_.host.topic};
+  return start;
+}
+
+/// A log that has caught up only after the subscription takes old events for new ones. So others are asked first.
+expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms now) {
+  auto& s = *r.searches;
+  if (is_current_ && s.pause_ms != 0 && !r.fetch.is_busy(now)) {
+    HANSE_TRY(auto start, start_of(s.history, s.began_ms, now));
+    if (start) {
+      begin(token, r, *std::move(start));
+      return ok();
+    }
+  }
+  if (now >= s.round_ms) {
+    for (const auto& node : context_.partners(2)) r.fetch.add(node, now);
+    if (s.pause_ms != 0 && context_.company.has_joined) r.fetch.add(context_.any_keeper(), now);
+    s.pause_ms = std::clamp(2 * s.pause_ms, search_pause_ms, search_pause_max_ms);
+    s.round_ms = now + s.pause_ms;
+  }
+  if (const auto next = r.fetch.next(now))
+    context_.send(next->first, log_start_ask{next->second, s.history, s.began_ms, now - std::min(now, s.began_ms)});
+  return ok();
+}
+
+/// The other node cannot put the start beyond the events that this one sees being published.
+void log_readers::take(const identity& from, log_start_answer answer) {
+  const auto found = readers_.find(answer.ticket.reader);
+  if (found == readers_.end() || !found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
+  auto& [token, r] = *found;
+  r.fetch.forget(from);
+  r.has_news = true;
+  if (!answer.is_known) return;
+  topic_cursor start{context_.host.topic, std::min(answer.start.since_ms, r.searches->began_ms)};
+  for (const auto& [chain, seq] : answer.start.marks) {
+    const auto live = context_.host.live_mark(chain);
+    start.pass(chain, live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain))));
+  }
+  begin(token, r, std::move(start));
+}
+
+void log_readers::close(std::uint64_t token) {
+  readers_.erase(token);
+  asking_.erase(token);
+}
+
+std::vector<std::uint64_t> log_readers::tokens() const {
+  std::vector<std::uint64_t> all;
+  for (const auto& [token, r] : readers_)
+    if (token != growth) all.push_back(token);
+  return all;
+}
+
+// --- reading ---
+
+/// Returns false if the log lacks the entry. A subscriber must not have it then, because what its node publishes
+/// would not depend on it.
+bool log_readers::add(reader& r, entry_ptr entry) {
+  const auto& [chain, first, last] = entry->range;
+  const auto top = log_->tops().mark_of(chain);
+  if (last > top && entry->gap && first <= top)
+    return add(r, gap_entry({chain, first, top}, *entry->gap, entry->gap_ms));
+  if (last > top) return false;
+  if (last <= r.at.mark_of(chain)) return true;
+  r.at.pass(chain, last);
+  r.ready.push_back(std::move(entry));
+  return true;
+}
+
+/// Returns false if the reader needs the disk.
+bool log_readers::fill_from_memory(reader& r, std::size_t bytes_max) {
+  if (!r.recent || *r.recent < first_recent_) return false;
+  for (std::size_t size = 0; *r.recent < first_recent_ + recent_.size() && size <= bytes_max; ++*r.recent) {
+    const auto& entry = recent_[*r.recent - first_recent_];
+    if (entry->gap && entry->range.last > r.at.mark_of(entry->range.chain)) return !r.ready.empty();
+    if (add(r, entry) && !r.ready.empty()) size += entry->size();
+  }
+  return true;
+}
+
+expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t bytes_max, time_ms now) {
+  r.has_news = false;
+  if (fill_from_memory(r, bytes_max)) return ok();
+  r.recent.reset();
+  HANSE_TRY(auto page, log_->read(r.at, bytes_max));
+  for (auto& packed : page.entries) {
+    HANSE_TRY(auto entry, open_entry(context_.host.topic, std::move(packed)));
+    add(r, std::move(entry));
+  }
+  if (!page.entries.empty()) return ok();
+  if (page.obstacles.empty()) {
+    r.recent = first_recent_ + recent_.size();
+    r.fetch.clear();
+    asking_.erase(token);
+    return ok();
+  }
+  if (asking_.insert(token).second)
+    for (const auto& node : context_.partners(2)) r.fetch.add(node, now);
+  for (auto& gap : r.fetch.gaps(r.at, page.obstacles, now))
+    if (!add(r, std::move(gap))) r.rests_until = now + reader_rest_ms;
+  return ok();
+}
+
+expected<log_batch> log_readers::read(std::uint64_t token, std::size_t bytes_max, time_ms now) {
+  auto& r = readers_.at(token);
+  log_batch batch{std::exchange(r.untold_start, std::nullopt)};
+  if (r.ready.empty() && !asking_.contains(token)) HANSE_CHECK(fill(token, r, bytes_max, now));
+  for (std::size_t size = 0; !r.ready.empty() && (size == 0 || size + r.ready.front()->size() <= bytes_max);) {
+    size += r.ready.front()->size();
+    batch.entries.push_back(std::move(r.ready.front()));
+    r.ready.pop_front();
+    r.has_news = true;
+  }
+  return batch;
+}
+
+bool log_readers::is_at_end(std::uint64_t token) const {
+  const auto& r = readers_.at(token);
+  return r.ready.empty() && r.recent == first_recent_ + recent_.size();
+}
+
+void log_readers::stored(const std::vector<topic_log::appended>& entries) {
+  if (entries.empty()) return;
+  auto first_needed = first_recent_ + recent_.size();
+  for (auto& [token, r] : readers_) {
+    first_needed = std::min(first_needed, r.recent.value_or(first_needed));
+    r.has_news = true;
+    r.rests_until = 0;
+  }
+  const auto bytes_max = context_.host.limits.held_event_bytes.size() / 4;
+  for (; !recent_.empty() && (first_recent_ < first_needed || recent_bytes_ > bytes_max); ++first_recent_) {
+    recent_bytes_ -= recent_.front()->size();
+    recent_.pop_front();
+  }
+  if (readers_.empty()) return;
+  for (const auto& [entry, is_own] : entries) {
+    recent_bytes_ += entry->size();
+    recent_.push_back(entry);
+  }
+  context_.out.wakes = true;
+}
+
+// --- other logs ---
+
+void log_readers::take(const identity& from, log_answer answer, time_ms now) {
+  const auto found = readers_.find(answer.ticket.reader);
+  if (found == readers_.end() || found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
+  auto& [token, r] = *found;
+  r.has_news = true;
+  if (answer.is_skip) return r.fetch.forget(from);
+  for (const auto& entry : r.fetch.take(from, std::move(answer), r.at, token == growth, now)) {
+    if (!add(r, entry)) {
+      leaders_.insert(from);
+      r.rests_until = now + reader_rest_ms;
+      break;
+    }
+    log_->note_seen(*entry);
+  }
+  context_.out.wakes |= !r.ready.empty();
+}
+
+void log_readers::wake(const std::vector<identity>& nodes, time_ms now) {
+  for (const auto token : asking_) {
+    auto& r = readers_.at(token);
+    r.has_news = true;
+    for (const auto& node : nodes) r.fetch.wake(node, now);
+  }
+}
+
+time_ms log_readers::next_timer(const reader& r) const {
+  if (!r.ready.empty()) return UINT64_MAX;
+  const auto next = r.has_news ? 0 : std::min(r.fetch.next_timer(), r.searches ? r.searches->round_ms : UINT64_MAX);
+  return std::max(next, r.rests_until);
+}
+
+time_ms log_readers::next_timer() const {
+  time_ms next = UINT64_MAX;
+  for (const auto token : asking_) next = std::min(next, next_timer(readers_.at(token)));
+  return next;
+}
+
+expected<unit> log_readers::ask(time_ms now) {
+  for (const auto token : std::vector<std::uint64_t>{asking_.begin(), asking_.end()}) {
+    auto& r = readers_.at(token);
+    if (next_timer(r) > now) continue;
+    r.has_news = false;
+    if (r.searches) {
+      HANSE_CHECK(search_start(token, r, now));
+      continue;
+    }
+    HANSE_CHECK(fill(token, r, log_page_bytes_max, now));
+    context_.out.wakes |= !r.ready.empty();
+    if (const auto next = r.rests_until > now ? std::nullopt : r.fetch.next(now))
+      context_.send(next->first, r.fetch.ask(next->second, r.at));
+  }
+  return ok();
+}
+
+void log_readers::add_silent_keepers(std::set<identity>& keepers) const {
+  for (const auto token : asking_) {
+    const auto& r = readers_.at(token);
+    for (const auto& node : r.fetch.silent_keepers()) keepers.insert(node);
+    if (r.searches && r.searches->pause_ms > 8 * search_pause_ms)
+      for (const auto& [node, has_disk] : context_.company.keepers) keepers.insert(node);
+  }
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,167 @@
+// Finds entries in a log. The rows are ordered by chain, so a reader's page is a merge of the chains that it lacks.
+#include "hanse/domains/history/event_content.hpp"
+#include "hanse/domains/history/internal/log_rows.hpp"
+#include "hanse/domains/history/internal/topic_log.hpp"
+
+#include <deque>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr std::size_t keys_ahead_max = 64;
+constexpr std::size_t entry_overhead_bytes = 80; ///< in a page, beside its parcel
+constexpr std::size_t entry_row_size_max = event_content_max + 8 * parcel_size_max;
+
+} // namespace
+
+/// Returns the keys of the entries that end at `seq` or later. Error: `bad_checksum` if there is none.
+expected<std::vector<topic_log::entry_key>> topic_log::keys_from(const chain_key& key, std::uint64_t seq,
+                                                                 std::size_t limit) const {
+  auto from = key_of(entry_row, key);
+  const auto at = from.size();
+  append_number(from, seq);
+  HANSE_TRY(const auto rows, disk_(from, key_of(entry_row, {key.publisher, key.epoch + 1}), limit, false));
+  if (rows.empty()) return error{errc::bad_checksum, "a topic's log lacks a row; run `hanse node check`"};
+  std::vector<entry_key> keys;
+  for (const auto& [row, value] : rows)
+    keys.push_back({number_at(row, at), number_at(row, at + 8), number_at(row, at + 16), number_at(row, at + 24)});
+  return keys;
+}
+
+/// Precondition: the chain has a committed entry.
+expected<topic_log::entry_key> topic_log::first_of(const chain_key& key, const chain& c) const {
+  if (c.first) return *c.first;
+  HANSE_TRY(const auto keys, keys_from(key, c.floor + 1, 1));
+  return c.first.emplace(keys.front());
+}
+
+/// A damaged entry is a gap, so that readers get it from other logs.
+expected<topic_log::stored_entry> topic_log::read_entry(const chain_key& key, const entry_key& entry) const {
+  const auto from = key_of(key, entry);
+  auto to = from;
+  to.emplace_back();
+  auto rows = disk_(from, to, 1, true);
+  stored_entry stored{{{key, 0, entry.last}}, gap_reason::lost, {}};
+  if (rows ? rows->empty() : rows.code() == errc::bad_checksum) return stored;
+  if (!rows) return rows.error();
+  const shared_bytes row{*std::move(rows->front().value)};
+  msgpack_reader in{row.view(), entry_row_size_max};
+  byte_view parcel, body;
+  std::optional<eris_key> secret;
+  stored.gap.reset();
+  read_array(in, field(stored.gap, gap_reason::forgotten), stored.packed.range.first,
+             list_of(stored.needs, codec_tokens_max, chain_mark_fields), field(parcel, parcel_size_max), secret,
+             field(body, event_content_max));
+  HANSE_CHECK(in.finish());
+  stored.packed.parcel = row.slice(parcel);
+  if (secret) stored.packed.large = {row.slice(body), *secret};
+  return stored;
+}
+
+expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max) const {
+  struct lane {
+    const chain_key& key;
+    const chain& of;
+    std::uint64_t mark;
+    bool skips_old; ///< the cursor has no mark in it, so its date applies
+    std::deque<entry_key> keys = {};
+  };
+  std::multimap<std::uint64_t, lane> lanes; // by the position of their next entry
+  std::map<chain_key, log_obstacle> obstacles;
+  const auto go_on = [&](lane l, std::size_t keys_ahead) -> expected<unit> {
+    if (l.mark >= l.of.stored) return ok();
+    if (l.mark == l.of.floor) {
+      HANSE_TRY(l.keys.emplace_back(), first_of(l.key, l.of));
+    } else if (l.keys.empty()) {
+      HANSE_TRY(const auto keys, keys_from(l.key, l.mark + 1, keys_ahead));
+      l.keys.assign(keys.begin(), keys.end());
+    }
+    const auto position = l.keys.front().position;
+    lanes.emplace(position, std::move(l));
+    return ok();
+  };
+  for (const auto& [key, c] : chains_) {
+    const auto mark = from.mark_of(key);
+    if (mark == 0 && c.top.stored_ms < from.since_ms) continue;
+    if (mark < c.floor && (mark != 0 || c.floor_ms >= from.since_ms))
+      obstacles[key] = {{key, mark + 1, c.floor}, c.floor_reason, c.floor_ms};
+    else
+      HANSE_CHECK(go_on({key, c, std::max(mark, c.floor), mark == 0}, 1));
+  }
+  const auto is_behind_obstacle = [&obstacles](const chain_mark& need) {
+    const auto obstacle = obstacles.find(need.chain);
+    return obstacle != obstacles.end() && need.seq >= obstacle->second.range.first;
+  };
+  log_page page;
+  for (std::size_t size = 0; !lanes.empty();) {
+    auto l = std::move(lanes.extract(lanes.begin()).mapped());
+    const auto next = l.keys.front();
+    l.keys.pop_front();
+    l.skips_old &= next.stored_ms < from.since_ms;
+    if (!l.skips_old) {
+      const bool is_large = next.size > event_body_max;
+      if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
+      HANSE_TRY(auto stored, read_entry(l.key, next));
+      if (stored.gap || std::ranges::any_of(stored.needs, is_behind_obstacle)) {
+        obstacles[l.key] = {{l.key, l.mark + 1, next.last}, stored.gap, next.stored_ms};
+        continue;
+      }
+      size += next.size + entry_overhead_bytes;
+      page.entries.push_back(std::move(stored.packed));
+      if (is_large) return page;
+    }
+    l.mark = next.last;
+    HANSE_CHECK(go_on(std::move(l), keys_ahead_max));
+  }
+  if (page.entries.empty())
+    for (const auto& [key, obstacle] : obstacles) page.obstacles.push_back(obstacle);
+  return page;
+}
+
+/// Returns the first committed entry that passes `test`, and the last event before it. All later entries must pass,
+/// too. Without such an entry, the key is all zeros.
+expected<std::pair<std::uint64_t, topic_log::entry_key>> topic_log::find_first(const chain_key& key, const chain& c,
+                                                                               const key_test& test) const {
+  entry_key found;
+  if (!test(c.top)) return std::pair{c.stored, found};
+  auto before = c.floor;
+  for (auto last = c.stored; before < last;) {
+    const auto middle = before + (last - before + 1) / 2;
+    HANSE_TRY(const auto keys, keys_from(key, middle, 1));
+    if (test(keys.front())) {
+      found = keys.front();
+      last = middle - 1;
+    } else {
+      before = keys.front().last;
+    }
+  }
+  return std::pair{before, found};
+}
+
+/// Without history, the cursor names only the chains that are in use, and its date covers the others.
+expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms,
+                                                               time_ms now) const {
+  const auto date_ms = std::min(at_ms, now);
+  topic_cursor cursor{label_.topic, history == 0 ? date_ms - std::min(date_ms - 1, clock_skew_max_ms) : 0};
+  auto earlier = committed_end_; // events before `at_ms`
+  for (const auto& [key, c] : chains_) {
+    HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
+    const auto& [before, entry] = later;
+    if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
+    const bool is_known = before > c.floor || c.floor_ms < at_ms;
+    if (history == 0 && is_known && c.top.stored_ms >= cursor.since_ms) cursor.pass(key, before);
+  }
+  if (history == 0) return std::optional{std::move(cursor)};
+  if (totals_.events < history + (end_ - earlier)) return std::optional<topic_cursor>{};
+  const auto first = earlier - history + 1;
+  for (const auto& [key, c] : chains_) {
+    HANSE_TRY(const auto wanted, find_first(key, c, [first](const entry_key& e) { return e.position >= first; }));
+    const auto& [before, entry] = wanted;
+    const auto count = entry.size == 0 ? entry.last - before : entry.position - first + 1; // of its events, at most
+    cursor.pass(key, entry.last == 0 || count >= entry.last - before ? before : entry.last - count);
+  }
+  return std::optional{std::move(cursor)};
+}
+
+} // namespace hanse::internal
