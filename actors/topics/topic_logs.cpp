@@ -426,6 +426,14 @@ bool topic_shell::logs::are_committed() const {
   return std::ranges::all_of(open_, [](const auto& log) { return log.second.machine->is_idle(); });
 }
 
+std::uint64_t topic_shell::logs::events_only_in_memory() const {
+  std::uint64_t events = 0;
+  for (const auto& [topic, log] : open_)
+    events += shell_.core_->durable->has_disk() ? log.machine->log().uncommitted_events()
+                                                : log.machine->log().unsafe_own_events();
+  return events;
+}
+
 void topic_shell::logs::describe(const identity& topic, topic_report& report) const {
   report.kept = wishes_.contains(topic) && wishes_.at(topic).age_ms != 0;
   for (const auto& k : shell_.machine_->node.keepings(topic)) {

@@ -44,6 +44,7 @@ public:
   /// For a node that stops. Returns whether it should wait for a keeper.
   bool hand_over();
   bool are_committed() const;
+  std::uint64_t events_only_in_memory() const; ///< that were published here, and that no keeper has
 
   void describe(const identity& topic, topic_report& report) const;
 

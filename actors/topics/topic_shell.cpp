@@ -238,6 +238,7 @@ void topic_shell::hand_over(time_ms until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
     return;
   }
+  events += logs_->events_only_in_memory();
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",
                          {{"events", std::to_string(events)}, {"reason", "no other node has confirmed them"}});

@@ -167,8 +167,7 @@ private:
     std::map<publisher_key, std::vector<publication>> held_;
     std::size_t held_count_ = 0;
     std::map<publisher_key, receipts> receipts_;
-    std::vector<std::pair<identity, publication>>
-        early_; ///< with their topics; they wait for the domains or their keepers
+    std::vector<std::pair<identity, publication>> early_; ///< with their topics; see `is_early`
     bool knows_domains_ = false;
     time_ms early_ms_ = 0; ///< when they are tried again
   };

@@ -215,7 +215,7 @@ TEST_CASE_FIXTURE(
   CHECK(heard == std::vector<std::string>{"one", "two", "three"});
 }
 
-TEST_CASE("one node: a subscriber is told of the events that an archive could not keep, also after a restart") {
+TEST_CASE("one node: a kept topic needs no room for content, and has its events after a restart") {
   std::size_t heard = 0;
   std::uint64_t missed = 0;
   test::world w{test::seed()};
@@ -231,8 +231,8 @@ TEST_CASE("one node: a subscriber is told of the events that an archive could no
            .subscribe([&](const std::string&) { ++heard; },
                       {.history = 100, .on_gap = [&](auto count) { missed += count; }}));
   w.run_for(10'000);
-  CHECK(heard == 0);
-  CHECK(missed == 10);
+  CHECK(heard == 10);
+  CHECK(missed == 0);
 }
 
 TEST_CASE_FIXTURE(small_lab, "one node: the parts offer what the handles do not") {

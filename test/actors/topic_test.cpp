@@ -306,7 +306,7 @@ TEST_CASE_FIXTURE(topic_fixture, "a body that is too large for an event is sent 
   CHECK(a->topics->publish(topic, shared_bytes{bytes{std::byte{0xc1}, std::byte{1}}}).code() == errc::bad_value);
 }
 
-TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are read from an archive") {
+TEST_CASE_FIXTURE(topic_fixture, "events that no node has in memory any more are read from a keeper's log") {
   test::temporary_directory dir;
   auto b = host(113);
   identity topic;

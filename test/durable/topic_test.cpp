@@ -67,22 +67,60 @@ TEST_CASE("a durable subscriber continues after the last event that it committed
   CHECK(t.missed == 0);
 }
 
-TEST_CASE("events that wait for a topic's history reach their subscriber when its node leaves the domain") {
+TEST_CASE("a subscriber whose node leaves the domain and returns gets each event once") {
   topic_world t{test::seed()};
   t.w.start("late");
   const auto lab = t.w["late"].join(t.ticket);
   REQUIRE(lab);
-  t.w.run_for(5000);
-  t.w.pause("a", true); // so the history is not complete for a while
+  REQUIRE(t.words().publish("old "));
   const auto heard = std::make_shared<std::string>();
   REQUIRE(lab->topic<word_actor>("words").subscribe([heard](const std::string& word) { *heard += word; },
                                                     {.history = 100'000}));
-  REQUIRE(t.words().publish("live"));
-  t.w.run_for(500);
-  REQUIRE(*heard == "");
+  REQUIRE(t.w.run_until([&] { return *heard == "old "; }));
   REQUIRE(lab->leave());
-  t.w.run_for(500);
-  CHECK(*heard == "live");
+  t.w.run_for(5000);
+  REQUIRE(t.words().publish("meanwhile "));
+  REQUIRE(t.w["late"].join(t.ticket));
+  REQUIRE(t.words().publish("new"));
+  t.w.run_for(20'000);
+  CHECK(*heard == "old meanwhile new");
+}
+
+TEST_CASE("a subscriber gets each event once while keeping ends and begins again") {
+  topic_world t{test::seed()};
+  std::string wanted;
+  for (int round = 0; round < 4; ++round) {
+    REQUIRE(t.words().keep(round % 2 == 1));
+    for (int i = 0; i < 5; ++i) {
+      const auto word = std::to_string(round) + std::to_string(i) + ' ';
+      REQUIRE(t.words().publish(word));
+      wanted += word;
+      t.w.run_for(t.w.random().below(40));
+    }
+    t.w.run_for(3000);
+  }
+  CHECK(run(t.w, "a", "") == wanted);
+  CHECK(t.missed == 0);
+}
+
+TEST_CASE("ending a topic frees its room at all nodes") {
+  topic_world t{test::seed()};
+  const auto has_log = [&t](const char* node) { return !t.w.disk_of(node).tables["topic-log"].empty(); };
+  REQUIRE(t.words().publish("word"));
+  t.w.run_for(3000);
+  REQUIRE((has_log("client") && has_log("a")));
+  t.w.crash("a");
+  SUBCASE("removed") {
+    REQUIRE(t.w["client"].parts()->topics->remove(t.words().id()));
+  }
+  SUBCASE("no longer kept") {
+    REQUIRE(t.words().keep(false));
+  }
+  t.w.run_for(3000);
+  CHECK_FALSE(has_log("client"));
+  t.w.restart("a");
+  t.w.run_for(10'000);
+  CHECK_FALSE(has_log("a"));
 }
 
 TEST_CASE("a durable subscriber is told how many events are gone") {
@@ -157,7 +195,7 @@ TEST_CASE("a durable engine goes on publishing while no other node confirms its 
   CHECK(*t.w.ask<std::string>(engine, run_atom_v, std::string{}) == std::string(count, 'x'));
 }
 
-TEST_CASE("a slow durable subscriber misses events beyond its queue and is told, and an archive waits for it") {
+TEST_CASE("a slow durable subscriber misses events beyond its queue and is told, and a log waits for it") {
   world w{test::seed()};
   w.start("a");
   const auto core = w["a"].core();

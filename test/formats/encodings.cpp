@@ -5,6 +5,7 @@
 
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/domain_message.hpp"
+#include "hanse/domains/history/internal/log_message.hpp"
 #include "hanse/domains/history/topic_archive.hpp"
 #include "hanse/domains/join/join_message.hpp"
 #include "hanse/domains/membership/map_op.hpp"
@@ -142,6 +143,17 @@ void add_topics(collection& out) {
                   to_bytes(seal_parcel(signer, {&twin_view, 1}, {&twin_id, 1}).wire.view())};
   if (twin_id < ids[0]) std::swap(fork.first, fork.second);
   out.add("fork_proof/sample", encode(fork));
+
+  out.add("topic_keeping/sample", sign(topic_keeping{id(1), now_ms, id(4), id(3), true, true}, key(1)).wire);
+  const topic_cursor cursor{id(3), now_ms, {{chain, 9}}, {{id(1), 4}}};
+  const internal::log_page page{{{{chain, 1, 1}, parcel.wire}}, {{{chain, 2, 9}, gap_reason::expired, now_ms}}};
+  const std::pair<const char*, internal::log_message> of_logs[] = {
+      {"ask", internal::log_ask{{2, 7}, cursor, 65'536, 0, true, {chain}}},
+      {"answer", internal::log_answer{{2, 7}, page, 0, 0, false, internal::log_medium::keeper, {{chain, 9}}}},
+      {"start_ask", internal::log_start_ask{{2, 7}, 10, now_ms, 5}},
+      {"start_answer", internal::log_start_answer{{2, 7}, true, cursor}},
+      {"news", internal::log_news{{chain, 9}}}};
+  for (const auto& [name, message] : of_logs) out.add(std::string{"log_message/"} + name, encode(message));
 
   topic_advert advert;
   advert.topic = id(3);

@@ -4,6 +4,7 @@
 #include "hanse/domains/config/domain_advert.hpp"
 #include "hanse/domains/content/directory_manifest.hpp"
 #include "hanse/domains/domain_message.hpp"
+#include "hanse/domains/history/internal/log_message.hpp"
 #include "hanse/domains/history/topic_archive.hpp"
 #include "hanse/domains/join/join_message.hpp"
 #include "hanse/domains/membership/map_op.hpp"
@@ -114,6 +115,8 @@ std::vector<target> decoders() {
       {"overlay_message", reads_canonical<decode_overlay_message>},
       {"bulletin", reads<decode_bulletin>},
       {"archive_message", reads<decode_archive_message>},
+      {"log_message", reads_canonical<internal::decode_log_message>},
+      {"topic_keeping", reads<decode_topic_keeping>},
       {"hello", reads<decode_hello>},
       {"bye", reads<decode_bye>},
       {"address", [](byte_view in) { static_cast<void>(parse_transport_address(as_text(in))); }},

@@ -1,6 +1,6 @@
 // The log of one topic on a node's disk: each publisher's chains, and a causal order of all their entries. Its memory
-// grows with the number of chains, and not with that of events. kept_topic.hpp fills it. Layout:
-// docs/reference/topics.md.
+// grows with the number of chains, and not with that of events. kept_topic.hpp fills it, and log_rows.hpp has
+// the layout.
 #pragma once
 
 #include "hanse/domains/history/internal/log_entry.hpp"

@@ -1,0 +1,337 @@
+// The logs of a few nodes, whose messages and commits arrive at once. test/lives has whole nodes under faults. These
+// tests are about liars, costs and limits.
+#include "hanse/domains/history/event_content.hpp"
+#include "hanse/domains/history/internal/kept_topic.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+#include "protocols/topics/event_signing.hpp"
+
+#include <doctest/doctest.h>
+
+namespace kept_topic_test {
+
+using namespace hanse;
+using namespace hanse::internal;
+using test::fake_identity;
+
+namespace {
+
+const identity the_topic = fake_identity(1);
+constexpr std::uint64_t first_reader = 2;
+
+struct logger {
+  identity id;
+  std::optional<topic_retention> keeps;
+  std::map<bytes, bytes> rows = {};
+  std::unique_ptr<kept_topic> log = {};
+  std::size_t rows_read = 0, faults = 0;
+  std::vector<std::string> warnings = {};
+  std::function<void(log_answer&)> lies = {};
+};
+
+struct reading {
+  std::vector<std::string> events;
+  std::vector<topic_gap> gaps;
+};
+
+struct log_fixture {
+  capacity limits;
+  test::cheap_verifier verifier;
+  seeded_random random{1};
+  time_ms now = 1'000'000'000;
+  std::uint64_t numbers = 0;
+  std::size_t bytes_sent = 0;
+  std::deque<logger> nodes;
+  std::set<identity> away, banned, not_believed;
+
+  logger& add(std::optional<topic_retention> keeps = topic_retention{}) {
+    auto& n = nodes.emplace_back(logger{fake_identity(100 + nodes.size()), keeps});
+    restart(n);
+    return n;
+  }
+
+  void restart(logger& n) {
+    const log_disk disk = [&n](byte_view from, byte_view to, std::size_t limit, bool) -> expected<log_writes> {
+      log_writes found;
+      const auto end = to_bytes(to);
+      for (auto i = n.rows.lower_bound(to_bytes(from)); i != n.rows.end() && i->first < end && found.size() < limit;
+           ++i)
+        found.push_back({i->first, i->second});
+      n.rows_read += found.size();
+      return found;
+    };
+    n.log = std::make_unique<kept_topic>(
+        log_host{the_topic, fake_identity(2), disk, true, limits, verifier, random, [this] { return ++numbers; },
+                 [this](const identity& publisher) { return !banned.contains(publisher); },
+                 [this](const identity& node) { return !not_believed.contains(node); },
+                 [](const chain_key&) { return std::uint64_t{0}; }},
+        *read_labels(disk), now);
+    introduce();
+  }
+
+  void introduce() {
+    for (auto& n : nodes) {
+      log_company company{.retention = n.keeps, .has_joined = true};
+      for (const auto& other : nodes) {
+        if (&other != &n && other.keeps) company.keepers[other.id] = true;
+        if (&other != &n && !away.contains(other.id) && !away.contains(n.id)) company.near.push_back(other.id);
+      }
+      n.log->set_company(std::move(company), now);
+    }
+  }
+
+  void set_away(const logger& n, bool is_away) {
+    is_away ? void(away.insert(n.id)) : void(away.erase(n.id));
+    introduce();
+  }
+
+  /// Returns whether anything has happened.
+  bool perform(logger& n) {
+    auto effects = n.log->take_effects(now);
+    n.faults += effects.faults.size();
+    for (const auto& [event, why] : effects.warnings) n.warnings.emplace_back(event);
+    for (auto& [key, value] : effects.commit.value_or(log_writes{}))
+      value ? void(n.rows[key] = *std::move(value)) : void(n.rows.erase(key));
+    if (effects.commit) n.log->committed(now);
+    for (auto& [to, body] : effects.messages) {
+      if (away.contains(n.id) || away.contains(to)) continue;
+      if (auto message = n.lies ? decode_log_message(body) : errc::bad_type; message && message->index() == 1) {
+        n.lies(std::get<log_answer>(*message));
+        body = encode(*message);
+      }
+      bytes_sent += body.size();
+      for (auto& other : nodes)
+        if (other.id == to) REQUIRE(other.log->receive(n.id, body, now));
+    }
+    return effects.commit || !effects.messages.empty();
+  }
+
+  void run_for(time_ms duration, const std::function<void()>& each = {}) {
+    for (const auto end = now + duration; now < end; now += 100)
+      for (int round = 0, is_busy = 1; is_busy && round < 100; ++round) {
+        is_busy = 0;
+        if (each) each();
+        for (auto& n : nodes) is_busy |= perform(n) ? 1 : 0;
+      }
+  }
+
+  expected<unit> publish(logger& n, const identity& publisher, log_publication p) {
+    return n.log->publish(std::make_shared<test::cheap_signer>(publisher, 1), p);
+  }
+
+  void say(logger& n, const std::string& text) {
+    REQUIRE(publish(n, n.id, {shared_bytes{to_bytes(text)}}));
+    perform(n);
+  }
+
+  reading read_all(logger& n, time_ms duration = 3000) {
+    reading got;
+    n.log->subscribe(first_reader, topic_cursor{the_topic});
+    run_for(duration, [&] {
+      for (auto batch = n.log->read(first_reader, 1 << 20, now); !batch.entries.empty();
+           batch = n.log->read(first_reader, 1 << 20, now))
+        for (const auto& entry : batch.entries) {
+          if (entry->gap) got.gaps.push_back({the_topic, entry->range, *entry->gap});
+          for (const auto& e : entry->events)
+            if (e.mode != event_mode::join) got.events.emplace_back(as_text(e.body.view()));
+        }
+    });
+    n.log->unsubscribe(first_reader);
+    return got;
+  }
+};
+
+using texts = std::vector<std::string>;
+
+log_publication large_publication(const std::string& text) {
+  large_body large{shared_bytes{to_bytes(text)}, {std::byte{7}}};
+  eris_encoder encoder{eris_block_size::large, large.secret, [](const digest&, byte_view) { return ok(); }};
+  REQUIRE(encoder.update(large.content.view()));
+  return {shared_bytes{encode_event_content(*encoder.finish())}, large};
+}
+
+} // namespace
+
+TEST_CASE("a cursor is the same after it was text, and other text is refused") {
+  topic_cursor cursor{key_pair::from_seed({}).identity(), 17};
+  const auto publisher = key_pair::from_seed({std::byte{1}}).identity();
+  cursor.pass({publisher, 5}, 9);
+  cursor.pass({publisher, 6}, 1);
+  cursor.first_epochs[publisher] = 4;
+  const auto text = to_string(cursor);
+  CHECK((*parse_topic_cursor(text) == cursor));
+  CHECK(cursor.covers({publisher, 3}, 100, 100));
+  CHECK(cursor.covers({publisher, 7}, 1, 16));
+  CHECK_FALSE(cursor.covers({publisher, 7}, 1, 17));
+  for (const auto& other : {std::string{}, text + "x", text.substr(0, text.size() - 2), text.substr(1)})
+    CHECK(parse_topic_cursor(other).code() == errc::bad_value);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "keepers that differ by ten events among many exchange little, and read little") {
+  auto &west = add(), &east = add();
+  for (int batch = 0; batch < 300; ++batch) {
+    for (int i = 0; i < 100; ++i) REQUIRE(publish(west, west.id, {shared_bytes{bytes(16)}}));
+    perform(west);
+  }
+  run_for(5000);
+  REQUIRE(east.log->log().totals().events == 30'000);
+  set_away(east, true);
+  for (int i = 0; i < 10; ++i) say(west, "news");
+  bytes_sent = west.rows_read = east.rows_read = 0;
+  restart(east);
+  CHECK(east.rows_read < 5);
+  set_away(east, false);
+  run_for(1000);
+  CHECK(east.log->log().totals().events == 30'010);
+  CHECK(bytes_sent < 4000);
+  CHECK(west.rows_read < 50);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a keeper can neither change events nor leave some out of a page") {
+  auto &liar = add(), &honest = add();
+  for (const auto* text : {"one", "two", "three"}) say(honest, text);
+  run_for(3000);
+  SUBCASE("changed") {
+    liar.lies = [](log_answer& a) {
+      if (a.page.entries.empty()) return;
+      auto wire = std::string{as_text(a.page.entries.front().parcel.view())};
+      wire.replace(wire.find("one"), 3, "own");
+      a.page.entries.front().parcel = shared_bytes{to_bytes(wire)};
+    };
+  }
+  SUBCASE("left out") {
+    liar.lies = [](log_answer& a) {
+      if (a.page.entries.size() == 3) a.page.entries.erase(a.page.entries.begin() + 1);
+    };
+  }
+  set_away(honest, true);
+  auto& late = add();
+  CHECK(read_all(late).events.empty());
+  CHECK(late.faults > 0);
+  set_away(honest, false);
+  CHECK(read_all(late).events == texts{"one", "two", "three"});
+}
+
+TEST_CASE_FIXTURE(log_fixture, "events of a publisher without permission count only on the word of one who has it") {
+  auto& keeper = add();
+  const auto laptop = fake_identity(50);
+  REQUIRE(publish(keeper, laptop, {shared_bytes{to_bytes("from the laptop")}}));
+  perform(keeper);
+  say(keeper, "answer");
+  banned.insert(laptop);
+  SUBCASE("it has") {
+    CHECK(read_all(add()).events == texts{"from the laptop", "answer"});
+  }
+  SUBCASE("it has not") {
+    not_believed.insert(keeper.id);
+    const auto got = read_all(add(), 30'000);
+    CHECK(got.events == texts{"answer"});
+    REQUIRE(got.gaps.size() == 1);
+    CHECK(got.gaps.front().reason == gap_reason::refused);
+  }
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a large body travels in parts, and a false one is refused") {
+  auto& keeper = add();
+  const std::string large(2'000'000, 'x');
+  say(keeper, "before");
+  REQUIRE(publish(keeper, keeper.id, large_publication(large)));
+  say(keeper, "after");
+  SUBCASE("true") {
+    CHECK((read_all(add()).events == texts{"before", large, "after"}));
+  }
+  SUBCASE("false") {
+    keeper.lies = [](log_answer& a) {
+      if (a.body_size != 0) a.page.entries.front().large.secret = {};
+    };
+    CHECK((read_all(add()).events == texts{"before"}));
+  }
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a publisher that floods pushes out only its own events") {
+  auto& keeper = add(topic_retention{.size_bytes = 20'000});
+  say(keeper, "quiet");
+  for (int i = 0; i < 100; ++i) {
+    REQUIRE(publish(keeper, fake_identity(50), {shared_bytes{bytes(1000)}}));
+    run_for(100);
+  }
+  const auto got = read_all(keeper);
+  CHECK(got.events.front() == "quiet");
+  REQUIRE(got.gaps.size() == 1);
+  CHECK(got.gaps.front().reason == gap_reason::expired);
+  CHECK(got.gaps.front().lost.last + got.events.size() == 101);
+  CHECK(keeper.log->log().totals().size_bytes <= 20'000);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a reader gets from another keeper what a disk has damaged, and waits for that keeper") {
+  auto &damaged = add(), &sound = add();
+  for (const auto* text : {"one", "two", "three"}) say(damaged, text);
+  run_for(3000);
+  const auto has_two = [](const auto& row) { return as_text(row.second).find("two") != std::string_view::npos; };
+  const auto row = std::ranges::find_if(damaged.rows, has_two);
+  row->second = encode_array(gap_reason::lost, 2U, std::vector<bytes>{}, bytes{}, std::optional<bytes>{}, bytes{});
+  set_away(sound, true);
+  const auto alone = read_all(damaged, 60'000);
+  CHECK(alone.events == texts{"one"});
+  CHECK(alone.gaps.empty());
+  set_away(sound, false);
+  CHECK(read_all(damaged).events == texts{"one", "two", "three"});
+}
+
+TEST_CASE_FIXTURE(log_fixture, "an event comes after more concurrent ones than it can name") {
+  auto& keeper = add();
+  for (std::size_t i = 0; i < 2 * event_seen_max; ++i) {
+    auto& n = add(std::nullopt);
+    set_away(n, true);
+    say(n, "concurrent");
+    keeper.log->import(*open_entry(the_topic, n.log->log().read({the_topic}, 1)->entries.front()), now);
+    nodes.pop_back();
+  }
+  introduce();
+  REQUIRE(keeper.log->log().heads().size() == 2 * event_seen_max);
+  say(keeper, "after all");
+  CHECK(keeper.log->log().heads().size() == 1);
+  CHECK(read_all(keeper).events.size() == 2 * event_seen_max + 1);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a publisher begins a new chain when a log claims events that it has never published") {
+  auto &keeper = add(), &publisher = add(std::nullopt);
+  say(publisher, "one");
+  const auto chain = publisher.log->log().heads().front().chain;
+  keeper.log->import(gap_entry({chain, 1, 1000}, gap_reason::lost, now), now);
+  run_for(3000);
+  CHECK(publisher.warnings == texts{"topic_chain_renewed"});
+  say(publisher, "two");
+  CHECK(read_all(keeper).events.back() == "two");
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a publisher holds events for an absent keeper, and refuses more than it has room for") {
+  limits.kept_event_bytes = 1000;
+  auto &keeper = add(), &publisher = add(std::nullopt);
+  set_away(keeper, true);
+  std::size_t confirmed = 0;
+  for (; confirmed < 100 && publish(publisher, publisher.id, {shared_bytes{bytes(300)}}); ++confirmed) run_for(100);
+  CHECK(confirmed > 10);
+  CHECK(publish(publisher, publisher.id, {}).code() == errc::queue_full);
+  restart(publisher);
+  set_away(keeper, false);
+  CHECK(read_all(keeper).events.size() == confirmed);
+  run_for(3000);
+  CHECK(publisher.log->log().totals().size_bytes <= 1000);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a log forgets the oldest chains of a publisher that has too many, and says so") {
+  auto& keeper = add();
+  say(keeper, "stays");
+  const auto job = fake_identity(50);
+  for (std::uint64_t epoch = 1; epoch <= cursor_chains_max + 10; ++epoch)
+    keeper.log->import(gap_entry({{job, epoch}, 1, 1}, gap_reason::expired, now), now);
+  run_for(500);
+  restart(keeper);
+  CHECK(keeper.log->log().tops().marks.size() == cursor_chains_max);
+  const auto got = read_all(keeper, 500);
+  CHECK(got.events == texts{"stays"});
+  REQUIRE(got.gaps.size() == cursor_chains_max - 1);
+  CHECK(got.gaps.front().reason == gap_reason::forgotten);
+}
+
+} // namespace kept_topic_test
