@@ -1,6 +1,6 @@
 // The control commands behind `hanse topic …`, `hanse pub` and `hanse sub`.
-#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/domains/history/event_content.hpp"
 #include "hanse/program/runtime/await_disk.hpp"
 #include "hanse/program/runtime/await_domain.hpp"
 #include "hanse/program/runtime/json_body.hpp"

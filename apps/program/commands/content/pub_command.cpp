@@ -1,8 +1,8 @@
 // hanse pub
-#include "hanse/actors/topics/event_content.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/control/control_client.hpp"
 #include "hanse/crypto/bytes.hpp"
+#include "hanse/domains/history/event_content.hpp"
 #include "hanse/program/commands/content/event_commands.hpp"
 #include "hanse/program/commands/request_command.hpp"
 

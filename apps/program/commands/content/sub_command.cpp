@@ -1,5 +1,4 @@
 // hanse sub
-#include "hanse/actors/base/messages.hpp"
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/control/control_client.hpp"
 #include "hanse/common/json/json_document.hpp"
