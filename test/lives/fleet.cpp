@@ -417,10 +417,20 @@ std::optional<breach> fleet::first_breach() {
     if (!found && got.first_new == never) found = breach{"each subscription begins", got.name};
     if (!found) continue;
     found->detail += "; it has got";
-    for (const auto& x : got.items) found->detail += x.gap ? " gap" : ' ' + std::to_string(x.number);
+    for (const auto& x : got.items) found->detail += ' ' + (x.gap ? in_words(x) : std::to_string(x.number));
     return found;
   }
   return std::nullopt;
+}
+
+/// Adds what a node has to the trace of a failure.
+void fleet::note_state(const site& at) {
+  auto line = at.name + " is " + to_short_string(at.id) + (at.keeps ? ", keeps," : "") + " and stores";
+  for (const auto number : log_in(w.disk_of(at.name).tables)) line += ' ' + std::to_string(number);
+  if (const auto report = w.member(at.name).topics->report(topics.front()))
+    line += "; " + std::to_string(report->unconfirmed_events) + " unconfirmed, " +
+            std::to_string(report->awaited_keepers.size()) + " keepers awaited";
+  w.note(line);
 }
 
 void fleet::await_promises() {
@@ -431,6 +441,7 @@ void fleet::await_promises() {
     const auto found = first_breach();
     if (!found) return;
     if (w.now_ms() < deadline_ms) continue;
+    for (const auto* at : members()) note_state(*at);
     w.note(found->detail);
     w.expect(false, found->promise);
   }

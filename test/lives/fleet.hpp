@@ -116,6 +116,7 @@ private:
   void replace_disk(site& at, const hanse::test::disk_tables& tables);
   reading reading_of_clerk(const site& at);
   std::optional<breach> first_breach();
+  void note_state(const site& at);
 
   std::string ticket_;
   std::vector<caf::actor> publishers_;

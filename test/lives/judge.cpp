@@ -12,14 +12,6 @@ bool covers(const hanse::chain_range& range, const hanse::chain_mark& place) {
   return range.chain == place.chain && range.first <= place.seq && place.seq <= range.last;
 }
 
-std::string in_words(const item& x) {
-  if (!x.gap) return "event " + std::to_string(x.number);
-  const auto& lost = x.gap->lost;
-  return "the gap " + to_short_string(lost.chain.publisher) + ' ' + std::to_string(lost.chain.epoch) + '.' +
-         std::to_string(lost.first) + '-' + std::to_string(lost.last) + " (" + std::string{to_string(x.gap->reason)} +
-         ')';
-}
-
 class trial {
 public:
   trial(const story& past, const reading& reader, const std::vector<keeper_log>& keepers, time_ms now_ms)
@@ -170,6 +162,14 @@ private:
 };
 
 } // namespace
+
+std::string in_words(const item& x) {
+  if (!x.gap) return "event " + std::to_string(x.number);
+  const auto& lost = x.gap->lost;
+  return "the gap " + to_short_string(lost.chain.publisher) + ' ' + std::to_string(lost.chain.epoch) + '.' +
+         std::to_string(lost.first) + '-' + std::to_string(lost.last) + " (" + std::string{to_string(x.gap->reason)} +
+         ')';
+}
 
 std::optional<breach> judge(const story& past, const reading& reader, const std::vector<keeper_log>& keepers,
                             time_ms now_ms) {

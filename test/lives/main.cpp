@@ -337,6 +337,7 @@ int main(int argc, char** argv) {
   const std::uint64_t seeds = arguments.empty() ? 100 : std::stoull(arguments[0]);
   const std::uint64_t first =
       arguments.size() > 1 ? std::stoull(arguments[1]) : static_cast<std::uint64_t>(now.count());
+  hanse::init_global_meta_objects();
   const hanse::sim::stand_in_signatures cheap;
   std::cout << "seeds from " << first << std::endl;
   lives::totals seen;

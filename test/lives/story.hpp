@@ -48,6 +48,8 @@ struct item {
   time_ms at_ms = 0;
 };
 
+std::string in_words(const item& x);
+
 /// What one subscriber has asked for and got, over all its subscriptions.
 struct reading {
   std::string name;
