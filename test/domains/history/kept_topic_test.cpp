@@ -152,8 +152,8 @@ log_publication large_publication(const std::string& text) {
 } // namespace
 
 TEST_CASE("a cursor is the same after it was text, and other text is refused") {
-  topic_cursor cursor{key_pair::from_seed({}).identity(), 17};
-  const auto publisher = key_pair::from_seed({std::byte{1}}).identity();
+  topic_cursor cursor{key_pair::from_seed(blake2b_256(as_byte_view("topic")).bytes).identity(), 17};
+  const auto publisher = key_pair::from_seed(blake2b_256(as_byte_view("publisher")).bytes).identity();
   cursor.pass({publisher, 5}, 9);
   cursor.pass({publisher, 6}, 1);
   cursor.first_epochs[publisher] = 4;
