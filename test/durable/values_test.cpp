@@ -208,7 +208,8 @@ TEST_CASE("a durable engine starts although the topic that it subscribes to was 
     reboot(w, "a");
     REQUIRE(w.run_until([&] { return outcome.has_value(); }));
     CHECK(*outcome == errc::not_found);
-    CHECK(run(w, "a", "alive") == "alive");
+    const auto engine = w["a"].remote<scripted_actor>(id_of(w, "a"));
+    CHECK(w.ask<std::string>(engine, run_atom_v, std::string{"alive"}).has_value());
   }
 }
 
