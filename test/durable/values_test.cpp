@@ -209,7 +209,8 @@ TEST_CASE("a durable engine starts although the topic that it subscribes to was 
     REQUIRE(w.run_until([&] { return outcome.has_value(); }));
     CHECK(*outcome == errc::not_found);
     const auto engine = w["a"].remote<scripted_actor>(id_of(w, "a"));
-    CHECK(w.ask<std::string>(engine, run_atom_v, std::string{"alive"}).has_value());
+    const auto seen = w.ask<std::string>(engine, run_atom_v, std::string{"alive"});
+    CHECK((seen && *seen == "alive"));
   }
 }
 
