@@ -106,6 +106,7 @@ void fleet::add_reader(reader wanted) {
 
 void fleet::move_reader(reader& r, site& to) {
   if (r.stop && is_ready(site_of(r.node))) r.stop();
+  if (r.is_polling && !r.has_start) r.got.old.clear(); // the new node decides where it has begun
   r.node = to.name;
   subscribe(r);
 }
@@ -261,7 +262,13 @@ void fleet::expel(site& at) {
   auto& founder = sites.front();
   repair(founder);
   w.note(at.name + " is expelled");
-  done(w, w.member(founder.name).domains->expel(founder.domain->id(), at.id), "the founder expels a node");
+  // After a restart, the founder changes the domain only when other members have answered.
+  for (int tries = 0; !w.member(founder.name).domains->expel(founder.domain->id(), at.id); ++tries) {
+    w.expect(tries < 60, "the founder expels a node");
+    w.heal();
+    for (auto& other : sites) repair(other);
+    w.run_for(1'000);
+  }
   for (auto& r : readers)
     if (r.node == at.name) move_reader(r, founder);
 }
@@ -272,6 +279,8 @@ void fleet::replace_disk(site& at, const disk_tables& tables) {
   give_up_data(at, tables);
   w.disk_of(at.name).tables = tables;
   at.known.clear();
+  for (auto& r : readers)
+    if (r.node == at.name && r.is_polling && !r.has_start) r.got.old.clear();
   at.turns = outbox_in(tables);
 }
 

@@ -65,6 +65,7 @@ private:
         room -= std::min<std::uint64_t>(room, 1);
         if (e.may_repeat) continue; // a keeper may have its other copy
         require(may_be_gone(e), "only retention or a lost disk makes a gap", x, which);
+        if (e.may_vanish) continue; // no keeper had it for a while, and one may have got it from a tail since
         for (const auto& keeper : keepers_)
           require(x.at_ms <= keeper.known_ms || !keeper.events.contains(number),
                   "no gap covers an event that a living keeper has", x, which + " at " + keeper.node);

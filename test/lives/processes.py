@@ -181,6 +181,7 @@ class Life:
         self.events, self.readings, self.readers, self.tasks = [], [], [], []
         self.connections = {}
         self.has_retention = False
+        self.keeper_of_many = None
 
     # --- nodes ---
 
@@ -330,6 +331,7 @@ class Life:
         if len(self.topics) > 1:
             return
         names, site = [f"news-{i}" for i in range(MANY_TOPICS)], self.any_site()
+        self.keeper_of_many = site
         await self.keep(site, names)
         await self.calm_down()
         await asyncio.gather(*(self.publish(site, name) for name in names))
@@ -428,7 +430,7 @@ class Life:
             if isinstance(reader, PythonReader):
                 reader.is_awake.set()
         await self.shell_reader()
-        newcomer = self.any_site()
+        newcomer = self.draw.choice([site for site in self.sites if site is not self.keeper_of_many])
         await asyncio.gather(*(self.python_reader(newcomer, ALL, name) for name in self.topics))
         if found := await self.await_promises():
             return found
