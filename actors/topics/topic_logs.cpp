@@ -258,14 +258,17 @@ void topic_shell::logs::return_to_multicast(const identity& topic, const interna
     if (found == s.streams.end() || !std::exchange(found->second.is_logged, false)) continue;
     auto& stream = found->second;
     if (!stream.has_start) continue;
-    stream = {.cursor = stream.cursor, .has_start = true, .is_resumed = true};
+    stream = {.cursor = stream.cursor, .has_start = true, .is_resumed = true, .may_have_gap = true};
     if (!is_live) continue;
     auto tops = log.tops().marks;
     const auto to = std::make_shared<const std::vector<subscriber_token>>(1, token);
     for (const auto& d : stored) {
       tops.erase(d.event.chain);
       topic_deliver again{d.event, d.id, to, d.where};
-      if (!stream.cursor.covers(d.event.chain, d.event.seq, d.event.published_ms)) shell_.deliver(again);
+      if (stream.cursor.covers(d.event.chain, d.event.seq, d.event.published_ms))
+        stream.may_have_gap = false;
+      else
+        shell_.deliver(again);
     }
     for (const auto& [chain, top] : tops)
       if (const auto mark = stream.cursor.mark_of(chain); mark < top && (mark != 0 || stream.cursor.since_ms == 0))

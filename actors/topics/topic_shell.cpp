@@ -78,9 +78,11 @@ topic_actor::behavior_type topic_shell::make_behavior() {
       [this](fetch_events_atom, std::uint64_t token, std::uint32_t count, std::uint32_t wait_ms) {
         return fetch(token, count, wait_ms);
       },
-      [this](keep_topic_atom, const identity& topic, bool wanted) { return answer_of(logs_->keep(topic, wanted, {})); },
+      [this](keep_topic_atom, const identity& topic, bool wanted) {
+        return once_stored(logs_->keep(topic, wanted, {}));
+      },
       [this](keep_topic_atom, const identity& topic, std::uint64_t age_ms, std::uint64_t size_bytes) {
-        return answer_of(logs_->keep(topic, true, topic_retention{age_ms, size_bytes}));
+        return once_stored(logs_->keep(topic, true, topic_retention{age_ms, size_bytes}));
       },
       [this](list_atom) { return reports(machine().all_topics()); },
       [this](list_atom, const identity& topic) { return reports({topic}); },
@@ -311,6 +313,16 @@ void topic_shell::write(std::string_view table, bytes key, bytes value) {
       .then([] {}, [](const caf::error&) {}); // the store stops the node
 }
 
+/// The store answers writes in their order.
+caf::result<void> topic_shell::once_stored(const expected<unit>& done) {
+  if (!done) return answer_of(done);
+  auto promise = self_->make_response_promise<void>();
+  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+      .then([promise]() mutable { promise.deliver(); },
+            [promise](const caf::error& why) mutable { promise.deliver(why); });
+  return promise;
+}
+
 /// The answer comes before that to a later request to the blocks, which ask the same question.
 void topic_shell::ask_for_secret(const identity& domain) {
   compat::request(self_, domains_, caf::infinite, get_secret_atom_v, domain)
@@ -349,11 +361,7 @@ caf::result<void> topic_shell::remove(const identity& topic) {
   if (const auto done = machine().remove(topic, *core_->key, now(), out); !done) return to_caf(done.error());
   perform(std::move(out));
   finish_burst();
-  auto promise = self_->make_response_promise<void>();
-  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{}) // after the ruling
-      .then([promise]() mutable { promise.deliver(); },
-            [promise](const caf::error& why) mutable { promise.deliver(why); });
-  return promise;
+  return once_stored(ok());
 }
 
 void topic_shell::take_ruling(topic_ruled ruled) {

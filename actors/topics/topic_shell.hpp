@@ -238,6 +238,7 @@ private:
   void count_drops();
   void look_at_trees_later();
   void tell_trees();
+  caf::result<void> once_stored(const expected<unit>& done);
   void write(std::string_view table, bytes key, bytes value);
   std::uint64_t next_epoch() { return memory_.life + epochs_++; }
   void ask_for_secret(const identity& domain);

@@ -40,8 +40,8 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     if (wish.cursor) stream.cursor = *std::exchange(s.request.cursor, std::nullopt);
   }
   const auto wanted = is_resumed ? topic_history_max : std::min(wish.history, topic_history_max);
-  const auto at_hand =
-      static_cast<std::uint32_t>(logs_->find(wish.topic) ? 0 : std::min<std::size_t>(wanted, join_history_max));
+  const bool is_logged = logs_->find(wish.topic) && machine().company_of(wish.topic).has_joined;
+  const auto at_hand = static_cast<std::uint32_t>(is_logged ? 0 : std::min<std::size_t>(wanted, join_history_max));
   if (wish.topic && at_hand > 0) archives_->expect_replay(token, wish.topic, wanted);
   topics_effects out;
   auto done = wish.topic ? machine().subscribe(wish.topic, token, at_hand, now(), out)

@@ -71,6 +71,7 @@ void log_fetch::clear() {
   sources_.clear();
   busy_.reset();
   stuck_ms_.reset();
+  is_deadlocked_ = false;
   verdict_ms_ = UINT64_MAX;
   body_ = {};
 }
@@ -107,7 +108,11 @@ std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
 
 log_ask log_fetch::ask(const log_ticket& ticket, const topic_cursor& from) const {
   const auto page_bytes = std::min(page_bytes_, context_.host.limits.held_event_bytes.size());
-  return {ticket, from, static_cast<std::uint32_t>(page_bytes), static_cast<std::uint32_t>(body_.size())};
+  return {.ticket = ticket,
+          .from = from,
+          .page_bytes = static_cast<std::uint32_t>(page_bytes),
+          .body_offset = static_cast<std::uint32_t>(body_.size()),
+          .order = order()};
 }
 
 bool log_fetch::is_busy(time_ms now) const {
@@ -322,8 +327,17 @@ std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector
   auto found = refusals(now);
   if (found.empty() && verdict_ms_ != UINT64_MAX) return {};
   if (found.empty()) found = common_gaps(here, true);
+  if (found.empty() && order() == log_order::strict) {
+    is_deadlocked_ = true;
+    verdict_ms_ = now;
+    ask_the_blocked_again(now);
+    return {};
+  }
   if (found.empty()) found = common_gaps(here, false);
-  if (!found.empty()) ask_the_blocked_again(now);
+  if (!found.empty()) {
+    is_deadlocked_ = false;
+    ask_the_blocked_again(now);
+  }
   return found;
 }
 

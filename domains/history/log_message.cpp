@@ -72,7 +72,8 @@ constexpr auto chain_key_fields = [](auto& key, const auto& f) { f(key.publisher
 constexpr auto log_message_fields = overloaded{
     [](is<log_ask> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, cursor_field(m.from), field(m.page_bytes, log_page_bytes_max),
-        field(m.body_offset, event_content_max), m.may_skip, list_of(m.receipts, log_receipts_max, chain_key_fields));
+        field(m.body_offset, event_content_max), m.may_skip, list_of(m.receipts, log_receipts_max, chain_key_fields),
+        field(m.order, log_order::strict));
     },
     [](is<log_answer> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, list_of(m.page.entries, log_page_bytes_max / 128, packed_entry_fields),

@@ -63,6 +63,11 @@ expected<std::optional<topic_cursor>> log_readers::start_of(std::uint64_t histor
 /// A log that has caught up only after the subscription takes old events for new ones. So others are asked first.
 expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms now) {
   auto& s = *r.searches;
+  if (s.offered) {
+    HANSE_TRY(auto start, settle_start(s, now));
+    begin(token, r, std::move(start));
+    return ok();
+  }
   if (is_current_ && s.pause_ms != 0 && !r.fetch.is_busy(now)) {
     HANSE_TRY(auto start, start_of(s.history, s.began_ms, now));
     if (start) {
@@ -81,20 +86,31 @@ expected<unit> log_readers::search_start(std::uint64_t token, reader& r, time_ms
   return ok();
 }
 
-/// The other node cannot put the start beyond the events that this one sees being published.
 void log_readers::take(const identity& from, log_start_answer answer) {
   const auto found = readers_.find(answer.ticket.reader);
   if (found == readers_.end() || !found->second.searches || !found->second.fetch.expects(from, answer.ticket)) return;
-  auto& [token, r] = *found;
+  auto& r = found->second;
   r.fetch.forget(from);
   r.has_news = true;
-  if (!answer.is_known) return;
-  topic_cursor start{context_.host.topic, std::min(answer.start.since_ms, r.searches->began_ms)};
-  for (const auto& [chain, seq] : answer.start.marks) {
+  if (answer.is_known) r.searches->offered = std::move(answer.start);
+}
+
+/// The other node cannot put the start beyond the events that this one sees being published. It may also lack events
+/// that this one had before the subscription, and which are not new either.
+expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) const {
+  topic_cursor start{context_.host.topic, std::min(s.offered->since_ms, s.began_ms)};
+  for (const auto& [chain, seq] : s.offered->marks) {
     const auto live = context_.host.live_mark(chain);
     start.pass(chain, live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain))));
   }
-  begin(token, r, std::move(start));
+  HANSE_TRY(auto own, log_->cursor_before(s.history, s.began_ms, now));
+  if (!own) return start;
+  if (s.history == 0) {
+    for (const auto& [chain, seq] : own->marks) start.pass(chain, seq);
+    return start;
+  }
+  HANSE_TRY(const auto old_events, log_->count_between(start, s.began_ms));
+  return old_events > s.history ? *std::move(own) : start;
 }
 
 void log_readers::close(std::uint64_t token) {
@@ -140,7 +156,7 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
   r.has_news = false;
   if (fill_from_memory(r, bytes_max)) return ok();
   r.recent.reset();
-  HANSE_TRY(auto page, log_->read(r.at, bytes_max));
+  HANSE_TRY(auto page, log_->read(r.at, bytes_max, r.fetch.order()));
   for (auto& packed : page.entries) {
     HANSE_TRY(auto entry, open_entry(context_.host.topic, std::move(packed)));
     add(r, std::move(entry));
@@ -154,6 +170,7 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
   }
   if (asking_.insert(token).second)
     for (const auto& node : context_.partners(2)) r.fetch.add(node, now);
+  if (!is_current_ && log_->label().kind == log_kind::whole) return ok();
   for (auto& gap : r.fetch.gaps(r.at, page.obstacles, now))
     if (!add(r, std::move(gap))) r.rests_until = now + reader_rest_ms;
   return ok();

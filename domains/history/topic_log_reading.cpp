@@ -59,7 +59,7 @@ expected<topic_log::stored_entry> topic_log::read_entry(const chain_key& key, co
   return stored;
 }
 
-expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max) const {
+expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max, log_order order) const {
   struct lane {
     const chain_key& key;
     const chain& of;
@@ -99,6 +99,10 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     const auto next = l.keys.front();
     l.keys.pop_front();
     l.skips_old &= next.stored_ms < from.since_ms;
+    if (!l.skips_old && order == log_order::strict && !obstacles.empty() && next.size != 0) {
+      obstacles[l.key] = {{l.key, l.mark + 1, next.last}, {}, next.stored_ms};
+      continue;
+    }
     if (!l.skips_old) {
       const bool is_large = next.size > event_body_max;
       if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
@@ -137,6 +141,15 @@ expected<std::pair<std::uint64_t, topic_log::entry_key>> topic_log::find_first(c
     }
   }
   return std::pair{before, found};
+}
+
+expected<std::uint64_t> topic_log::count_between(const topic_cursor& from, time_ms at_ms) const {
+  std::uint64_t events = 0;
+  for (const auto& [key, c] : chains_) {
+    HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
+    events += later.first - std::min(later.first, std::max(from.mark_of(key), c.floor));
+  }
+  return events;
 }
 
 /// Without history, the cursor names only the chains that are in use, and its date covers the others.

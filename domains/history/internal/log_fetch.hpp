@@ -25,6 +25,9 @@ public:
   /// Returns the question for the entries after `from`.
   log_ask ask(const log_ticket& ticket, const topic_cursor& from) const;
 
+  /// A subscriber reads in strict order, unless all logs hold back what another one lacks.
+  log_order order() const noexcept { return reader_ == 0 || is_deadlocked_ ? log_order::direct : log_order::strict; }
+
   bool expects(const identity& from, const log_ticket& ticket) const;
 
   /// Takes an expected answer, and returns its verified entries that continue `at`. If they are not stored, one
@@ -68,6 +71,7 @@ private:
   std::optional<std::pair<identity, time_ms>> busy_; ///< no other node is asked until this one answers, or until then
   std::optional<time_ms> stuck_ms_;                  ///< since when an obstacle is known
   time_ms verdict_ms_ = UINT64_MAX;                  ///< when `gaps` may decide without a further answer
+  bool is_deadlocked_ = false;
   time_ms round_trip_ms_ = 0;
   std::size_t page_bytes_ = 4 * log_page_bytes_min;
   chain_mark body_of_; ///< the event whose large body is arriving

@@ -63,7 +63,8 @@ private:
   struct search {
     std::uint32_t history = 0;
     time_ms began_ms = 0;
-    time_ms round_ms = 0, pause_ms = 0; ///< when other nodes are asked again
+    time_ms round_ms = 0, pause_ms = 0;       ///< when other nodes are asked again
+    std::optional<topic_cursor> offered = {}; ///< by one of them
   };
 
   struct reader {
@@ -79,6 +80,7 @@ private:
 
   void begin(std::uint64_t token, reader& r, topic_cursor start);
   expected<unit> search_start(std::uint64_t token, reader& r, time_ms now);
+  expected<topic_cursor> settle_start(const search& s, time_ms now) const;
   bool add(reader& r, entry_ptr entry);
   bool fill_from_memory(reader& r, std::size_t bytes_max);
   expected<unit> fill(std::uint64_t token, reader& r, std::size_t bytes_max, time_ms now);

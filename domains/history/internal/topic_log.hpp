@@ -52,6 +52,12 @@ struct log_page {
   std::vector<log_obstacle> obstacles; ///< ascending
 };
 
+/// What an obstacle holds back. The numbers are sent.
+enum class log_order : std::uint8_t {
+  direct = 0, ///< the entries that name its events as their causes
+  strict = 1, ///< all later entries, which may depend on it through events that the log lacks
+};
+
 struct log_totals {
   std::uint64_t events = 0, size_bytes = 0, entries = 0;
   std::uint64_t lost = 0; ///< events in the gaps that were appended since the start
@@ -111,10 +117,13 @@ public:
   // --- reading ---
 
   /// Returns at least one entry if there is one, and more up to `bytes_max`. A large body comes alone.
-  expected<log_page> read(const topic_cursor& from, std::size_t bytes_max) const;
+  expected<log_page> read(const topic_cursor& from, std::size_t bytes_max, log_order order) const;
 
   /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
   expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now) const;
+
+  /// Returns how many events after the marks of `from` were stored before `at_ms`.
+  expected<std::uint64_t> count_between(const topic_cursor& from, time_ms at_ms) const;
 
   bool has_gaps() const;
   const log_totals& totals() const noexcept { return totals_; }
