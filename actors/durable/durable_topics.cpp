@@ -56,26 +56,6 @@ expected<topic_gap> read_gap(const envelope& message) {
   return gap;
 }
 
-pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
-                              const identity& topic, shared_bytes body) {
-  const auto later = std::make_shared<pending<unit>::handlers>();
-  auto p = note_to({}, topic, actors_protocol(), std::move(body));
-  p.message.kind = message_kind::ask;
-  p.reliable = true;
-  p.reply_to = make_sink(core.system, [later, self, log = core.services](caf::message& content) {
-    const auto report = [later, log, fault = content.get_as<std::vector<answer>>(0).front().fault] {
-      if (!fault && later->on_value) later->on_value({});
-      if (!fault) return;
-      const error why{fault->code, fault->detail};
-      if (later->on_error) return later->on_error(why);
-      log->log(log_level::warning, "operation_failed", {{"reason", to_string(why)}});
-    };
-    self ? run_in(self, report) : report();
-  });
-  turn.send(std::move(p));
-  return pending<unit>{later};
-}
-
 expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request) {
   const auto now = core.services->now_ms();
   const topic_cursor first{request.topic, request.history > 0 ? 0 : now};

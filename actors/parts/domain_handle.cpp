@@ -1,9 +1,10 @@
 // The operations of a domain's handle. entering.cpp makes the handle.
 #include "hanse/actors/base/internal/change_signal.hpp"
 #include "hanse/actors/blocks/block_shell.hpp"
-#include "hanse/actors/durable/internal/durable_values.hpp"
+#include "hanse/actors/durable/internal/turn_orders.hpp"
 #include "hanse/actors/parts/internal/content_files.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse {
 
@@ -21,8 +22,9 @@ template <class Mode>
 auto write_domain_value(const Mode& mode, const internal::domain_state& state, value_change change) {
   if constexpr (std::is_same_v<Mode, non_blocking>)
     if (auto* turn = durable_engine::current())
-      return internal::write_value_in_turn(*turn, state.parts->core(), mode.self.lock(),
-                                           {state.id, std::move(change.key), std::move(change.value)});
+      return internal::order_in_turn(
+          *turn, state.parts->core(), mode.self.lock(), state.id, internal::value_write_protocol(),
+          shared_bytes{internal::encode_value_write({state.id, std::move(change.key), std::move(change.value)})});
   return perform<unit>(mode, state.parts,
                        [domain = state.id, change = std::move(change)](const operation& op, const finish<unit>& done) {
                          op.ask<void>(op.actors().domains,

@@ -1,5 +1,6 @@
 // The operations of a topic's handle.
 #include "hanse/actors/durable/internal/durable_topics.hpp"
+#include "hanse/actors/durable/internal/turn_orders.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/parts/internal/operation.hpp"
@@ -161,7 +162,7 @@ auto untyped_topic<Mode>::publish_body(expected<bytes> body) const -> result<uni
   const auto refusal = body ? state_->refusal : body.error();
   if constexpr (std::is_same_v<Mode, non_blocking>)
     if (auto* turn = durable_engine::current(); turn && refusal.code == errc::none)
-      return publish_in_turn(*turn, state_->parts->core(), mode_.self.lock(), id(), event.body);
+      return order_in_turn(*turn, state_->parts->core(), mode_.self.lock(), id(), actors_protocol(), event.body);
   return perform_on_topic<unit>(
       mode_, state_, [topic = state_, event, refusal](const operation& op, const finish<unit>& done) {
         if (refusal.code != errc::none) return op.fail(refusal);

@@ -6,11 +6,6 @@
 
 namespace hanse::internal {
 
-/// Makes the event part of the turn's commit. The result continues in the actor `self`. Without one, the
-/// node logs a failure.
-pending<unit> publish_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
-                              const identity& topic, shared_bytes body);
-
 /// Makes the engine a subscriber in its open turn, and changes `request` so that it continues after the last event that
 /// it has committed. Returns whether it was a subscriber before.
 expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request);

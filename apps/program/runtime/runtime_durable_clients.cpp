@@ -3,7 +3,7 @@
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/durable/internal/durable_topics.hpp"
-#include "hanse/actors/durable/internal/durable_values.hpp"
+#include "hanse/actors/durable/internal/turn_orders.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/actors/turns/durable_engine.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -16,6 +16,7 @@
 #include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/routing/punctuality.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
 namespace hanse::app {
@@ -369,7 +370,8 @@ private:
       HANSE_TRY(const auto value, from_hex(step.at("hex").get<std::string>()));
       wanted.value = std::string{as_text(value)};
     }
-    internal::write_value_in_turn(*engine_, *host_.core(), nullptr, wanted);
+    internal::order_in_turn(*engine_, *host_.core(), nullptr, wanted.domain, internal::value_write_protocol(),
+                            shared_bytes{encode_value_write(wanted)});
     return ok();
   }
 

@@ -1,14 +1,13 @@
-// See internal/durable_values.hpp. actors/domains/turn_writes.cpp performs the writes.
-#include "hanse/actors/durable/internal/durable_values.hpp"
+#include "hanse/actors/durable/internal/turn_orders.hpp"
 
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 
 namespace hanse::internal {
 
-pending<unit> write_value_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
-                                  const value_write& write) {
+pending<unit> order_in_turn(durable_engine& turn, const node_core& core, const caf::strong_actor_ptr& self,
+                            const identity& to, const protocol_id& protocol, shared_bytes body) {
   const auto later = std::make_shared<pending<unit>::handlers>();
-  auto p = note_to({}, write.domain, value_write_protocol(), shared_bytes{encode_value_write(write)});
+  auto p = note_to({}, to, protocol, std::move(body));
   p.message.kind = message_kind::ask;
   p.reliable = true;
   p.reply_to = make_sink(core.system, [later, self, log = core.services](caf::message& content) {
