@@ -11,7 +11,15 @@ first=$(simulate partition --seed 1 --set events=5) || fail "$first"
 says 'same hash' simulate demo --set "file=$root/README.md" --set mebibytes=2
 says 'same hash' simulate instances
 says '100 confirmed events' simulate kept_topic
-says 'have expired' simulate kept_topic --set bytes=100000
+cat >one_keeper.json <<'END'
+{"set": {"bytes": 1000000, "fault": "restart"}, "nodes": [{"name": "a"}, {"name": "b"}], "steps": [
+  {"do": "add"}, {"do": "domain_create", "domain": "lab", "introducers": ["a"]}, {"do": "domain_join", "domain": "lab", "nodes": ["a", "b"]},
+  {"do": "topic_create", "topic": "news", "domain": "lab", "node": "a"}, {"do": "topic_keep", "topic": "news", "node": "a", "bytes": "${bytes}"},
+  {"do": "topic_publish", "topic": "news", "node": "a", "count": 20, "bytes": 2000}, {"do": "${fault}", "node": "a"},
+  {"do": "topic_history", "topic": "news", "node": "b"}]}
+END
+says 'have expired' "$hanse" sim run one_keeper.json --set bytes=20000
+refused 'lacks 20 confirmed events of a' "$hanse" sim run one_keeper.json --set fault=kill
 
 first=$(simulate outages --seed 1) || fail "$first"
 [ "$first" != "$(simulate outages --seed 2)" ] || fail "two seeds gave the same run"

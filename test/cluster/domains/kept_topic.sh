@@ -57,17 +57,17 @@ wait $pub
 # The doctor names what waits for a keeper.
 on a node stop >/dev/null
 lines 5004 5004 | on b pub news --stdin
-until_says 'have reached none of its keepers' on b doctor
+until_says 'have reached none of its keepers' on b node doctor
 started a
 for n in b c; do meets $n a; done
 until_says '"unconfirmed": 0' on b --json topic show news
 
 # Retention makes a gap, which is on standard error unless the reader asks for it.
 on a topic create --domain lab --name short >/dev/null
-on a topic keep short --bytes 100kB >/dev/null
+on a topic keep short --bytes 1MB >/dev/null
 echo '["first"]' | on a pub short --stdin
 timeout 60 "$hanse" --socket a/data/control.sock sub short --history 1 --count 1 --cursor early >/dev/null
-seq 1 2000 | sed "s/.*/[&, \"$(printf '%0500d' 0)\"]/" | on a pub short --stdin
+seq 1 4000 | sed "s/.*/[&, \"$(printf '%0500d' 0)\"]/" | on a pub short --stdin
 from_early() { cp early late; timeout 60 "$hanse" --socket a/data/control.sock --json sub short --cursor late --count 1 "$@"; }
 until_says '"reason":"expired"' from_early --gaps
 from_early >event 2>gap

@@ -12,9 +12,13 @@ import msgpack
 from kit import NodeTest
 
 
-async def take(events, count):
+async def next_of(events):
     async with asyncio.timeout(60):
-        return [(await anext(events)).body[0] for _ in range(count)]
+        return await anext(events)
+
+
+async def take(events, count):
+    return [(await next_of(events)).body[0] for _ in range(count)]
 
 
 class Cursors(NodeTest):
@@ -103,22 +107,21 @@ class Cursors(NodeTest):
             self.assertEqual([json.loads(line)["body"][0] for line in printed.splitlines()], list(range(1, 6000)))
 
     async def test_expired_events_are_a_gap_or_an_error(self):
-        await self.news.keep(age=math.inf, bytes=100_000)
+        await self.news.keep(age=math.inf, bytes=1_000_000)
         events = await self.news.subscribe()
         await self.publish(0, 1)
-        first = await anext(events)
+        first = await next_of(events)
         await events.aclose()
-        await self.publish(1, 2000, padding="x" * 500)
-        async with asyncio.timeout(60):
-            while not isinstance(gap := await anext(items := await self.news.subscribe(cursor=events.cursor, gaps=True)), hanse.Gap):
-                await items.aclose()
+        await self.publish(1, 4000, padding="x" * 500)
+        items = await self.news.subscribe(cursor=events.cursor, gaps=True)
+        gap = await next_of(items)
         self.assertEqual((gap.topic, gap.publisher, gap.first, gap.reason), (first.topic, first.publisher, first.seq + 1, "expired"))
         after_gap = items.cursor
-        self.assertEqual((await anext(items)).seq, gap.last + 1)
-        self.assertEqual((await anext(await self.news.subscribe(cursor=after_gap))).seq, gap.last + 1)
+        self.assertEqual((await next_of(items)).seq, gap.last + 1)
+        self.assertEqual((await next_of(await self.news.subscribe(cursor=after_gap))).seq, gap.last + 1)
         strict = await self.news.subscribe(cursor=events.cursor)
-        self.assertEqual((await self.error_of(anext(strict))).code, "missed")
-        self.assertEqual((await anext(strict)).seq, gap.last + 1)
+        self.assertEqual((await self.error_of(next_of(strict))).code, "missed")
+        self.assertEqual((await next_of(strict)).seq, gap.last + 1)
 
     async def test_only_the_owner_keeps_a_topic(self):
         await self.news.keep(age=3600)
@@ -142,4 +145,4 @@ class Cursors(NodeTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(verbosity=2)
