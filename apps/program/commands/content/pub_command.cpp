@@ -6,6 +6,7 @@
 #include "hanse/program/commands/content/event_commands.hpp"
 #include "hanse/program/commands/request_command.hpp"
 
+#include <future>
 #include <thread>
 
 namespace hanse::app {
@@ -43,7 +44,15 @@ json publish_request(const publish_options& o) {
   return request;
 }
 
-/// Publishes lines of standard input, many in one request. Its functions report a failure, and return false then.
+/// Lines of standard input that go to the node in one request.
+struct line_batch {
+  std::vector<std::string> bodies;  ///< in hexadecimal
+  std::vector<std::size_t> numbers; ///< of their lines
+  std::size_t size_bytes = 0;
+};
+
+/// Publishes lines in batches, and reads the next batch while the node works on one. Its functions report a failure,
+/// and return false then.
 class line_publisher {
 public:
   line_publisher(command_context& c, const publish_options& o) : c_(c), o_(o) {}
@@ -51,68 +60,81 @@ public:
   /// Adds a line to the batch. Sends the batch first if it is full.
   bool add(const std::string& line, std::size_t number) {
     const auto body = event_from_text(o_, line);
-    const bool fits = body && bodies_.size() < events_at_once_max && size_bytes_ + body->size() <= pub_batch_bytes_max;
-    if (!fits && !flush()) return false;
     if (!body) {
+      if (!flush()) return false;
       refuse_event_text(c_, body.error());
       return stop_at(number);
     }
-    size_bytes_ += body->size();
-    bodies_.push_back(to_hex(*body));
-    numbers_.push_back(number);
+    const bool fits =
+        next_.bodies.size() < events_at_once_max && next_.size_bytes + body->size() <= pub_batch_bytes_max;
+    if (!fits && !begin_sending()) return false;
+    next_.size_bytes += body->size();
+    next_.bodies.push_back(to_hex(*body));
+    next_.numbers.push_back(number);
     return true;
   }
 
-  /// Publishes the batch.
-  bool flush() {
-    if (has_failed_) return false;
-    if (bodies_.empty()) return true;
-    // `ask` waits for a node that is starting.
-    if (!std::exchange(has_node_, true) && !c_.ask("publish", {{"command", "status"}}))
-      return stop_at(numbers_.front());
-    for (auto give_up = steady_now() + pub_room_wait; !bodies_.empty();) {
-      const auto before = bodies_.size();
-      const auto sent = send();
-      if (bodies_.size() < before) give_up = steady_now() + pub_room_wait;
-      if (sent) continue;
-      if (sent.code() != errc::queue_full || steady_now() >= give_up) return fail(sent.error());
-      std::this_thread::sleep_for(pub_room_retry);
-    }
-    size_bytes_ = 0;
-    return true;
-  }
+  /// Returns when all lines are published.
+  bool flush() { return begin_sending() && finish_sending(); }
 
 private:
-  /// Sends one request, and removes the events that the node has published from the batch.
-  expected<unit> send() {
+  bool begin_sending() {
+    if (!finish_sending()) return false;
+    if (next_.bodies.empty()) return true;
+    // `ask` waits for a node that is starting.
+    if (!std::exchange(has_node_, true) && !c_.ask("publish", {{"command", "status"}}))
+      return stop_at(next_.numbers.front());
+    sent_ = std::exchange(next_, {});
+    sending_ = std::async(std::launch::async | std::launch::deferred, [this] { return send_batch(); });
+    return true;
+  }
+
+  bool finish_sending() {
+    if (!sending_.valid()) return !has_failed_;
+    const auto sent = sending_.get();
+    if (sent) return true;
+    const auto& why = sent.error();
+    const auto first = sent_.numbers.front(), last = takes_batches_ ? sent_.numbers.back() : first;
+    c_.fail_to_ask("publish", why);
+    stop_at(first);
+    if (why == errc::in_doubt || why == errc::timed_out || why == errc::link_closed || why == errc::cancelled)
+      c_.err << "       Lines " << first << " to " << last << " may be published, too.\n";
+    return false;
+  }
+
+  expected<unit> send_batch() {
+    for (auto give_up = steady_now() + pub_room_wait; !sent_.bodies.empty();) {
+      const auto before = sent_.bodies.size();
+      const auto sent = send_request();
+      if (sent_.bodies.size() < before) give_up = steady_now() + pub_room_wait;
+      if (sent) continue;
+      if (sent.code() != errc::queue_full || steady_now() >= give_up) return sent.error();
+      std::this_thread::sleep_for(pub_room_retry);
+    }
+    return ok();
+  }
+
+  /// Removes the events that the node has published from the batch.
+  expected<unit> send_request() {
     auto request = publish_request(o_);
-    const bool is_batch = takes_batches_ && bodies_.size() > 1;
+    auto& bodies = sent_.bodies;
+    const bool is_batch = takes_batches_ && bodies.size() > 1;
     if (is_batch)
-      request["batch"] = bodies_;
+      request["batch"] = bodies;
     else
-      request["msgpack"] = bodies_.front();
+      request["msgpack"] = bodies.front();
     const auto answer = ask_node(c_.socket(), request, pub_timeout);
     if (!answer && is_batch && is_unknown_key(answer.error(), "batch")) {
       takes_batches_ = false;
       return ok();
     }
     if (!answer) return answer.error();
-    const auto count =
-        static_cast<std::ptrdiff_t>(std::min(answer->value("published", std::size_t{1}), bodies_.size()));
-    bodies_.erase(bodies_.begin(), bodies_.begin() + count);
-    numbers_.erase(numbers_.begin(), numbers_.begin() + count);
-    if (bodies_.empty() || !answer->contains("refused")) return ok();
+    const auto count = static_cast<std::ptrdiff_t>(std::min(answer->value("published", std::size_t{1}), bodies.size()));
+    bodies.erase(bodies.begin(), bodies.begin() + count);
+    sent_.numbers.erase(sent_.numbers.begin(), sent_.numbers.begin() + count);
+    if (bodies.empty() || !answer->contains("refused")) return ok();
     const auto& why = answer->at("refused");
     return error{errc_of(why.value("code", "")), why.value("detail", "")};
-  }
-
-  bool fail(const error& why) {
-    c_.fail_to_ask("publish", why);
-    stop_at(numbers_.front());
-    if (why == errc::in_doubt || why == errc::timed_out || why == errc::link_closed || why == errc::cancelled)
-      c_.err << "       Lines " << numbers_.front() << " to " << (takes_batches_ ? numbers_.back() : numbers_.front())
-             << " may be published, too.\n";
-    return false;
   }
 
   bool stop_at(std::size_t number) {
@@ -123,11 +145,11 @@ private:
 
   command_context& c_;
   const publish_options& o_;
-  std::vector<std::string> bodies_;  ///< in hexadecimal
-  std::vector<std::size_t> numbers_; ///< of their lines
-  std::size_t size_bytes_ = 0;
   bool has_node_ = false, has_failed_ = false;
-  bool takes_batches_ = true; ///< false: the node is of version 0.5 or older
+  line_batch next_;
+  line_batch sent_;           ///< belongs to `sending_` while that is valid
+  bool takes_batches_ = true; ///< likewise; false: the node is of version 0.5 or older
+  std::future<expected<unit>> sending_;
 };
 
 void publish_lines(command_context& c, const publish_options& o) {
