@@ -17,12 +17,12 @@ int digit_value(char c) noexcept {
 
 std::string to_hex(byte_view view) {
   constexpr std::string_view digits = "0123456789abcdef";
-  std::string text;
-  text.reserve(view.size() * 2);
+  std::string text(view.size() * 2, '0');
+  char* next = text.data();
   for (auto byte : view) {
     auto value = std::to_integer<unsigned>(byte);
-    text.push_back(digits[value >> 4]);
-    text.push_back(digits[value & 15]);
+    *next++ = digits[value >> 4];
+    *next++ = digits[value & 15];
   }
   return text;
 }

@@ -2,6 +2,7 @@
 
 #include "hanse/protocols/wire/codec.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstdlib>
@@ -32,11 +33,13 @@ std::string visible_character(std::string_view character) {
 }
 
 std::streamsize terminal_stream::xsputn(const char* data, std::streamsize size) {
+  const auto is_plain = [](char c) { return (c >= ' ' && c <= '~') || c == '\n' || c == '\t'; };
+  if (std::all_of(data, data + size, is_plain)) return target_.write(data, size) ? size : 0;
   std::string shown;
   for (std::string_view rest{data, static_cast<std::size_t>(size)}; !rest.empty();) {
     const char c = rest.front();
     const auto character = take_character(rest);
-    if ((c >= ' ' && c <= '~') || c == '\n' || c == '\t')
+    if (is_plain(c))
       shown += c;
     else
       shown += visible_character(character);

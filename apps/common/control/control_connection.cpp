@@ -20,6 +20,11 @@ std::uint64_t channel_of(const expected<json>& line) {
   return found != line->end() && found->is_number_unsigned() ? found->get<std::uint64_t>() : 0;
 }
 
+/// Returns false if a line certainly has no channel and hosts no engine, so that only the backend has to parse it.
+bool may_concern_connection(const std::string& line) {
+  return line.find("channel") != line.npos || line.find("host_engine") != line.npos || line.find("\\u") != line.npos;
+}
+
 std::string encode_progress(json line, std::uint64_t channel) {
   line["done"] = false;
   if (channel != 0) line["channel"] = channel;
@@ -53,7 +58,7 @@ void control_connection::serve() {
     auto line = read(steady_now() + idle_max);
     if (!line && line.error() == errc::timed_out && has_channels) continue;
     if (!line) return;
-    auto parsed = parse_json(*line, request_depth_max);
+    auto parsed = may_concern_connection(*line) ? parse_json(*line, request_depth_max) : expected<json>{json::object()};
     const auto number = channel_of(parsed);
     has_channels = has_channels || number != 0;
     if (parsed && parsed->is_object() && parsed->value("command", json{}) == "host_engine") has_engine_ = true;
