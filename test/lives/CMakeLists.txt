@@ -5,6 +5,18 @@ target_link_libraries(lives PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(lives)
 add_test(NAME sim_lives COMMAND lives 40 1)
 set_tests_properties(sim_lives PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+foreach(seed IN ITEMS
+    55 # a reader asks another node where its history begins, and that node lacks events
+    67 # a tail has an event whose cause it has skipped, and the event between them has expired
+    199 # so has a keeper
+    228 # a restored keeper meets its own statement that it has ended
+    244) # events expire while they wait for a durable engine that restarts
+  add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
+  set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
+endforeach()
+add_test(NAME cluster_lives_python
+  COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../lives/processes.py 2 2)
+set_tests_properties(cluster_lives_python PROPERTIES LABELS cluster TIMEOUT 800 SKIP_RETURN_CODE 77)
 if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
   math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
   add_test(NAME sim_lives_new_seeds COMMAND lives ${new_seeds} ${HANSE_FIRST_SEED})

@@ -156,7 +156,7 @@ class ShellReader:
                                    stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.DEVNULL)
         try:
             async for line in process.stdout:
-                item = json.loads(line)
+                item = json.loads(line) if line.startswith(b'{"') else {}  # an error, such as a stopped node, takes several lines
                 if "body" in item:
                     self.life.hear(site, self.reading, item["body"][1])
                 elif gap := item.get("gap"):
