@@ -37,7 +37,7 @@ expected<shown_archive> show(const internal::topic_log& log, std::uint64_t count
     events = 0;
   };
   for (std::size_t size = 0, segment_size = 0; size < 2 * shown_bytes_max;) {
-    HANSE_TRY(auto page, log.read(at, internal::log_page_bytes_max));
+    HANSE_TRY(auto page, log.read(at, internal::log_page_bytes_max, internal::log_order::direct));
     if (page.entries.empty() && page.obstacles.empty()) break;
     for (const auto& o : page.obstacles)
       if (o.gap) at.pass(o.range.chain, o.range.last);

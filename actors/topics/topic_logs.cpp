@@ -99,7 +99,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
     shell_.write(topic_kept_table, to_bytes(topic.wire()), internal::encode_array(wish.age_ms, wish.size_bytes));
     return ok();
   }
-  if (after == stated) return ok();
+  if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
   topics_effects out;
   HANSE_CHECK(
       shell_.machine().keep(topic, after, shell_.core_->durable->has_disk(), *shell_.core_->key, shell_.now(), out));
