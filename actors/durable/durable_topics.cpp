@@ -113,10 +113,15 @@ std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& c
   if (const auto done = subscribe_engine(turn, core, request); !done) turn.spoil(done.error());
   const auto take_gap = [subscriber, engine, on_gap = std::move(on_gap)](const topic_delivery& item) {
     run_in(subscriber, [engine, on_gap, item] {
-      const auto& lost = item.notice->gap->lost;
-      const auto pass = [&](turn_inputs& inputs) { return inputs.pass(item.topic, {lost.chain, lost.last}); };
+      auto notice = *item.notice;
+      auto& lost = notice.gap->lost;
+      const auto pass = [&](turn_inputs& inputs) -> expected<unit> {
+        HANSE_TRY(const auto mark, inputs.pass(item.topic, {lost.chain, lost.last}));
+        lost.first = std::max(lost.first, mark + 1);
+        return ok();
+      };
       if (const auto passed = item.is_kept ? with_inputs(*engine, pass) : ok(); !passed) engine->spoil(passed.error());
-      on_gap(*item.notice);
+      if (lost.first <= lost.last) on_gap(notice);
     });
   };
   request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id),

@@ -152,10 +152,16 @@ expected<topic_place> turn_inputs::place_in(const identity& topic) const {
   HANSE_CHECK(in.finish());
   const auto prefix = row_key(row_kind::cursor, as_text(topic.wire()));
   HANSE_TRY(const auto cursors, rows_.scan(prefix));
+  std::vector<std::pair<std::string, std::uint64_t>> marks;
+  if (const auto queued = subscriptions_.find(topic); queued != subscriptions_.end())
+    marks.assign(queued->second.begin(), queued->second.end());
   for (const auto& [key, value] : cursors) {
+    HANSE_TRY(const auto seq, first_number_of(value));
+    marks.emplace_back(key, seq);
+  }
+  for (const auto& [key, seq] : marks) {
     const auto chain = std::string_view{key}.substr(prefix.size());
     HANSE_TRY(const auto publisher, identity::decode_unchecked(as_byte_view(chain.substr(0, identity::size_bytes))));
-    HANSE_TRY(const auto seq, first_number_of(value));
     place.cursor.pass({publisher, from_sortable(chain.substr(identity::size_bytes))}, seq);
   }
   return place;
@@ -169,13 +175,13 @@ expected<unit> turn_inputs::set_place(const topic_place& place) {
   return ok();
 }
 
-expected<unit> turn_inputs::pass(const identity& topic, const chain_mark& mark) {
-  if (!subscriptions_.contains(topic)) return ok();
+expected<std::uint64_t> turn_inputs::pass(const identity& topic, const chain_mark& mark) {
+  if (!subscriptions_.contains(topic)) return std::uint64_t{0};
   const auto key = cursor_row_of(topic, mark.chain);
   HANSE_TRY(const auto stored, rows_.get(key));
   HANSE_TRY(const auto last, stored.empty() ? std::uint64_t{0} : first_number_of(stored));
   if (last < mark.seq) rows_.turn[key] = encode_array(mark.seq);
-  return ok();
+  return last;
 }
 
 expected<unit> turn_inputs::unsubscribe(const identity& topic) {

@@ -23,7 +23,7 @@ struct turn_event {
   const protocol_id* protocol = nullptr; ///< of its message, if that is not the engine's own
 };
 
-/// How far an engine has committed the events of a topic.
+/// How far an engine has got in a topic.
 struct topic_place {
   topic_cursor cursor;
   time_ms began_ms = 0; ///< of the subscription, until the topic has said where that begins
@@ -92,12 +92,12 @@ public:
   expected<unit> unsubscribe(const identity& topic);
   expected<std::uint64_t> add(const turn_event& event, const inbound& pattern);
 
-  /// Error: `not_found` if the engine is no subscriber.
+  /// The place is after the queued events. Error: `not_found` if the engine is no subscriber.
   expected<topic_place> place_in(const identity& topic) const;
 
-  /// These move the engine's cursor forward, in the open turn.
+  /// These move the engine's cursor forward, in the open turn. `pass` returns the chain's earlier mark.
   expected<unit> set_place(const topic_place& place);
-  expected<unit> pass(const identity& topic, const chain_mark& mark);
+  expected<std::uint64_t> pass(const identity& topic, const chain_mark& mark);
 
   turn_input* front() noexcept { return queue_.empty() ? nullptr : &queue_.front(); }
   turn_input pop();
