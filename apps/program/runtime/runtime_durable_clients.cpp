@@ -348,7 +348,8 @@ private:
       HANSE_CHECK(check_keys(step, {"do", "topic", "msgpack"}));
       HANSE_TRY(const auto topic, resolve_topic(parts_, text("topic")));
       HANSE_TRY(auto body, body_in(step));
-      internal::publish_in_turn(*engine_, *host_.core(), nullptr, topic, shared_bytes{std::move(body)});
+      internal::order_in_turn(*engine_, *host_.core(), nullptr, topic, actors_protocol(),
+                              shared_bytes{std::move(body)});
       return ok();
     }
     if (kind == "domain_set" || kind == "domain_erase") return write_value(step, kind == "domain_set");
