@@ -284,7 +284,7 @@ std::vector<entry_ptr> log_fetch::refusals(time_ms now) {
 }
 
 /// Returns the ranges that all logs lack. A log that names no obstacle in a chain has nothing more of it. One that has
-/// the next events of a chain saves them, if it is a keeper or this node's, or with `heeds_all`.
+/// the next events of a chain saves them, if it is a keeper's, or with `heeds_all`.
 std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const {
   std::map<chain_key, log_obstacle> lacked;
   std::set<chain_key> held;
@@ -300,7 +300,7 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
       if (common.gap == gap_reason::lost) common.gap = o.gap; // a tail does not know why keepers lack them
     }
   };
-  note(here, true);
+  note(here, heeds_all || context_.company.retention);
   for (const auto& [node, s] : sources_) {
     if (!s.obstacles) continue;
     const bool is_keeper = context_.company.keepers.contains(node);
@@ -327,13 +327,13 @@ std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector
   auto found = refusals(now);
   if (found.empty() && verdict_ms_ != UINT64_MAX) return {};
   if (found.empty()) found = common_gaps(here, true);
+  if (found.empty()) found = common_gaps(here, false);
   if (found.empty() && order() == log_order::strict) {
     is_deadlocked_ = true;
     verdict_ms_ = now;
     ask_the_blocked_again(now);
     return {};
   }
-  if (found.empty()) found = common_gaps(here, false);
   if (!found.empty()) {
     is_deadlocked_ = false;
     ask_the_blocked_again(now);

@@ -25,7 +25,7 @@ public:
   /// Returns the question for the entries after `from`.
   log_ask ask(const log_ticket& ticket, const topic_cursor& from) const;
 
-  /// A subscriber reads in strict order, unless all logs hold back what another one lacks.
+  /// A subscriber reads in strict order, unless keepers hold back what another one lacks.
   log_order order() const noexcept { return reader_ == 0 || is_deadlocked_ ? log_order::direct : log_order::strict; }
 
   bool expects(const identity& from, const log_ticket& ticket) const;
