@@ -68,9 +68,11 @@ on a topic keep short --bytes 1MB >/dev/null
 echo '["first"]' | on a pub short --stdin
 timeout 60 "$hanse" --socket a/data/control.sock sub short --history 1 --count 1 --cursor early >/dev/null
 seq 1 4000 | sed "s/.*/[&, \"$(printf '%0500d' 0)\"]/" | on a pub short --stdin
-from_early() { cp early late; timeout 60 "$hanse" --socket a/data/control.sock --json sub short --cursor late --count 1 "$@"; }
-until_says '"reason":"expired"' from_early --gaps
-from_early >event 2>gap
+read_short=(timeout 60 "$hanse" --socket a/data/control.sock --json sub short --cursor late --count 1)
+cp early late
+says '"reason":"expired"' "${read_short[@]}" --gaps
+cp early late
+"${read_short[@]}" >event 2>gap
 [[ $(wc -l <event) = 1 && $(cat event) == *body* ]] || fail "a gap is among the events: $(cat event)"
 says ': expired' cat gap
 refused 'another topic' on a sub news --cursor early
