@@ -1,3 +1,4 @@
+// Puts an order into a durable engine's outbox, and passes its result on.
 #include "hanse/actors/durable/internal/turn_orders.hpp"
 
 #include "hanse/actors/turns/internal/durable_engines.hpp"

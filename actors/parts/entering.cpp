@@ -165,6 +165,9 @@ entrance joining(std::string ticket, join_options options) {
       const bool has_news = !known || known->value.version < given->value.version;
       const auto open = [=] { open_when_ready(op, given->value.domain, options.timeout_ms, done); };
       const auto enter = [=, advert = has_news ? *given : *known] { enter_and_open(op, advert, options, done); };
+      if (role == domain_role::leaving)
+        return op.retry(options.timeout_ms, {errc::timed_out, "this node is still leaving the domain; join again"},
+                        [=] { joining(ticket, options)(op, done); });
       if (role == domain_role::joining && has_news) // begin again, because the introducers may have moved
         return op.ask<void>(op.actors().domains, std::tuple{leave_atom_v, given->value.domain}, enter);
       if (role == domain_role::joining) return open();

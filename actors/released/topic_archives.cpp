@@ -1,4 +1,4 @@
-#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/topics/topic_archives.hpp"
 
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
@@ -37,7 +37,7 @@ expected<shown_archive> show(const internal::topic_log& log, std::uint64_t count
     events = 0;
   };
   for (std::size_t size = 0, segment_size = 0; size < 2 * shown_bytes_max;) {
-    HANSE_TRY(auto page, log.read(at, internal::log_page_bytes_max, internal::log_order::direct));
+    HANSE_TRY(auto page, log.read(at, internal::log_page_bytes_max, internal::any_date_ms));
     if (page.entries.empty() && page.obstacles.empty()) break;
     for (const auto& o : page.obstacles)
       if (o.gap) at.pass(o.range.chain, o.range.last);

@@ -1,6 +1,6 @@
 #include "hanse/actors/topics/topic_logs.hpp"
 
-#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/domains/history/event_content.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

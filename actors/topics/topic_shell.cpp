@@ -6,7 +6,7 @@
 #include "hanse/actors/base/node_observer.hpp"
 #include "hanse/actors/domains/internal/member_domains.hpp"
 #include "hanse/actors/engine/body.hpp"
-#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 #include "hanse/domains/topic_view.hpp"
 

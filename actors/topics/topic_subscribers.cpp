@@ -2,7 +2,7 @@
 // pass `hand`, which moves the subscription's cursor. The multicast pushes them there. From a log they are read only
 // when the subscriber has room.
 #include "hanse/actors/base/errors.hpp"
-#include "hanse/actors/released/topic_archives.hpp"
+#include "hanse/actors/topics/topic_archives.hpp"
 #include "hanse/actors/topics/topic_logs.hpp"
 
 #include <algorithm>

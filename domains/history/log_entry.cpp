@@ -1,3 +1,4 @@
+// Opens and verifies the entries of a log.
 #include "hanse/domains/history/internal/log_entry.hpp"
 
 #include "hanse/crypto/signatures/batch_0_1.hpp"

@@ -205,7 +205,7 @@ void kept_topic::answer(const identity& to, const log_ask& ask, time_ms now) {
   if (ask.may_skip) a.page.obstacles = log_->skippable(ask.from, few);
   a.is_skip = ask.page_bytes == 0 || !a.page.obstacles.empty();
   if (!a.is_skip) {
-    auto page = log_->read(ask.from, ask.page_bytes, ask.order);
+    auto page = log_->read(ask.from, ask.page_bytes, ask.free_until_ms);
     if (!page) return static_cast<void>(survives(page.error()));
     const bool may_get_more = context_.company.retention && !readers_.is_current();
     if (page->entries.empty() && ask.ticket.reader != 0 && may_get_more) return; // the reader asks again

@@ -1,3 +1,4 @@
+// The questions to other logs, their answers, and the verdict on gaps.
 #include "hanse/domains/history/internal/log_fetch.hpp"
 
 #include <algorithm>
@@ -71,7 +72,8 @@ void log_fetch::clear() {
   sources_.clear();
   busy_.reset();
   stuck_ms_.reset();
-  is_deadlocked_ = false;
+  free_until_ms_ = no_date_ms;
+  doubted_.clear();
   verdict_ms_ = UINT64_MAX;
   body_ = {};
 }
@@ -108,11 +110,10 @@ std::optional<std::pair<identity, log_ticket>> log_fetch::next(time_ms now) {
 
 log_ask log_fetch::ask(const log_ticket& ticket, const topic_cursor& from) const {
   const auto page_bytes = std::min(page_bytes_, context_.host.limits.held_event_bytes.size());
-  return {.ticket = ticket,
-          .from = from,
-          .page_bytes = static_cast<std::uint32_t>(page_bytes),
-          .body_offset = static_cast<std::uint32_t>(body_.size()),
-          .order = order()};
+  log_ask question{ticket, from, static_cast<std::uint32_t>(page_bytes), static_cast<std::uint32_t>(body_.size())};
+  question.free_until_ms = free_until_ms();
+  for (const auto& [chain, range] : doubted_) question.receipts.push_back(chain);
+  return question;
 }
 
 bool log_fetch::is_busy(time_ms now) const {
@@ -189,6 +190,7 @@ std::vector<entry_ptr> log_fetch::take(const identity& from, log_answer answer, 
   auto& s = sources_.at(from);
   const auto end_with = [&](std::vector<log_obstacle> obstacles) {
     s.obstacles = std::move(obstacles);
+    s.receipts = std::move(answer.receipts);
     s.ask_ms = now + fetch_retry_max_ms;
     return std::vector<entry_ptr>{};
   };
@@ -315,6 +317,54 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
   return gaps;
 }
 
+/// Returns the earliest date of the entries that are still held back. The first question only asks for the dates.
+time_ms log_fetch::next_held_date(const std::vector<log_obstacle>& here) const {
+  if (free_until_ms_ == no_date_ms) return no_date_ms + 1;
+  auto next = any_date_ms;
+  const auto note = [&](const std::vector<log_obstacle>& obstacles) {
+    for (const auto& o : obstacles)
+      if (!o.gap && o.stored_ms > free_until_ms_) next = std::min(next, o.stored_ms);
+  };
+  note(here);
+  for (const auto& [node, s] : sources_)
+    if (s.obstacles) note(*s.obstacles);
+  return next;
+}
+
+/// A keeper that names no obstacle in the chain of a gap may have got its events since it answered, so it is asked
+/// again. If it has them then, they are older than the cursor's date, and the gap gets a date that hides it.
+std::vector<entry_ptr> log_fetch::confirmed(const std::vector<entry_ptr>& gaps, const topic_cursor& at, time_ms now) {
+  const auto asked = std::exchange(doubted_, {});
+  std::vector<entry_ptr> found;
+  for (const auto& gap : gaps) {
+    auto range = gap->range;
+    const auto is_named = [&range](const log_obstacle& o) { return o.range.chain == range.chain; };
+    bool is_doubtful = false;
+    std::uint64_t old = 0;
+    for (const auto& [node, s] : sources_) {
+      if (!s.obstacles || !context_.company.keepers.contains(node) || std::ranges::any_of(*s.obstacles, is_named))
+        continue;
+      is_doubtful = true;
+      for (const auto& [chain, seq] : s.receipts)
+        if (chain == range.chain && seq >= range.first && at.since_ms != 0 && at.mark_of(chain) == 0)
+          old = std::max(old, seq);
+    }
+    const auto before = asked.find(range.chain);
+    if (!is_doubtful) {
+      found.push_back(gap);
+    } else if (before != asked.end() && before->second.first == range.first) {
+      range.last = std::min({range.last, before->second.last, old == 0 ? range.last : old});
+      found.push_back(gap_entry(range, *gap->gap, old == 0 ? gap->gap_ms : 0));
+    } else if (doubted_.size() < log_receipts_max) {
+      doubted_[range.chain] = range;
+    }
+  }
+  if (!doubted_.empty())
+    for (auto& [node, s] : sources_)
+      if (context_.company.keepers.contains(node)) s = {now, s.rank};
+  return found;
+}
+
 std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector<log_obstacle>& here, time_ms now) {
   verdict_ms_ = UINT64_MAX;
   const auto is_blocked = [](const auto& s) { return s.second.obstacles && has_gap(*s.second.obstacles); };
@@ -326,16 +376,18 @@ std::vector<entry_ptr> log_fetch::gaps(const topic_cursor& at, const std::vector
   if (!are_answers_complete(at, now)) return {};
   auto found = refusals(now);
   if (found.empty() && verdict_ms_ != UINT64_MAX) return {};
-  if (found.empty()) found = common_gaps(here, true);
-  if (found.empty()) found = common_gaps(here, false);
-  if (found.empty() && order() == log_order::strict) {
-    is_deadlocked_ = true;
-    verdict_ms_ = now;
-    ask_the_blocked_again(now);
-    return {};
+  if (found.empty()) {
+    auto common = common_gaps(here, true);
+    if (common.empty()) common = common_gaps(here, false);
+    if (common.empty() && free_until_ms() != any_date_ms) {
+      free_until_ms_ = next_held_date(here);
+      verdict_ms_ = now;
+      ask_the_blocked_again(now);
+    }
+    found = confirmed(common, at, now);
   }
   if (!found.empty()) {
-    is_deadlocked_ = false;
+    free_until_ms_ = no_date_ms;
     ask_the_blocked_again(now);
   }
   return found;

@@ -1,3 +1,4 @@
+// Encodes and decodes the messages between logs.
 #include "hanse/domains/history/internal/log_message.hpp"
 
 #include "hanse/domains/history/event_content.hpp"
@@ -73,7 +74,7 @@ constexpr auto log_message_fields = overloaded{
     [](is<log_ask> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, cursor_field(m.from), field(m.page_bytes, log_page_bytes_max),
         field(m.body_offset, event_content_max), m.may_skip, list_of(m.receipts, log_receipts_max, chain_key_fields),
-        field(m.order, log_order::strict));
+        m.free_until_ms);
     },
     [](is<log_answer> auto& m, const auto& f) {
       f(m.ticket.reader, m.ticket.number, list_of(m.page.entries, log_page_bytes_max / 128, packed_entry_fields),

@@ -1,3 +1,4 @@
+// Seals this node's events into its log, and confirms them.
 #include "hanse/domains/history/internal/log_publishing.hpp"
 
 #include <algorithm>

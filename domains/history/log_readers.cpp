@@ -1,3 +1,4 @@
+// Finds where each subscriber begins, and what it gets next.
 #include "hanse/domains/history/internal/log_readers.hpp"
 
 #include <algorithm>
@@ -156,7 +157,7 @@ expected<unit> log_readers::fill(std::uint64_t token, reader& r, std::size_t byt
   r.has_news = false;
   if (fill_from_memory(r, bytes_max)) return ok();
   r.recent.reset();
-  HANSE_TRY(auto page, log_->read(r.at, bytes_max, r.fetch.order()));
+  HANSE_TRY(auto page, log_->read(r.at, bytes_max, r.fetch.free_until_ms()));
   for (auto& packed : page.entries) {
     HANSE_TRY(auto entry, open_entry(context_.host.topic, std::move(packed)));
     add(r, std::move(entry));

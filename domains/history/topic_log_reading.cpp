@@ -59,7 +59,7 @@ expected<topic_log::stored_entry> topic_log::read_entry(const chain_key& key, co
   return stored;
 }
 
-expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max, log_order order) const {
+expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_max, time_ms free_until_ms) const {
   struct lane {
     const chain_key& key;
     const chain& of;
@@ -99,16 +99,21 @@ expected<log_page> topic_log::read(const topic_cursor& from, std::size_t bytes_m
     const auto next = l.keys.front();
     l.keys.pop_front();
     l.skips_old &= next.stored_ms < from.since_ms;
-    if (!l.skips_old && order == log_order::strict && !obstacles.empty() && next.size != 0) {
-      obstacles[l.key] = {{l.key, l.mark + 1, next.last}, {}, next.stored_ms};
+    if (!l.skips_old && free_until_ms == no_date_ms && !obstacles.empty() && next.size != 0) {
+      obstacles[l.key] = {{l.key, l.mark + 1, next.last}};
       continue;
     }
     if (!l.skips_old) {
       const bool is_large = next.size > event_body_max;
       if (!page.entries.empty() && (is_large || size + next.size > bytes_max)) return page;
       HANSE_TRY(auto stored, read_entry(l.key, next));
-      if (stored.gap || std::ranges::any_of(stored.needs, is_behind_obstacle)) {
-        obstacles[l.key] = {{l.key, l.mark + 1, next.last}, stored.gap, next.stored_ms};
+      time_ms date_ms = stored.gap ? next.stored_ms : 0;
+      if (!stored.gap && !obstacles.empty() && free_until_ms != any_date_ms) {
+        HANSE_TRY(const auto entry, open_entry(label_.topic, stored.packed));
+        date_ms = entry->events.front().published_ms;
+      }
+      if (stored.gap || date_ms > free_until_ms || std::ranges::any_of(stored.needs, is_behind_obstacle)) {
+        obstacles[l.key] = {{l.key, l.mark + 1, next.last}, stored.gap, date_ms};
         continue;
       }
       size += next.size + entry_overhead_bytes;
@@ -163,6 +168,8 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
     const auto& [before, entry] = later;
     if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
     const bool is_known = before > c.floor || c.floor_ms < at_ms;
+    if (history == 0 && !is_known && label_.kind == log_kind::tail && c.floor != 0)
+      return std::optional<topic_cursor>{};
     if (history == 0 && is_known && c.top.stored_ms >= cursor.since_ms) cursor.pass(key, before);
   }
   if (history == 0) return std::optional{std::move(cursor)};

@@ -80,8 +80,7 @@ TEST_CASE("a subscriber whose node leaves the domain and returns gets each event
   REQUIRE(lab->leave());
   t.w.run_for(5000);
   REQUIRE(t.words().publish("meanwhile "));
-  const auto again = t.w["late"].join(t.ticket);
-  REQUIRE_MESSAGE(again, (again ? "" : to_string(again.error())));
+  REQUIRE(t.w["late"].join(t.ticket));
   REQUIRE(t.words().publish("new"));
   t.w.run_for(20'000);
   CHECK(*heard == "old meanwhile new");

@@ -1,5 +1,7 @@
 #include "lives/fleet.hpp"
 
+#include "hanse/domains/history/internal/kept_topic.hpp"
+
 #include "lives/programs.hpp"
 
 #include <hanse/actors/engine_copies.hpp>
@@ -115,7 +117,7 @@ void fleet::move_reader(reader& r, site& to) {
 void fleet::poll(reader& r, std::uint32_t count) {
   auto& at = site_of(r.node);
   if (!r.is_polling || !r.is_subscribed || !is_ready(at)) return;
-  const auto fetched = w.member(at.name).topics->fetch(r.token, count, 0);
+  const auto fetched = w[at.name].parts()->topics->fetch(r.token, count, 0);
   if (!fetched) return subscribe(r); // an idle subscription ends
   for (const auto& delivery : fetched->events) {
     if (!delivery.notice) {
@@ -168,8 +170,10 @@ void fleet::subscribe(reader& r) {
     request.cursor = r.cursor;
   else if (!is_first)
     request.began_ms = r.got.began_ms;
-  r.token = done(w, w.member(at.name).topics->open(request), "a subscription opens");
-  r.stop = [this, &at, token = r.token] { w.member(at.name).topics->unsubscribe(token); };
+  if (request.began_ms != 0 && w.wall_ms() > request.began_ms + hanse::internal::tail_age_ms)
+    r.got.old.clear(); // its node has forgotten when it got them, so another one decides where it has begun
+  r.token = done(w, w[at.name].parts()->topics->open(request), "a subscription opens");
+  r.stop = [this, &at, token = r.token] { w[at.name].parts()->topics->unsubscribe(token); };
   r.got.first_new = std::min<std::uint64_t>(r.got.first_new, past.events.size());
   if (r.cursor) return;
   r.cursor.emplace().topic = topic;
@@ -197,7 +201,7 @@ void fleet::state_keeping(site& at) {
   for (std::size_t i = 0; i < topics.size(); ++i) {
     const auto topic = at.domain->topic<news_actor>(topic_name(i));
     // The handle waits a second for other nodes, which is too long for many topics.
-    done(w, i == 0 ? topic.keep(*at.keeps) : w.member(at.name).topics->keep(topic.id(), *at.keeps), "a node keeps");
+    done(w, i == 0 ? topic.keep(*at.keeps) : w[at.name].parts()->topics->keep(topic.id(), *at.keeps), "a node keeps");
   }
 }
 
@@ -263,7 +267,7 @@ void fleet::expel(site& at) {
   repair(founder);
   w.note(at.name + " is expelled");
   // After a restart, the founder changes the domain only when other members have answered.
-  for (int tries = 0; !w.member(founder.name).domains->expel(founder.domain->id(), at.id); ++tries) {
+  for (int tries = 0; !w[founder.name].parts()->domains->expel(founder.domain->id(), at.id); ++tries) {
     w.expect(tries < 60, "the founder expels a node");
     w.heal();
     for (auto& other : sites) repair(other);
@@ -356,7 +360,7 @@ bool fleet::knows_keepers(const site& at) {
   for (const auto* other : members())
     if (other->keeps) keepers.insert(other->id);
   return std::all_of(topics.begin(), topics.end(), [&](const hanse::identity& topic) {
-    const auto report = w.member(at.name).topics->report(topic);
+    const auto report = w[at.name].parts()->topics->report(topic);
     if (!report) return false;
     std::set<hanse::identity> listed;
     for (const auto& keeping : report->keepers) listed.insert(keeping.by);
@@ -436,7 +440,7 @@ std::optional<breach> fleet::first_breach() {
 void fleet::note_state(const site& at) {
   auto line = at.name + " is " + to_short_string(at.id) + (at.keeps ? ", keeps," : "") + " and stores";
   for (const auto number : log_in(w.disk_of(at.name).tables)) line += ' ' + std::to_string(number);
-  if (const auto report = w.member(at.name).topics->report(topics.front()))
+  if (const auto report = w[at.name].parts()->topics->report(topics.front()))
     line += "; " + std::to_string(report->unconfirmed_events) + " unconfirmed, " +
             std::to_string(report->awaited_keepers.size()) + " keepers awaited";
   w.note(line);

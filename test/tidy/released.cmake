@@ -3,9 +3,6 @@ set(released_names "member_node" "(w|world)_?(\\.|->)member\\(" "topics_?(\\.|->
   "register_engines" "back_up_atom" "hanse/actors/released/")
 # These files declare the names, or pass a released program's call on.
 set(released_in_actors/topics.hpp "listen_tag|released/subscriptions.hpp")
-set(released_in_actors/topics/topic_shell.cpp "released/topic_archives.hpp")
-set(released_in_actors/topics/topic_logs.cpp "released/topic_archives.hpp")
-set(released_in_actors/topics/topic_subscribers.cpp "released/topic_archives.hpp")
 set(released_in_actors/blocks.hpp "friend struct member_node")
 set(released_in_actors/plugin.hpp "register_engines")
 set(released_in_actors/engine/plugin_loader.cpp "register_engines")

@@ -25,8 +25,8 @@ public:
   /// Returns the question for the entries after `from`.
   log_ask ask(const log_ticket& ticket, const topic_cursor& from) const;
 
-  /// A subscriber reads in strict order, unless keepers hold back what another one lacks.
-  log_order order() const noexcept { return reader_ == 0 || is_deadlocked_ ? log_order::direct : log_order::strict; }
+  /// See topic_log.hpp. A subscriber frees entries only while each keeper holds back what another one lacks.
+  time_ms free_until_ms() const noexcept { return reader_ == 0 ? any_date_ms : free_until_ms_; }
 
   bool expects(const identity& from, const log_ticket& ticket) const;
 
@@ -52,6 +52,7 @@ private:
     std::uint32_t tries = 0;
     time_ms asked_ms = 0;
     std::optional<std::vector<log_obstacle>> obstacles = {}; ///< set if it has said that it has no more entries
+    std::vector<chain_mark> receipts = {};                   ///< that came with the obstacles
     bool is_refused = false; ///< it has more, but we do not believe the next one, which is the only obstacle
   };
 
@@ -63,6 +64,8 @@ private:
   bool are_answers_complete(const topic_cursor& at, time_ms now);
   std::vector<entry_ptr> refusals(time_ms now);
   std::vector<entry_ptr> common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const;
+  time_ms next_held_date(const std::vector<log_obstacle>& here) const;
+  std::vector<entry_ptr> confirmed(const std::vector<entry_ptr>& gaps, const topic_cursor& at, time_ms now);
 
   log_context& context_;
   const std::uint64_t reader_;
@@ -71,7 +74,8 @@ private:
   std::optional<std::pair<identity, time_ms>> busy_; ///< no other node is asked until this one answers, or until then
   std::optional<time_ms> stuck_ms_;                  ///< since when an obstacle is known
   time_ms verdict_ms_ = UINT64_MAX;                  ///< when `gaps` may decide without a further answer
-  bool is_deadlocked_ = false;
+  time_ms free_until_ms_ = no_date_ms;
+  std::map<chain_key, chain_range> doubted_; ///< gaps that some keeper has not named, and is asked about again
   time_ms round_trip_ms_ = 0;
   std::size_t page_bytes_ = 4 * log_page_bytes_min;
   chain_mark body_of_; ///< the event whose large body is arriving

@@ -27,7 +27,7 @@ struct log_ask {
   std::uint32_t body_offset = 0;        ///< the asker has so much of the next large body
   bool may_skip = false;                ///< instead of many events, it takes the ranges that keepers have
   std::vector<chain_key> receipts = {}; ///< it wants to know how far these chains are stored
-  log_order order = log_order::direct;
+  time_ms free_until_ms = any_date_ms;  ///< see topic_log.hpp
 };
 
 /// The numbers are sent.

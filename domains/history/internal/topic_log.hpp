@@ -43,7 +43,7 @@ expected<log_writes> erase_more(const log_disk& disk, std::uint64_t number);
 struct log_obstacle {
   chain_range range;
   std::optional<gap_reason> gap = {}; ///< none: it has them, but they depend on events behind another obstacle
-  time_ms stored_ms = 0;              ///< see log_entry::gap_ms
+  time_ms stored_ms = 0;              ///< see log_entry::gap_ms; without a gap, the date of the events
 };
 
 /// The next entries for a reader, in causal order. If there are none, `obstacles` says what else there is.
@@ -52,11 +52,9 @@ struct log_page {
   std::vector<log_obstacle> obstacles; ///< ascending
 };
 
-/// What an obstacle holds back. The numbers are sent.
-enum class log_order : std::uint8_t {
-  direct = 0, ///< the entries that name its events as their causes
-  strict = 1, ///< all later entries, which may depend on it through events that the log lacks
-};
+/// An obstacle holds back the entries that name its events. Any later entry may depend on it, too, through events that
+/// the log lacks. So it also holds back those that were published after `free_until_ms`, which the reader chooses.
+inline constexpr time_ms no_date_ms = 0, any_date_ms = wire_number_max;
 
 struct log_totals {
   std::uint64_t events = 0, size_bytes = 0, entries = 0;
@@ -117,7 +115,7 @@ public:
   // --- reading ---
 
   /// Returns at least one entry if there is one, and more up to `bytes_max`. A large body comes alone.
-  expected<log_page> read(const topic_cursor& from, std::size_t bytes_max, log_order order) const;
+  expected<log_page> read(const topic_cursor& from, std::size_t bytes_max, time_ms free_until_ms) const;
 
   /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
   expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now) const;

@@ -283,8 +283,7 @@ TEST_CASE_FIXTURE(log_fixture, "an event comes after more concurrent ones than i
     auto& n = add(std::nullopt);
     set_away(n, true);
     say(n, "concurrent");
-    keeper.log->import(*open_entry(the_topic, n.log->log().read({the_topic}, 1, log_order::direct)->entries.front()),
-                       now);
+    keeper.log->import(*open_entry(the_topic, n.log->log().read({the_topic}, 1, any_date_ms)->entries.front()), now);
     nodes.pop_back();
   }
   introduce();

@@ -1,5 +1,6 @@
 // Releases up to 0.5 kept a topic in an archive: segments of events in the domain's blocks. This imports a node's own
 // archive into its log, shows a log as an archive to older nodes, and reads their archives in topics that have no log.
+// Its functions are defined in actors/released.
 #pragma once
 
 #include "hanse/actors/topics/topic_shell.hpp"
