@@ -2,7 +2,9 @@
 
 #include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/base/internal/change_signal.hpp"
+#include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
+#include "hanse/actors/turns/internal/durable_engines.hpp"
 
 #include <algorithm>
 
@@ -56,6 +58,8 @@ std::vector<protocol_id> topic_node_protocols() {
 expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains& domains, topic_options options) {
   const auto core = n.core();
   topic_memory memory;
+  const auto owner = core->parts.lock();
+  memory.outlives_node = core->durable->has_disk() && !(owner && owner->is_temporary());
   HANSE_TRY(memory.life, begin_life(*core));
   HANSE_TRY(auto adverts, ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_advert_table}));
   for (auto& r : adverts) memory.adverts.push_back(std::move(r.value));

@@ -101,8 +101,7 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
   topics_effects out;
-  HANSE_CHECK(
-      shell_.machine().keep(topic, after, shell_.core_->durable->has_disk(), *shell_.core_->key, shell_.now(), out));
+  HANSE_CHECK(shell_.machine().keep(topic, after, shell_.memory_.outlives_node, *shell_.core_->key, shell_.now(), out));
   shell_.perform(std::move(out));
   return review(topic);
 }
@@ -193,7 +192,7 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       topic,
       domain,
       disk(),
-      shell_.core_->durable->has_disk(),
+      shell_.memory_.outlives_node,
       services.capacity(),
       shell_.machine_->verifier,
       services.random(),
@@ -432,8 +431,8 @@ bool topic_shell::logs::are_committed() const {
 std::uint64_t topic_shell::logs::events_only_in_memory() const {
   std::uint64_t events = 0;
   for (const auto& [topic, log] : open_)
-    events += shell_.core_->durable->has_disk() ? log.machine->log().uncommitted_events()
-                                                : log.machine->log().unsafe_own_events();
+    events +=
+        shell_.memory_.outlives_node ? log.machine->log().uncommitted_events() : log.machine->log().unsafe_own_events();
   return events;
 }
 

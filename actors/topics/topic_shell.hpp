@@ -64,6 +64,7 @@ struct topic_memory {
   std::vector<record> rulings;
   std::vector<record> kept, keepings;
   std::vector<record> archives;
+  bool outlives_node = false; ///< it is on a disk, and the node is not temporary
 };
 
 class topic_shell {

@@ -104,14 +104,15 @@ expected<topic_cursor> log_readers::settle_start(const search& s, time_ms now) c
     const auto live = context_.host.live_mark(chain);
     start.pass(chain, live == 0 ? seq : std::min(seq, std::max(live, log_->tops().mark_of(chain))));
   }
-  HANSE_TRY(auto own, log_->cursor_before(s.history, s.began_ms, now));
-  if (!own) return start;
-  if (s.history == 0) {
-    for (const auto& [chain, seq] : own->marks) start.pass(chain, seq);
-    return start;
+  HANSE_TRY(const auto old, log_->stored_between(start.since_ms, s.began_ms));
+  std::uint64_t old_events = 0;
+  for (const auto& [chain, seq] : old.marks) {
+    old_events += seq - std::min(seq, start.mark_of(chain));
+    if (s.history == 0) start.pass(chain, seq);
   }
-  HANSE_TRY(const auto old_events, log_->count_between(start, s.began_ms));
-  return old_events > s.history ? *std::move(own) : start;
+  if (s.history == 0 || old_events <= s.history) return start;
+  HANSE_TRY(auto own, log_->cursor_before(s.history, s.began_ms, now));
+  return std::move(own).value_or(std::move(start));
 }
 
 void log_readers::close(std::uint64_t token) {

@@ -148,31 +148,34 @@ expected<std::pair<std::uint64_t, topic_log::entry_key>> topic_log::find_first(c
   return std::pair{before, found};
 }
 
-expected<std::uint64_t> topic_log::count_between(const topic_cursor& from, time_ms at_ms) const {
-  std::uint64_t events = 0;
+expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms) const {
+  topic_cursor cursor{label_.topic, since_ms};
   for (const auto& [key, c] : chains_) {
+    if (c.top.stored_ms < since_ms) continue;
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
-    events += later.first - std::min(later.first, std::max(from.mark_of(key), c.floor));
+    if (later.first > c.floor || c.floor_ms < at_ms) cursor.pass(key, later.first);
   }
-  return events;
+  return cursor;
 }
 
 /// Without history, the cursor names only the chains that are in use, and its date covers the others.
 expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms,
                                                                time_ms now) const {
-  const auto date_ms = std::min(at_ms, now);
-  topic_cursor cursor{label_.topic, history == 0 ? date_ms - std::min(date_ms - 1, clock_skew_max_ms) : 0};
+  if (history == 0) {
+    const auto has_dropped_since = [at_ms](const auto& c) { return c.second.floor != 0 && c.second.floor_ms >= at_ms; };
+    if (label_.kind == log_kind::tail && std::ranges::any_of(chains_, has_dropped_since))
+      return std::optional<topic_cursor>{};
+    const auto date_ms = std::min(at_ms, now);
+    HANSE_TRY(auto cursor, stored_between(date_ms - std::min(date_ms - 1, clock_skew_max_ms), at_ms));
+    return std::optional{std::move(cursor)};
+  }
+  topic_cursor cursor{label_.topic};
   auto earlier = committed_end_; // events before `at_ms`
   for (const auto& [key, c] : chains_) {
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
     const auto& [before, entry] = later;
     if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
-    const bool is_known = before > c.floor || c.floor_ms < at_ms;
-    if (history == 0 && !is_known && label_.kind == log_kind::tail && c.floor != 0)
-      return std::optional<topic_cursor>{};
-    if (history == 0 && is_known && c.top.stored_ms >= cursor.since_ms) cursor.pass(key, before);
   }
-  if (history == 0) return std::optional{std::move(cursor)};
   if (totals_.events < history + (end_ - earlier)) return std::optional<topic_cursor>{};
   const auto first = earlier - history + 1;
   for (const auto& [key, c] : chains_) {

@@ -44,7 +44,8 @@ expected<topics::impl::instance*> topics::impl::open(const identity& topic, time
 
 void topics::impl::close_if_unused(const identity& topic, time_ms now, topics_effects& out) {
   const auto it = instances_.find(topic);
-  if (it == instances_.end() || !it->second->subscribers->empty() || !it->second->publishers.empty()) return;
+  if (it == instances_.end() || !it->second->subscribers->empty()) return;
+  if (!it->second->publishers.empty() && !is_removed(adverts_.at(topic).value)) return;
   const auto domain = it->second->domain;
   remove(topic);
   roster_changed(domain, now, out);

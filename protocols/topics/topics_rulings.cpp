@@ -116,6 +116,7 @@ void topics::impl::keep_ruling(signed_topic_ruling ruling, time_ms now, topics_e
   rulings_[{advert.domain, advert.topic}] = {std::move(ruling), seen_ms};
   if (const auto d = domains_.find(advert.domain); d != domains_.end()) d->second.rulings.reset();
   follow_tags(advert, now, out);
+  if (is_removed(advert)) close_if_unused(advert.topic, now, out);
 }
 
 void topics::impl::rule(const topic_advert& advert, topic_verdict verdict, const key_pair& key, time_ms now,

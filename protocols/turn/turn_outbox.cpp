@@ -3,6 +3,7 @@
 
 #include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/turn/internal/tail_rows.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 
 namespace hanse::internal {
 namespace {
@@ -12,6 +13,12 @@ constexpr std::size_t lane_places_max = 8192;
 
 /// An older message could arrive when its receiver has forgotten whether it was handled.
 constexpr time_ms outbox_age_max_ms = durable_memory_ms - 24 * 3'600'000ULL;
+
+/// Whether the message is an event or a write to a domain's values. Its own node takes it, and remembers it for ever.
+bool is_order(const envelope& e) {
+  return e.kind == message_kind::ask &&
+         (e.protocol.name == actors_protocol().name || e.protocol == value_write_protocol());
+}
 
 /// A request is free, because its answer may take long, or depend on a later message. A message that travels in pieces
 /// fills the window, because later ones would overtake it and be refused. The window has no more messages than a
@@ -382,7 +389,8 @@ void turn_outbox::pump(const identity& destination, time_ms now, outbox_effects&
     const auto& u = unsent_.at(number);
     const auto& e = u.message.message;
     const bool is_failing = l.pause_ms != 0;
-    const bool ends = u.is_needless || now >= e.sent_ms + outbox_age_max_ms || (is_failing && is_overdue(e, now));
+    const bool ends =
+        u.is_needless || (now >= e.sent_ms + outbox_age_max_ms && !is_order(e)) || (is_failing && is_overdue(e, now));
     const auto& window = limits_.lane_window_bytes;
     if (!ends && (l.retry_ms || l.given_up != 0)) return;
     if (!ends && (is_failing ? l.window_bytes != 0 : window.is_reached_by(l.window_bytes))) return;

@@ -8,7 +8,10 @@ set_tests_properties(sim_lives PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOU
 foreach(seed IN ITEMS
     55 # a reader asks another node where its history begins, and that node lacks events
     67 # a tail has an event whose cause it has skipped, and the event between them has expired
-    199 # so has a keeper
+    83 # a node is off for weeks, with the events of a committed turn in its outbox
+    116 # a tail has skipped events that are older than a subscription
+    171 # a keeper gets an event just after it has said that it has no more
+    199 # a keeper has an event whose causes have expired
     228 # a restored keeper meets its own statement that it has ended
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})

@@ -148,6 +148,10 @@ void fleet::subscribe(reader& r) {
   const bool is_first = r.session == 1 || !r.cursor;
   if (is_first) {
     r.got.old = at.known;
+    for (const auto* other : members()) {
+      const auto stored = r.got.history == 0 || !other->keeps ? at.known : log_in(w.disk_of(other->name).tables);
+      std::erase_if(r.got.old, [&stored](std::uint64_t number) { return !stored.contains(number); });
+    }
     r.got.first_near = past.events.size();
     r.got.first_new = never;
     w.run_for(1); // the old events are older than the subscription
@@ -191,6 +195,7 @@ void fleet::spawn_clerk(site& at) {
 void fleet::keep(site& at, const hanse::topic_retention& retention) {
   past.least.age_ms = std::min(past.least.age_ms, retention.age_ms);
   past.least.size_bytes = std::min(past.least.size_bytes, retention.size_bytes);
+  past.keeping_nodes.insert(at.name);
   at.keeps = retention;
   state_keeping(at);
 }
@@ -273,6 +278,7 @@ void fleet::expel(site& at) {
     for (auto& other : sites) repair(other);
     w.run_for(1'000);
   }
+  founder.has_backup = false; // restoring it could undo the expulsion
   for (auto& r : readers)
     if (r.node == at.name) move_reader(r, founder);
 }

@@ -52,6 +52,7 @@ private:
     for (const auto& earlier : gaps_)
       require(earlier.chain != lost.chain || earlier.last < lost.first, "the gaps of a chain ascend", x);
     gaps_.push_back(lost);
+    if (x.gap->reason == hanse::gap_reason::expired) first_expired_ = std::min(first_expired_, position);
     auto& room = room_[lost.chain.publisher];
     room += lost.last - lost.first + 1;
     for (const auto number : all_) {
@@ -80,6 +81,7 @@ private:
     for (const auto& [number, position] : delivered_) {
       const auto& e = past_.events[number];
       if (e.may_repeat) continue; // the restored node has forgotten its causes
+      if (position > first_expired_ && past_.keeping_nodes.size() > 1) continue; // no keeper may know the order
       for (const auto cause : e.after) {
         const auto found = delivered_.find(cause);
         if (found != delivered_.end() && found->second > position && !past_.events[cause].may_repeat)
@@ -89,13 +91,14 @@ private:
   }
 
   /// A reader with a history of N gets N earlier events. More can come only if its node did not have them yet.
+  /// With N > 0, another node may count them, so that holds for the keepers, too.
   void check_beginning() {
     if (reader_.history == whole_history) return;
     std::uint64_t old = 0, earlier = 0, available = 0;
     for (const auto number : all_) {
       const auto& e = past_.events[number];
       const bool has_come = delivered_.contains(number);
-      if (has_come && reader_.old.contains(number) && !e.may_repeat)
+      if (has_come && reader_.old.contains(number) && !e.may_repeat && (reader_.history == 0 || !may_be_gone(e)))
         require(++old <= reader_.history, "a history is no longer than the reader has asked for", {number});
       if (number < reader_.first_new && (has_come || in_gaps_.contains(number))) ++earlier;
       if (number < reader_.first_near && e.result == outcome::confirmed && !may_be_gone(e)) ++available;
@@ -157,6 +160,7 @@ private:
   std::uint64_t topic_bytes_ = 0;
   std::map<std::uint64_t, std::size_t> delivered_; ///< the position of each event among the items
   numbers in_gaps_;
+  std::size_t first_expired_ = SIZE_MAX; ///< the position of the first such gap
   std::vector<hanse::chain_range> gaps_;
   std::map<hanse::identity, std::uint64_t> room_; ///< places in gaps at which no event is known, by publisher
   std::optional<breach> found_;

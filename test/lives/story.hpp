@@ -71,7 +71,8 @@ struct keeper_log {
 
 struct story {
   std::deque<event> events;
-  time_ms kept_ms = never; ///< since when all nodes know that the topics are kept
+  time_ms kept_ms = never;             ///< since when all nodes know that the topics are kept
+  std::set<std::string> keeping_nodes; ///< now or earlier
   bool has_lost_data = false;
   hanse::topic_retention least; ///< the smallest age and size that any keeper has had
 };

@@ -64,6 +64,8 @@ public:
   const part_actors& actors() const noexcept { return actors_; }
   std::shared_ptr<node_blocks> blocks() const; ///< null after `release`
 
+  bool is_temporary() const noexcept { return is_temporary_; }
+
 private:
   friend std::shared_ptr<part_owner> parts_of(const node_core& core);
   expected<unit> start_parts();

@@ -165,8 +165,8 @@ class Context:
             self.send(peer, protocol, *message, handler=handler)
 
     def publish(self, topic: str | Topic, *event: Any, handler: str | None = None) -> None:
-        """Publishes an event in the engine's name, when the turn has committed. It reaches a kept topic exactly once, and
-        any other topic at least once."""
+        """Publishes an event in the engine's name, when the turn has committed. It reaches a kept topic exactly once, unless
+        an older backup of the engine is restored. It reaches any other topic at least once."""
         self._turn().add({"do": "publish", "topic": str(getattr(topic, "identity", topic)), "msgpack": pack(event, handler).hex()})
 
     def domain(self, domain: str | Identity | Domain) -> DomainWriter:

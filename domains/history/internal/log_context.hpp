@@ -11,7 +11,7 @@ namespace hanse::internal {
 struct log_host {
   identity topic, domain;
   log_disk disk;
-  bool has_disk = false; ///< otherwise `disk` is in memory
+  bool has_disk = false; ///< otherwise `disk` ends with the node
   const capacity& limits;
   event_verifier& verifier;
   random_source& random;

@@ -120,8 +120,8 @@ public:
   /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
   expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now) const;
 
-  /// Returns how many events after the marks of `from` were stored before `at_ms`.
-  expected<std::uint64_t> count_between(const topic_cursor& from, time_ms at_ms) const;
+  /// Returns how far the chains that have grown since `since_ms` were stored before `at_ms`, where the log still knows.
+  expected<topic_cursor> stored_between(time_ms since_ms, time_ms at_ms) const;
 
   bool has_gaps() const;
   const log_totals& totals() const noexcept { return totals_; }
