@@ -35,7 +35,8 @@ void impl::note_exists(chain& c, std::uint64_t seq, const identity& from, time_m
 void impl::need(chain& c, time_ms now) {
   if (c.want_at != 0) return;
   c.want_at = now + config_.want_delay_ms;
-  c.since = now;
+  // If the same event was given up a moment ago, only the answers are awaited again.
+  c.since = now < c.given_up.until_ms && c.given_up.seq == c.delivered + 1 ? now - config_.give_up_ms : now;
   c.attempts = 0;
   c.refused.clear();
   needy_.insert(c.key);
@@ -150,6 +151,7 @@ void impl::give_up(chain& c, time_ms now, multicast_effects& out) {
       drop_dependencies_on(c);
     }
     c.required = 0;
+    c.given_up = {now + config_.give_up_ms, c.delivered + 1};
     if (!missing_of(c, 1).empty()) need(c, now); // a gap between held events is skipped when it is their turn
     if (!c.verified && c.delivered == 0) evict(c);
   }

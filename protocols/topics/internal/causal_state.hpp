@@ -56,6 +56,10 @@ public:
     time_ms since = 0;           ///< since when something is missing
     std::uint32_t attempts = 0;
     std::set<identity> refused; ///< members that said they lack it; at most refusals_max
+    struct {
+      time_ms until_ms = 0;
+      std::uint64_t seq = 0;
+    } given_up; ///< the missing event on which dependencies were last dropped
     // unreliable events
     std::uint64_t loose_top = 0;
     std::uint64_t loose_window = 0; ///< bit i: loose_top - i was seen

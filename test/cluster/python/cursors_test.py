@@ -135,6 +135,23 @@ class Cursors(NodeTest):
         await self.news.keep(False)
         self.assertEqual((await self.ask(command="topic_show", topic="news"))["keepers"], [])
 
+    async def test_a_temporary_node_confirms_no_event_while_it_is_alone(self):
+        async with hanse.start("guest") as guest:
+            lab = await guest.join(self.lab.ticket)
+            async with hanse.start("b", directory=self.folder / "b") as keeper:
+                await (await (await keeper.join(self.lab.ticket)).topic("orders")).keep()
+                orders = await lab.topic("orders")
+                await orders.publish(1)
+            self.assertEqual((await self.error_of(orders.publish(2))).code, "in_doubt")
+
+    async def test_a_topic_that_is_removed_and_created_again_has_no_events(self):
+        await self.publish(0, 3)
+        await self.shell("topic", "remove", "news")
+        await self.shell("topic", "create", "--domain", "lab", "--name", "news")
+        await self.news.keep()
+        await self.publish(3, 4)
+        self.assertEqual(await take(await self.news.subscribe(history=10), 1), [3])
+
     async def test_a_program_publishes_a_batch_but_not_as_another_engine(self):
         events = await self.news.subscribe()
         request = {"command": "topic_publish", "topic": "news", "batch": [msgpack.packb([i]).hex() for i in range(3)]}
