@@ -1,3 +1,4 @@
+// Imports the archive of an earlier release, and shows a log as an archive.
 #include "hanse/actors/topics/topic_archives.hpp"
 
 #include "hanse/actors/base/errors.hpp"

@@ -247,7 +247,7 @@ backup fleet::back_up(site& at) {
 }
 
 void fleet::restore(site& at, const backup& copy) {
-  if (copy.disk != at.disks) return;
+  if (copy.disk != at.disks || !at.has_backup) return;
   at.has_backup = false;
   w.note(at.name + " is restored");
   replace_disk(at, copy.tables);

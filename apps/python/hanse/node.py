@@ -158,11 +158,12 @@ class Node:
         return Domain(self, (await self._link.look("domain_status", domain=name))["domains"][0])
 
     async def publish(self, topic: str, *values: Any, handler: str | None = None) -> None:
-        """Publishes an event. Returns when it is on its way."""
+        """Publishes an event. Returns when it is on its way, or in a kept topic when it is on a disk."""
         client = self._client
         async with client.finding_topic:  # events that begin together share one look-up, and keep their order
             if topic not in client.topics or client.caller and client.caller._failure:  # the node has been away
-                client.topics[topic] = self.remote(await _topic_identity(client.link, str(topic)), EVENT_PROTOCOL)
+                identity = await _topic_identity(client.link, str(topic))
+                client.topics[topic] = self.remote(identity, EVENT_PROTOCOL, timeout=20.0)  # the node waits 10 s for a disk
         await client.topics[topic](*values, handler=handler)
 
     def events(self, topic: str, history: int = 0) -> AsyncGenerator[Event, None]:
