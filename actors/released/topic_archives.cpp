@@ -185,6 +185,7 @@ void topic_shell::archives::import_more(const identity& topic) {
     shell_.self_->run_delayed(import_pause, [this, topic] { import_more(topic); });
   } else if (is_read) {
     log->set_importing(false);
+    for (const auto token : log->subscribers()) shell_.readable_.insert(token);
     shell_.core_->services->log(
         log_level::info, "archive_imported",
         {{"topic", to_short_string(topic)}, {"events", std::to_string(log->log().totals().events)}});

@@ -356,6 +356,7 @@ void topic_shell::logs::end_run(const identity& topic, open_log& log, internal::
   const auto entry = internal::open_entry(topic, run->range, run->parcel, std::move(large));
   const auto checked = entry ? internal::verify_large_body(**entry) : entry.error();
   if (!checked) return shell_.refuse("event_refused", run->range.chain.publisher, checked.error());
+  if (removed_.contains(topic) && (*entry)->events.back().published_ms <= removed_.at(topic)) return;
   log.machine->offer(*entry, run->origin, shell_.now());
 }
 

@@ -17,6 +17,8 @@ public:
   /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
   expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);
 
+  void note_removal(const identity& topic, time_ms at_ms) { removed_[topic] = at_ms; }
+
   /// Lets the next `flush` look whether a topic needs a log, and who reads it.
   void review_later(const identity& topic);
   void review_domain_later(const identity& domain);
@@ -83,7 +85,8 @@ private:
   std::map<identity, std::vector<internal::log_label>> closed_;
   std::map<identity, topic_retention> wishes_; ///< to keep topics whose domain is not known yet
   std::set<identity> unreviewed_, touched_;
-  std::set<identity> looked_at_; ///< a log opens once after a start, because it may hold events for a keeper
+  std::map<identity, time_ms> removed_; ///< when; the multicast may still hold older events, which no new log takes
+  std::set<identity> looked_at_;        ///< a log opens once after a start, because it may hold events for a keeper
   std::set<std::pair<time_ms, identity>> timers_;
   /// The receivers of the events that the multicast had before their log was opened.
   const std::shared_ptr<const std::vector<subscriber_token>> of_earlier_ =

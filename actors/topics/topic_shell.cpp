@@ -371,9 +371,10 @@ void topic_shell::take_ruling(topic_ruled ruled) {
   write(topic_ruling_table, std::move(key), std::move(ruled.stored));
   core_->changes->raise();
   logs_->review_later(r.topic);
-  if (r.verdict == topic_verdict::removed)
-    core_->services->log(log_level::warning, "topic_removed",
-                         {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
+  if (r.verdict != topic_verdict::removed) return;
+  logs_->note_removal(r.topic, std::min(r.at_ms, now()));
+  core_->services->log(log_level::warning, "topic_removed",
+                       {{"topic", to_short_string(r.topic)}, {"by", to_short_string(r.by)}});
 }
 
 void topic_shell::take_keeping(const signed_topic_keeping& keeping) {

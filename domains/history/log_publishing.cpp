@@ -50,7 +50,7 @@ void log_publishing::seal(topic_log& log, time_ms now) {
       c.received = 0;
     }
     auto heads = log.heads();
-    std::erase_if(heads, [&c](const chain_mark& head) { return head.chain == c.top.chain; });
+    std::erase_if(heads, [own = c.top.chain](const chain_mark& head) { return head.chain == own; });
     while (!c.queue.empty()) seal_parcel_of(c, heads, log, now);
   }
 }

@@ -2,6 +2,7 @@
 #include "durable/scripted.hpp"
 
 #include "hanse/actors/durable/internal/durable_topics.hpp"
+#include "hanse/lab/world/disk.hpp"
 #include "hanse/lab/world/wiring.hpp"
 
 using word_actor = caf::typed_actor<caf::result<void>(std::string)>;

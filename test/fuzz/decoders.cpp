@@ -15,6 +15,7 @@
 #include "hanse/protocols/signed/sealed_record.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
 #include "hanse/protocols/topics/topic_advert.hpp"
+#include "hanse/protocols/topics/topic_keeping.hpp"
 #include "hanse/protocols/unicast/unicast_control.hpp"
 #include "hanse/protocols/wire/unsigned_batch.hpp"
 #include "hanse/transport/link/hello.hpp"

@@ -145,7 +145,9 @@ class Cursors(NodeTest):
             self.assertEqual((await self.error_of(orders.publish(2))).code, "in_doubt")
 
     async def test_a_topic_that_is_removed_and_created_again_has_no_events(self):
+        events = await self.news.subscribe()
         await self.publish(0, 3)
+        await take(events, 3)
         await self.shell("topic", "remove", "news")
         await self.shell("topic", "create", "--domain", "lab", "--name", "news")
         await self.news.keep()
