@@ -18,12 +18,12 @@ namespace hanse::app {
 
 namespace {
 
-/// The commands that programs at the client socket may use. None of them changes what the node does for others. Only
-/// `topic_publish` acts in the node's name, as a call of a program's engine to the topic does.
+/// The commands that programs at the client socket may use. None of them acts in the node's name or changes what it
+/// does for others.
 constexpr const char* for_programs[] = {"content_get",   "content_put", "dial_engine",     "domain_members",
                                         "domain_status", "engines",     "host_engine",     "status",
                                         "topic_events",  "topic_list",  "topic_subscribe", "topic_unsubscribe",
-                                        "domain_get",    "domain_keys", "domain_watch",    "topic_publish"};
+                                        "domain_get",    "domain_keys", "domain_watch"};
 
 log_sink with_short_values(const log_sink& sink) {
   return [sink = sink ? sink : make_logfmt_sink(stderr)](log_level level, std::string_view event, log_fields fields) {

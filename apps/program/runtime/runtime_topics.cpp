@@ -181,9 +181,8 @@ expected<unit> publish_as_member(const node_parts& n, const identity& topic, con
 }
 
 /// Reads the identity that publishes. It is empty for the node.
-expected<identity> read_event_source(const node_parts& n, const control_request& r, const std::string& from) {
+expected<identity> read_event_source(const node_parts& n, const std::string& from) {
   if (from.empty()) return identity{};
-  if (r.is_program) return error{errc::permission_denied, R"("from" is for the node's owner, at its control socket)"};
   HANSE_TRY(const auto engine, local_engine(*n.node, from));
   return engine.id;
 }
@@ -202,7 +201,7 @@ control_result topic_publish_batch(const node_parts& n, control_request& r) {
   if (batch.size() > topic_batch_max)
     r.in.problem("batch", "expected at most " + std::to_string(topic_batch_max) + " events");
   HANSE_TRY(const auto topic, read_topic(n, r));
-  HANSE_TRY(const auto source, read_event_source(n, r, from));
+  HANSE_TRY(const auto source, read_event_source(n, from));
   std::vector<shared_bytes> bodies;
   for (const auto& hex : batch) {
     auto body = body_of_batch_item(hex);
@@ -231,7 +230,7 @@ control_result topic_publish(const node_parts& n, control_request& r) {
   const auto mode = r.in.flag("unreliable") ? event_mode::unreliable : event_mode::causal;
   HANSE_TRY(const auto topic, read_topic(n, r));
   HANSE_TRY(auto body, body_in(given, event_content_max));
-  HANSE_TRY(const auto source, read_event_source(n, r, from));
+  HANSE_TRY(const auto source, read_event_source(n, from));
   const shared_bytes event{std::move(body)};
   HANSE_CHECK(publish_as_member(n, topic, [&] { return n.topics->publish(topic, event, source, mode); }));
   return json{{"topic", topic}, {"done", "publish"}};
