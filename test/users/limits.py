@@ -97,7 +97,7 @@ TESTS = {
     "clients of each socket of a node": "is limited, and one that leaves makes room for another",
     "requests under way on one connection": "the channels of all clients are limited together",
     "events kept in memory for a topic": "the store is bounded, and the history consists of its latest events",
-    "segments in the archive of a topic": "the oldest segments are removed if there are too many",
+    "chains in the log of a topic": "a log forgets the oldest chains of a publisher that has too many, and says so",
     "domains with blocks at a node": "the number of domains in a store is limited",
     "content of one get": "a file is refused if its size differs",
     "entries of a tree that are copies of equal directories": "a few nested manifests that stand for a million directories",
