@@ -240,8 +240,8 @@ TEST_CASE_FIXTURE(topic_fixture, "the last events before a node stops reach the 
 }
 
 TEST_CASE_FIXTURE(topic_fixture, "after a restart, a node gets the events of its topics that it has missed") {
-  test::temporary_directory dir;
-  auto a = host(108);
+  test::temporary_directory dir, dir_of_a;
+  auto a = host(108, {.data_dir = dir_of_a.path});
   identity topic;
   {
     auto b = host(109, {.data_dir = dir.path});

@@ -119,6 +119,7 @@ void fleet::poll(reader& r, std::uint32_t count) {
   if (!r.is_polling || !r.is_subscribed || !is_ready(at)) return;
   const auto fetched = w[at.name].parts()->topics->fetch(r.token, count, 0);
   if (!fetched) return subscribe(r); // an idle subscription ends
+  if (fetched->events.empty()) r.emptied_ms = w.wall_ms();
   for (const auto& delivery : fetched->events) {
     if (!delivery.notice) {
       const auto body = done(w, hanse::decode_body<std::uint64_t, std::string>(delivery.body.view()), "a body is read");
@@ -130,7 +131,7 @@ void fleet::poll(reader& r, std::uint32_t count) {
       r.got.items.push_back({number});
       r.cursor->pass(chain, delivery.seq);
     } else if (const auto& gap = delivery.notice->gap) {
-      r.got.items.push_back({0, gap, w.wall_ms()});
+      r.got.items.push_back({0, gap, r.emptied_ms});
       if (delivery.is_kept) r.cursor->pass(gap->lost.chain, gap->lost.last);
     } else if (delivery.notice->start) {
       r.cursor = delivery.notice->start;
@@ -145,6 +146,7 @@ void fleet::subscribe(reader& r) {
   ++r.session;
   r.stop = {};
   r.is_subscribed = true;
+  r.emptied_ms = w.wall_ms();
   const bool is_first = r.session == 1 || !r.cursor;
   if (is_first) {
     r.got.old = at.known;

@@ -16,6 +16,7 @@ struct reader {
   bool has_answers = false; ///< it publishes when an event wants an answer
   time_ms handling_ms = 0;  ///< for each event
   std::optional<hanse::topic_cursor> cursor = {};
+  time_ms emptied_ms = 0;          ///< what a polling reader fetches was decided after this time
   bool has_start = false;          ///< a polling reader's cursor says where it began
   std::uint64_t session = 0;       ///< counts its subscriptions; the actor of an earlier one is ignored
   std::function<void()> stop = {}; ///< ends the present subscription
