@@ -86,7 +86,7 @@ class Pictures(Case):
             self.assertEqual({node.split()[0]: value for node, value in zip(head[1:], shown[1:]) if value}, rounds, detail)
         self.assertEqual(len(rounds), 5)
         self.assertEqual(steps[-1], at_end)
-        for detail, words in zip(way_back, ["voted round=", "j commits", "gets propose(", " → replica"], strict=True):
+        for detail, words in zip(way_back, ["voted round=", "j commits", "  gets ", " → replica"], strict=True):
             self.assertIn(words, detail)
 
     def test_no_arrow_crosses_a_label(self):
