@@ -400,14 +400,15 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
       if (ended) sweep(ended->number);
     });
   topics_effects out;
-  // Nodes of 0.5 learn from the multicast's join which old events they need not wait for.
-  if (log.machine->is_current() && !std::exchange(log.has_told_heads, true))
-    for (const auto& [chain, seq] : log.machine->log().heads())
-      machine.follow_log(topic, {{chain, seq, seq}}, now, out);
   for (const auto& [entry, is_own] : effects.stored) {
     const bool is_live = is_own || (!entry->gap && entry->events.back().published_ms + internal::tail_age_ms > now);
     machine.follow_log(topic, {entry->range, is_live ? entry->parcel : nullptr, entry->places, is_own}, now, out);
   }
+  // Nodes of 0.5 learn from the multicast's join which old events they need not wait for.
+  if (log.machine->is_current() && !std::exchange(log.has_told_heads, true))
+    for (const auto& [chain, head] : log.machine->log().heads())
+      if (const auto seq = std::min(head, log.machine->log().stored_top(chain)); seq != 0)
+        machine.follow_log(topic, {{chain, seq, seq}}, now, out);
   if (!effects.stored.empty()) machine.flush(now, out);
   for (const auto& m : effects.messages) machine.tell_log(m.to, topic, m.body, out);
   for (auto& fault : effects.faults) out.emplace_back(std::move(fault));
