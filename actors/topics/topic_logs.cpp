@@ -444,6 +444,9 @@ void topic_shell::logs::describe(const identity& topic, topic_report& report) co
     if (k.keeps) report.keepers.push_back(k);
     report.kept |= k.keeps && k.by == shell_.core_->services->self;
   }
+  const auto is_of_keeper = [](const auto& label) { return label.kind != internal::log_kind::tail; };
+  if (const auto labels = closed_.find(topic); labels != closed_.end()) // its domain may not be loaded yet
+    report.kept |= std::ranges::any_of(labels->second, is_of_keeper);
   const auto* kept = find(topic);
   if (!kept) return;
   const auto& log = kept->log();
