@@ -171,9 +171,11 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
   }
   topic_cursor cursor{label_.topic};
   auto earlier = committed_end_; // events before `at_ms`
+  std::uint64_t old = 0;         // those of them after the cursor, with the events of gaps
   for (const auto& [key, c] : chains_) {
     HANSE_TRY(const auto later, find_first(key, c, [at_ms](const entry_key& e) { return e.stored_ms >= at_ms; }));
     const auto& [before, entry] = later;
+    old += before;
     if (entry.size != 0) earlier = std::min(earlier, entry.position - (entry.last - before));
   }
   if (totals_.events < history + (end_ - earlier)) return std::optional<topic_cursor>{};
@@ -183,7 +185,9 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
     const auto& [before, entry] = wanted;
     const auto count = entry.size == 0 ? entry.last - before : entry.position - first + 1; // of its events, at most
     cursor.pass(key, entry.last == 0 || count >= entry.last - before ? before : entry.last - count);
+    old -= std::min(old, cursor.mark_of(key));
   }
+  if (old > history && label_.kind == log_kind::tail) return std::optional<topic_cursor>{}; // it has skipped some
   return std::optional{std::move(cursor)};
 }
 
