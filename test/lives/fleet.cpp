@@ -344,7 +344,8 @@ void fleet::repair(site& at) {
 
 void fleet::enter_domain(site& at) {
   auto& node = w[at.name];
-  at.domain = done(w, at.is_member ? node.domain("lab") : node.join(ticket_), "a node is in the domain");
+  at.domain = done(w, at.is_member ? node.domain("lab") : node.join(ticket_, {.timeout_ms = 300'000}),
+                   "a node is in the domain");
   at.is_member = true;
 }
 
