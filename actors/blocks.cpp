@@ -193,7 +193,9 @@ expected<unit> replicate_parts(block_asker& to, const put_request& wish, const s
 } // namespace
 
 std::vector<protocol_id> block_node_protocols(const storage_registry& storage) {
-  return storage.known();
+  auto all = storage.known();
+  all.push_back(removal_protocol());
+  return all;
 }
 
 expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains& domains, block_options options) {
@@ -219,7 +221,7 @@ expected<std::unique_ptr<node_blocks>> node_blocks::start(node& n, node_domains&
           : n.system().spawn<impl>(core, domains.handle(), std::move(disk), std::move(setup)));
   std::unique_ptr<node_blocks> result{new node_blocks{core, domains.handle(), actor}};
   std::set<std::string> names;
-  for (const auto& id : options.storage.known()) names.insert(id.name);
+  for (const auto& id : block_node_protocols(options.storage)) names.insert(id.name);
   for (const auto& name : names) HANSE_CHECK(n.register_service(name, caf::actor_cast<service_actor>(actor)));
   domains.subscribe(caf::actor_cast<domain_listener_actor>(actor));
   compat::anon_send(domains.handle(), use_blocks_atom_v, caf::actor_cast<caf::strong_actor_ptr>(actor));

@@ -70,14 +70,15 @@ public:
                                    const put_watch& watch = {});
 
   /// Undoes the puts of this content at this node, and returns how many blocks that frees. Blocks that other content
-  /// needs stay, and so do copies at other members. Error: `not_found` if the node has no record of such a put, as for
-  /// content of release 0.2. `force` removes that, too, and may damage other unrecorded content with equal blocks.
+  /// needs stay. Other members drop their replicas when they next meet this node. Error: `not_found` if the node has no
+  /// record of such a put, as for a download or a replica. `force` removes that, too, and may damage other unrecorded
+  /// content with equal blocks.
   expected<std::uint64_t> remove(const identity& domain, const eris_capability& content, bool force = false);
 
   /// Fetches content in order: blocks that are here come from the store, the others from several members at once.
   /// Fetched blocks are kept for a day (fetch_lease_s), so an interrupted get does not fetch them again. Memory: about
-  /// 20 MiB. Errors: `not_found` (not in that domain; no member has a block), `too_long` (above size_max), those of
-  /// eris_decoder::provide (a damaged capability), the sink's, `cancelled`.
+  /// 20 MiB. Errors: `not_found` (not in that domain; no member has a block), `too_long` (above size_max),
+  /// `table_full` (the quota), those of eris_decoder::provide (a damaged capability), the sink's, `cancelled`.
   expected<content_progress> get(const get_request& wish, const content_sink& sink, const get_watch& watch = {});
 
   /// Fetches all of it into memory. Errors: also `too_long` above `size_max` bytes.

@@ -56,7 +56,7 @@ public:
   // --- values, which all members see ---
 
   /// Sets a value of at most 16 KiB under a key of at most 256 bytes, and returns when it is durable here. After a
-  /// restart, it first waits up to 10 s for other members. Of concurrent writes, the same one wins everywhere.
+  /// restart, it first waits up to 10 s for other members. Of concurrent writes, the later one wins.
   /// Errors: `too_long`, `permission_denied`, `table_full` (the node has used up its share).
   result<unit> set(std::string key, std::string value) const;
 

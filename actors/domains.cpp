@@ -12,7 +12,7 @@ namespace hanse {
 using internal::ask;
 
 std::vector<protocol_id> domain_node_protocols() {
-  return {join_protocol(), domain_advert_protocol(), domain_protocol()};
+  return {join_protocol(), domain_advert_protocol(), domain_protocol(), protocol_stack{}.membership.id};
 }
 
 std::vector<bytes> introducer_adverts(const enrolment& e, const identity& self) {
@@ -153,7 +153,8 @@ expected<domain_report> node_domains::await(const identity& domain,
   if (core_->changes->wait(*core_->services, timeout_ms, [&] { return !(last = report(domain)) || done(*last); }))
     return last;
   return error{errc::timed_out, "this node is " + std::string{to_string(last->role)} + ", and sees " +
-                                    std::to_string(last->members) + " members"};
+                                    std::to_string(last->members) + " members" +
+                                    (last->lacks.empty() ? "" : "; it lacks " + last->lacks)};
 }
 
 expected<unit> node_domains::await_members(const identity& domain, std::size_t members, std::uint32_t timeout_ms) {
@@ -162,7 +163,7 @@ expected<unit> node_domains::await_members(const identity& domain, std::size_t m
       domain,
       [&](const domain_report& r) {
         if (r.role != domain_role::member && r.role != domain_role::joining) refused = r.why;
-        return refused.code != errc::none || (r.role == domain_role::member && r.members >= members);
+        return refused.code != errc::none || (r.role == domain_role::member && r.members >= members && r.lacks.empty());
       },
       timeout_ms));
   return refused.code == errc::none ? ok() : expected<unit>{refused};

@@ -10,7 +10,7 @@
 
 namespace hanse {
 
-/// How long the archive of a checkpoint is kept. Make another checkpoint before that.
+/// The lease of the first copies of an archive. Each member then keeps a copy of its own until the next checkpoint.
 inline constexpr std::uint64_t archive_lease_ms = 180ull * 24 * 3'600'000;
 
 struct domain_options {

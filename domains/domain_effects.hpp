@@ -52,7 +52,7 @@ struct domain_view {
   domain_members members;
 };
 
-/// For engines: the membership map changed.
+/// For engines: the membership map changed. An inheritance is reported as `config_changed`.
 struct domain_change {
   identity domain;
   map_effect what;
@@ -75,6 +75,8 @@ struct domain_found {
 struct domain_archive {
   identity domain;
   eris_capability content;
+  bool is_kept = false; ///< as in archive_wanted
+  std::vector<eris_capability> replaces = {};
 };
 
 /// For the log and counters: refusals, introducers that were passed over, keys that are in use on two nodes.
@@ -106,7 +108,14 @@ struct domain_report : membership_status {
   std::size_t members = 0;
   std::vector<identity> introducers;
   std::optional<join_report> join;
-  std::vector<identity> departed = {}; ///< former members that were not expelled
+  std::vector<identity> departed = {};     ///< former members that were not expelled
+  std::string lacks = {};                  ///< see membership_protocol::lacks
+  std::vector<identity> predecessors = {}; ///< the domains from which it has inherited, the latest first
+  identity successor = {};                 ///< as the latest advert names it
+  identity heir = {};                      ///< the latest domain of this node that has inherited from this one
+
+  /// The domain that the adverts of its topics name.
+  const identity& origin() const noexcept { return predecessors.empty() ? domain : predecessors.back(); }
 };
 
 /// One member, for `hanse domain members`.

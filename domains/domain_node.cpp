@@ -13,12 +13,14 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t role_format = 1;
+constexpr time_ms carry_pause_ms = 1000; // before a write goes on to a successor, so that several go together
 
 std::optional<domain_terms> judge_advert(const identity& domain, byte_view data) {
   const auto advert = decode_domain_advert(data);
   if (!advert || advert->value.domain != domain) return std::nullopt;
-  domain_terms t{
-      advert->value.version, {}, advert->value.permissions, advert->value.join_level, is_advert_of_0_1(data)};
+  domain_terms t{advert->value.version,     {},
+                 advert->value.permissions, advert->value.join_level,
+                 is_advert_of_0_1(data),    has_value_entries(advert->value)};
   for (const auto& i : introducers_of(advert->value)) t.introducers.push_back(i.node);
   return t;
 }
@@ -350,6 +352,11 @@ expected<unit> domain_node::publish(signed_domain_advert advert, time_ms now, do
   const auto domain = advert.value.domain;
   auto* e = find_entry(domain);
   if (e) HANSE_CHECK(make_membership(domain, stack_of(advert.value, e->instance), true));
+  const auto* known = adverts_.find(domain);
+  if (known && known->value.version < advert.value.version && has_value_entries(known->value) &&
+      !has_value_entries(advert.value))
+    return error{errc::bad_config, "the domain has the form blocklace/2, and cannot return to an earlier one; create "
+                                   "this version with --protocol membership=blocklace/2"};
   if (e) e->publishes = true;
   auto put = adverts_.put(std::move(advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   if (!put && e) e->publishes = false;
@@ -383,6 +390,7 @@ expected<unit> domain_node::put(const identity& domain, std::string key, bytes v
   if (value.size() > map_value_max)
     return error{errc::too_long, "a value has at most 16 KiB; this one has " + std::to_string(value.size()) +
                                      " bytes. Store it as content, and set its capability"};
+  e->carries_at = e->carries_at.value_or(now + carry_pause_ms);
   return e->membership->put(std::move(key), std::move(value), now, taking<membership_effects>{*this, now, out, e});
 }
 
@@ -390,6 +398,7 @@ expected<unit> domain_node::erase(const identity& domain, const std::string& key
   HANSE_TRY(auto* e, find_writable(domain));
   HANSE_CHECK(check_value_key(key));
   if (!e->membership->value_of(key)) return ok();
+  e->carries_at = e->carries_at.value_or(now + carry_pause_ms);
   return e->membership->erase(key, now, taking<membership_effects>{*this, now, out, e});
 }
 

@@ -76,7 +76,8 @@ public:
 
   /// Gives a newer advert to the domain. It is written into the lattice as soon as this node may write there. A node
   /// that is not in the domain keeps the advert to answer requests.
-  /// Errors: `stale`, `already_exists`, `table_full`, and those of the protocol stack.
+  /// Errors: `stale`, `already_exists`, `table_full`, `bad_config` (a return to the old form), and those of the
+  /// protocol stack.
   expected<unit> publish(signed_domain_advert advert, time_ms now, domain_effects& out);
 
   /// The next four write to the membership map. Errors: `not_found` (not in that domain, or no such member),
@@ -141,7 +142,7 @@ public:
   std::vector<domain_member> members(const identity& domain) const;
   const signed_domain_advert* advert(const identity& domain) const noexcept { return adverts_.find(domain); }
   const membership_protocol* membership(const identity& domain) const noexcept; ///< null if this node is not in it
-  /// Whether this node is on its way into the domain: it waits for an introducer, or for the block that admits it.
+  /// Whether this node is on its way into the domain: it waits for an introducer, or for the domain's state.
   bool is_entering(const identity& domain) const;
   std::string key_file(const identity& domain) const;
   psk_list keys(const identity& domain) const;
@@ -201,6 +202,9 @@ private:
   void answer(entry& e, time_ms now, domain_effects& out);
   void search_on(time_ms now, domain_effects& out);
   void follow(entry& e, time_ms now, domain_effects& out);
+  bool trace_lineage(entry& e) const;
+  const entry* heir_of(const identity& domain) const;
+  void inherit(entry& e, time_ms now, domain_effects& out);
   bool is_private(const identity& domain) const;
   bool may_hear_of(const entry& e, const identity& node) const;
   bool announces(const entry& e) const;

@@ -96,11 +96,11 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
         overloaded{
             [&](peer_message& m) { out.push_back(wrapped(e.domain, std::move(m))); },
             [&](lace_persist& p) {
-              e.token = p.token;
+              e.token = std::max(e.token, p.token); // the rows of values have none
               out.push_back(domain_write{lace_table, std::move(p.writes), e.domain, p.token});
             },
             [&](archive_wanted& a) {
-              out.push_back(domain_archive{e.domain, std::move(a.content)});
+              out.push_back(domain_archive{e.domain, std::move(a.content), a.is_kept, std::move(a.replaces)});
             },
             [&](lace_forked& f) { out.push_back(event("forked", e.domain, f.who, forked_error(f.who == self_))); },
             [&](lace_refused& r) { out.push_back(event("block_refused", e.domain, r.from, std::move(r.why))); },
@@ -129,6 +129,11 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
     if (auto advert = decode_domain_advert(newer))
       (void)adverts_.put(*std::move(advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   }
+  const bool is_complete = e.membership->lacks().empty();
+  is_other_view |= std::exchange(e.is_complete, is_complete) != is_complete;
+  if (trace_lineage(e))
+    out.push_back(
+        domain_change{e.domain, config_changed{e.membership->advert_version(), e.lattice()->map().newest_advert()}});
   if (is_other_view) {
     serve(e);
     update_overlay(e, now, out);
@@ -233,7 +238,8 @@ void domain_node::approve(const join_approve& a, time_ms now, introducer_effects
   if (e->membership->is_expelled(a.node))
     return introducer_.refuse(a.domain, a.node,
                               {errc::permission_denied, "expelled: a member that may admit can add it again"}, answers);
-  if (!e->membership->is_member(a.node)) {
+  inherit(*e, now, out); // before a member of the predecessor gets in, with the wrong level or in spite of an expulsion
+  if (!e->membership->is_member(a.node) && !e->membership->is_expelled(a.node)) {
     const auto known = node_adverts_.find(a.node);
     const auto written = e->membership->admit(a.node, a.level, known == node_adverts_.end() ? bytes{} : known->second,
                                               now, taking<membership_effects>{*this, now, out, e});
@@ -364,7 +370,10 @@ void domain_node::tick(time_ms now, domain_effects& out) {
   std::vector<entry*> members; // a copy, as `follow` may add an entry
   for (auto& [domain, e] : entries_)
     if (e->is_active()) members.push_back(e.get());
-  for (auto* e : members) follow(*e, now, out);
+  for (auto* e : members) {
+    follow(*e, now, out);
+    inherit(*e, now, out);
+  }
   search_.tick(now, taking<search_effects>{*this, now, out});
   search_on(now, out);
 }

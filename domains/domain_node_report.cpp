@@ -67,20 +67,6 @@ void domain_node::search_on(time_ms now, domain_effects& out) {
   }
 }
 
-/// Joins the domain that the owner names as the successor of `e`, as soon as its advert is found.
-void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
-  const auto* advert = adverts_.find(e.domain);
-  if (!advert || !advert->value.successor || find_entry(advert->value.successor)) return;
-  const auto next = advert->value.successor;
-  if (const auto* known = adverts_.find(next)) {
-    if (auto entered = enter({*known, e.keys, e.key_file, {}}, now, out); !entered)
-      out.push_back(domain_event{"successor_refused", next, self_, entered.error()});
-  } else if (now >= e.follows_at) {
-    e.follows_at = now + config_.follow_ms;
-    (void)find(next, now, out);
-  }
-}
-
 bool domain_node::is_private(const identity& domain) const {
   const auto* advert = adverts_.find(domain);
   return advert && advert->value.auth == auth_mechanism::psk;
@@ -128,7 +114,7 @@ const membership_protocol* domain_node::membership(const identity& domain) const
 bool domain_node::is_entering(const identity& domain) const {
   const auto* e = find_entry(domain);
   if (!e) return false;
-  if (e->role == domain_role::member) return e->started && !e->membership->is_member(self_);
+  if (e->role == domain_role::member) return e->started && (!e->membership->is_member(self_) || !e->is_complete);
   return e->role == domain_role::joining;
 }
 
@@ -158,6 +144,7 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
     r.name = a->value.name;
     r.version = a->value.version;
     r.auth = a->value.auth;
+    r.successor = a->value.successor;
     r.allowed = a->value.permissions;
     r.stack = stack_of(a->value, e ? e->instance : std::string{});
     for (const auto& i : introducers_of(a->value)) r.introducers.push_back(i.node);
@@ -172,6 +159,9 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
   if (!e->membership || !e->started) return r;
   r.expelled = e->membership->expelled();
   r.departed = e->membership->departed();
+  if (e->role == domain_role::member) r.lacks = e->membership->lacks();
+  r.predecessors = e->predecessors;
+  if (const auto* heir = heir_of(domain)) r.heir = heir->domain;
   r.level = e->membership->level_of(self_);
   r.may_write = e->membership->may_write();
   r.members = e->membership->member_count();

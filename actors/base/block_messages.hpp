@@ -53,6 +53,7 @@ struct get_request {
   std::vector<identity> providers = {}; ///< members said to have it; may be empty
   std::uint64_t offset = 0;
   std::uint64_t size_max = 1ull << 40;
+  bool is_kept = false; ///< this node keeps it like a put of its own; only for content that is fetched whole
 };
 
 /// The next bytes of content. Empty and not `done`: nothing came in time.

@@ -79,13 +79,6 @@ expected<unit> block_shell::finish_put(std::uint64_t token, const digest& root) 
   return ok();
 }
 
-expected<std::uint64_t> block_shell::remove_content(const get_request& wish, bool force) {
-  if (failed_) return *failed_;
-  auto released = checked(disk_->own->remove(wish.domain, wish.content, force, now()));
-  settle_commits();
-  return released;
-}
-
 expected<eris_capability> block_shell::encode_whole(const put_request& wish, const bytes& content,
                                                     const eris_key& secret, time_ms until) {
   HANSE_CHECK(open(wish.domain));
@@ -148,6 +141,7 @@ expected<std::uint64_t> block_shell::add_get(const get_request& wish) {
   const auto token = ++last_token_;
   auto& g = gets_[token];
   g.domain = wish.domain;
+  if (wish.is_kept) g.kept = wish.content;
   g.get = std::make_unique<content_get>(*e->machine, wish.content, wish.providers,
                                         content_get_config{.offset = wish.offset, .size_max = wish.size_max});
   return token;
@@ -183,7 +177,8 @@ void block_shell::pump(get_under_way& g, block_effects& out) {
         g.ready.insert(g.ready.end(), part.begin(), part.end());
       },
       out));
-  if (!pumped) g.failed = pumped.error();
+  if (pumped && g.kept && g.get->done()) pumped = checked(disk_->own->keep(g.domain, *g.kept, now()));
+  if (!pumped) g.failed = explain_refusal(g.domain, pumped.error());
 }
 
 caf::result<content_part> block_shell::fetch(std::uint64_t token, std::uint32_t wait_ms) {

@@ -108,9 +108,11 @@ void block_shell::take_domain(const domain_report& report, const std::vector<dom
   if (members.empty()) // just joined: the list of members may be in an archive, which introducers have
     for (const auto& i : report.introducers) now_in[i] = true;
   now_in.erase(core_->services->self);
-  for (const auto& who : store().holders(report.domain))
-    if (std::ranges::find(report.expelled, who) != report.expelled.end())
-      if (!checked(store().drop({report.domain, who}, now()))) return;
+  e.predecessors = report.predecessors;
+  for (const auto& domain : lineage_of(report.domain))
+    for (const auto& who : store().holders(domain))
+      if (std::ranges::find(report.expelled, who) != report.expelled.end())
+        if (!checked(store().drop({domain, who}, now()))) return;
   // Members take part once this node's trust in them is known.
   compat::request(self_, core_->router, caf::infinite, list_peers_atom_v)
       .then([this, domain = report.domain,
@@ -128,7 +130,7 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
     if (!members.contains(member)) e.machine->drop_member(member, out);
   std::map<identity, std::uint8_t> trust;
   for (const auto& p : peers) trust.emplace(p.id, p.trust);
-  e.members.clear();
+  const auto before = std::exchange(e.members, {});
   for (const auto& [member, may_store] : members) {
     const auto known = trust.find(member);
     e.machine->set_member(member, known == trust.end() ? trust_default : known->second);
@@ -139,6 +141,8 @@ void block_shell::take_members(const identity& domain, const std::map<identity, 
     if (members.contains(p.id) && stores_nothing(p, e.protocol.id)) e.machine->allow_store(p.id, false);
     if (p.connected) e.machine->peer_up(p.id);
   }
+  ask_holders_for_removals(
+      [&](const identity& member) { return members.contains(member) && !before.contains(member); });
   go_on(domain, std::move(out));
   core_->changes->raise();
 }

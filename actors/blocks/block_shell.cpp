@@ -16,6 +16,9 @@ block_shell::block_shell(pointer self, std::shared_ptr<node_core> core, domain_a
       setup_(std::move(setup)) {
   compat::ignore_stray_errors(self_);
   internal::supervise(core_->services, self_, "the blocks");
+  store().make_room = [this](const identity& domain, time_ms at) {
+    return disk_->own->drop_downloads(domain, end_of_downloads(domain), at);
+  };
 }
 
 block_shell::~block_shell() {
@@ -35,6 +38,7 @@ block_actor::behavior_type block_shell::make_behavior() {
       [this](link_up_atom, const identity& peer) {
         for (auto& [domain, e] : entries_)
           if (e.machine) e.machine->peer_up(peer);
+        ask_holders_for_removals([&peer](const identity& member) { return member == peer; });
       },
       [this](link_down_atom, const identity& peer) {
         for (auto& [domain, e] : entries_) {
@@ -111,6 +115,11 @@ void block_shell::receive(inbound& in) {
     return refuse("blocks_refused", in.peer, {errc::permission_denied, "blocks are exchanged within a domain"});
   auto e = open(m.routing.domain);
   if (!e) return refuse("blocks_refused", in.peer, e.error());
+  if (negotiate({removal_protocol()}, m.protocol)) {
+    if (const auto done = receive_removal(m.routing.domain, in.peer, m.body.view()); !done)
+      refuse("blocks_refused", in.peer, done.error());
+    return send_posts();
+  }
   const auto& speaks = (*e)->protocol.id;
   auto& machine = *(*e)->machine;
   const bool is_common = (*e)->is_bridged && negotiate({blocks_protocol()}, m.protocol);
@@ -189,6 +198,10 @@ void block_shell::go_on_all() {
     store().await_commit(saved_ms_);
   }
   if (auto ticked = checked(store().tick(now())); !ticked) return;
+  if (now() >= asks_for_removals_at_) {
+    asks_for_removals_at_ = now() + block_removals_ms;
+    ask_holders_for_removals([](const identity&) { return true; });
+  }
   for (auto& [domain, e] : entries_) {
     if (!e.machine) continue;
     block_effects out;

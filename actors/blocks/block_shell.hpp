@@ -20,6 +20,7 @@ namespace hanse {
 inline constexpr std::uint32_t block_ttl_ms = 15'000;              ///< of messages between nodes
 inline constexpr std::uint32_t block_domains_ms = 20;              ///< how long changes of domains are collected
 inline constexpr std::uint32_t block_save_ms = 1'000;              ///< how often fetched blocks are committed
+inline constexpr std::uint32_t block_removals_ms = 600'000;        ///< between two questions for a member's removals
 inline constexpr std::size_t block_trees_max = 256;                ///< trees of topics per domain
 inline constexpr std::size_t block_gets_max = 64;                  ///< under way at this node; each holds up to 4 MiB
 inline constexpr std::size_t block_spreads_max = 64;               ///< under way at this node
@@ -28,6 +29,11 @@ inline constexpr std::size_t content_whole_max = 16 * 1024 * 1024; ///< bytes of
 inline constexpr std::size_t block_list_max = 4096;                ///< entries in one answer
 inline constexpr std::uint32_t block_verify_max = 1024;            ///< blocks read for one request, 32 MiB
 inline constexpr std::size_t block_commits_max = 4096;             ///< requests that wait for the disk
+
+/// How members tell each other which blocks they have removed. See block_removals.cpp.
+inline protocol_id removal_protocol() {
+  return {"hanse.removal", 1, 0};
+}
 
 /// The store and its table. Made before the actor starts, and then used by it alone.
 struct block_disk {
@@ -66,6 +72,7 @@ private:
     std::unique_ptr<storage_protocol> machine;
     bool is_bridged = false; ///< `machine` is a bridged_storage, because other instances use other protocols
     std::set<identity> members;
+    std::vector<identity> predecessors; ///< their content counts as this domain's
     error why;
   };
 
@@ -73,6 +80,7 @@ private:
   struct get_under_way {
     identity domain;
     std::unique_ptr<content_get> get;
+    std::optional<eris_capability> kept; ///< set if the node keeps the content afterwards
     bytes ready;
     std::optional<error> failed;
     std::optional<caf::typed_response_promise<content_part>> waiting;
@@ -129,11 +137,18 @@ private:
   void leave(const identity& domain, const error& why);
   void learn(const topic_tree& tree);
 
+  // block_removals.cpp
+  std::vector<identity> lineage_of(const identity& domain) const;
+  time_ms end_of_downloads(const identity& domain) const;
+  expected<std::uint64_t> remove_content(const get_request& wish, bool force);
+  void ask_for_removals(const identity& domain, const identity& member);
+  void ask_holders_for_removals(const std::function<bool(const identity&)>& is_wanted);
+  expected<unit> receive_removal(const identity& domain, const identity& from, byte_view body);
+
   // block_content.cpp
   expected<std::uint64_t> begin_put(const identity& domain, time_ms until);
   caf::result<void> put(const block_batch& b);
   expected<unit> finish_put(std::uint64_t token, const digest& root);
-  expected<std::uint64_t> remove_content(const get_request& wish, bool force);
   std::uint64_t quota_of(const identity& domain) const;
   error explain_refusal(const identity& domain, const error& why) const;
   caf::result<content_kept> put_whole(put_request wish, bytes content);
@@ -173,7 +188,8 @@ private:
   std::optional<error> failed_;
   bool look_scheduled_ = false;
   tick_timer timer_;
-  time_ms look_at_ = 0;  ///< the earliest time for the next look at the domains
+  time_ms look_at_ = 0; ///< the earliest time for the next look at the domains
+  time_ms asks_for_removals_at_ = 0;
   time_ms saved_ms_ = 0; ///< when fetched blocks were last committed
 };
 

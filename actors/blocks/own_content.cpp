@@ -10,6 +10,11 @@ namespace {
 
 constexpr time_ms ledger_grace_ms =
     24ULL * 3600 * 1000; // how long a record outlives its leases, in case the clock is ahead
+constexpr std::size_t downloads_dropped_at_once = 64;
+
+bool is_in(const std::vector<identity>& domains, const block_lease& lease) {
+  return std::ranges::find(domains, lease.holder.domain) != domains.end();
+}
 
 } // namespace
 
@@ -89,33 +94,129 @@ expected<std::uint64_t> own_content::abandon(const put& p, time_ms now) {
   }
 }
 
-expected<std::uint64_t> own_content::release_unrecorded(const identity& domain, const eris_capability& content,
-                                                        time_ms now) {
-  std::uint64_t released = 0;
-  for (eris_walk walk{content}; walk.current();) {
-    const auto name = walk.current()->pair.reference;
-    HANSE_TRY(const auto inner, walk.current()->level > 0 ? store_.get(name) : std::optional<bytes>{});
+/// Visits the blocks of content, as far as its inner blocks are here.
+expected<unit> own_content::walk(const eris_capability& content,
+                                 const std::function<expected<unit>(const digest&)>& visit) {
+  for (eris_walk tree{content}; tree.current();) {
+    const auto name = tree.current()->pair.reference;
+    HANSE_TRY(const auto inner, tree.current()->level > 0 ? store_.get(name) : std::optional<bytes>{});
     if (inner)
-      HANSE_CHECK(walk.enter(*inner, block_check::trusted));
+      HANSE_CHECK(tree.enter(*inner, block_check::trusted));
     else
-      walk.next();
-    HANSE_CHECK(ledger_->drop_unrecorded(domain, name));
-    HANSE_TRY(const auto is_released, shorten_lease(domain, name, now));
-    released += is_released ? 1 : 0;
+      tree.next();
+    HANSE_CHECK(visit(name));
   }
+  return ok();
+}
+
+expected<std::uint64_t> own_content::release_unrecorded(const std::vector<identity>& domains,
+                                                        const eris_capability& content, time_ms now) {
+  std::uint64_t released = 0;
+  HANSE_TRY(const auto walked, ledger_->begin(domains.front(), 0)); // only for the list of removed blocks
+  const auto release = [&](const digest& name) -> expected<unit> {
+    HANSE_CHECK(ledger_->claim(walked, name));
+    HANSE_TRY(const auto leases, store_.leases_of(name));
+    bool has_ended = false;
+    for (const auto& lease : leases) {
+      if (!is_in(domains, lease)) continue;
+      if (lease.holder.member) {
+        HANSE_CHECK(store_.release(lease.holder, name));
+        has_ended = true;
+        continue;
+      }
+      HANSE_CHECK(ledger_->drop_unrecorded(lease.holder.domain, name));
+      HANSE_TRY(const auto is_released, shorten_lease(lease.holder.domain, name, now));
+      has_ended |= is_released;
+    }
+    released += has_ended ? 1 : 0;
+    return ok();
+  };
+  const auto done = walk(content, release);
+  HANSE_CHECK(ledger_->note_removal(walked, domains.front(), now));
+  for (bool has_claims = true; has_claims;) {
+    HANSE_TRY(const auto blocks, ledger_->take_claims(walked));
+    has_claims = !blocks.empty();
+  }
+  HANSE_CHECK(done);
   HANSE_CHECK(store_.commit());
   return released;
 }
 
-expected<std::uint64_t> own_content::remove(const identity& domain, const eris_capability& content, bool force,
-                                            time_ms now) {
+expected<std::uint64_t> own_content::remove(const std::vector<identity>& domains, const eris_capability& content,
+                                            bool force, time_ms now) {
   HANSE_CHECK(open());
-  HANSE_TRY(const auto unrecorded, force ? release_unrecorded(domain, content, now) : std::uint64_t{0});
-  HANSE_TRY(const auto recorded, ledger_->withdraw(domain, content.root.reference));
+  HANSE_TRY(auto released, force ? release_unrecorded(domains, content, now) : std::uint64_t{0});
+  bool is_known = force;
+  for (const auto& domain : domains) {
+    HANSE_TRY(const auto recorded, ledger_->withdraw(domain, content.root.reference));
+    if (recorded) HANSE_CHECK(ledger_->note_removal(*recorded, domains.front(), now));
+    HANSE_CHECK(ledger_->commit());
+    HANSE_TRY(const auto more, recorded ? abandon(*recorded, now) : std::uint64_t{0});
+    released += more;
+    is_known |= recorded.has_value();
+  }
+  if (!is_known) return error{errc::not_found, "this node has no record of a put of that content"};
+  return released;
+}
+
+expected<unit> own_content::keep(const identity& domain, const eris_capability& content, time_ms now) {
+  HANSE_TRY(const auto p, begin(domain, lease_forever, now));
+  const auto kept = walk(content, [&](const digest& name) -> expected<unit> {
+    HANSE_CHECK(ledger_->claim(p, name));
+    HANSE_CHECK(store_.extend(domain, name, lease_forever, now));
+    return ok();
+  });
+  if (kept) return finish(p, content.root.reference);
+  HANSE_CHECK(abandon(p, now));
+  return kept.error();
+}
+
+expected<bool> own_content::drop_download(const block_lease& lease, time_ms until, time_ms now) {
+  if (lease.holder.member || lease.until > until) return false;
+  HANSE_TRY(const auto claimed, ledger_ ? ledger_->claimed_until(lease.holder.domain, lease.block) : std::uint64_t{0});
+  if (claimed > now) return false;
+  HANSE_CHECK(store_.release(lease.holder, lease.block));
+  return true;
+}
+
+/// Leases of puts and of other domains may come first, so it looks further until it has found some.
+expected<unit> own_content::drop_downloads(const identity& domain, time_ms until, time_ms now) {
+  std::size_t dropped = 0;
+  for (auto count = downloads_dropped_at_once;; count *= 4) {
+    HANSE_TRY(const auto leases, table_.leases_until(until, count));
+    for (const auto& lease : leases) {
+      HANSE_TRY(const auto is_dropped, lease.holder.domain == domain ? drop_download(lease, until, now) : false);
+      dropped += is_dropped ? 1 : 0;
+      if (dropped == downloads_dropped_at_once) return ok();
+    }
+    if (leases.size() < count) return ok();
+  }
+}
+
+expected<put_ledger::removed_blocks> own_content::removed_after(const identity& domain, std::uint64_t number,
+                                                                std::size_t count) {
+  return ledger_ ? ledger_->removed_after(domain, number, count) : put_ledger::removed_blocks{};
+}
+
+expected<std::uint64_t> own_content::heard_of(const identity& domain, const identity& member) {
+  return ledger_ ? ledger_->heard_of(domain, member) : std::uint64_t{0};
+}
+
+expected<unit> own_content::follow_removal(const std::vector<identity>& domains, const identity& member,
+                                           const put_ledger::removed_blocks& removed, time_ms until, time_ms now) {
+  for (const auto& name : removed.names) {
+    HANSE_TRY(const auto leases, store_.leases_of(name));
+    for (const auto& lease : leases) {
+      if (!is_in(domains, lease)) continue;
+      if (lease.holder.member == member) HANSE_CHECK(store_.release(lease.holder, name));
+      HANSE_CHECK(drop_download(lease, until, now));
+    }
+  }
+  HANSE_CHECK(open());
   HANSE_CHECK(ledger_->commit());
-  if (!recorded && !force) return error{errc::not_found, "this node has no record of a put of that content"};
-  HANSE_TRY(const auto released, recorded ? abandon(*recorded, now) : std::uint64_t{0});
-  return unrecorded + released;
+  HANSE_CHECK(store_.commit());
+  HANSE_CHECK(ledger_->note_heard(domains.front(), member, removed.last));
+  return ledger_->commit();
 }
 
 } // namespace hanse

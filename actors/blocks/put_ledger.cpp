@@ -1,6 +1,8 @@
 // The root of a put is NULL while it is unfinished, and empty for the puts that stand for unrecorded leases.
 #include "hanse/actors/blocks/internal/put_ledger.hpp"
 
+#include "hanse/domains/storage/block_store.hpp"
+
 namespace hanse {
 
 namespace {
@@ -19,12 +21,27 @@ enum ledger_statement : std::size_t {
   ledger_drop_unrecorded,
   ledger_claimed_until,
   ledger_forget,
+  ledger_note_removal,
+  ledger_revoke_removal,
+  ledger_forget_removals,
+  ledger_removed_after,
+  ledger_heard_of,
+  ledger_note_heard,
 };
+
+constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than the lease of any replica
+
+// The numbers of removals follow the clock in microseconds, so they go on rising after this file was lost.
+constexpr sqlite_migration ledger_with_removals{
+    "SELECT count(*) = 0 FROM sqlite_master WHERE name = 'removal'",
+    "CREATE TABLE removal(number INTEGER PRIMARY KEY AUTOINCREMENT, domain BLOB NOT NULL, block BLOB NOT NULL);"
+    "CREATE INDEX removal_block ON removal(block);"
+    "CREATE TABLE heard(domain BLOB, member BLOB, number INTEGER NOT NULL, PRIMARY KEY(domain, member)) WITHOUT ROWID"};
 
 sqlite_format ledger_format() {
   sqlite_format format{
       0x48507574, // "HPut"
-      1,
+      2,
       {"PRAGMA auto_vacuum=INCREMENTAL", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL", "PRAGMA foreign_keys=ON",
        "PRAGMA cache_size=-8192", "PRAGMA journal_size_limit=16777216"},
       "CREATE TABLE put(id INTEGER PRIMARY KEY AUTOINCREMENT, domain BLOB NOT NULL, until INTEGER NOT NULL, root BLOB);"
@@ -48,7 +65,17 @@ sqlite_format ledger_format() {
        ("DELETE FROM claim WHERE block = ?2 AND EXISTS"
         " (SELECT 1 FROM put WHERE id = claim.put AND root = x'' AND domain = ?1)"),
        "SELECT ifnull(max(until), 0) FROM claim CROSS JOIN put ON id = claim.put WHERE block = ?2 AND domain = ?1",
-       "DELETE FROM put WHERE until < ?1"}};
+       "DELETE FROM put WHERE until < ?1",
+       ("INSERT INTO removal(number, domain, block) SELECT row_number() OVER () +"
+        " (SELECT max(ifnull(max(seq), 0), ?3) FROM sqlite_sequence WHERE name = 'removal'), ?2, block"
+        " FROM claim AS own WHERE put = ?1 AND NOT EXISTS (SELECT 1 FROM claim CROSS JOIN put ON id = claim.put"
+        " WHERE block = own.block AND id != ?1 AND (root IS NOT x'' OR until = ?4))"),
+       "DELETE FROM removal WHERE block IN (SELECT block FROM claim WHERE put = ?1)",
+       "DELETE FROM removal WHERE number < ?1",
+       "SELECT number, block FROM removal WHERE number > ?2 AND domain = ?1 ORDER BY number LIMIT ?3",
+       "SELECT number FROM heard WHERE domain = ?1 AND member = ?2",
+       "INSERT OR REPLACE INTO heard(domain, member, number) VALUES(?1, ?2, ?3)"},
+      {ledger_with_removals}};
   format.is_missed = true;
   return format;
 }
@@ -75,7 +102,7 @@ expected<unit> put_ledger::finish(const put& p, const digest& root) {
   HANSE_CHECK(file_.begin());
   for (const auto step : {ledger_take_over_claims, ledger_set_root, ledger_drop_twin})
     HANSE_CHECK(sqlite_file::query(file_, step).number(1, p.id).blob(2, p.domain.wire()).blob(3, root.view()).run());
-  return ok();
+  return sqlite_file::query(file_, ledger_revoke_removal).number(1, p.id).run();
 }
 
 expected<std::optional<put_ledger::put>> put_ledger::withdraw(const identity& domain, const digest& root) {
@@ -133,6 +160,41 @@ expected<std::uint64_t> put_ledger::claimed_until(const identity& domain, const 
 expected<unit> put_ledger::forget_until(std::uint64_t time) {
   HANSE_CHECK(file_.begin());
   return sqlite_file::query(file_, ledger_forget).number(1, time).run();
+}
+
+expected<unit> put_ledger::note_removal(const put& p, const identity& domain, std::uint64_t now_ms) {
+  HANSE_CHECK(file_.begin());
+  const auto forgotten_ms = now_ms - std::min(now_ms, removal_memory_ms);
+  HANSE_CHECK(sqlite_file::query(file_, ledger_forget_removals).number(1, 1000 * forgotten_ms).run());
+  sqlite_file::query q{file_, ledger_note_removal};
+  return q.number(1, p.id).blob(2, domain.wire()).number(3, 1000 * now_ms).number(4, lease_forever).run();
+}
+
+expected<put_ledger::removed_blocks> put_ledger::removed_after(const identity& domain, std::uint64_t number,
+                                                               std::size_t count) {
+  removed_blocks page{number, {}};
+  sqlite_file::query q{file_, ledger_removed_after};
+  for (q.blob(1, domain.wire()).number(2, number).number(3, count);;) {
+    HANSE_TRY(const auto more, q.step());
+    if (!more) return page;
+    page.last = q.number_at(0);
+    HANSE_TRY(page.names.emplace_back(), q.digest_at(1));
+  }
+}
+
+expected<std::uint64_t> put_ledger::heard_of(const identity& domain, const identity& member) {
+  sqlite_file::query q{file_, ledger_heard_of};
+  HANSE_TRY(const auto found, q.blob(1, domain.wire()).blob(2, member.wire()).step());
+  return found ? q.number_at(0) : 0;
+}
+
+expected<unit> put_ledger::note_heard(const identity& domain, const identity& member, std::uint64_t number) {
+  HANSE_CHECK(file_.begin());
+  return sqlite_file::query(file_, ledger_note_heard)
+      .blob(1, domain.wire())
+      .blob(2, member.wire())
+      .number(3, number)
+      .run();
 }
 
 } // namespace hanse

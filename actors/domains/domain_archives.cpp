@@ -53,7 +53,7 @@ void domain_shell::follow_spread(std::uint64_t token) {
 
 /// Fetches an archive in a later message, because the present effects must be performed first.
 void domain_shell::want_archive(const domain_archive& wanted) {
-  archives_[wanted.domain] = {++last_archive_, wanted.content, 0};
+  archives_[wanted.domain] = {++last_archive_, wanted, 0};
   compat::send(self_, domain_actor{self_}, fetch_archive_atom_v, wanted.domain);
 }
 
@@ -63,7 +63,9 @@ void domain_shell::fetch_archive(const identity& domain) {
   const auto number = at->second.number;
   const auto from = blocks();
   if (!from) return archive_came(domain, number, std::nullopt, {errc::not_found, "this node has no blocks"});
-  get_request wish{.domain = domain, .content = at->second.content, .size_max = archive_bytes_max};
+  const auto& wanted = at->second.wanted;
+  get_request wish{
+      .domain = domain, .content = wanted.content, .size_max = archive_bytes_max, .is_kept = wanted.is_kept};
   compat::request(self_, from, caf::infinite, load_atom_v, std::move(wish))
       .then(
           [this, domain, number](std::vector<bytes>& data) {
@@ -80,6 +82,10 @@ void domain_shell::archive_came(const identity& domain, std::uint64_t number, st
   if (why.code == errc::not_found && blocks_ && ++at->second.tries < archive_tries_max)
     return compat::delayed_send_to_self(self_, std::chrono::milliseconds{archive_again_ms}, fetch_archive_atom_v,
                                         domain);
+  if (const auto holder = blocks(); holder && data)
+    for (const auto& earlier : at->second.wanted.replaces)
+      compat::request(self_, holder, caf::infinite, remove_atom_v, get_request{domain, earlier}, false)
+          .then([](std::uint64_t) {}, [](const caf::error&) {}); // this node may never have had it
   archives_.erase(at);
   core_->services->log(log_level::info, data ? "archive_got" : "archive_unavailable",
                        {{"domain", to_short_string(domain)}, {"reason", data ? "" : to_string(why)}});

@@ -198,6 +198,7 @@ void domain_shell::set_view(domain_members view) {
   core_->set_levels(view.domain, std::move(levels));
   compat::anon_send(core_->router, set_members_atom_v, std::move(view));
   tell_topics();
+  core_->changes->raise();
 }
 
 /// Neighbours, rosters and presence are no changes of the map, so listeners do not hear of them.

@@ -93,7 +93,7 @@ private:
   // domain_archives.cpp
   struct archive_fetch {
     std::uint64_t number = 0;
-    eris_capability content;
+    domain_archive wanted;
     std::uint32_t tries = 0;
   };
   caf::result<void> checkpoint(const identity& domain, const std::vector<bytes>& signed_request,

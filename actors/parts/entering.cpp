@@ -49,6 +49,7 @@ void await_members(const operation& op, const identity& domain, std::size_t memb
                          ? r->why
                          : error{errc::not_found, "this node is not in that domain"});
     if (r->role == domain_role::joining) return wait("no introducer has admitted this node yet; it keeps asking");
+    if (!r->lacks.empty()) return wait("this node is admitted, but still lacks " + r->lacks);
     if (r->level == level_none || r->members < members)
       return wait("this node knows " + std::to_string(r->members) + " of " + std::to_string(members) + " members");
     op.ask<std::uint64_t>(op.actors().topics, std::tuple{count_members_atom_v, domain},
@@ -67,27 +68,27 @@ using internal::operation;
 using opened_domain = std::function<void(std::shared_ptr<const internal::domain_state>)>;
 using entrance = std::function<void(const operation&, const opened_domain&)>;
 
-/// Continues with the role of this node in a domain, and the advert if it has one.
+/// Continues with the summary of a domain, and the advert if it has one.
 void look_up_domain(const operation& op, const identity& domain,
-                    const std::function<void(domain_role, const signed_domain_advert*)>& then) {
+                    const std::function<void(const domain_report&, const signed_domain_advert*)>& then) {
   op.ask<std::vector<domain_report>>(op.actors().domains, std::tuple{list_summaries_atom_v}, [=](const auto& all) {
     const auto r = std::ranges::find(all, domain, &domain_report::domain);
-    const auto role = r == all.end() ? domain_role::outside : r->role;
+    const auto summary = r == all.end() ? domain_report{} : *r;
     op.ask<std::vector<bytes>>(op.actors().domains, std::tuple{get_advert_atom_v, domain}, [=](const auto& wires) {
-      if (wires.empty()) return then(role, nullptr);
+      if (wires.empty()) return then(summary, nullptr);
       const auto advert = decode_domain_advert(wires.front());
       if (!advert) return op.fail(advert.error());
-      then(role, &*advert);
+      then(summary, &*advert);
     });
   });
 }
 
 void open_when_ready(const operation& op, const identity& domain, std::uint32_t timeout_ms, const opened_domain& done) {
   internal::await_members(op, domain, 1, timeout_ms, [=] {
-    look_up_domain(op, domain, [=](domain_role, const signed_domain_advert* advert) {
+    look_up_domain(op, domain, [=](const domain_report& summary, const signed_domain_advert* advert) {
       if (!advert) return op.fail({errc::not_found, "this node is not in that domain"});
       done(std::make_shared<internal::domain_state>(
-          internal::domain_state{op.parts, domain, advert->value.name, to_ticket(*advert)}));
+          internal::domain_state{op.parts, domain, advert->value.name, to_ticket(*advert), summary.origin()}));
     });
   });
 }
@@ -133,11 +134,13 @@ bool has_moved(const domain_config& config, const signed_node_advert& self) {
 entrance creating(std::string name, create_options options) {
   return [name = std::move(name), options = std::move(options)](const operation& op, const opened_domain& done) {
     const auto owner = owner_key_of(op.core(), name);
-    look_up_domain(op, owner.identity(), [=](domain_role role, const signed_domain_advert* known) {
+    look_up_domain(op, owner.identity(), [=](const domain_report& summary, const signed_domain_advert* known) {
+      const auto role = summary.role;
       const auto& self = op.core().advert;
       auto config = known ? known->value : domain_config{};
       config.domain = owner.identity();
       if (!known) config.name = name;
+      if (!known) set_value_entries(config, !options.has_old_form);
       if (!known) config.introducers = {make_introducer(self)};
       if (has_moved(config, self))
         *std::ranges::find(config.introducers, self.value.node, &introducer::node) = make_introducer(self);
@@ -161,7 +164,8 @@ entrance joining(std::string ticket, join_options options) {
   return [ticket = std::move(ticket), options = std::move(options)](const operation& op, const opened_domain& done) {
     const auto given = parse_domain_ticket(ticket);
     if (!given) return op.fail(given.error());
-    look_up_domain(op, given->value.domain, [=](domain_role role, const signed_domain_advert* known) {
+    look_up_domain(op, given->value.domain, [=](const domain_report& summary, const signed_domain_advert* known) {
+      const auto role = summary.role;
       const bool has_news = !known || known->value.version < given->value.version;
       const auto open = [=] { open_when_ready(op, given->value.domain, options.timeout_ms, done); };
       const auto enter = [=, advert = has_news ? *given : *known] { enter_and_open(op, advert, options, done); };
@@ -184,8 +188,10 @@ entrance opening(std::string name) {
       std::vector<identity> found;
       for (const auto& r : all)
         if ((r.role == domain_role::member || r.role == domain_role::joining) &&
-            (r.name == name || to_string(r.domain) == name))
+            ((r.name == name && !r.heir) || to_string(r.domain) == name))
           found.push_back(r.domain);
+      for (const auto& r : all) // a program goes on in the successor, whatever that is called
+        if (r.heir && r.name == name && std::ranges::find(found, r.heir) == found.end()) found.push_back(r.heir);
       if (found.empty())
         return op.fail({errc::not_found, "this node is in no domain called " + name + "; create or join it"});
       if (found.size() > 1)

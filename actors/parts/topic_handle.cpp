@@ -112,7 +112,7 @@ std::shared_ptr<topic_state> open_topic(const domain_state& domain, const identi
 }
 
 std::shared_ptr<topic_state> open_topic(const domain_state& domain, const std::string& name) {
-  const auto advert = named_topic(domain.id, name);
+  const auto advert = named_topic(domain.origin, name);
   auto topic = open_topic(domain, advert ? advert->value.topic : identity{});
   if (advert)
     compat::anon_send(domain.parts->actors().topics, learn_atom_v, std::vector<bytes>{advert->wire});

@@ -49,7 +49,8 @@ void topic_shell::contents::fetch_contents(const identity& topic) {
       continue;
     }
     shell_.ask_for_secret(advert->value.domain);
-    get_request wish{.domain = advert->value.domain, .content = *content, .size_max = event_content_max};
+    get_request wish{
+        .domain = shell_.carrier_of(advert->value.domain), .content = *content, .size_max = event_content_max};
     compat::request(shell_.self_, shell_.blocks_, caf::infinite, load_atom_v, std::move(wish))
         .then([this, topic, number = a.number](std::vector<bytes>& body) { content_came(topic, number, body, {}); },
               [this, topic, number = a.number](const caf::error& why) {

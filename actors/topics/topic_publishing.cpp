@@ -202,7 +202,8 @@ void topic_shell::publishing::put_body(const publisher_key& key, const identity&
   p.content = std::exchange(p.body, {});
   shell_.ask_for_secret(domain);
   compat::request(shell_.self_, shell_.blocks_, caf::infinite, put_atom_v,
-                  put_request{.domain = domain, .lease_ms = topic_content_lease_ms}, std::move(content))
+                  put_request{.domain = shell_.carrier_of(domain), .lease_ms = topic_content_lease_ms},
+                  std::move(content))
       .then(
           [this, key, p](const content_kept& kept) mutable {
             p.body = shared_bytes{encode_event_content(kept.content)};

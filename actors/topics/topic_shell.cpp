@@ -127,7 +127,7 @@ void topic_shell::receive(inbound& in, topics_effects& out) {
     return refuse("topic_body_refused", in.peer, errc::unsupported_version);
   if (!in.peer || m.source != in.peer) return refuse("topic_body_refused", in.peer, errc::wrong_signer);
   const auto domain = machine().domain_of(m.body.view());
-  if (domain && (m.routing.scope != scope_kind::domain || m.routing.domain != *domain))
+  if (domain && (m.routing.scope != scope_kind::domain || m.routing.domain != carrier_of(*domain)))
     return refuse("topic_body_refused", in.peer, {errc::permission_denied, "it did not keep to the topic's domain"});
   const auto earlier = out.size();
   const auto done = machine().receive(in.peer, m.body.view(), now(), out);
@@ -146,7 +146,7 @@ void topic_shell::perform(topics_effects effects) {
       if (!domain) continue; // the topic has gone meanwhile
       auto p = note_to(core_->services->self, m->to, topics_protocol, shared_bytes{std::move(m->body)}, topic_ttl_ms);
       p.message.routing.scope = scope_kind::domain;
-      p.message.routing.domain = *domain;
+      p.message.routing.domain = carrier_of(*domain);
       posts.push_back(std::move(p));
     } else if (auto* d = std::get_if<topic_deliver>(&effect)) {
       deliver(*d);
@@ -204,7 +204,8 @@ void topic_shell::flush() {
   read_logs();
   publishing_.collect_receipts();
   for (auto& [domain, roster] : machine().take_rosters())
-    compat::send(self_, domains_, set_roster_atom_v, domain, std::vector<bytes>{std::move(roster)});
+    if (carrier_of(domain) == domain)
+      compat::send(self_, domains_, set_roster_atom_v, domain, std::vector<bytes>{std::move(roster)});
   count_drops();
   look_at_trees_later();
   schedule();
@@ -294,7 +295,7 @@ void topic_shell::tell_trees() {
   for (const auto& domain : in_)
     for (const auto& topic : machine().topics_of(domain)) {
       const auto info = machine().info(topic);
-      if (info && info->here && !info->eager.empty()) trees[topic] = {domain, topic, info->eager};
+      if (info && info->here && !info->eager.empty()) trees[topic] = {carrier_of(domain), topic, info->eager};
     }
   for (auto& [topic, told] : told_trees_)
     if (!trees.contains(topic)) compat::send(self_, blocks_, set_tree_atom_v, topic_tree{told.domain, topic, {}});
@@ -325,7 +326,7 @@ caf::result<void> topic_shell::once_stored(const expected<unit>& done) {
 
 /// The answer comes before that to a later request to the blocks, which ask the same question.
 void topic_shell::ask_for_secret(const identity& domain) {
-  compat::request(self_, domains_, caf::infinite, get_secret_atom_v, domain)
+  compat::request(self_, domains_, caf::infinite, get_secret_atom_v, carrier_of(domain))
       .then(
           [this, domain](const std::vector<bytes>& secret) {
             const auto s = settings_.find(domain);
@@ -430,40 +431,58 @@ void topic_shell::look_at_domains() {
   look_scheduled_ = false;
   internal::look_at_member_domains(
       self_, domains_, [this] { return in_; },
-      [this](const domain_report& r, const std::vector<domain_member>& members) { take_domain(r, members); },
-      [this](const std::set<identity>& left) {
-        topics_effects out;
-        for (const auto& domain : left) {
-          archives_->end_replays_in(domain);
-          logs_->review_domain_later(domain);
-          machine().domain_left(domain, now(), out);
-          for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
-          in_.erase(domain);
-          settings_.erase(domain);
-        }
-        perform(std::move(out));
-        send_events();
-      });
+      [this](const domain_report& r, const std::vector<domain_member>& members) {
+        if (r.heir) return;
+        take_domain(r.domain, r, members);
+        for (const auto& predecessor : r.predecessors) take_domain(predecessor, r, members);
+      },
+      [this](const std::set<identity>& left) { leave_domains(left); });
 }
 
-void topic_shell::take_domain(const domain_report& report, const std::vector<domain_member>& members) {
-  auto d = topic_view(report, members);
+/// The topics of a predecessor go on among the members of its heir, with their identities and logs.
+identity topic_shell::carrier_of(const identity& domain) const {
+  const auto known = settings_.find(domain);
+  return known != settings_.end() && known->second.carrier ? known->second.carrier : domain;
+}
+
+void topic_shell::leave_domains(const std::set<identity>& left) {
+  topics_effects out;
+  for (const auto& domain : left) {
+    if (!left.contains(carrier_of(domain))) continue;
+    archives_->end_replays_in(domain);
+    logs_->review_domain_later(domain);
+    machine().domain_left(domain, now(), out);
+    for (auto* observer : core_->services->observers()) observer->topics_follow(domain, false);
+    in_.erase(domain);
+    settings_.erase(domain);
+  }
+  perform(std::move(out));
+  send_events();
+}
+
+void topic_shell::take_domain(const identity& domain, const domain_report& carrier,
+                              const std::vector<domain_member>& members) {
+  auto view = members;
+  if (domain != carrier.domain) // a bulletin has room for one roster, so these go to each member directly
+    for (auto& m : view) m.overlay.reset();
+  auto d = topic_view(carrier, view);
   if (!d.overlay.empty()) look_at_ = now() + internal::pause_between_looks_ms(members.size());
-  auto& settings = settings_[report.domain];
+  auto& settings = settings_[domain];
+  settings.carrier = carrier.domain;
   settings.members = members.size();
   settings.dissemination = d.dissemination;
   topics_effects out;
-  auto done = machine().domain_changed(report.domain, std::move(d), now(), out);
+  auto done = machine().domain_changed(domain, std::move(d), now(), out);
   core_->changes->raise();
   if (done) {
-    for (auto* observer : core_->services->observers()) observer->topics_follow(report.domain, true);
-    in_.insert(report.domain);
+    for (auto* observer : core_->services->observers()) observer->topics_follow(domain, true);
+    in_.insert(domain);
     settings.refusal = {};
-    logs_->review_domain_later(report.domain);
+    logs_->review_domain_later(domain);
   } else if (auto& why = settings.refusal; why.code != done.code() || why.detail != done.error().detail) {
     why = done.error();
     core_->services->log(log_level::error, "topics_unavailable",
-                         {{"domain", to_short_string(report.domain)}, {"reason", to_string(why)}});
+                         {{"domain", to_short_string(domain)}, {"reason", to_string(why)}});
   }
   perform(std::move(out));
   finish_burst();

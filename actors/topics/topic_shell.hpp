@@ -210,6 +210,7 @@ private:
     std::uint64_t lost = 0;
   };
   struct domain_settings {
+    identity carrier; ///< the domain whose members have these topics: the same one, or its heir
     std::size_t members = 0;
     std::string dissemination;
     error refusal;        ///< set if the machine has refused these settings
@@ -248,7 +249,9 @@ private:
   void known(const signed_topic_advert& advert);
   void domains_changed();
   void look_at_domains();
-  void take_domain(const domain_report& report, const std::vector<domain_member>& members);
+  void take_domain(const identity& domain, const domain_report& carrier, const std::vector<domain_member>& members);
+  void leave_domains(const std::set<identity>& left);
+  identity carrier_of(const identity& domain) const;
   caf::result<void> learn(const std::vector<bytes>& adverts);
   caf::result<void> remove(const identity& topic);
   void take_ruling(topic_ruled ruled);

@@ -46,6 +46,9 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
   topics_effects out;
   auto done = wish.topic ? machine().subscribe(wish.topic, token, at_hand, now(), out)
                          : machine().subscribe_tag(wish.domain, wish.tag, token, at_hand, now(), out);
+  for (const auto& [domain, settings] : settings_)
+    if (done && !wish.topic && domain != wish.domain && settings.carrier == wish.domain)
+      done = machine().subscribe_tag(domain, wish.tag, token, at_hand, now(), out);
   if (!done) {
     subscriptions_.erase(token);
     archives_->drop_replay(token);
@@ -136,7 +139,7 @@ void topic_shell::lose_events(const topic_gap& gap) {
                         {"events", std::to_string(events_in(gap.lost))}});
   const auto* advert = machine().find(gap.topic);
   for (auto& [token, s] : subscriptions_) {
-    const bool has_tag = advert && s.request.domain == advert->value.domain &&
+    const bool has_tag = advert && carrier_of(s.request.domain) == carrier_of(advert->value.domain) &&
                          std::ranges::binary_search(advert->value.tags, s.request.tag);
     if (s.request.topic != gap.topic && !has_tag) continue;
     if (auto& stream = stream_of(s, gap.topic); stream.is_resumed) stream.met.insert(gap.lost.chain);

@@ -117,6 +117,23 @@ std::vector<introducer> introducers_of(const domain_config& config, std::string_
   return all;
 }
 
+bool has_value_entries(const domain_config& config) {
+  const auto is_new = [](const protocol_stack& s) {
+    return s.membership.id.name == "blocklace" && s.membership.id.major == 2;
+  };
+  return is_new(config.stack) ||
+         std::ranges::any_of(config.instances, [&](const auto& i) { return i.stack && is_new(*i.stack); });
+}
+
+void set_value_entries(domain_config& config, bool wanted) {
+  const auto change = [wanted](protocol_stack& s) {
+    if (s.membership.id.name == "blocklace") s.membership.id.major = wanted ? 2 : 1;
+  };
+  change(config.stack);
+  for (auto& i : config.instances)
+    if (i.stack) change(*i.stack);
+}
+
 bool is_introducer(const domain_config& config, const identity& node) noexcept {
   const auto names_it = [&](const std::vector<introducer>& list) {
     return std::ranges::find(list, node, &introducer::node) != list.end();

@@ -26,7 +26,7 @@ struct stack_protocol {
 
 /// The protocols that every domain runs.
 struct protocol_stack {
-  stack_protocol membership{{"blocklace", 1, 0}, {}};
+  stack_protocol membership{{"blocklace", 2, 0}, {}};
   stack_protocol dissemination{{"full-mesh", 1, 0}, {}};
   stack_protocol storage{{"blocks", 1, 0}, {}};
   friend bool operator==(const protocol_stack&, const protocol_stack&) = default;
@@ -94,7 +94,16 @@ const protocol_stack& stack_of(const domain_config& config, std::string_view ins
 /// those of all other instances.
 std::vector<introducer> introducers_of(const domain_config& config, std::string_view instance = {});
 
-/// Whether `node` is one of them.
+/// Whether the domain has the new form, `blocklace/2`, in which values are signed entries beside the blocklace.
+bool has_value_entries(const domain_config& config);
+
+/// Changes `blocklace/1` to `blocklace/2` in all stacks, or the other way round. Their parameters stay.
+void set_value_entries(domain_config& config, bool wanted);
+
+/// A parameter of `blocklace/2`: the domain from which this one inherits, if that names it as its successor.
+inline constexpr const char* predecessor_parameter = "predecessor";
+
+/// Whether `node` is one of the introducers.
 bool is_introducer(const domain_config& config, const identity& node) noexcept;
 
 } // namespace hanse

@@ -16,6 +16,7 @@ expected<time_ms> remove_silent_ms(const protocol_stack& stack) {
 domain_protocols domain_protocols::builtin() {
   domain_protocols p;
   (void)p.membership.add({"blocklace", 1, 0}, make_blocklace_membership);
+  (void)p.membership.add({"blocklace", 2, 0}, make_blocklace_membership);
   p.dissemination = dissemination_registry::builtin();
   p.storage = storage_registry::builtin();
   return p;
@@ -29,6 +30,12 @@ expected<std::unique_ptr<membership_protocol>> domain_protocols::open(const prot
   HANSE_CHECK(remove_silent_ms(stack));
   auto parameters = stack.membership.parameters;
   parameters.erase(remove_silent_parameter);
+  if (const auto named = parameters.find(predecessor_parameter);
+      named != parameters.end() && members.speaks.name == "blocklace" && members.speaks.major == 2) {
+    if (!identity::parse(named->second))
+      return error{errc::bad_config, "the parameter predecessor takes the identity of a domain"};
+    parameters.erase(named);
+  }
   return (*members.factory)(setup, parameters);
 }
 

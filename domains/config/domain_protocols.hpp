@@ -21,8 +21,8 @@ struct domain_protocols {
   dissemination_registry dissemination;
   storage_registry storage;
 
-  /// The protocols that Hanse has: membership blocklace/1.0; dissemination full-mesh/1.0, plumtree/1.0; storage
-  /// blocks/1.0.
+  /// The protocols that Hanse has: membership blocklace/1.0, blocklace/2.0; dissemination full-mesh/1.0,
+  /// plumtree/1.0; storage blocks/1.0.
   static domain_protocols builtin();
 
   /// Checks that this node can run the whole stack, then creates its membership.

@@ -61,7 +61,8 @@ void content_get::on(const block_arrived& e) {
 }
 
 void content_get::on(const block_missing& e) {
-  if (asked_.erase(e.name) != 0) failed_ = error{errc::not_found, "nobody was found who has a block of it"};
+  if (asked_.erase(e.name) == 0) return;
+  failed_ = e.refusal != errc::none ? e.refusal : error{errc::not_found, "nobody was found who has a block of it"};
 }
 
 void content_get::cancel() {

@@ -125,11 +125,12 @@ void log_publishing::note_receipt(const chain_mark& mark) {
   }
 }
 
-/// Where no keeper has a disk, the memory of one is the best that an event can get.
+/// Where no keeper has a disk, the topic lives in memory, so nobody waits for a disk.
 bool log_publishing::is_own_log_enough(const topic_log& log) const {
   const auto has_disk = [](const auto& keeper) { return keeper.second; };
-  return context_.host.has_disk ||
-         (log.label().kind == log_kind::whole && std::ranges::none_of(context_.company.keepers, has_disk));
+  const auto& keepers = context_.company.keepers;
+  const bool has_keeper = log.label().kind == log_kind::whole || !keepers.empty();
+  return context_.host.has_disk || (has_keeper && std::ranges::none_of(keepers, has_disk));
 }
 
 bool log_publishing::awaits_receipts(const topic_log& log) const {

@@ -1,6 +1,7 @@
 // domain_lattice: connects blocklace, map and exchange. Checkpoints are in lattice_checkpoints.cpp.
 #include "hanse/domains/membership/domain_lattice.hpp"
 
+#include "hanse/domains/values/internal/shared_values.hpp"
 #include "hanse/protocols/dissemination/dissemination.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
@@ -31,20 +32,56 @@ expected<std::unique_ptr<membership_protocol>> make_blocklace_membership(const m
 domain_lattice::domain_lattice(const identity& domain, const key_pair& own, advert_judge adverts, random_source& random,
                                const lattice_config& config)
     : map_(domain, std::move(adverts)), lace_(domain, own, map_, config.lace), sync_(lace_, random, config.sync),
-      config_(config) {}
+      values_(std::make_unique<internal::shared_values>(domain, own, map_, sync_)), config_(config) {
+  sync_.on_compare = [this](const identity& peer) { values_->compare(peer); };
+}
+
+domain_lattice::~domain_lattice() = default;
+
+expected<unit> domain_lattice::restore(byte_view key, byte_view value) {
+  return internal::shared_values::owns_row(key) ? values_->restore(key, value) : lace_.restore(key, value);
+}
 
 void domain_lattice::start(time_ms now, membership_effects& out) {
   lace_.start(false, lace_effects_);
   perform(now, out);
   update_peers();
+  values_->start(now);
+  values_->flush(now, out);
   confirm_by_ = now + config_.confirm_ms;
   const bool is_alone = contacts_.empty() && map_.member_count() <= (map_.is_member(lace_.self()) ? 1U : 0U);
   if (is_alone) assume_current(now, out);
 }
 
 void domain_lattice::assume_current(time_ms now, membership_effects& out) {
+  confirm_by_ = 0;
+  values_->assume_current();
   lace_.assume_current(lace_effects_);
   perform(now, out);
+}
+
+/// After a start, the node waits for the values of others as it waits for its own newest block.
+bool domain_lattice::may_write() const {
+  return lace_.may_write() && (confirm_by_ == 0 || !map_.has_entries());
+}
+
+bool domain_lattice::has_current_values() const {
+  return !map_.has_entries() || values_->is_current();
+}
+
+std::optional<bytes> domain_lattice::value_of(std::string_view key) const {
+  return values_->value_of(key);
+}
+
+std::string domain_lattice::lacks() const {
+  const bool is_known = map_.is_member(lace_.self()) || map_.was_member(lace_.self());
+  if (!is_known && misses_archive_)
+    return "the domain's history, because no member that it can reach has the archive of the last checkpoint; the "
+           "owner makes a new one by `hanse domain checkpoint`";
+  if (!is_known) return "the domain's history, which it fetches from any member that it can reach";
+  if (map_.has_entries() && !values_->has_joined())
+    return "the domain's values, which it fetches from any member that it can reach";
+  return {};
 }
 
 void domain_lattice::add_contact(const identity& node) {
@@ -72,35 +109,61 @@ void domain_lattice::note(map_effects&& changes, membership_effects& out) {
   if (is_other_membership) update_peers();
 }
 
-void domain_lattice::perform(time_ms now, membership_effects& out) {
-  map_effects changes;
+void domain_lattice::perform(time_ms now, membership_effects& out, bool is_own_block) {
+  membership_effects effects;
+  bool has_new_blocks = false;
   for (auto& e : std::exchange(lace_effects_, {}))
     std::visit(overloaded{
                    [&](lace_publish& p) { sync_.publish(p, now, send_); },
                    [&](lace_missing& m) { sync_.missing(m, now, send_); },
                    [&](lace_accepted& a) {
+                     map_effects changes;
                      map_.apply(lace_.graph(), a.blocks, changes);
-                     note(std::exchange(changes, {}), out);
+                     note(std::move(changes), effects);
                      sync_.changed(now);
+                     has_new_blocks = true;
                    },
-                   [&](auto& other) { out.emplace_back(std::move(other)); },
+                   [&](auto& other) { effects.emplace_back(std::move(other)); },
                },
                e);
+  if (has_new_blocks) follow_values(effects, is_own_block, now);
+  if (map_.has_entries() && values_->is_current()) confirm_by_ = lace_.is_confirmed() ? 0 : confirm_by_;
+  values_->flush(now, out); // first, so that no block is stored or sent without the entries that it has caused
+  std::ranges::move(effects, std::back_inserter(out));
   flush(out);
-  follow_checkpoint(out);
+  follow_checkpoint();
+}
+
+/// Tells the values of new blocks, and removes the changes of registers that entries hide.
+void domain_lattice::follow_values(membership_effects& changes, bool is_own_block, time_ms now) {
+  const auto is_advert = [](const membership_effect& e) { return std::holds_alternative<config_changed>(e); };
+  if (!is_own_block && std::ranges::any_of(changes, is_advert)) values_->doubt(now);
+  values_->follow_map(is_own_block, now);
+  std::erase_if(changes, [this](const membership_effect& e) {
+    const auto* change = std::get_if<value_changed>(&e);
+    const auto* key = change ? std::get_if<std::string>(&change->key) : nullptr;
+    return key && values_->decides(*key);
+  });
 }
 
 expected<unit> domain_lattice::receive(const identity& from, byte_view body, time_ms now, membership_effects& out) {
   if (!map_.is_member(from) && !contacts_.contains(from)) {
     const auto why = map_.removal_of(from);
     if (why == no_block) return error{errc::permission_denied, "not a member of the domain"};
+    if (internal::is_value_message(body)) return ok(); // it does not know yet that it was removed
     auto informed = sync_.inform(from, body, why, now, send_);
     flush(out);
     return informed;
   }
-  auto result = sync_.receive(from, body, now, send_, lace_effects_);
+  const auto blocks_before = lace_.accepted().size();
+  auto result = internal::is_value_message(body) ? values_->receive(from, body, now)
+                                                 : sync_.receive(from, body, now, send_, lace_effects_);
   flush(out);
   perform(now, out);
+  if (lace_.accepted().size() > blocks_before && !has_current_values()) {
+    values_->compare(from);
+    values_->flush(now, out);
+  }
   if (const auto offer = sync_.take_offer()) consider(*offer, now, out);
   return result;
 }
@@ -108,6 +171,7 @@ expected<unit> domain_lattice::receive(const identity& from, byte_view body, tim
 void domain_lattice::peer_up(const identity& peer, time_ms now, membership_effects& out) {
   sync_.compare(peer, now, send_);
   flush(out);
+  values_->flush(now, out);
 }
 
 void domain_lattice::persisted(std::uint64_t token, time_ms now, membership_effects& out) {
@@ -118,31 +182,61 @@ void domain_lattice::persisted(std::uint64_t token, time_ms now, membership_effe
 void domain_lattice::tick(time_ms now, membership_effects& out) {
   sync_.tick(now, send_);
   flush(out);
-  if (!lace_.is_confirmed() && now >= confirm_by_) {
-    lace_.end_wait(lace_effects_);
-    perform(now, out);
-  }
+  if (!lace_.is_confirmed() && now >= confirm_by_) lace_.end_wait(lace_effects_);
+  if (now >= confirm_by_) confirm_by_ = 0;
+  values_->tick(now);
+  perform(now, out);
   archive_step(now, out);
+  keep_archive(now, out);
   settle_introducers(now, out);
 }
 
 /// Writes a demotion for every introducer that a newer advert left out. This cancels what they do on branches that have
-/// not seen that advert.
+/// not seen that advert. A narrower permission to write is recorded in the same way.
 void domain_lattice::settle_introducers(time_ms now, membership_effects& out) {
-  const auto own = map_.level_of(lace_.self());
-  if (own > level_introducer || !lace_.may_write() || !map_.may(lace_.self(), domain_action::admit)) return;
+  if (map_.level_of(lace_.self()) > level_introducer || !may_write() || !has_current_values()) return;
+  if (map_.has_entries() && map_.has_unsettled_permission()) (void)configure(map_.newest_advert(), now, out);
+  if (!map_.may(lace_.self(), domain_action::admit)) return;
   for (auto& m : map_.retired_introducers()) (void)admit(m.member, m.level, std::move(m.value), now, out);
 }
 
+expected<unit> domain_lattice::put(std::string key, bytes value, time_ms now, membership_effects& out) {
+  if (map_.has_entries()) return write_value(key, std::move(value), now, out);
+  return write(put_op(std::move(key), std::move(value), now), now, out);
+}
+
+expected<unit> domain_lattice::erase(const std::string& key, time_ms now, membership_effects& out) {
+  if (map_.has_entries()) return write_value(key, std::nullopt, now, out);
+  return write(remove_op(key, now), now, out);
+}
+
+expected<unit> domain_lattice::write_value(const std::string& key, std::optional<bytes> value, time_ms now,
+                                           membership_effects& out) {
+  if (key.empty() || !is_utf8(key)) return error{errc::bad_value, "a key is UTF-8 text, and not empty"};
+  if (key.size() > map_text_max || (value && value->size() > map_value_max)) return errc::too_long;
+  auto written = values_->write(key, value, now);
+  values_->flush(now, out);
+  return written;
+}
+
+bool domain_lattice::takes_power(const map_op& op) const {
+  if (op.kind != map_op_kind::add) return op.kind == map_op_kind::revoke;
+  return op.level > map_.level_of(std::get<identity>(op.key));
+}
+
 expected<unit> domain_lattice::write(const map_op& op, time_ms now, membership_effects& out) {
+  if (takes_power(op) && values_->is_catching_up(config_.confirm_ms, now))
+    return error{errc::in_doubt, "this node is still fetching the domain's values, and those of that member would be "
+                                 "lost; try again"};
   const auto id = lace_.write(encode(op), lace_effects_);
-  perform(now, out);
+  perform(now, out, true);
   if (id) return ok();
   if (id.code() == errc::permission_denied && lace_.own_tip() != no_block &&
       map_.level_of(lace_.self()) > level_introducer && map_.is_share_used(lace_.graph(), lace_.own_tip()))
     return error{errc::table_full, "this node has written its share of " + std::to_string(map_share_bytes >> 20) +
                                        " MiB or " + std::to_string(map_share_bytes / map_op_bytes_min) +
-                                       " operations; the owner makes room by `hanse domain checkpoint`"};
+                                       " operations; the owner makes room by `hanse domain " +
+                                       (map_.has_entries() ? "checkpoint`" : "upgrade` or `hanse domain checkpoint`")};
   return id.error();
 }
 
@@ -170,13 +264,44 @@ membership_status domain_lattice::status() const {
   const auto stats = lace_.stats();
   std::vector<identity> forked;
   std::ranges::copy_if(lace_.forked(), std::back_inserter(forked), [this](const auto& who) { return has_forked(who); });
+  const auto state = map_.state_hash();
   return {std::move(forked),
           map_.expelled(),
           stats.blocks,
           stats.pending,
-          map_.state_hash(),
+          map_.has_entries() ? blake2b_256({state.view(), values_->root()}) : state,
           {map_.checkpoint_version(), archived_ != no_block, covered_, stats.bare, sync_.stats().archives_named,
-           archives_taken_, archives_failed_}};
+           archives_taken_, archives_failed_},
+          values_->early()};
+}
+
+// --- succession ---
+
+expected<unit> domain_lattice::inherit(const membership_protocol& predecessor, member_level ordinary,
+                                       const std::vector<bytes>& adverts, time_ms now, membership_effects& out) {
+  const auto join_level = map_.terms().join_level;
+  const auto is_undecided = [&](const identity& who) {
+    return who != lace_.self() && (map_.is_member(who) ? map_.level_of(who) == join_level : !map_.was_member(who));
+  };
+  for (const auto& who : predecessor.expelled())
+    if (is_undecided(who)) HANSE_CHECK(expel(who, now, out));
+  for (auto& m : predecessor.members()) {
+    auto& old = m.view;
+    const auto level = old.level <= level_introducer || old.level == ordinary ? join_level : old.level;
+    if (is_undecided(old.member) && level != map_.level_of(old.member))
+      HANSE_CHECK(admit(old.member, level, std::move(old.value), now, out));
+  }
+  if (const auto* lattice = dynamic_cast<const domain_lattice*>(&predecessor))
+    values_->take_over(*lattice->values_, false, now);
+  for (const auto& advert : adverts)
+    HANSE_CHECK(write({.kind = map_op_kind::inherit, .at_ms = now, .value = advert}, now, out));
+  return ok();
+}
+
+void domain_lattice::carry_over(const membership_protocol& predecessor, time_ms now, membership_effects& out) {
+  if (const auto* lattice = dynamic_cast<const domain_lattice*>(&predecessor))
+    values_->take_over(*lattice->values_, true, now);
+  values_->flush(now, out);
 }
 
 } // namespace hanse

@@ -1,11 +1,17 @@
-// The built-in membership protocol, `blocklace/1`: a domain's blocklace at one node, the membership map that follows
-// from it, and the exchange with other members. Sans-IO. See docs/reference/blocklace.md.
+// The built-in membership protocol: a domain's blocklace at one node, the membership map that follows from it, and the
+// exchange with other members. In the form `blocklace/1`, values are operations in the blocklace. In `blocklace/2` they
+// are entries beside it (domains/values). The adverts in the blocklace decide. Sans-IO. See
+// docs/reference/blocklace.md.
 #pragma once
 
 #include "hanse/domains/membership/membership_protocol.hpp"
 #include "hanse/protocols/blocklace/lace_sync.hpp"
 
 namespace hanse {
+
+namespace internal {
+class shared_values;
+}
 
 struct lattice_config {
   lace_config lace;
@@ -27,8 +33,9 @@ class domain_lattice final : public membership_protocol {
 public:
   domain_lattice(const identity& domain, const key_pair& own, advert_judge adverts, random_source& random,
                  const lattice_config& config = {});
+  ~domain_lattice() override;
 
-  expected<unit> restore(byte_view key, byte_view value) override { return lace_.restore(key, value); }
+  expected<unit> restore(byte_view key, byte_view value) override;
 
   /// A node without other members or contacts may write at once. Any other node has to wait until peers have confirmed
   /// its newest own block, or have been silent for `confirm_ms`.
@@ -55,20 +62,27 @@ public:
   expected<unit> expel(const identity& member, time_ms now, membership_effects& out) override {
     return write(revoke_op(member, now), now, out);
   }
-  expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override {
-    return write(put_op(std::move(key), std::move(value), now), now, out);
-  }
-  expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override {
-    return write(remove_op(key, now), now, out);
-  }
+  expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override;
+  expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override;
   void assume_current(time_ms now, membership_effects& out) override;
 
-  /// The archive has all blocks, without the payloads that the checkpoint makes superfluous. All members drop these
-  /// too, but only under a checkpoint that names an archive.
+  /// Takes over the expulsions, levels and values of a predecessor, and records `adverts`, which prove the succession.
+  /// The predecessor's level `ordinary` becomes the join level. Errors: those of `write`.
+  expected<unit> inherit(const membership_protocol& predecessor, member_level ordinary,
+                         const std::vector<bytes>& adverts, time_ms now, membership_effects& out);
+
+  /// Repeats the values that this node has written in a predecessor, unless they were inherited or replaced.
+  void carry_over(const membership_protocol& predecessor, time_ms now, membership_effects& out);
+
+  /// Whether the values have been compared with another member's since the start and since the last advert.
+  bool has_current_values() const;
+
+  /// The archive has all blocks, without the payloads that the checkpoint makes superfluous. A member drops these too,
+  /// as soon as it keeps the archive itself.
   expected<checkpoint_proposal> propose_checkpoint() const override;
   expected<unit> checkpoint(const checkpoint_request& request, const message_signature& signature, time_ms now,
                             membership_effects& out) override;
-  void take_archives(bool can) override { sync_.take_archives(can); }
+  void take_archives(bool can) override { sync_.take_archives(takes_archives_ = can); }
   void archive_came(std::optional<shared_bytes> data, time_ms now, membership_effects& out) override;
 
   std::vector<lattice_member> members() const override;
@@ -77,12 +91,13 @@ public:
   member_level level_of(const identity& who) const override { return map_.level_of(who); }
   bool was_member(const identity& who) const override { return map_.was_member(who); }
   bool is_expelled(const identity& who) const override { return map_.is_expelled(who); }
-  std::optional<bytes> value_of(std::string_view key) const override { return map_.value_of(key); }
+  std::optional<bytes> value_of(std::string_view key) const override;
   std::uint64_t advert_version() const override { return map_.terms().version; }
-  bool may_write() const override { return lace_.may_write(); }
+  bool may_write() const override;
   membership_status status() const override;
   std::vector<identity> expelled() const override { return map_.expelled(); }
   std::vector<identity> departed() const override { return map_.departed(); }
+  std::string lacks() const override;
   lace_drawing drawing(std::size_t blocks_max) const override;
 
   const membership_map& map() const noexcept { return map_; }
@@ -96,35 +111,48 @@ public:
   digest root() { return sync_.root(); }
 
 private:
-  void perform(time_ms now, membership_effects& out);
+  void perform(time_ms now, membership_effects& out, bool is_own_block = false);
+  void follow_values(membership_effects& changes, bool is_own_block, time_ms now);
+  expected<unit> write_value(const std::string& key, std::optional<bytes> value, time_ms now, membership_effects& out);
+  bool takes_power(const map_op& op) const;
+  bool wants_archive() const;
+  void keep_archive(time_ms now, membership_effects& out);
+  void use_archive(block_index checkpoint, membership_effects& out);
   void flush(membership_effects& out);
   void note(map_effects&& changes, membership_effects& out);
   void update_peers();
   void strip(const std::vector<block_index>& blocks, membership_effects& out);
-  void follow_checkpoint(membership_effects& out);
+  void follow_checkpoint();
   void settle_introducers(time_ms now, membership_effects& out);
   void consider(const archive_offer& offer, time_ms now, membership_effects& out);
   void archive_step(time_ms now, membership_effects& out);
   void end_archive(bool taken, time_ms now, membership_effects& out);
 
-  struct arrival {     ///< an archive that was asked for
-    identity from;     ///< the peer that named it
-    time_ms until = 0; ///< the latest time for its arrival
+  struct arrival {      ///< an archive that was asked for
+    identity from = {}; ///< the peer that named it
+    time_ms until = 0;  ///< the latest time for its arrival
     std::optional<shared_bytes> bytes;
-    std::size_t at = 0;     ///< bytes that were processed
-    std::size_t before = 0; ///< blocks that were here before
+    std::size_t at = 0;              ///< bytes that were processed
+    std::size_t before = 0;          ///< blocks that were here before
+    block_index kept_for = no_block; ///< its checkpoint, if this node has the blocks and only wants to keep it
   };
 
   membership_map map_;
   blocklace lace_;
   lace_sync sync_;
+  std::unique_ptr<internal::shared_values> values_;
   std::set<identity> contacts_;
-  time_ms confirm_by_ = 0;
+  time_ms confirm_by_ = 0; ///< 0: the wait after a start is over
   lattice_config config_;
   lace_effects lace_effects_;       ///< of the present call, until `perform`
   std::vector<peer_message> send_;  ///< until `flush`
   block_index newest_ = no_block;   ///< the newest checkpoint
   block_index archived_ = no_block; ///< the newest checkpoint that names an archive
+  block_index kept_ = no_block;     ///< the checkpoint whose archive this node keeps
+  time_ms keeps_at_ = 0;            ///< the next try to get a newer archive
+  std::size_t keep_tries_ = 0;
+  bool takes_archives_ = false;
+  bool misses_archive_ = false; ///< the last archive that a peer has named did not arrive
   std::size_t covered_ = 0;
   std::optional<arrival> arrival_;
   std::uint64_t archives_taken_ = 0, archives_failed_ = 0;

@@ -31,8 +31,8 @@ std::string text_of(const map_op& op) {
 } // namespace
 
 std::string_view to_string(map_op_kind k) noexcept {
-  constexpr std::array<std::string_view, 8> names{"dropped", "configure", "add", "put",
-                                                  "remove",  "revoke",    "ack", "checkpoint"};
+  constexpr std::array<std::string_view, 9> names{"dropped", "configure", "add",        "put",    "remove",
+                                                  "revoke",  "ack",       "checkpoint", "inherit"};
   const auto at = static_cast<std::size_t>(k);
   return at < names.size() ? names[at] : "unknown";
 }

@@ -2,6 +2,7 @@
 // from others. See docs/reference/blocklace.md, "Checkpoints" and "Archives". The host stores and fetches archives.
 #include "hanse/domains/membership/domain_lattice.hpp"
 
+#include "hanse/domains/values/internal/shared_values.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 #include <algorithm>
@@ -11,6 +12,13 @@ namespace hanse {
 namespace {
 
 constexpr std::string_view archive_context = "hanse-archive-v1";
+constexpr std::size_t replaced_archives_max = 16;
+constexpr std::size_t keep_pause_doublings_max = 10; // from five seconds to more than an hour
+constexpr time_ms keep_pause_ms = 5'000;
+
+eris_capability archive_of(const lace_graph& g, block_index checkpoint) {
+  return *decode_eris_capability(decode_map_op(g.payload(checkpoint))->archive);
+}
 
 } // namespace
 
@@ -61,7 +69,9 @@ expected<unit> domain_lattice::checkpoint(const checkpoint_request& request, con
   op.past = request.past;
   op.archive = request.archive;
   op.signature = encode(signature);
-  return write(op, now, out);
+  HANSE_CHECK(write(op, now, out));
+  if (!op.archive.empty()) use_archive(lace_.own_tip(), out); // its maker has stored it
+  return ok();
 }
 
 void domain_lattice::strip(const std::vector<block_index>& blocks, membership_effects& out) {
@@ -72,7 +82,7 @@ void domain_lattice::strip(const std::vector<block_index>& blocks, membership_ef
 }
 
 /// Runs after every change, which may have added a newer checkpoint or, rarely, cancelled one.
-void domain_lattice::follow_checkpoint(membership_effects& out) {
+void domain_lattice::follow_checkpoint() {
   const auto& g = lace_.graph();
   if (const auto newest = map_.checkpoint(); std::exchange(newest_, newest) != newest)
     covered_ =
@@ -81,8 +91,33 @@ void domain_lattice::follow_checkpoint(membership_effects& out) {
         }));
   const auto archived = map_.archived_checkpoint();
   if (std::exchange(archived_, archived) == archived) return;
-  sync_.set_archive(archived, archived == no_block ? bytes{} : to_bytes(g.payload(archived)));
-  if (archived != no_block) strip(map_.strippable(g, archived), out);
+  keeps_at_ = keep_tries_ = 0;
+  if (kept_ == no_block) sync_.set_archive(archived, archived == no_block ? bytes{} : to_bytes(g.payload(archived)));
+}
+
+/// Drops the payloads that an archive makes superfluous, and points others to that archive.
+void domain_lattice::use_archive(block_index checkpoint, membership_effects& out) {
+  sync_.set_archive(checkpoint, to_bytes(lace_.graph().payload(checkpoint)));
+  strip(map_.strippable(lace_.graph(), checkpoint), out);
+}
+
+/// Every member keeps an archive before it drops a payload, so that any one of them can serve a newcomer. If the newest
+/// archive cannot be had, it tries the earlier ones in turn.
+void domain_lattice::keep_archive(time_ms now, membership_effects& out) {
+  if (!wants_archive() || now < keeps_at_) return;
+  const auto all = map_.archived_checkpoints();
+  const auto newer = static_cast<std::size_t>(std::ranges::find(all, kept_) - all.begin());
+  const auto at = keep_tries_ % newer;
+  archive_wanted wanted{archive_of(lace_.graph(), all[at]), true};
+  for (auto i = at + 1; i < std::min(all.size(), at + 1 + replaced_archives_max); ++i)
+    if (const auto earlier = archive_of(lace_.graph(), all[i]); earlier != wanted.content)
+      wanted.replaces.push_back(earlier);
+  arrival_ = arrival{.until = now + config_.archive_ms, .bytes = {}, .kept_for = all[at]};
+  out.emplace_back(std::move(wanted));
+}
+
+bool domain_lattice::wants_archive() const {
+  return takes_archives_ && !arrival_ && archived_ != no_block && kept_ != archived_;
 }
 
 // --- from others ---
@@ -100,6 +135,7 @@ void domain_lattice::consider(const archive_offer& offer, time_ms now, membershi
 void domain_lattice::archive_came(std::optional<shared_bytes> data, time_ms now, membership_effects& out) {
   if (!arrival_ || arrival_->bytes) return; // given up meanwhile
   if (!data || data->size() > archive_bytes_max) return end_archive(false, now, out);
+  if (arrival_->kept_for != no_block) return end_archive(true, now, out);
   msgpack_writer head;
   head.text(archive_context);
   if (data->size() < head.size() || !equal(data->view().first(head.size()), head.view()))
@@ -135,18 +171,26 @@ void domain_lattice::archive_step(time_ms now, membership_effects& out) {
 }
 
 void domain_lattice::end_archive(bool taken, time_ms now, membership_effects& out) {
-  ++(taken ? archives_taken_ : archives_failed_);
   const auto from = arrival_->from;
+  const auto kept_for = arrival_->kept_for;
   arrival_.reset();
+  if (kept_for != no_block) {
+    if (taken) use_archive(kept_ = kept_for, out);
+    keeps_at_ = taken ? now : now + (keep_pause_ms << std::min(keep_tries_, keep_pause_doublings_max));
+    ++keep_tries_;
+    return;
+  }
+  ++(taken ? archives_taken_ : archives_failed_);
+  misses_archive_ = !taken;
   sync_.archive_done(now);
   peer_up(from, now, out); // for the remaining blocks, or for all if the archive failed
 }
 
 std::optional<time_ms> domain_lattice::next_timer() const {
-  const auto at = sync_.next_timer();
-  if (!arrival_) return at;
-  const auto own = arrival_->bytes ? 0 : arrival_->until;
-  return at ? std::min(*at, own) : own;
+  auto at = std::min(sync_.next_timer().value_or(UINT64_MAX), values_->next_timer().value_or(UINT64_MAX));
+  if (arrival_) at = std::min(at, arrival_->bytes ? 0 : arrival_->until);
+  if (wants_archive()) at = std::min(at, keeps_at_);
+  return at;
 }
 
 } // namespace hanse

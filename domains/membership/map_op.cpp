@@ -17,6 +17,7 @@ void list_fields(Op& op, const Key& key, const F& f) {
   using internal::field;
   switch (op.kind) {
   case map_op_kind::configure:
+  case map_op_kind::inherit:
     return f(field(op.value, map_advert_max));
   case map_op_kind::add:
     return f(key, field(op.level, level_lowest), field(op.value, map_value_max));
@@ -70,7 +71,7 @@ expected<map_op> decode_map_op(byte_view wire, const std::function<bool(const id
   msgpack_reader in{wire};
   map_op op;
   const auto count = in.array(codec_tokens_max);
-  op.kind = internal::read_number<map_op_kind>(in, map_op_kind::checkpoint);
+  op.kind = internal::read_number<map_op_kind>(in, map_op_kind::inherit);
   if (in.unsigned_integer() != map_op_version) in.fail(errc::bad_version);
   op.at_ms = in.unsigned_integer(wire_number_max);
   const auto key = [&](msgpack_reader&) {
@@ -94,6 +95,7 @@ byte_view value_in(byte_view wire) {
   in.unsigned_integer(); // the time
   switch (kind) {
   case map_op_kind::configure:
+  case map_op_kind::inherit:
     return in.blob(map_advert_max);
   case map_op_kind::add:
     in.blob(identity::size_bytes);

@@ -28,6 +28,7 @@ enum class map_op_kind : std::uint8_t {
   revoke = 5,
   ack = 6,
   checkpoint = 7,
+  inherit = 8,
 };
 
 /// One operation. Fields that its kind does not have are empty.
@@ -36,7 +37,7 @@ struct map_op {
   time_ms at_ms = 0;                 ///< the author's clock, for display only
   map_key key = {};                  ///< add, revoke: a member; put: text; remove: either
   member_level level = level_lowest; ///< add
-  bytes value = {};                  ///< add, put: the value; configure: the signed advert
+  bytes value = {};                  ///< add, put: the value; configure, inherit: the signed advert
   std::uint64_t version = 0;         ///< checkpoint: 1, 2, …
   digest past = {};                  ///< checkpoint: lace_graph::past_name of its block
   bytes archive = {};                ///< checkpoint: an encoded eris_capability, or nothing
@@ -74,7 +75,7 @@ bytes encode(const map_op& op);
 /// true are not checked again.
 expected<map_op> decode_map_op(byte_view wire, const std::function<bool(const identity&)>& is_known = {});
 
-/// Returns the value of an Add or Put, or the advert of a Configure, as a view into `wire`; empty for other operations.
+/// Returns the value of an Add or Put, or the advert of a Configure or Inherit, as a view into `wire`; otherwise empty.
 /// Precondition: decode_map_op has accepted `wire`. Skips its checks, which cost as much as a signature.
 byte_view value_in(byte_view wire);
 

@@ -85,6 +85,10 @@ bool membership_map::is_under_0_1(const scope& s) const {
   return config && config->terms.is_of_0_1;
 }
 
+bool membership_map::has_entries_in(const scope& s) const {
+  return std::ranges::any_of(configs_, [&](const config_entry& c) { return c.terms.has_entries && s.has(c.b); });
+}
+
 /// Decides between two concurrent changes of a member. The higher rank wins. Between equal ranks, a cut wins over an
 /// Add, and an Add over leaving. Of two cuts, the one that leaves less power wins. Otherwise the later change does.
 bool membership_map::prevails(const lace_graph& g, block_index change, block_index other) const {
@@ -195,8 +199,12 @@ int membership_map::limit_of(const scope& s, const map_op& op, const identity& a
     if (!member) return lowest(domain_action::record);
     if (op.kind == map_op_kind::remove && *member == author) return level_lowest; // leaving
     const auto now = level_in(s, find_key(op.key)).level;
-    return now == level_none ? -1 : std::min(lowest(domain_action::expel), now - 1);
+    if (now != level_none) return std::min(lowest(domain_action::expel), now - 1);
+    const bool bars_stranger = op.kind == map_op_kind::revoke && has_entries_in(s); // as a successor does
+    return bars_stranger ? std::min(lowest(domain_action::expel), int{level_introducer}) : -1;
   }
+  case map_op_kind::inherit:
+    return has_entries_in(s) ? level_introducer : -1;
   default:
     return level_lowest;
   }
@@ -295,6 +303,10 @@ void membership_map::enlist(const lace_graph& g, block_index b, const map_op& op
   auto& r = records_[b];
   r.author = intern(g.creator(b));
   if (op.kind == map_op_kind::configure || op.kind == map_op_kind::ack || op.kind == map_op_kind::checkpoint) return;
+  if (op.kind == map_op_kind::inherit) {
+    inheritances_.push_back(b);
+    return note_potent(g, b);
+  }
   r.key = intern(op.key);
   keys_[r.key].ops.push_back(b);
   if (r.cuts) keys_[r.key].cuts.push_back(b);
@@ -324,6 +336,7 @@ void membership_map::forget(block_index b) {
   if (r.potent) std::erase(potent_, b);
   std::erase(checkpoints_, b);
   std::erase(checkpoints_0_1_, b);
+  std::erase(inheritances_, b);
   std::erase_if(configs_, [&](const config_entry& c) { return c.b == b; });
   r = record{};
 }

@@ -28,7 +28,8 @@ struct domain_terms {
   std::vector<identity> introducers; ///< nodes; they have level_introducer
   hanse::permissions permissions;
   member_level join_level = level_default; ///< of newcomers, and of introducers that a newer advert leaves out
-  bool is_of_0_1 = false; ///< Hanse 0.1 signed the advert, so the operations that 0.1 allowed stay valid under it
+  bool is_of_0_1 = false;   ///< Hanse 0.1 signed the advert, so the operations that 0.1 allowed stay valid under it
+  bool has_entries = false; ///< values are entries beside the blocklace (domains/values)
 };
 
 /// Verifies a signed DomainAdvert of this domain. Returns nothing if it is invalid. Must be a pure function of the
@@ -129,6 +130,29 @@ public:
   /// From the newest DomainAdvert; the defaults if there is none.
   const domain_terms& terms() const noexcept;
 
+  // --- for values that are entries; see writer_rights.cpp ---
+
+  /// Whether some advert has given the domain the new form. No later advert takes that back.
+  bool has_entries() const noexcept;
+
+  /// Whether the entries of `who` count.
+  bool accepts_entries_of(const identity& who) const;
+
+  /// Whether an older advert still lets more levels write than the newest one. An introducer ends that by writing the
+  /// newest advert a second time.
+  bool has_unsettled_permission() const;
+
+  /// The time of the first operation that admitted `who`, by the clock of its author.
+  time_ms admitted_ms(const identity& who) const noexcept;
+
+  /// The time of the earliest Configure, by the clock of its author.
+  time_ms founded_ms() const noexcept;
+
+  bytes newest_advert() const;
+
+  /// The adverts of the Inherit operations that stand. The map does not verify them.
+  std::vector<bytes> inherited_adverts() const;
+
   /// Equal at two nodes iff members, levels, values, registers and the advert are equal.
   digest state_hash() const;
 
@@ -138,6 +162,7 @@ public:
 
   /// The newest checkpoint that names an archive.
   block_index archived_checkpoint() const noexcept;
+  std::vector<block_index> archived_checkpoints() const; ///< all of them, newest first
 
   /// Whether the domain's owner signed this Checkpoint.
   bool is_by_owner(const map_op& checkpoint) const;
@@ -201,7 +226,10 @@ private:
   key_index find_key(const map_key& key) const noexcept;
   const config_entry* config_in(const scope& s) const;
   bool is_under_0_1(const scope& s) const;
-  block_index newest_checkpoint(bool archived) const noexcept;
+  bool has_entries_in(const scope& s) const;
+  member_level recording_limit() const;
+  member_level level_before_leaving(const key_entry& k) const;
+  std::vector<block_index> sorted_checkpoints(bool archived) const;
   void find_standing(scope& s) const;
   bool precedes(const lace_graph& g, block_index cut, block_index other) const;
   bool could_void(const lace_graph& g, block_index cut, block_index o) const;
@@ -246,7 +274,8 @@ private:
   /// Checkpoints of Hanse 0.1. Their signature does not name their past, so a member could write it again elsewhere.
   /// They vouch for their archive, but neither protect operations from cuts nor drop payloads.
   std::vector<block_index> checkpoints_0_1_;
-  std::vector<block_index> applied_; ///< in the order of `apply`
+  std::vector<block_index> inheritances_; ///< placed Inherit operations
+  std::vector<block_index> applied_;      ///< in the order of `apply`
   std::vector<key_index> dirty_;
   std::map<digest, std::optional<domain_terms>> read_adverts_; ///< by hash of the advert; bounded
   std::optional<config_entry> shown_config_;

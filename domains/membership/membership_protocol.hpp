@@ -1,5 +1,5 @@
 // The interface of membership protocols, by which the members of a domain agree on who is a member. A domain's
-// configuration names the implementation (`protocols.membership`). The built-in one is `blocklace/1`
+// configuration names the implementation (`protocols.membership`). The built-in one is `blocklace`
 // (domain_lattice.hpp); programs register their own in `domain_protocols`. Sans-IO.
 #pragma once
 
@@ -19,6 +19,8 @@ inline constexpr std::size_t archive_bytes_max = 16 * 1024 * 1024; ///< bytes of
 /// time.
 struct archive_wanted {
   eris_capability content;
+  bool is_kept = false;                       ///< it counts as fetched only when this node keeps it for good
+  std::vector<eris_capability> replaces = {}; ///< then these are removed
 };
 
 /// Messages to members, writes to make durable (then call `persisted`), archives to fetch, changes of the view, keys
@@ -76,6 +78,7 @@ struct membership_status {
   std::size_t pending = 0; ///< blocks that wait for others
   digest state;            ///< equal at two members if and only if their views are
   checkpoint_status checkpoint = {};
+  std::size_t early_values = 0; ///< wait at another member, because they are dated far ahead of this node's clock
 };
 
 // The data for a picture of a domain's history: who wrote which block, when, and after which others.
@@ -194,6 +197,9 @@ public:
   /// The nodes that were members and have been withdrawn. Their events stay valid. Optional.
   virtual std::vector<identity> departed() const { return {}; }
 
+  /// Says which part of the domain's state this node has not got since it joined; empty if it has got all. Optional.
+  virtual std::string lacks() const { return {}; }
+
   /// The history for `hanse domain graph`; empty if the protocol has none that can be drawn.
   virtual lace_drawing drawing(std::size_t blocks_max) const {
     (void)blocks_max;
@@ -220,7 +226,7 @@ using protocol_parameters = std::map<std::string, std::string>;
 using membership_factory =
     std::function<expected<std::unique_ptr<membership_protocol>>(const membership_setup&, const protocol_parameters&)>;
 
-/// `blocklace/1`, with parameters `busy_ms`, `idle_ms` and `archive_blocks` (lace_sync_config).
+/// `blocklace/1` and `blocklace/2`, with parameters `busy_ms`, `idle_ms` and `archive_blocks` (lace_sync_config).
 expected<std::unique_ptr<membership_protocol>> make_blocklace_membership(const membership_setup& setup,
                                                                          const protocol_parameters& parameters);
 

@@ -205,25 +205,30 @@ digest membership_map::state_hash() const {
 
 // --- checkpoints ---
 
-block_index membership_map::newest_checkpoint(bool archived) const noexcept {
-  block_index newest = no_block;
+/// Newest first. Those of Hanse 0.1 come last.
+std::vector<block_index> membership_map::sorted_checkpoints(bool archived) const {
+  std::vector<block_index> all;
   const auto order = [&](block_index c) { return std::tuple{records_[c].version, (*lace_)[c].height, (*lace_)[c].id}; };
-  for (const auto* list : {&checkpoints_, &checkpoints_0_1_}) {
-    for (const auto c : *list)
-      if (records_[c].applied && (records_[c].archived || !archived) &&
-          (newest == no_block || order(newest) < order(c)))
-        newest = c;
-    if (newest != no_block) break;
+  for (auto list : {checkpoints_, checkpoints_0_1_}) {
+    std::erase_if(list, [&](block_index c) { return !records_[c].applied || (archived && !records_[c].archived); });
+    std::ranges::sort(list, std::greater<>{}, order);
+    all.insert(all.end(), list.begin(), list.end());
   }
-  return newest;
+  return all;
 }
 
 block_index membership_map::checkpoint() const noexcept {
-  return newest_checkpoint(false);
+  const auto all = sorted_checkpoints(false);
+  return all.empty() ? no_block : all.front();
 }
 
 block_index membership_map::archived_checkpoint() const noexcept {
-  return newest_checkpoint(true);
+  const auto all = archived_checkpoints();
+  return all.empty() ? no_block : all.front();
+}
+
+std::vector<block_index> membership_map::archived_checkpoints() const {
+  return sorted_checkpoints(true);
 }
 
 bool membership_map::is_share_used(const lace_graph& lace, block_index last) const {

@@ -131,7 +131,7 @@ expected<unit> block_exchange::on(const identity& from, const blocks_answer& m, 
     if (!kept) { // the store refused it, which is not the sender's fault
       if (kept.error() == errc::io_error) return kept.error();
       forget(b.name);
-      out.push_back(block_missing{b.name});
+      out.push_back(block_missing{b.name, kept.error()});
       continue;
     }
     ++stats_.fetched;

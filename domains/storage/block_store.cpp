@@ -55,6 +55,14 @@ expected<unit> block_store::check_room(const lease_holder& holder, std::size_t s
   return ok();
 }
 
+expected<unit> block_store::ask_for_room(const identity& domain, std::size_t size, time_ms now) {
+  if (!make_room) return ok();
+  auto room = check_room(domain, size);
+  if (room) room = check_disk(size);
+  if (room) unchecked_bytes_ += size; // nothing is written yet
+  return room.code() == errc::table_full ? make_room(domain, now) : room;
+}
+
 expected<unit> block_store::check_disk(std::size_t size) {
   constexpr std::uint64_t between_looks = 1 << 20; // others may fill the disk meanwhile
   if (unchecked_bytes_ < size) {
@@ -105,6 +113,7 @@ expected<time_ms> block_store::put(const lease_holder& holder, const digest& nam
   const auto keep = [&]() -> expected<time_ms> {
     if (data.size() > stored_block_size_max) return error{errc::too_long, "block"};
     if (check == block_check::hash && blake2b_256(data) != name) return error{errc::bad_checksum, "block"};
+    HANSE_CHECK(ask_for_room(holder.domain, data.size(), now)); // first, because it may remove this very block
     HANSE_TRY(const auto found, table_->find(name));
     if (!found) HANSE_CHECK(check_disk(data.size()));
     HANSE_TRY(const auto end, hold(holder, name, data.size(), found.has_value(), until, now));

@@ -11,6 +11,7 @@
 #include "hanse/domains/content/eris.hpp"
 #include "hanse/domains/storage/block_table.hpp"
 
+#include <functional>
 #include <set>
 
 namespace hanse {
@@ -59,6 +60,9 @@ public:
 
   /// `others`: how many other members share the domain's quota.
   void set_members(const identity& domain, std::size_t others) { members_[domain] = others; }
+
+  /// Called when a domain's quota or the disk has no room for a block. It may release leases.
+  std::function<expected<unit>(const identity& domain, time_ms now)> make_room = {};
 
   /// Keeps a block for `holder`, at least until `until`. An existing lease that is longer stays. Returns the end of the
   /// lease. Errors, with nothing kept: `bad_checksum` (not the block of this name), `too_long`, `expired` (`until` has
@@ -121,6 +125,7 @@ private:
   expected<time_ms> hold(const lease_holder& holder, const digest& name, std::size_t size, bool is_here, time_ms until,
                          time_ms now);
   expected<unit> check_room(const lease_holder& holder, std::size_t size) const;
+  expected<unit> ask_for_room(const identity& domain, std::size_t size, time_ms now);
   expected<unit> check_disk(std::size_t size);
   std::uint64_t quota_of(const identity& domain) const;
   expected<unit> end_lease(const block_lease& l);

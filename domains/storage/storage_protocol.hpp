@@ -22,9 +22,10 @@ struct block_arrived {
   identity from;
 };
 
-/// No member was found that has the block. It is no longer wanted.
+/// No member was found that has the block, or the store has refused it. It is no longer wanted.
 struct block_missing {
   digest name;
+  error refusal = {}; ///< of the store
 };
 
 /// A push has ended. `why` is none if `receipt` covers everything.

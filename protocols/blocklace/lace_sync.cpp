@@ -61,7 +61,6 @@ void lace_sync::follow(lace_overlay overlay) {
   overlay_ = std::move(overlay);
 }
 
-/// The peers that this node talks to.
 std::vector<identity> lace_sync::near_peers() const {
   std::vector<identity> near;
   std::ranges::set_difference(peers_, overlay_.distant, std::back_inserter(near));
@@ -199,6 +198,7 @@ expected<unit> lace_sync::inform(const identity& from, byte_view body, block_ind
 }
 
 void lace_sync::send_root(const identity& to, std::vector<peer_message>& send) {
+  on_compare(to);
   refresh();
   send.push_back({to, message(kind::root, root_)});
 }

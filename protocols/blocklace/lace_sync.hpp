@@ -17,6 +17,8 @@
 #include "hanse/protocols/wire/peer_message.hpp"
 #include "hanse/protocols/wire/round_pace.hpp"
 
+#include <functional>
+
 namespace hanse {
 
 /// Limits and timers.
@@ -63,6 +65,13 @@ public:
   void set_peers(std::vector<identity> peers);
 
   void follow(lace_overlay overlay);
+  const lace_overlay& overlay() const noexcept { return overlay_; }
+
+  /// The peers that this node talks to.
+  std::vector<identity> near_peers() const;
+
+  /// Called with each peer to which this node sends its root, so that other data can be compared at the same time.
+  std::function<void(const identity&)> on_compare = [](const identity&) {};
 
   /// Handles a body from an authenticated member. Errors: those of msgpack_reader, `bad_type` (an unknown kind). The
   /// body had no effect then.
@@ -122,7 +131,6 @@ private:
   };
 
   void refresh();
-  std::vector<identity> near_peers() const;
   void forward(time_ms now, std::vector<peer_message>& send);
   tips tips_of(creator_index c) const;
   std::vector<digest> bucket_hashes(unsigned log2_count) const;

@@ -12,6 +12,7 @@
 #include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
+#include "hanse/domains/values/internal/value_message.hpp"
 #include "hanse/protocols/blocklace/lace_sync.hpp"
 #include "hanse/protocols/signed/sealed_record.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
@@ -154,6 +155,17 @@ void add_topics(collection& out) {
       {"start_answer", internal::log_start_answer{{2, 7}, true, cursor}},
       {"news", internal::log_news{{chain, 9}}}};
   for (const auto& [name, message] : of_logs) out.add(std::string{"log_message/"} + name, encode(message));
+
+  const internal::seen_entry seen{1000 * now_ms, 5};
+  const auto entry = internal::sign_entry(id(4), key(1), {"key", seen.stamp + 1, {seen}, as_byte_view("value"), seen});
+  out.add("value_entry/sample", to_bytes(entry->wire.view()));
+  const internal::value_range range{0xab00'0000'0000'0000, 2};
+  const std::pair<const char*, internal::value_message> of_values[] = {
+      {"summary", internal::values_summary{entry->id, now_ms, true, false}},
+      {"ask", internal::values_ask{7, now_ms, 65'536, {{range, true, {entry->id}}}}},
+      {"answer", internal::values_answer{7, {entry->wire.view()}, {{range, entry->id}}, 1}},
+      {"news", internal::values_news{{entry->wire.view()}}}};
+  for (const auto& [name, message] : of_values) out.add(std::string{"value_message/"} + name, encode(message));
 
   topic_advert advert;
   advert.topic = id(3);

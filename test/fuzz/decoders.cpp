@@ -11,6 +11,7 @@
 #include "hanse/domains/overlay/overlay_message.hpp"
 #include "hanse/domains/storage/block_message.hpp"
 #include "hanse/domains/storage/storage_receipt.hpp"
+#include "hanse/domains/values/internal/value_message.hpp"
 #include "hanse/protocols/blocklace/block.hpp"
 #include "hanse/protocols/signed/sealed_record.hpp"
 #include "hanse/protocols/topics/multicast_control.hpp"
@@ -117,6 +118,8 @@ std::vector<target> decoders() {
       {"bulletin", reads<decode_bulletin>},
       {"archive_message", reads<decode_archive_message>},
       {"log_message", reads_canonical<internal::decode_log_message>},
+      {"value_message", reads_canonical<internal::decode_value_message>},
+      {"value_entry", [](byte_view in) { static_cast<void>(internal::read_entry({}, in)); }},
       {"topic_keeping", reads<decode_topic_keeping>},
       {"hello", reads<decode_hello>},
       {"bye", reads<decode_bye>},

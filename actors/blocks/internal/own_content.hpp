@@ -36,9 +36,26 @@ public:
   /// Ends an unfinished put, and returns how many blocks the node no longer keeps for the domain.
   expected<std::uint64_t> abandon(const put& p, time_ms now);
 
-  /// The same for the finished put of `content`. Error: `not_found` if there is none, unless `force` is set. `force`
-  /// also releases the blocks of `content` that were stored without a record.
-  expected<std::uint64_t> remove(const identity& domain, const eris_capability& content, bool force, time_ms now);
+  /// The same for the finished put of `content`. `domains` are a domain and its predecessors. Error: `not_found` if
+  /// there is no such put, unless `force` is set. `force` also releases the blocks of `content` that were stored
+  /// without a record, or for other members.
+  expected<std::uint64_t> remove(const std::vector<identity>& domains, const eris_capability& content, bool force,
+                                 time_ms now);
+
+  /// Records content whose blocks are here as a put without an end. Errors: `not_found`, those of block_store::extend.
+  expected<unit> keep(const identity& domain, const eris_capability& content, time_ms now);
+
+  /// Releases some of the blocks that no put needs and whose leases end by `until`, the earliest first.
+  expected<unit> drop_downloads(const identity& domain, time_ms until, time_ms now);
+
+  // --- replicas; see put_ledger ---
+
+  expected<put_ledger::removed_blocks> removed_after(const identity& domain, std::uint64_t number, std::size_t count);
+  expected<std::uint64_t> heard_of(const identity& domain, const identity& member);
+
+  /// Releases the replicas of blocks that a member has removed, and the downloads of them that end by `until`.
+  expected<unit> follow_removal(const std::vector<identity>& domains, const identity& member,
+                                const put_ledger::removed_blocks& removed, time_ms until, time_ms now);
 
   /// Makes the claims durable. Call it before a commit of the store.
   expected<unit> commit() { return ledger_ ? ledger_->commit() : ok(); }
@@ -48,7 +65,10 @@ private:
   expected<time_ms> leased_until(const identity& domain, const digest& block);
   expected<unit> claim_earlier_lease(const identity& domain, const digest& block);
   expected<bool> shorten_lease(const identity& domain, const digest& block, time_ms now);
-  expected<std::uint64_t> release_unrecorded(const identity& domain, const eris_capability& content, time_ms now);
+  expected<unit> walk(const eris_capability& content, const std::function<expected<unit>(const digest&)>& visit);
+  expected<bool> drop_download(const block_lease& lease, time_ms until, time_ms now);
+  expected<std::uint64_t> release_unrecorded(const std::vector<identity>& domains, const eris_capability& content,
+                                             time_ms now);
 
   block_store& store_;
   block_table& table_;

@@ -48,6 +48,21 @@ public:
   /// Forgets the puts whose leases ended before `time`.
   expected<unit> forget_until(std::uint64_t time);
 
+  // --- replicas ---
+
+  struct removed_blocks {
+    std::uint64_t last = 0; ///< the number of the last one
+    std::vector<digest> names;
+  };
+
+  /// Lists the blocks that only `p` needs, so that the members of `domain` drop their replicas.
+  expected<unit> note_removal(const put& p, const identity& domain, std::uint64_t now_ms);
+  expected<removed_blocks> removed_after(const identity& domain, std::uint64_t number, std::size_t count);
+
+  /// The number of the last removal of a member that this node has performed.
+  expected<std::uint64_t> heard_of(const identity& domain, const identity& member);
+  expected<unit> note_heard(const identity& domain, const identity& member, std::uint64_t number);
+
   expected<unit> commit() { return file_.commit(); }
 
 private:

@@ -14,6 +14,7 @@ struct domain_state {
   std::shared_ptr<part_owner> parts;
   identity id;
   std::string name, ticket;
+  identity origin; ///< see domain_report::origin
 };
 
 /// What a step of an operation works with. Each step passes a copy on to the next one.

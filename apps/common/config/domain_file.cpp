@@ -37,7 +37,7 @@ expected<stack_protocol*> cut_kind(protocol_stack& stack, std::string_view& text
 void read_protocol(object_reader& in, const std::string& key, const std::string& text, stack_protocol& out) {
   auto id = parse_protocol_id(text);
   if (!id) return in.problem(key, "expected a protocol like \"full-mesh/1\": " + to_string(id.error()));
-  if (*id != out.id) out.parameters.clear(); // they belong to the previous protocol
+  if (id->name != out.id.name) out.parameters.clear(); // they belong to the previous protocol
   out.id = *std::move(id);
 }
 
@@ -224,6 +224,16 @@ ordered_json to_file_json(const protocol_stack& stack) {
   return all;
 }
 
+expected<domain_config> in_new_form(domain_config config, time_ms now) {
+  if (has_value_entries(config)) return error{errc::already_exists, "the domain has the form blocklace/2 already"};
+  set_value_entries(config, true);
+  if (!has_value_entries(config))
+    return error{errc::unsupported_protocol,
+                 "the domain runs " + to_string(config.stack.membership.id) + ", not blocklace/1"};
+  config.version = std::max(config.version + 1, now);
+  return config;
+}
+
 expected<unit> set_protocol(protocol_stack& stack, std::string_view text) {
   HANSE_TRY(auto* protocol, cut_kind(stack, text, '='));
   HANSE_TRY(protocol->id, parse_protocol_id(text));
@@ -261,6 +271,7 @@ expected<domain_file> parse_domain_file(std::string_view text, const std::filesy
   else
     in.problem("domain", "expected the identity of its owner, hk1… or hg1…: " + to_string(owner.error()));
   in.require("version", "a whole number");
+  set_value_entries(domain.config, false); // what a signed file without "protocols" has always meant
   read_settings(in, domain.config);
   read_groups(in, domain.groups);
   const auto parts = read_signatures(in);

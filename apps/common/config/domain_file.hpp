@@ -71,4 +71,8 @@ expected<signed_domain_advert> read_domain_advert(const std::string& ticket_or_f
 expected<unit> set_protocol(protocol_stack& stack, std::string_view text);
 expected<unit> set_parameter(protocol_stack& stack, std::string_view text);
 
+/// Returns the next version of a domain, with the form `blocklace/2`. Errors: `already_exists` (it has that form),
+/// `unsupported_protocol` (it has another membership protocol).
+expected<domain_config> in_new_form(domain_config config, time_ms now);
+
 } // namespace hanse::app

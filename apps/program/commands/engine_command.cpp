@@ -192,7 +192,12 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                  "The same for single handlers, by their names");
   spawn.add<std::uint64_t>("--store-quota", "store_quota_bytes", "Bytes that the engine may store; by default 1 GiB");
   spawn.add_flag("--new-key", "new_key",
-                 "Delete the key that an engine of this name had here, so that it gets a new identity");
+                 "Replace the key that an engine of this name had here, so that it gets a new identity");
+
+  request_command rekey(e, context, "rekey", "Give an engine a new key, and keep its name and data",
+                        "hanse engine rekey sums", "give the engine a new key", {{"command", "rekey_engine"}},
+                        print_engine_name, std::chrono::hours{1});
+  rekey.add("ENGINE", "engine", engine_help)->required();
 
   request_command stop(e, context, "stop", "Stop an engine but keep its key and data", "hanse engine stop sums",
                        "stop the engine", {{"command", "stop_engine"}}, print_engine_name);

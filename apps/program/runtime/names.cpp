@@ -47,9 +47,11 @@ expected<identity> choose_namesake(const namesakes& all, const std::string& name
 
 expected<unit> add_domains_called(const node_parts& n, const std::string& name, namesakes& found) {
   HANSE_TRY(const auto all, n.domains->summaries());
-  for (const auto& r : all)
-    if (r.name == name)
+  for (const auto& r : all) {
+    const auto heir = std::ranges::find(all, r.heir, &domain_report::domain);
+    if (r.name == name && (heir == all.end() || heir->name != name))
       found.push_back({"domain", r.domain, r.role == domain_role::outside ? standing::stranger : standing::own});
+  }
   return ok();
 }
 

@@ -90,7 +90,7 @@ expected<identity> own_domain(const node_parts& n, const std::string& text) {
   HANSE_TRY(const auto all, n.domains->reports());
   std::vector<const domain_report*> in;
   for (const auto& r : all)
-    if (r.role == domain_role::member) in.push_back(&r);
+    if (r.role == domain_role::member && !r.heir) in.push_back(&r);
   if (in.size() == 1) return in.front()->domain;
   if (in.empty()) return error{errc::not_found, "this node is in no domain; enter one with `hanse domain join`"};
   std::string names;

@@ -26,9 +26,11 @@ json json_of(const join_report& j) {
 
 json json_of(const domain_report& r) {
   auto j = HANSE_MEMBERS(r, domain, name, version, instance, introduces, may_write, members, introducers, forked,
-                         blocks, pending);
+                         blocks, pending, lacks, predecessors, early_values);
   j.update({{"role", to_string(r.role)},
             {"why", to_json(r.why)},
+            {"origin", r.origin()},
+            {"heir", r.heir ? json(r.heir) : json(nullptr)},
             {"auth", to_string(r.auth)},
             {"level", r.level == level_none ? json(nullptr) : json(r.level)},
             {"state", r.members == 0 ? json(nullptr) : json(to_hex(r.state.view()))},
@@ -83,8 +85,9 @@ control_result status_with_ticket(const node_parts& n, const domain_handle& doma
 control_result domain_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name"), psk = r.in.text("psk");
   const auto remove_silent_s = r.in.count("remove_silent_s", 0, UINT32_MAX, 0);
+  const auto has_old_form = r.in.flag("old_form");
   HANSE_CHECK(r.check());
-  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s}));
+  HANSE_TRY(const auto domain, n.node->create_domain(name, {psk, remove_silent_s, has_old_form}));
   return status_with_ticket(n, domain);
 }
 
@@ -177,11 +180,22 @@ control_result domain_find(const node_parts& n, control_request& r) {
               {"ticket", to_ticket(advert)}};
 }
 
-/// A command that does something to a domain and has no other arguments.
-template <expected<unit> (node_domains::*Change)(const identity&)>
-control_result change_domain(const node_parts& n, control_request& r) {
+control_result domain_assume_current(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_CHECK((n.domains->*Change)(domain));
+  HANSE_CHECK(n.domains->assume_current(domain));
+  return domain_done(r, domain);
+}
+
+/// A name means the successor in other commands. Here it may well mean the predecessor, so it must be unique.
+control_result domain_leave(const node_parts& n, control_request& r) {
+  HANSE_TRY(const auto domain, read_domain(n, r));
+  HANSE_TRY(const auto all, n.domains->summaries());
+  for (const auto& old : all)
+    if (old.heir == domain && old.role == domain_role::member && old.name == r.in.text("domain"))
+      return error{errc::bad_value, "several domains are called " + old.name + "; give the identity:\n  " +
+                                        to_string(old.domain) + "  the predecessor\n  " + to_string(domain) +
+                                        "  its successor"};
+  HANSE_CHECK(n.domains->leave(domain));
   return domain_done(r, domain);
 }
 
@@ -216,27 +230,77 @@ control_result domain_replace(const node_parts& n, control_request& r) {
   return domain_done(r, domain);
 }
 
+/// The owner's key of a domain that `domain_create` has made at this node.
+expected<key_pair> own_owner_key(const node_parts& n, const identity& domain) {
+  HANSE_TRY(const auto advert, n.domains->advert(domain));
+  auto key = n.node->owner_key(advert.value.name);
+  if (key.identity() == domain) return key;
+  return error{errc::wrong_signer,
+               "the domain's owner is " + to_string(domain) +
+                   "; give its key with --key, or ask the node whose program has created the domain"};
+}
+
+/// The members that have not shown that they can run the new form.
+expected<json> outdated_members(const node_parts& n, const identity& domain) {
+  HANSE_TRY(const auto members, n.domains->members(domain));
+  HANSE_TRY(const auto peers, n.node->peers());
+  auto list = json::array();
+  for (const auto& m : members) {
+    const auto peer = std::ranges::find(peers, m.view.member, &peer_info::id);
+    const auto joined = decode_node_advert(m.view.value);
+    const bool is_known = peer != peers.end() && !peer->protocols.empty();
+    const auto protocols = is_known ? peer->protocols : joined ? joined->value.protocols : std::vector<protocol_id>{};
+    if (m.view.member != n.node->id() && !negotiate(protocols, protocol_stack{}.membership.id))
+      list.push_back({{"identity", m.view.member}, {"name", name_of(n, m.view.member)}, {"online", m.online}});
+  }
+  return list;
+}
+
+/// Returns what the owner needs to give a domain the new form. With "sign", this node is the owner and does it.
+control_result domain_upgrade(const node_parts& n, control_request& r) {
+  const auto signs = r.in.flag("sign");
+  HANSE_TRY(const auto domain, read_domain(n, r));
+  HANSE_TRY(const auto report, n.domains->report(domain));
+  if (report.role != domain_role::member)
+    return error{errc::not_found, "this node is not in that domain; ask one of its members"};
+  HANSE_TRY(auto advert, n.domains->advert(domain));
+  if (signs) {
+    HANSE_TRY(const auto key, own_owner_key(n, domain));
+    HANSE_TRY(const auto next, in_new_form(advert.value, n.node->services().now_ms()));
+    advert = sign(next, key);
+    HANSE_CHECK(n.domains->publish(advert));
+  }
+  HANSE_TRY(auto outdated, outdated_members(n, domain));
+  return json{{"domain", domain}, {"ticket", to_ticket(advert)}, {"outdated", std::move(outdated)}};
+}
+
 /// Without a request, returns the one that the owner has to sign and stores its archive here. With a signed request,
-/// writes the checkpoint.
+/// writes the checkpoint. With "sign", this node is the owner and signs the request.
 control_result domain_checkpoint(const node_parts& n, control_request& r) {
   const auto request = r.in.text("request");
-  const auto signature = request.empty() ? r.in.text("signature") : r.in.required_text("signature");
+  const auto signs = r.in.flag("sign");
+  const auto signature = request.empty() || signs ? r.in.text("signature") : r.in.required_text("signature");
   const auto replicas = r.in.count("replicas", 0, 64, 3);
   HANSE_TRY(const auto domain, read_domain(n, r));
   auto& domains = *n.domains;
   if (!request.empty()) {
     HANSE_TRY(const auto wire, from_hex(request));
     HANSE_TRY(const auto signed_request, decode_checkpoint_request(wire));
-    HANSE_TRY(const auto data, from_hex(signature));
+    HANSE_TRY(auto data, from_hex(signature));
+    if (signs) {
+      HANSE_TRY(const auto key, own_owner_key(n, domain));
+      data = encode(message_signature{sign_single(key, checkpoint_statement(domain, signed_request))});
+    }
     HANSE_TRY(const auto decoded, decode_message_signature(data));
     HANSE_CHECK(domains.checkpoint(domain, signed_request, decoded, replicas));
     HANSE_TRY(const auto now, domains.report(domain));
     return json{{"domain", domain}, {"done", "checkpoint"}, {"checkpoint", json_of(now.checkpoint)}};
   }
+  if (signs) HANSE_CHECK(own_owner_key(n, domain));
   HANSE_TRY(auto proposal, domains.propose_checkpoint(domain));
   json no_archive = "the history is over " + std::to_string(archive_bytes_max >> 20) + " MiB";
   if (!proposal.archive.empty()) {
-    // Kept for ever: new members need the dropped payloads until the next checkpoint, and no other copy exists.
+    // Kept for ever: new members need the dropped payloads until the next checkpoint.
     const auto kept = n.blocks->put({.domain = domain}, proposal.archive);
     no_archive = kept ? json(nullptr) : json(to_string(kept.error()));
     if (kept) proposal.request.archive = encode(kept->content);
@@ -259,11 +323,12 @@ command_table domain_commands(const node_parts& n, const node_life& life) {
           {"domain_members", command_of(domain_members, n)},
           {"domain_graph", command_of(domain_graph, n)},
           {"domain_find", command_of(domain_find, n)},
-          {"domain_leave", command_of(change_domain<&node_domains::leave>, n)},
-          {"domain_assume_current", command_of(change_domain<&node_domains::assume_current>, n)},
+          {"domain_leave", command_of(domain_leave, n)},
+          {"domain_assume_current", command_of(domain_assume_current, n)},
           {"domain_expel", command_of(domain_expel, n)},
           {"domain_promote", command_of(domain_promote, n)},
           {"domain_replace", command_of(domain_replace, n)},
+          {"domain_upgrade", command_of(domain_upgrade, n)},
           {"domain_checkpoint", command_of(domain_checkpoint, n)}};
 }
 

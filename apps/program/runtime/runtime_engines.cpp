@@ -4,6 +4,7 @@
 #include "hanse/actors/store/internal/disk_reserve.hpp"
 #include "hanse/common/config/access_config.hpp"
 #include "hanse/common/json/body_text.hpp"
+#include "hanse/program/runtime/engine_rekeying.hpp"
 #include "hanse/program/runtime/failed_messages.hpp"
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/object_reports.hpp"
@@ -55,7 +56,7 @@ expected<unit> delete_for_good(engine_host& h, engine_record e) {
 }
 
 /// Returns the engine that `spawn_engine` continues under a name: the one with the key NAME.key, else one that has
-/// moved here, else a new one. A new key keeps the settings of the old one.
+/// moved here, else a new one. A new key keeps the settings and the data of the old one.
 expected<engine_record> record_for_name(engine_host& h, const std::string& name, bool has_new_key) {
   const auto key_file = h.keys().of_name(name);
   std::optional<engine_record> known;
@@ -69,10 +70,7 @@ expected<engine_record> record_for_name(engine_host& h, const std::string& name,
     if (known->place != engine_place::here) return cannot_run(*known);
     if (!has_new_key) return *known;
     HANSE_TRY(const auto has_data, has_engine_data(h.node(), known->id));
-    if (has_data)
-      return error{errc::already_exists,
-                   name + " has stored data, which belongs to its key; to lose both, run `hanse engine delete " + name +
-                       '`'};
+    if (has_data) return rekey_engine(h, *known);
     HANSE_CHECK(delete_for_good(h, *known));
     static_cast<engine_config&>(e) = *known;
     e.starts = known->starts;
@@ -141,6 +139,17 @@ control_result stop_engine(guarded_engines& engines, control_request& r) {
   // Senders keep their messages for a durable engine, as during a move.
   HANSE_TRY(const auto released, h->node().release(entry.id, entry.is_durable));
   return json{{"name", released.name}, {"identity", released.id}};
+}
+
+control_result rekey(guarded_engines& engines, control_request& r) {
+  const auto name = r.in.required_text("engine");
+  HANSE_CHECK(r.check());
+  const auto h = engines.lock();
+  HANSE_TRY(const auto before, h->records().find(name));
+  const bool was_running = h->is_running(before.id);
+  HANSE_TRY(const auto e, rekey_engine(*h, before));
+  if (was_running) HANSE_CHECK(h->run(e));
+  return json{{"name", e.name}, {"identity", e.id}};
 }
 
 control_result delete_engine(guarded_engines& engines, control_request& r) {
@@ -278,6 +287,7 @@ control_result decide_on_given_up(guarded_engines& engines, control_request& r) 
 command_table engine_commands(const node_parts& n, guarded_engines& engines) {
   return {{"spawn_engine", command_of(spawn_engine, n, engines)},
           {"stop_engine", command_of(stop_engine, engines)},
+          {"rekey_engine", command_of(rekey, engines)},
           {"delete_engine", command_of(delete_engine, engines)},
           {"stored_engines", command_of(list_stored_engines, engines)},
           {"engine_keys", command_of(engine_keys, engines)},

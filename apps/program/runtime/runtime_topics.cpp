@@ -110,7 +110,8 @@ control_result add_topic(const node_parts& n, const signed_topic_advert& advert)
 control_result topic_create(const node_parts& n, control_request& r) {
   const auto name = r.in.required_text("name");
   HANSE_TRY(const auto domain, read_domain(n, r));
-  HANSE_TRY(const auto advert, named_topic(domain, name));
+  const auto known = n.domains->report(domain);
+  HANSE_TRY(const auto advert, named_topic(known ? known->origin() : domain, name));
   return add_topic(n, advert);
 }
 

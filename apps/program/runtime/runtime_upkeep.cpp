@@ -275,6 +275,31 @@ expected<unit> examine_callers(const node_parts& n, json& findings) {
   return ok();
 }
 
+/// Names the domains of which this node lacks a part.
+expected<unit> examine_domains(const node_parts& n, json& findings) {
+  HANSE_TRY(const auto domains, n.domains->reports());
+  for (const auto& d : domains) {
+    const auto name = d.name.empty() ? to_short_string(d.domain) : d.name;
+    const auto report = [&](const std::string& says, const char* advice) {
+      findings.push_back(finding("domain", false, "in " + name + ", " + says, advice, name));
+    };
+    const auto successor = std::ranges::find(domains, d.successor, &domain_report::domain);
+    if (d.role == domain_role::expelled)
+      report("this node was expelled", "Leave the domain, or ask a member that may admit to promote this node.");
+    if (d.role != domain_role::member) continue;
+    if (!d.lacks.empty())
+      report("this node lacks " + d.lacks, "See `hanse peers`, and start the members that are away.");
+    if (d.early_values > 0)
+      report(std::to_string(d.early_values) + " values wait, because they are dated ahead of this node's clock",
+             "Correct the clock of this node, or that of their writer.");
+    if (!d.heir && successor != domains.end() && successor->role == domain_role::member)
+      findings.push_back(as_hint(finding(
+          "domain", false, "the successor of " + name + " has inherited nothing",
+          "Create it with `--settings-of`, and let a member of the old domain be one of its introducers.", name)));
+  }
+  return ok();
+}
+
 expected<unit> examine_backlogs(const node_parts& n, json& findings) {
   HANSE_TRY(const auto engines, n.node->local_engines());
   for (const auto& e : engines) {
@@ -372,6 +397,7 @@ control_result doctor(const node_parts& n, const node_config& config, guarded_en
   if (!examine_relays(n, peers, findings)) findings.push_back(as_hint(examine_reachability(n, peers)));
   examine_peers(peers, findings);
   HANSE_CHECK(examine_callers(n, findings));
+  HANSE_CHECK(examine_domains(n, findings));
   HANSE_CHECK(examine_backlogs(n, findings));
   HANSE_CHECK(examine_topics(n, peers, findings));
   examine_copies(*engines.lock(), findings);

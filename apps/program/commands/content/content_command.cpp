@@ -246,7 +246,7 @@ void remove_content(command_context& c, const remove_options& o) {
     if (!answer && answer.error().detail.starts_with("this node has no record"))
       answer = error{errc::not_found, answer.error().detail +
                                           "; a file in a directory goes with the directory, and "
-                                          "content that was fetched or put by release 0.2 needs --force"};
+                                          "a download, a replica or content of release 0.2 needs --force"};
     if (!answer) return c.fail_to_ask("remove the content", answer.error());
     blocks += answer->at("blocks").get<std::uint64_t>();
   }
@@ -376,14 +376,15 @@ void add_content_commands(CLI::App& program, command_context& context) {
   g.add_option("--domain", get_from.domain, "The domain to fetch it from; needed only if the node is in several");
   g.add_flag("--raw", get_from.is_raw, "Write the bytes of the content, even if they describe a directory");
 
-  auto [r, unwanted] =
-      add_command(program, context, "remove", "Remove content that was put at this node", remove_content,
-                  "Blocks that other content needs stay. Other members keep their replicas until the lease ends.\n\n"
-                  "Example:\n  hanse remove urn:eris:…");
+  auto [r, unwanted] = add_command(
+      program, context, "remove", "Remove content that was put at this node, and its replicas", remove_content,
+      "Blocks that other content needs stay. Other members keep their replicas until the lease ends.\n\n"
+      "Example:\n  hanse remove urn:eris:…");
   r.add_option("CAPABILITY", unwanted.content, "The capability that hanse put printed: urn:eris:…")->required();
   r.add_option("--domain", unwanted.domain, "The domain that it is in; needed only if the node is in several");
-  r.add_flag("--force", unwanted.force,
-             "Also remove what was fetched, or put by release 0.2; other such content loses the blocks that it shares");
+  r.add_flag(
+      "--force", unwanted.force,
+      "Also remove a download, a replica or a put of release 0.2; other such content loses the blocks that it shares");
 }
 
 void add_block_commands(CLI::App& program, command_context& context) {

@@ -57,7 +57,8 @@ void create(command_context& c, const topic_create_options& o) {
   if (o.key.empty()) return create_by_name(c, o);
   auto known = c.ask("find the domain", {{"command", "domain_status"}, {"domain", o.domain}});
   if (!known) return;
-  auto advert = make_advert(o, field(known->at("domains").at(0), "domain"));
+  const auto& domain = known->at("domains").at(0);
+  auto advert = make_advert(o, field(domain, domain.contains("origin") ? "origin" : "domain"));
   if (!advert) return c.fail("create the topic", advert.error());
   auto answer = c.ask("add the topic to the node", {{"command", "topic_add"}, {"advert", to_hex(advert->wire)}});
   if (answer) print_created(c, *answer);

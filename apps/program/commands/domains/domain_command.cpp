@@ -95,7 +95,10 @@ expected<domain_file> make_domain(const create_options& options) {
     HANSE_TRY(const auto other, load_domain_file(options.settings_of));
     domain.config = other.config;
     domain.config.successor = {};
+    domain.config.stack.membership.parameters.erase(predecessor_parameter);
+    set_value_entries(domain.config, true);
   }
+  const bool had_entries = version_before != 0 && has_value_entries(domain.config);
   const auto domain_before = domain.config.domain;
   HANSE_TRY(const auto key, read_owner(options, domain));
   if (version_before != 0 && domain.config.domain != domain_before)
@@ -106,6 +109,11 @@ expected<domain_file> make_domain(const create_options& options) {
     HANSE_TRY(domain.config, parse_domain_settings(text, options.config, domain.config));
   }
   HANSE_CHECK(apply_flags(options, domain.config));
+  if (had_entries && !has_value_entries(domain.config))
+    return error{errc::bad_config, "a domain of the form blocklace/2 cannot return to an earlier one"};
+  if (!options.settings_of.empty() && domain.config.domain != domain_before &&
+      domain.config.stack.membership.id == protocol_stack{}.membership.id)
+    domain.config.stack.membership.parameters.try_emplace(predecessor_parameter, to_string(domain_before));
   if (options.version != 0) domain.config.version = options.version;
   if (domain.config.version == 0) domain.config.version = std::max(wall_clock_ms(), version_before + 1);
   if (domain.config.version <= version_before)
@@ -314,7 +322,10 @@ void add_domain_commands(CLI::App& program, command_context& context) {
   create.add_option("--config", o.config, "Settings as JSON (docs/reference/domains.md); - for standard input");
   auto* replaces = create.add_option(
       "--replaces", o.replaces, "The current domain file; the new one keeps its settings and gets a higher version");
-  create.add_option("--settings-of", o.settings_of, "The file of a domain with another owner, to copy its settings")
+  create
+      .add_option(
+          "--settings-of", o.settings_of,
+          "The file of a domain with another owner, to copy its settings and to inherit from it as its successor")
       ->excludes(replaces);
   create.add_option("--successor", o.successor, "The identity of the domain that members should move to");
   create.add_option("--name", o.name, "A name for people");

@@ -1,11 +1,9 @@
-// hanse domain publish, join, leave, expel, promote, members, status, graph, find, checkpoint: the commands that
-// ask a running node. domain_command.cpp has those that work with files.
+// hanse domain publish, join, leave, expel, promote, members, status, graph, find: the commands that ask a running
+// node. domain_command.cpp has those that work with files.
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
 #include "hanse/common/config/domain_file.hpp"
 #include "hanse/common/control/control_client.hpp"
-#include "hanse/crypto/signatures/signature_collection.hpp"
-#include "hanse/program/commands/passphrase.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/watch/lace_picture.hpp"
 
@@ -16,6 +14,7 @@
 namespace hanse::app {
 
 command_adder add_value_commands; // value_command.cpp
+command_adder add_owner_commands; // owner_command.cpp
 
 namespace {
 
@@ -23,8 +22,6 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 using std::chrono::milliseconds;
 
-constexpr int tries_max = 10; // a proposal is stale as soon as another member writes
-constexpr milliseconds answer_timeout{30'000};
 constexpr milliseconds join_poll_interval{100};
 constexpr milliseconds confirmation_timeout{3'000}; // then `join` returns, even if the new member may not write yet
 
@@ -48,7 +45,10 @@ void print_status(command_context& c, const json& d) {
   if (d.contains("protocols"))
     for (const auto& [kind, p] : d["protocols"].items()) line(kind, field(p, "protocol"));
   for (const auto& i : d.value("introducers", json::array())) line("introducer", i.get<std::string>());
+  for (const auto& old : d.value("predecessors", json::array())) line("inherited from", old.get<std::string>());
+  if (d.contains("heir") && d["heir"].is_string()) line("succeeded by", field(d, "heir"));
   if (role.starts_with("member")) {
+    line("lacks", d.value("lacks", ""));
     for (const auto* key : {"members", "blocks"}) line(key, field(d, key));
     line("state", field(d, "state").substr(0, 16));
     const auto cp = d.value("checkpoint", json::object());
@@ -111,7 +111,7 @@ void await_role(command_context& c, json now, const std::string& domain, millise
   const auto end = std::chrono::steady_clock::now() + timeout;
   auto writes_by = std::chrono::steady_clock::time_point::max();
   const auto is_decided = [&] {
-    if (field(now, "role") == "joining") return false;
+    if (field(now, "role") == "joining" || !now.value("lacks", "").empty()) return false;
     if (field(now, "role") != "member" || now.value("may_write", false)) return true;
     const auto asked = std::chrono::steady_clock::now();
     if (writes_by == std::chrono::steady_clock::time_point::max()) writes_by = asked + confirmation_timeout;
@@ -124,6 +124,8 @@ void await_role(command_context& c, json now, const std::string& domain, millise
     now = answer->at("domains").at(0);
   }
   const auto role = field(now, "role");
+  if (const auto lacks = now.value("lacks", ""); !lacks.empty())
+    return c.fail("join the domain", {errc::timed_out, "this node is admitted, but still lacks " + lacks});
   if (role == "member") return c.print(now, [&] { print_status(c, now); });
   error why{errc::timed_out,
             "no introducer has admitted this node yet; it keeps asking, as `hanse domain status` shows"};
@@ -169,104 +171,6 @@ void add_entrances(CLI::App& domain, command_context& context) {
   join.add_option("--timeout", j.timeout_ms, "Milliseconds to wait")
       ->capture_default_str()
       ->check(CLI::Range(1, 3'600'000));
-}
-
-/// The node proposes a checkpoint, which is signed here, so that the owner's keys stay in this process.
-/// docs/reference/blocklace.md says what a checkpoint is for.
-struct checkpoint_options {
-  std::string domain, owner, passphrase_file;
-  std::vector<std::string> keys, groups;
-  std::uint32_t replicas = 3;
-};
-
-/// The keys that sign, and the groups behind the domain's identity if it is one.
-struct signers {
-  std::vector<key_pair> keys;
-  composite_table groups;
-};
-
-expected<signers> read_signers(const checkpoint_options& o) {
-  signers s;
-  for (const auto& file : o.keys) {
-    HANSE_TRY(auto key, load_key(file, {o.passphrase_file}));
-    s.keys.push_back(std::move(key));
-  }
-  if (!o.owner.empty()) HANSE_CHECK(add_group_file(s.groups, o.owner));
-  for (const auto& file : o.groups) HANSE_CHECK(add_group_file(s.groups, file));
-  return s;
-}
-
-expected<message_signature> sign(const signers& s, const identity& domain, const digest& statement) {
-  if (domain.kind() == identity_kind::individual) {
-    if (s.keys.size() != 1 || s.keys.front().identity() != domain)
-      return error{errc::wrong_signer, "the domain's owner is " + to_string(domain) + "; give its key file with --key"};
-    return message_signature{sign_single(s.keys.front(), statement)};
-  }
-  if (!s.groups.contains(domain))
-    return error{errc::wrong_signer,
-                 "the domain's owner is the group " + to_string(domain) + "; give its file with --owner"};
-  if (auto nested = check_nesting(domain, s.groups); !nested)
-    return nested.error() != errc::not_found
-               ? nested.error()
-               : error{errc::not_found, "a group within the owner is not known; give its file with --group"};
-  std::vector<member_signature> parts;
-  for (const auto& key : s.keys) parts.push_back(sign_member(key, domain, statement));
-  HANSE_TRY(auto signature, compose(domain, s.groups, statement, std::move(parts)));
-  return message_signature{std::move(signature)};
-}
-
-/// Makes one attempt: gets a proposal from the node, signs it and sends it back. The answer also describes the archive.
-expected<json> try_once(const std::filesystem::path& socket, const checkpoint_options& o, const signers& s) {
-  HANSE_TRY(const auto proposed,
-            ask_node(socket, {{"command", "domain_checkpoint"}, {"domain", o.domain}}, answer_timeout));
-  HANSE_TRY(const auto domain, identity::parse(field(proposed, "domain")));
-  HANSE_TRY(const auto wire, from_hex(field(proposed, "request")));
-  HANSE_TRY(const auto request, decode_checkpoint_request(wire));
-  HANSE_TRY(const auto signature, sign(s, domain, checkpoint_statement(domain, request)));
-  HANSE_TRY(auto done, ask_node(socket,
-                                {{"command", "domain_checkpoint"},
-                                 {"domain", field(proposed, "domain")},
-                                 {"request", field(proposed, "request")},
-                                 {"signature", to_hex(encode(signature))},
-                                 {"replicas", o.replicas}},
-                                answer_timeout));
-  for (const auto* key : {"archive_bytes", "no_archive"}) done[key] = proposed.value(key, json{});
-  return done;
-}
-
-void checkpoint(command_context& c, const checkpoint_options& o) {
-  const auto signers = read_signers(o);
-  if (!signers) return c.fail("read the owner's keys", signers.error());
-  auto done = try_once(c.socket(), o, *signers);
-  for (int i = 1; i < tries_max && !done && done.error() == errc::stale; ++i) done = try_once(c.socket(), o, *signers);
-  if (!done) return c.fail_to_ask("make a checkpoint", done.error());
-  c.print(*done, [&] {
-    const auto& now = done->at("checkpoint");
-    c.out << "checkpoint     " << field(now, "version") << ", of " << field(now, "covered") << " blocks; "
-          << field(now, "dropped") << " without payload\n";
-    if (done->at("no_archive").is_null())
-      c.out << "archive        " << field(*done, "archive_bytes") << " bytes; up to " << o.replicas
-            << " other members get it, too\n";
-    else
-      c.out << "archive        none: " << field(*done, "no_archive") << ". So no payload is dropped.\n";
-  });
-}
-
-void add_checkpoint(CLI::App& domain, command_context& context) {
-  auto [s, o] = add_command(
-      domain, context, "checkpoint", "Sign the domain's history as its owner, so that it can shrink", checkpoint,
-      "The node proposes what to sign; the keys stay here. You confirm what that node knows of the domain, so use "
-      "one that you trust.\n\nExample:\n  hanse domain checkpoint lab --key lab.key");
-  s.add_option("DOMAIN", o.domain, "The domain's identity, or its name")->required();
-  s.add_option("--key", o.keys, "The owner's key file; for a group the key files of enough members")
-      ->required()
-      ->allow_extra_args(false);
-  s.add_option("--owner", o.owner, "The owner's group file, if it is a group");
-  s.add_option("--group", o.groups, "The file of a group within the owner's group")->allow_extra_args(false);
-  s.add_option("--replicas", o.replicas, "How many other members store the archive, too")
-      ->capture_default_str()
-      ->check(CLI::Range(0, 64));
-  s.add_option("--passphrase-file", o.passphrase_file, passphrase_file_help);
 }
 
 /// Adds a command about one domain. `example` follows the domain's name in the example of --help.
@@ -341,7 +245,7 @@ void add_domain_node_commands(CLI::App& domain, command_context& context) {
   add_operations(domain, context);
   add_value_commands(domain, context);
   add_questions(domain, context);
-  add_checkpoint(domain, context);
+  add_owner_commands(domain, context);
 }
 
 } // namespace hanse::app

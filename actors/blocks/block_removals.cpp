@@ -1,0 +1,110 @@
+// Removing content, here and at the members that hold replicas of it. See block_shell.hpp.
+//
+// A holder does not know which blocks belong together, so the remover lists them. The holder asks for that list when
+// the remover tells it to, when they meet, and now and then. A node that has lost its disk lists nothing, so its
+// replicas stay. Layout: docs/reference/blocks.md.
+#include "hanse/actors/blocks/block_shell.hpp"
+#include "hanse/domains/storage/block_exchange.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+namespace hanse {
+
+namespace {
+
+constexpr std::size_t removed_names_max = 4096; // in one message
+constexpr std::size_t told_members_max = 64;    // in a larger domain, holders find out by themselves
+
+struct removal_news {};
+struct removal_ask {
+  std::uint64_t after = 0;
+};
+struct removal_list {
+  std::uint64_t after = 0;
+  put_ledger::removed_blocks blocks;
+};
+using removal_message = std::variant<removal_news, removal_ask, removal_list>;
+
+constexpr auto removal_fields = overloaded{
+    [](is<removal_news> auto& /*news*/, const auto& f) { f(); },
+    [](is<removal_ask> auto& m, const auto& f) { f(m.after); },
+    [](is<removal_list> auto& m, const auto& f) {
+      f(m.after, m.blocks.last, internal::list_of(m.blocks.names, removed_names_max));
+    },
+};
+
+peer_message removal_to(const identity& member, const removal_message& message) {
+  return {member, internal::encode_message(message, {}, removal_fields)};
+}
+
+} // namespace
+
+std::vector<identity> block_shell::lineage_of(const identity& domain) const {
+  std::vector all{domain};
+  if (const auto e = entries_.find(domain); e != entries_.end())
+    all.insert(all.end(), e->second.predecessors.begin(), e->second.predecessors.end());
+  return all;
+}
+
+/// The lease of a download ends by this time.
+time_ms block_shell::end_of_downloads(const identity& domain) const {
+  time_ms seconds = block_exchange_config{}.fetch_lease_ms / 1000;
+  if (const auto e = entries_.find(domain); e != entries_.end()) {
+    const auto& parameters = e->second.protocol.parameters;
+    if (const auto given = parameters.find("fetch_lease_s"); given != parameters.end())
+      std::from_chars(given->second.data(), given->second.data() + given->second.size(), seconds);
+  }
+  return now() + 1000 * seconds;
+}
+
+expected<std::uint64_t> block_shell::remove_content(const get_request& wish, bool force) {
+  if (failed_) return *failed_;
+  auto released = checked(disk_->own->remove(lineage_of(wish.domain), wish.content, force, now()));
+  settle_commits();
+  const auto e = entries_.find(wish.domain);
+  if (released && e != entries_.end() && e->second.members.size() <= told_members_max)
+    for (const auto& member : e->second.members)
+      send(wish.domain, removal_protocol(), removal_to(member, removal_news{}));
+  send_posts();
+  return released;
+}
+
+void block_shell::ask_for_removals(const identity& domain, const identity& member) {
+  if (const auto after = checked(disk_->own->heard_of(domain, member)))
+    send(domain, removal_protocol(), removal_to(member, removal_ask{*after}));
+}
+
+void block_shell::ask_holders_for_removals(const std::function<bool(const identity&)>& is_wanted) {
+  if (failed_) return;
+  for (const auto& [domain, e] : entries_) {
+    std::set<identity> holders;
+    for (const auto& earlier : lineage_of(domain))
+      for (const auto& member : store().holders(earlier)) holders.insert(member);
+    for (const auto& member : holders)
+      if (e.members.contains(member) && is_wanted(member)) ask_for_removals(domain, member);
+  }
+  send_posts();
+}
+
+expected<unit> block_shell::receive_removal(const identity& domain, const identity& from, byte_view body) {
+  const auto is_fine = [](const auto& /*message*/) { return errc::none; };
+  HANSE_TRY(const auto message, internal::decode_message<removal_message>(body, {}, removal_fields, is_fine));
+  auto& own = *disk_->own;
+  if (const auto* ask = std::get_if<removal_ask>(&message)) {
+    HANSE_TRY(auto blocks, checked(own.removed_after(domain, ask->after, removed_names_max)));
+    if (!blocks.names.empty())
+      send(domain, removal_protocol(), removal_to(from, removal_list{ask->after, std::move(blocks)}));
+    return ok();
+  }
+  if (const auto* list = std::get_if<removal_list>(&message)) {
+    HANSE_TRY(const auto heard, checked(own.heard_of(domain, from)));
+    if (list->after != heard || list->blocks.last <= heard) return ok(); // the answer to a repeated question
+    HANSE_CHECK(checked(own.follow_removal(lineage_of(domain), from, list->blocks, end_of_downloads(domain), now())));
+  }
+  ask_for_removals(domain, from);
+  return ok();
+}
+
+} // namespace hanse

@@ -1,0 +1,91 @@
+// domain_node: follows a domain to its successor, and lets the successor inherit.
+//
+// Both owners must agree: the old advert names the successor, and the new one names the predecessor. An introducer of
+// the successor then copies the state, and records the old advert, which proves the succession to newcomers.
+#include "hanse/domains/domain_node.hpp"
+#include "hanse/domains/membership/internal/domain_entry.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+namespace {
+
+identity predecessor_of(const domain_config& config) {
+  const auto& parameters = config.stack.membership.parameters;
+  const auto named = parameters.find(predecessor_parameter);
+  const auto id = named == parameters.end() ? errc::not_found : identity::parse(named->second);
+  return id ? *id : identity{};
+}
+
+bool is_among(const std::vector<identity>& domains, const identity& domain) {
+  return std::find(domains.begin(), domains.end(), domain) != domains.end();
+}
+
+} // namespace
+
+/// Joins the domain that the owner names as the successor of `e`, as soon as its advert is found. After an inheritance,
+/// the old owner's key leads the members nowhere else.
+void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
+  const auto* advert = adverts_.find(e.domain);
+  if (advert == nullptr || !advert->value.successor || find_entry(advert->value.successor) != nullptr) return;
+  if (heir_of(e.domain) != nullptr) return;
+  const auto next = advert->value.successor;
+  if (const auto* known = adverts_.find(next)) {
+    if (auto entered = enter({*known, e.keys, e.key_file, {}}, now, out); !entered)
+      out.push_back(domain_event{"successor_refused", next, self_, entered.error()});
+  } else if (now >= e.follows_at) {
+    e.follows_at = now + config_.follow_ms;
+    (void)find(next, now, out);
+  }
+}
+
+/// Verifies the recorded adverts of predecessors. Returns whether they have changed.
+bool domain_node::trace_lineage(entry& e) const {
+  auto adverts = e.lattice() != nullptr ? e.lattice()->map().inherited_adverts() : std::vector<bytes>{};
+  if (adverts == e.inherited_adverts) return false;
+  e.inherited_adverts = std::move(adverts);
+  std::map<identity, identity> predecessors;
+  for (const auto& wire : e.inherited_adverts)
+    if (const auto advert = decode_domain_advert(wire)) predecessors[advert->value.successor] = advert->value.domain;
+  e.predecessors.clear();
+  for (auto link = predecessors.extract(e.domain); link && link.mapped() != e.domain;
+       link = predecessors.extract(e.predecessors.back()))
+    e.predecessors.push_back(link.mapped());
+  return true;
+}
+
+const domain_node::entry* domain_node::heir_of(const identity& domain) const {
+  const entry* latest = nullptr;
+  for (const auto& [id, e] : entries_)
+    if (e->role == domain_role::member && is_among(e->predecessors, domain) &&
+        (latest == nullptr || e->predecessors.size() > latest->predecessors.size()))
+      latest = e.get();
+  return latest;
+}
+
+void domain_node::inherit(entry& e, time_ms now, domain_effects& out) {
+  auto* lattice = e.lattice();
+  if (lattice == nullptr || !lattice->map().has_entries() || !e.is_complete || !lattice->may_write()) return;
+  for (const auto& domain : e.predecessors) {
+    auto* old = find_entry(domain);
+    const bool is_due = old != nullptr && old->started && old->carries_at && now >= *old->carries_at;
+    if (!is_due || heir_of(domain) != &e || !lattice->has_current_values()) continue;
+    old->carries_at.reset();
+    lattice->carry_over(*old->membership, now, taking<membership_effects>{*this, now, out, &e});
+  }
+  if (!e.inherited_adverts.empty() || lattice->level_of(self_) > level_introducer) return;
+  const auto* old = find_active(predecessor_of(adverts_.find(e.domain)->value));
+  if (old == nullptr || !old->is_complete || !old->membership->may_write()) return;
+  const auto& last = *adverts_.find(old->domain);
+  if (last.value.successor != e.domain) return;
+  auto adverts = old->inherited_adverts;
+  adverts.push_back(last.wire);
+  const auto done = lattice->inherit(*old->membership, last.value.join_level, adverts, now,
+                                     taking<membership_effects>{*this, now, out, &e});
+  if (done || std::exchange(e.inheritance_refusal, done.code()) != done.code())
+    out.push_back(
+        domain_event{done ? "inherited" : "inheritance_refused", e.domain, self_, done ? error{} : done.error()});
+}
+
+} // namespace hanse

@@ -1,0 +1,149 @@
+// The values of a domain of the form `blocklace/2` at one node. Sans-IO; domain_lattice owns it. The rules and their
+// reasons are in docs/design/authority.md.
+//
+// An entry counts while the membership map lets its author write. A member that takes this right away signs the values
+// of its target again, as far as it has seen them. So these stay, and what the target has written meanwhile does not.
+#pragma once
+
+#include "hanse/domains/membership/membership_protocol.hpp"
+#include "hanse/domains/values/internal/value_exchange.hpp"
+
+#include <set>
+
+namespace hanse::internal {
+
+/// The bytes of entries that a member may have at first. Members that may expel are exempt, because they sign for
+/// others.
+inline constexpr std::size_t value_share_bytes = std::size_t{64} << 20;
+
+/// A share grows by so much each day, because the marks of erased keys stay for good.
+inline constexpr std::size_t value_share_growth_bytes = std::size_t{1} << 20;
+
+inline constexpr std::size_t value_news_bytes_max = std::size_t{64} * 1024;    ///< members pull more than this
+inline constexpr std::size_t value_served_bytes_per_s = std::size_t{64} << 20; ///< in answers to one member
+inline constexpr std::size_t value_peers_waiting_max = 8;                      ///< to be compared with after a pull
+
+/// Not thread-safe. Call `flush` after every other call that is not const.
+class shared_values {
+public:
+  /// `map` and `sync` must outlive it.
+  shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync);
+  shared_values(const shared_values&) = delete;
+  shared_values& operator=(const shared_values&) = delete;
+
+  /// Whether a row of `lace_table` belongs here.
+  static bool owns_row(byte_view key) noexcept;
+  expected<unit> restore(byte_view key, byte_view value);
+
+  /// Uses the restored rows. The map must have its restored blocks.
+  void start(time_ms now);
+
+  // --- values ---
+
+  /// Whether entries decide about this key. Otherwise it has the value that the map has from the old form.
+  bool decides(std::string_view key) const { return !entries_of(key).empty(); }
+  std::optional<bytes> value_of(std::string_view key) const;
+
+  /// Sets or erases a key. Errors: `permission_denied`, `table_full` (this node's share).
+  expected<unit> write(const std::string& key, const std::optional<bytes>& value, time_ms now);
+
+  /// Signs the values and marks of a predecessor, with their dates. `only_own`: just those that this node has written.
+  void take_over(const shared_values& predecessor, bool only_own, time_ms now);
+
+  // --- authority ---
+
+  /// The map has changed. `is_own_block`: by this node, which therefore signs for the members that it has silenced.
+  void follow_map(bool is_own_block, time_ms now);
+
+  /// A new advert has arrived, perhaps before the values that were written under it.
+  void doubt(time_ms now);
+
+  /// There is nobody who could know more.
+  void assume_current();
+
+  bool has_joined() const noexcept { return since_ms_ != no_values; } ///< it has got the values of some member
+  bool is_current() const noexcept { return !is_in_doubt_ && since_ms_ <= map_.founded_ms(); }
+
+  /// Whether values are missing that may still arrive within `patience_ms`.
+  bool is_catching_up(time_ms patience_ms, time_ms now) const;
+
+  // --- the exchange ---
+
+  /// Sends a summary, unless the peer is no member or the domain has the old form.
+  void compare(const identity& peer);
+
+  /// Handles a body from a member. Errors: those of decode_value_message and read_entry, `bad_signature`,
+  /// `rate_limited`. The entries before a bad one stay.
+  expected<unit> receive(const identity& from, byte_view body, time_ms now);
+
+  void tick(time_ms now);
+  std::optional<time_ms> next_timer() const;
+
+  /// Appends the rows to write, the messages to send, and the values that have changed.
+  void flush(time_ms now, membership_effects& out);
+
+  short_hash root() const { return table_.hash_of({}); }
+  std::size_t early() const noexcept { return early_; }
+
+private:
+  struct news_item {
+    value_ptr entry;
+    identity from; ///< none: this node has signed it
+  };
+
+  // shared_values.cpp
+  value_list entries_of(std::string_view key) const;
+  std::size_t share_of(const identity& author, time_ms now) const;
+  bool fits_share(const value_entry& entry, time_ms now) const;
+  void sign(value_statement statement, const value_list& replaced, time_ms now);
+  void shrink_replaced(time_ms now);
+  void sign_again(std::string_view key, const value_list& entries, time_ms now);
+  void date_anew(const value_ptr& own, time_ms now);
+  void silence(const std::set<identity>& authors, bool adopts, time_ms now);
+  void end_fading();
+  void check_some(time_ms now);
+  void flush_rows(membership_effects& out);
+
+  // value_traffic.cpp
+  void send_summary(const identity& to, bool is_reply);
+  void on(const identity& from, const values_summary& summary, time_ms now);
+  expected<unit> on(const identity& from, const values_ask& ask, time_ms now);
+  expected<bool> take_entries(const identity& from, const std::vector<byte_view>& wires, bool trusts, time_ms now);
+  void go_on_pulling(time_ms now);
+  void end_pull();
+  void caught_up(time_ms peer_since_ms);
+  void compare_later(const identity& peer);
+  void compare_with_waiting();
+  void add_news(const value_ptr& entry, const identity& from);
+  void send_news(time_ms now);
+
+  identity domain_;
+  key_pair own_;
+  const membership_map& map_;
+  lace_sync& sync_;
+  value_table table_;
+  bool is_started_ = false;
+  value_list restored_;
+  std::map<identity, value_list> dormant_; ///< entries that count again if their author regains its right
+  /// Dormant entries that still show, while the entries that take their place may be on their way.
+  std::map<std::string, value_list, std::less<>> fading_;
+  time_ms fades_at_ = 0, sweeps_at_ = 0, checks_at_ = 0, doubted_ms_ = 0;
+  value_list unchecked_; ///< taken on an introducer's word, until their signatures are verified
+  std::map<std::string, std::optional<bytes>, std::less<>> before_; ///< keys that may have changed since `flush`
+  time_ms since_ms_ = no_values;
+  bool is_in_doubt_ = true;
+  std::pair<time_ms, bool> stored_state_{no_values, false};
+
+  std::optional<value_pull> pull_;
+  std::uint64_t pulls_ = 0;
+  std::size_t early_ = 0;
+  std::set<identity> waiting_peers_;
+  std::vector<news_item> news_;
+  std::size_t news_bytes_ = 0;
+  round_pace rounds_;
+  std::map<identity, std::size_t> served_; ///< bytes in this second
+  time_ms served_second_ = 0;
+  membership_effects out_;
+};
+
+} // namespace hanse::internal

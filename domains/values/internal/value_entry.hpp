@@ -1,0 +1,87 @@
+// One member's newest word on one key: a value, or the mark that it has erased the key. Layout:
+// docs/reference/blocklace.md.
+#pragma once
+
+#include "hanse/crypto/hash.hpp"
+#include "hanse/crypto/keys.hpp"
+#include "hanse/domains/membership/map_op.hpp"
+
+#include <memory>
+
+namespace hanse::internal {
+
+/// A node keeps the entries of so many authors for one key. Larger: a write that others have not seen survives their
+/// erasures more often. Smaller: a key with many authors costs less. All members must use the same number.
+inline constexpr std::size_t value_authors_max = 8;
+
+inline constexpr std::size_t value_entry_size_max = map_value_max + 1024;
+
+/// Entries are dated in microseconds, so that a burst of writes to one key stays close to the clock.
+using value_stamp = std::uint64_t;
+
+constexpr value_stamp stamp_of(time_ms time) {
+  return 1000 * time;
+}
+
+using short_hash = std::array<std::byte, 16>;
+
+short_hash shortened(const digest& hash);
+
+/// The first 64 bits of some bytes, most significant first.
+std::uint64_t leading_number(byte_view data);
+
+/// An entry that the author of another one had seen. A few bytes name its author well enough, because every writer may
+/// replace every entry.
+struct seen_entry {
+  value_stamp stamp = 0;
+  std::uint64_t author = 0;
+  friend auto operator<=>(const seen_entry&, const seen_entry&) = default;
+};
+
+/// What an author signs.
+struct value_statement {
+  std::string_view key;
+  value_stamp stamp = 0;
+  std::vector<seen_entry> seen = {};   ///< the newest of each other author, descending, and all before `stamp`
+  std::optional<byte_view> value = {}; ///< none: the key is erased
+  /// The entry whose value this one repeats for another author. What has replaced that entry replaces this one, too.
+  std::optional<seen_entry> original = {};
+};
+
+/// A statement with its signature. Its views point into `wire`.
+struct value_entry : value_statement {
+  shared_bytes wire;
+  identity author;
+  short_hash id = {}; ///< does not depend on the signature
+
+  seen_entry as_seen() const;
+
+  /// Whether its author had seen that entry. A full list of seen entries stands for all older ones, too.
+  bool has_seen(const seen_entry& other) const;
+  bool replaces(const value_entry& other) const;
+
+  /// The order in which concurrent entries win.
+  bool is_later_than(const value_entry& other) const { return std::pair{stamp, id} > std::pair{other.stamp, other.id}; }
+};
+
+using value_ptr = std::shared_ptr<const value_entry>;
+using value_list = std::vector<value_ptr>;
+
+/// Precondition: the statement is within the limits that `read_entry` checks.
+value_ptr sign_entry(const identity& domain, const key_pair& author, const value_statement& statement);
+
+/// Does not verify the signature. Errors: those of msgpack_reader, `bad_value`.
+expected<value_ptr> read_entry(const identity& domain, byte_view wire);
+
+bool has_good_signature(const identity& domain, const value_entry& entry);
+
+/// Returns what a new entry of `author` has seen if it replaces all of `entries`.
+std::vector<seen_entry> seen_in(const value_list& entries, const identity& author);
+
+/// Whether another one of `entries` replaces `entry`.
+bool is_replaced(const value_entry& entry, const value_list& entries);
+
+/// Returns the latest value that no other entry replaces, or null. So an erasure removes only what it has seen.
+value_ptr winner_of(const value_list& entries);
+
+} // namespace hanse::internal

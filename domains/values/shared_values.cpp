@@ -1,0 +1,287 @@
+// Writes, rights and rows. The messages are in value_traffic.cpp.
+#include "hanse/domains/values/internal/shared_values.hpp"
+
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr time_ms value_day_ms = 86'400'000;
+constexpr time_ms fading_ms = 3'000;       // longer: cancelled values show for longer; shorter: others may flicker
+constexpr time_ms fading_max_ms = 60'000;  // while a pull goes on
+constexpr time_ms checking_pause_ms = 100; // so verifying takes about a fifth of a processor
+constexpr std::size_t checked_at_once = 256;
+constexpr std::size_t rows_at_once = 1024;
+
+value_stamp latest_stamp(const value_list& entries) {
+  value_stamp latest = 0;
+  for (const auto& e : entries) latest = std::max(latest, e->stamp);
+  return latest;
+}
+
+} // namespace
+
+shared_values::shared_values(const identity& domain, key_pair own, const membership_map& map, lace_sync& sync)
+    : domain_(domain), own_(std::move(own)), map_(map), sync_(sync), table_(domain),
+      rounds_(lace_sync_config{}.forward_ms) {
+  table_.on_change = [this](std::string_view key) {
+    if (!before_.contains(key)) before_.emplace(key, value_of(key));
+  };
+}
+
+// --- rows ---
+
+/// The row whose key is just the domain has the state. Blocks have eight bytes more.
+bool shared_values::owns_row(byte_view key) noexcept {
+  return key.size() == identity::size_bytes || key.size() > 2 * identity::size_bytes;
+}
+
+expected<unit> shared_values::restore(byte_view key, byte_view value) {
+  if (key.size() > identity::size_bytes) {
+    HANSE_TRY(auto entry, read_entry(domain_, value));
+    restored_.push_back(std::move(entry));
+    return ok();
+  }
+  msgpack_reader in{value};
+  read_array(in, stored_state_.first, stored_state_.second);
+  HANSE_CHECK(in.finish());
+  since_ms_ = stored_state_.first;
+  return ok();
+}
+
+void shared_values::start(time_ms now) {
+  is_started_ = true;
+  doubted_ms_ = now;
+  sweeps_at_ = now + value_day_ms;
+  if (stored_state_.second) unchecked_ = restored_;
+  for (auto& e : std::exchange(restored_, {})) dormant_[e->author].push_back(std::move(e));
+  follow_map(false, now);
+}
+
+void shared_values::flush_rows(membership_effects& out) {
+  auto writes = table_.take_writes();
+  const std::pair state{since_ms_, !unchecked_.empty()};
+  if (map_.has_entries() && state != stored_state_) {
+    const auto at = state.second ? writes.begin() : writes.end(); // a crash in between must not hide unchecked rows
+    writes.insert(at, {to_bytes(domain_.wire()), encode_array(state.first, state.second)});
+    stored_state_ = state;
+  }
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    if (i % rows_at_once == 0) out.emplace_back(lace_persist{});
+    std::get<lace_persist>(out.back()).writes.push_back(std::move(writes[i]));
+  }
+}
+
+void shared_values::flush(time_ms now, membership_effects& out) {
+  if (!is_started_) return;
+  flush_rows(out);
+  send_news(now);
+  for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
+  for (const auto& [key, before] : std::exchange(before_, {}))
+    if (auto value = value_of(key); value != before) out.emplace_back(value_changed{key, std::move(value)});
+}
+
+// --- values ---
+
+value_list shared_values::entries_of(std::string_view key) const {
+  auto all = table_.find(key);
+  if (const auto more = fading_.find(key); more != fading_.end())
+    all.insert(all.end(), more->second.begin(), more->second.end());
+  return all;
+}
+
+std::optional<bytes> shared_values::value_of(std::string_view key) const {
+  const auto entries = entries_of(key);
+  if (entries.empty()) return map_.value_of(key);
+  const auto winner = winner_of(entries);
+  return winner ? std::optional{to_bytes(*winner->value)} : std::nullopt;
+}
+
+std::size_t shared_values::share_of(const identity& author, time_ms now) const {
+  if (map_.level_of(author) <= level_introducer || map_.may(author, domain_action::expel)) return SIZE_MAX;
+  const auto days = (now - std::min({now, map_.admitted_ms(author)})) / value_day_ms;
+  const auto slack = author == own_.identity() ? 0 : 2; // for the clocks
+  return value_share_bytes + (days + slack) * value_share_growth_bytes;
+}
+
+/// An entry that is no larger than the one that it replaces always fits.
+bool shared_values::fits_share(const value_entry& entry, time_ms now) const {
+  const auto used = table_.bytes_of(entry.author) + charge_of(entry);
+  if (used <= value_share_bytes) return true;
+  const auto earlier = table_.find(entry.key, entry.author);
+  const auto freed = earlier ? charge_of(*earlier) : 0;
+  return charge_of(entry) <= freed || used - freed <= share_of(entry.author, now);
+}
+
+/// Adds an entry of this node that replaces others. It is dated just after them, unless the statement is later.
+void shared_values::sign(value_statement statement, const value_list& replaced, time_ms now) {
+  statement.stamp = std::max(statement.stamp, latest_stamp(replaced) + 1);
+  statement.seen = seen_in(replaced, own_.identity());
+  const auto entry = sign_entry(domain_, own_, statement);
+  table_.add(entry, now);
+  add_news(entry, {});
+}
+
+/// Turns this node's values that others have replaced into marks, which replace nothing new.
+void shared_values::shrink_replaced(time_ms now) {
+  value_list own;
+  table_.for_each([&](const value_list& entries) {
+    for (const auto& e : entries)
+      if (e->author == own_.identity() && e->value && is_replaced(*e, entries)) own.push_back(e);
+  });
+  for (const auto& e : own) sign({e->key}, {e}, now);
+}
+
+expected<unit> shared_values::write(const std::string& key, const std::optional<bytes>& value, time_ms now) {
+  const auto& self = own_.identity();
+  if (!map_.may(self, domain_action::record))
+    return error{errc::permission_denied, "this node's level lacks the permission \"record\""};
+  const auto has_room = [&] {
+    const auto earlier = table_.find(key, self);
+    const auto needed = value_entry_size_max + value_overhead_bytes;
+    const bool shrinks = earlier && earlier->value && (!value || value->size() <= earlier->value->size());
+    return shrinks || table_.bytes_of(self) + needed <= share_of(self, now);
+  };
+  if (!has_room()) shrink_replaced(now);
+  if (!has_room())
+    return error{errc::table_full, "this node's values fill its share of " + std::to_string(share_of(self, now) >> 20) +
+                                       " MiB, which grows by 1 MiB a day; erase some, or store large ones as content"};
+  sign({.key = key, .stamp = stamp_of(now), .value = value}, entries_of(key), now);
+  sync_.changed(now);
+  return ok();
+}
+
+/// Signs what some entries say together. The date stays, so a later write that this node has not seen still wins.
+void shared_values::sign_again(std::string_view key, const value_list& entries, time_ms now) {
+  const auto winner = winner_of(entries);
+  if (!winner) return sign({key}, entries, now);
+  sign({.key = key, .value = winner->value, .original = winner->original.value_or(winner->as_seen())}, entries, now);
+}
+
+void shared_values::take_over(const shared_values& predecessor, bool only_own, time_ms now) {
+  const auto& self = own_.identity();
+  if (only_own && !map_.may(self, domain_action::record)) return;
+  predecessor.table_.for_each([&](const value_list& theirs) {
+    auto all = entries_of(theirs.front()->key);
+    const auto known = all.size();
+    for (const auto& e : theirs) {
+      const bool is_wanted = !only_own || (e->author == self && !is_replaced(*e, theirs));
+      const auto repeats_it = [&e](const value_ptr& here) { return here->original && here->original == e->original; };
+      if (is_wanted && !is_replaced(*e, all) && std::none_of(all.begin(), all.end(), repeats_it)) all.push_back(e);
+    }
+    if (all.size() > known) sign_again(theirs.front()->key, all, now);
+  });
+  if (!only_own)
+    for (const auto& [key, value] : predecessor.map_.registers())
+      if (!predecessor.decides(key) && !decides(key)) sign({.key = key, .value = value}, {}, now);
+  if (news_bytes_ > 0) sync_.changed(now);
+}
+
+/// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry.
+void shared_values::date_anew(const value_ptr& own, time_ms now) {
+  const auto stamp = std::max(stamp_of(now), own->seen.empty() ? 0 : own->seen.front().stamp + 1);
+  if (stamp > stamp_of(now + value_lead_ms)) return;
+  const auto entry = sign_entry(domain_, own_, {own->key, stamp, own->seen, own->value, own->original});
+  table_.remove(own);
+  table_.add(entry, now);
+  add_news(entry, {});
+}
+
+// --- authority ---
+
+void shared_values::silence(const std::set<identity>& authors, bool adopts, time_ms now) {
+  if (adopts) {
+    std::vector<value_list> affected;
+    table_.for_each([&](const value_list& entries) {
+      const auto matters = [&](const value_ptr& e) { return authors.contains(e->author) && !is_replaced(*e, entries); };
+      if (std::any_of(entries.begin(), entries.end(), matters)) affected.push_back(entries);
+    });
+    for (const auto& entries : affected) sign_again(entries.front()->key, entries, now);
+  }
+  if (fading_.empty()) fades_at_ = now + fading_ms;
+  for (const auto& author : authors) {
+    dormant_[author] = table_.take_out(author);
+    if (!adopts)
+      for (const auto& e : dormant_[author]) fading_[std::string{e->key}].push_back(e);
+  }
+}
+
+void shared_values::end_fading() {
+  for (const auto& [key, entries] : fading_) table_.on_change(key);
+  fading_.clear();
+}
+
+void shared_values::follow_map(bool is_own_block, time_ms now) {
+  if (!is_started_) return;
+  const auto& self = own_.identity();
+  const bool has_founded = is_own_block && !has_joined() && map_.member_count() > 0;
+  if (has_founded || (!map_.has_entries() && map_.is_member(self))) since_ms_ = map_.founded_ms();
+  std::set<identity> silenced;
+  for (const auto& [author, size] : table_.authors())
+    if (!map_.accepts_entries_of(author)) silenced.insert(author);
+  if (!silenced.empty()) silence(silenced, is_own_block && map_.accepts_entries_of(self), now);
+  std::erase_if(dormant_, [&](const auto& author) {
+    if (!map_.accepts_entries_of(author.first)) return false;
+    for (const auto& e : author.second) table_.add(e, now, true);
+    return true;
+  });
+  if (!pull_) compare_with_waiting();
+}
+
+void shared_values::doubt(time_ms now) {
+  is_in_doubt_ = true;
+  doubted_ms_ = now;
+  if (pull_) pull_->is_complete = false;
+}
+
+void shared_values::assume_current() {
+  caught_up(map_.founded_ms());
+}
+
+bool shared_values::is_catching_up(time_ms patience_ms, time_ms now) const {
+  const bool is_pulling = pull_ && !pull_->is_stuck(now);
+  return map_.has_entries() && since_ms_ > map_.founded_ms() && (is_pulling || now < doubted_ms_ + patience_ms);
+}
+
+// --- time ---
+
+void shared_values::check_some(time_ms now) {
+  checks_at_ = now + checking_pause_ms;
+  for (std::size_t i = 0; i < checked_at_once && !unchecked_.empty(); ++i) {
+    const auto entry = std::move(unchecked_.back());
+    unchecked_.pop_back();
+    if (has_good_signature(domain_, *entry)) continue;
+    table_.remove(entry);
+    if (const auto asleep = dormant_.find(entry->author); asleep != dormant_.end())
+      if (std::erase(asleep->second, entry) != 0) table_.erase_row(*entry);
+    out_.emplace_back(lace_refused{{}, {errc::bad_signature, "an introducer has passed on a forged value"}});
+  }
+}
+
+void shared_values::tick(time_ms now) {
+  if (pull_ && now >= pull_->asks_again_at()) {
+    if (const auto ask = pull_->ask_again(now))
+      out_.emplace_back(peer_message{pull_->peer, encode(*ask)});
+    else
+      end_pull();
+  }
+  if (!fading_.empty() && now >= fades_at_ + (pull_ ? fading_max_ms : 0)) end_fading();
+  if (!unchecked_.empty() && !pull_ && now >= checks_at_) check_some(now);
+  if (now >= sweeps_at_) {
+    sweeps_at_ = now + value_day_ms;
+    table_.sweep(now);
+  }
+}
+
+std::optional<time_ms> shared_values::next_timer() const {
+  time_ms at = pull_ ? pull_->asks_again_at() : UINT64_MAX;
+  if (!fading_.empty() && !pull_) at = std::min(at, fades_at_);
+  if (!unchecked_.empty() && !pull_) at = std::min(at, checks_at_);
+  if (news_bytes_ > 0) at = std::min(at, rounds_.next());
+  return at == UINT64_MAX ? std::nullopt : std::optional{at};
+}
+
+} // namespace hanse::internal

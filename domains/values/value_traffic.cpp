@@ -1,0 +1,159 @@
+// The messages of shared_values. New entries go to all members at once, or from neighbour to neighbour. A pull finds
+// the rest.
+#include "hanse/domains/values/internal/shared_values.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+constexpr std::size_t unchecked_max = 2'000'000; // beyond that, entries are verified as they arrive
+
+} // namespace
+
+void shared_values::send_summary(const identity& to, bool is_reply) {
+  out_.emplace_back(peer_message{to, encode(values_summary{root(), since_ms_, is_reply, !is_current()})});
+}
+
+void shared_values::compare(const identity& peer) {
+  if (is_started_ && map_.has_entries() && map_.is_member(peer)) send_summary(peer, false);
+}
+
+void shared_values::compare_later(const identity& peer) {
+  if (waiting_peers_.size() < value_peers_waiting_max) waiting_peers_.insert(peer);
+}
+
+void shared_values::compare_with_waiting() {
+  for (const auto& peer : std::exchange(waiting_peers_, {})) compare(peer);
+}
+
+void shared_values::caught_up(time_ms peer_since_ms) {
+  if (peer_since_ms == no_values) return;
+  since_ms_ = std::min(since_ms_, peer_since_ms);
+  is_in_doubt_ = false;
+}
+
+expected<unit> shared_values::receive(const identity& from, byte_view body, time_ms now) {
+  HANSE_TRY(const auto message, decode_value_message(body));
+  if (!map_.has_entries()) return ok(); // the advert is still on its way
+  if (const auto* summary = std::get_if<values_summary>(&message)) {
+    on(from, *summary, now);
+    return ok();
+  }
+  if (const auto* ask = std::get_if<values_ask>(&message)) return on(from, *ask, now);
+  const auto* answer = std::get_if<values_answer>(&message);
+  const bool is_pulled = answer != nullptr && pull_ && pull_->peer == from;
+  // An introducer can set any value anyway. So a large page counts on its word, and is verified afterwards.
+  const bool trusts =
+      is_pulled && map_.level_of(from) <= level_introducer && answer->entries.size() > value_leaf_entries;
+  HANSE_TRY(const auto knows_authors,
+            take_entries(from, answer ? answer->entries : std::get<values_news>(message).entries, trusts, now));
+  if (!knows_authors) compare_later(from); // when the next blocks have come
+  if (is_pulled && pull_->take(*answer, now)) {
+    pull_->is_complete &= knows_authors;
+    go_on_pulling(now);
+  }
+  return ok();
+}
+
+void shared_values::on(const identity& from, const values_summary& summary, time_ms now) {
+  const bool is_equal = summary.root == root();
+  if (is_equal) {
+    early_ = 0;
+    caught_up(summary.since_ms);
+  }
+  if (!summary.is_reply && (!is_equal || summary.wants_reply)) send_summary(from, true);
+  if (is_equal) return;
+  if (pull_ && !pull_->is_stuck(now)) return compare_later(from);
+  constexpr unsigned asks_bits = 20;
+  pull_.emplace(from, summary, ++pulls_ << asks_bits, now);
+  go_on_pulling(now);
+}
+
+expected<unit> shared_values::on(const identity& from, const values_ask& ask, time_ms now) {
+  if (std::exchange(served_second_, now / 1000) != now / 1000) served_.clear();
+  auto& served = served_[from];
+  if (served > value_served_bytes_per_s) return error{errc::rate_limited, "it asks for too many values"};
+  value_list early;
+  auto body = encode(answer_ask(table_, ask, early));
+  served += std::max(body.size(), ask.page_bytes);
+  out_.emplace_back(peer_message{from, std::move(body)});
+  for (const auto& e : early)
+    if (e->author == own_.identity() && is_early(*e, now) && table_.contains(e)) date_anew(e, now);
+  return ok();
+}
+
+/// Returns false if an entry is of an author that the map does not know.
+expected<bool> shared_values::take_entries(const identity& from, const std::vector<byte_view>& wires, bool trusts,
+                                           time_ms now) {
+  bool knows_authors = true;
+  for (const auto wire : wires) {
+    HANSE_TRY(const auto entry, read_entry(domain_, wire));
+    const auto& author = entry->author;
+    if (!table_.authors().contains(author) && !map_.accepts_entries_of(author)) {
+      knows_authors &= map_.is_member(author) || map_.was_member(author);
+      continue;
+    }
+    if (is_early(*entry, now) || !table_.would_keep(entry, now) || !fits_share(*entry, now)) continue;
+    if (trusts && unchecked_.size() < unchecked_max)
+      unchecked_.push_back(entry);
+    else if (!has_good_signature(domain_, *entry))
+      return error{errc::bad_signature, "an entry of a value"};
+    table_.add(entry, now);
+    sync_.changed(now);
+    if (!sync_.overlay().neighbours.empty()) add_news(entry, from);
+  }
+  return knows_authors;
+}
+
+void shared_values::go_on_pulling(time_ms now) {
+  if (const auto ask = pull_->next_ask(table_, now)) {
+    out_.emplace_back(peer_message{pull_->peer, encode(*ask)});
+    return;
+  }
+  const auto peer = pull_->peer;
+  const bool is_complete = pull_->is_complete;
+  early_ = pull_->early;
+  if (is_complete) caught_up(pull_->since_ms);
+  waiting_peers_.erase(peer); // or two members that differ for good would never pause
+  end_pull();
+  if (!is_complete) {
+    compare_later(peer);
+    sync_.changed(now);
+  }
+}
+
+/// Asks only one of the waiting peers, so that the list gets shorter.
+void shared_values::end_pull() {
+  pull_.reset();
+  if (!waiting_peers_.empty()) compare(waiting_peers_.extract(waiting_peers_.begin()).value());
+}
+
+void shared_values::add_news(const value_ptr& entry, const identity& from) {
+  news_bytes_ += entry->wire.size();
+  if (news_bytes_ <= value_news_bytes_max) news_.push_back({entry, from});
+}
+
+void shared_values::send_news(time_ms now) {
+  const auto& neighbours = sync_.overlay().neighbours;
+  const auto is_own = [](const news_item& item) { return !item.from; };
+  if (news_bytes_ == 0 || (now < rounds_.next() && std::none_of(news_.begin(), news_.end(), is_own))) return;
+  if (!neighbours.empty()) rounds_.note_round(now);
+  const bool is_too_much = std::exchange(news_bytes_, 0) > value_news_bytes_max;
+  auto items = std::exchange(news_, {});
+  std::erase_if(items, [this](const news_item& item) { return !table_.contains(item.entry); });
+  for (const auto& to : sync_.near_peers()) {
+    const bool is_neighbour = std::binary_search(neighbours.begin(), neighbours.end(), to);
+    values_news news;
+    for (const auto& item : items)
+      if (is_own(item) || (is_neighbour && item.from != to && item.entry->author != to))
+        news.entries.push_back(item.entry->wire.view());
+    if (is_too_much)
+      compare(to);
+    else if (!news.entries.empty() && map_.is_member(to))
+      out_.emplace_back(peer_message{to, encode(news)});
+  }
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,12 @@
+# Generated years of a domain, in the simulator.
+add_executable(years club.cpp main.cpp)
+target_include_directories(years PRIVATE ${PROJECT_SOURCE_DIR}/test)
+target_link_libraries(years PRIVATE hanse::test hanse_build_options)
+hanse_compile_quickly(years)
+add_test(NAME sim_years COMMAND years 40 1)
+set_tests_properties(sim_years PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
+if(HANSE_NEW_SEEDS) # a tenth as many as the simulator's scenarios, because each takes longer
+  math(EXPR new_seeds "(${HANSE_NEW_SEEDS} + 9) / 10")
+  add_test(NAME sim_years_new_seeds COMMAND years ${new_seeds} ${HANSE_FIRST_SEED})
+  set_tests_properties(sim_years_new_seeds PROPERTIES LABELS sim TIMEOUT 1800 COST 30)
+endif()

@@ -1,0 +1,96 @@
+// The simulated nodes of one domain, what its users and its owner can do, and the books that they keep meanwhile.
+#pragma once
+
+#include <hanse/hanse.hpp>
+#include <hanse/test/world.hpp>
+
+#include <deque>
+#include <map>
+
+namespace years {
+
+using hanse::time_ms;
+using values = std::map<std::string, std::string>;
+
+inline constexpr time_ms day_ms = 86'400'000;
+inline constexpr std::size_t quota_bytes = std::size_t{1} << 20;
+
+enum class standing : std::uint8_t { member, departed, expelled };
+
+struct person {
+  std::string name;
+  hanse::identity id;
+  hanse::member_level level = hanse::level_default;
+  standing is = standing::member;
+};
+using people = std::vector<person*>;
+
+struct file {
+  hanse::eris_capability capability;
+  hanse::bytes content;
+  const person* owner = nullptr;
+};
+
+class club {
+public:
+  club(hanse::test::world& world, std::size_t members, bool asks_for_old_form);
+
+  template <class T>
+  T done(hanse::expected<T> result, const std::string& promise) {
+    if (!result) w.note(to_string(result.error()));
+    w.expect(result.has_value(), promise);
+    return *std::move(result);
+  }
+
+  hanse::node_parts at(const person& p) { return done(w[p.name].parts(), "a node runs"); }
+  const hanse::identity& domain() const { return config.domain; }
+  people members();
+  bool may_write(const person& p) const { return config.permissions.allows(hanse::domain_action::record, p.level); }
+
+  // --- nodes ---
+
+  person& start_stranger();
+  person& add_member();
+  void join(const person& p);
+  void restart(const person& p);
+  void expel(person& p); ///< by the introducer
+
+  // --- the owner ---
+
+  void publish(const person& where); ///< the next version of `config`
+  void checkpoint(const person& maker);
+  void upgrade();
+  void change_owner();
+
+  // --- users ---
+
+  /// Returns the error of a refused write.
+  hanse::error write(const person& p, const hanse::value_change& change, values& books);
+  file put(const person& p, std::size_t size, std::uint32_t replicas);
+  bool has_block(const person& p, const hanse::digest& name);
+
+  // --- checks ---
+
+  values values_at(const person& p);
+  void await(const std::string& promise, const std::function<bool()>& holds);
+  void await_values(const people& group, const values& books, const std::string& promise);
+  void await_agreement(); ///< on members, levels and values
+  std::size_t stored_bytes(const person& p);
+
+  hanse::test::world& w;
+  hanse::domain_config config;
+  bool has_old_form; ///< by the owner's wish
+  person* introducer = nullptr;
+  values book;
+  std::vector<file> files;
+  std::deque<person> everybody;
+
+private:
+  const hanse::key_pair& owner() { return w.key("owner " + std::to_string(owners_)); }
+  bool knows_members(const person& p);
+
+  std::size_t owners_ = 0;
+  std::string ticket_;
+};
+
+} // namespace years
