@@ -13,6 +13,7 @@
 #include "hanse/actors/engine/internal/type_names.hpp"
 #include "hanse/actors/engine/plugin_loader.hpp"
 #include "hanse/actors/engine/proxies.hpp"
+#include "hanse/actors/lan/internal/lan_beacon.hpp"
 #include "hanse/actors/parts/internal/part_owner.hpp"
 #include "hanse/actors/router/router_shell.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
@@ -165,6 +166,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
   HANSE_CHECK(internal::add_relay_tickets(options, tuning));
+  if (!options.lan.empty() && options.listen.empty()) options.listen = internal::lan_listeners();
   HANSE_TRY(auto transports,
             internal::node_transports::make(internal::builtin_transports_for(options, tuning), options, tuning));
   HANSE_CHECK(internal::open_data_dir(options, tuning));
@@ -219,7 +221,8 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   const auto is_local = [&transports](const std::string& address) { return !transports.is_public(address); };
   std::erase_if(reached_at, is_local);
   core->data_dir = options.data_dir;
-  core->allow_private = options.allow_private.value_or(are_private(reached_at, transports.known));
+  core->allow_private =
+      options.allow_private.value_or(!options.lan.empty() || are_private(reached_at, transports.known));
   pool.addresses.private_ranges = core->allow_private;
   t.link = std::move(tuning.link);
   t.link.self = self;
@@ -256,16 +259,16 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   advert.protocols.insert(advert.protocols.end(), options.speaks.begin(), options.speaks.end());
   if (tuning.share_adverts && advert.protocols.size() < protocol_count_max)
     advert.protocols.push_back(lookup_protocol());
+  std::vector<std::string> listening;
   for (auto& address : options.listen) {
-    if (options.advertise.empty()) {
-      auto parsed = parse_transport_address(address, transports.known);
-      if (parsed && parsed->form == address_form::host_port && classify(*parsed) == address_range::unusable)
-        return error{errc::bad_config, address +
-                                           " listens on all addresses, which nobody can dial; say in \"advertise\" "
-                                           "which address others use"};
-    }
-    HANSE_TRY(auto actual, transports.listen(*core, address));
-    advert.addresses.push_back({std::move(actual), 1});
+    const auto parsed = parse_transport_address(address, transports.known);
+    const bool is_all =
+        parsed && parsed->form == address_form::host_port && classify(*parsed) == address_range::unusable;
+    if (is_all && options.advertise.empty() && options.lan.empty())
+      return error{errc::bad_config, address + " listens on all addresses, which nobody can dial; say in \"advertise\" "
+                                               "which address others use"};
+    HANSE_TRY(listening.emplace_back(), transports.listen(*core, address));
+    if (!is_all) advert.addresses.push_back({listening.back(), 1});
   }
   if (!options.advertise.empty()) {
     advert.addresses.clear();
@@ -286,6 +289,9 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
     if (p.pinned) compat::anon_send(core->router, keep_link_atom_v, p.id, std::string{});
   compat::anon_send(core->router, start_notices(self, std::move(known)));
   HANSE_CHECK(result->parts_->start(*result));
+  if (!options.lan.empty() && !core->services->is_simulated()) {
+    HANSE_TRY(result->beacon_, internal::start_lan_beacon(core, options.lan, listening));
+  }
   (void)unless_started.release();
   return result;
 }
@@ -297,6 +303,7 @@ node::~node() {
 
 void node::stop() {
   if (std::exchange(stopped_, true)) return;
+  beacon_.reset();
   parts_->stop_topics();
   internal::end(*core_, caf::actor_cast<caf::strong_actor_ptr>(core_->router));
   core_->end_owned(); // also those that the router does not know of

@@ -486,6 +486,7 @@ private:
   std::shared_ptr<node_core> core_;
   std::shared_ptr<internal::part_owner> parts_;
   bool stopped_ = false;
+  std::shared_ptr<void> beacon_;
 };
 
 template <class Interface, class State, class... Args>

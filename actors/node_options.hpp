@@ -95,6 +95,9 @@ struct node_options {
   /// Whether the reliable messages of this node's engines keep their order behind those that other nodes have named.
   /// Turn it off among replicas that may lie, because a named message that never comes holds up the later ones.
   bool order_through_others = true;
+  /// Lets the nodes of a local network find each other: "auto" for all interfaces, or the IPv4 address of one, each
+  /// with or without ":PORT". Without `listen`, the node then listens at all its addresses. Empty: off.
+  std::string lan = {};
 
   /// Returns the addresses in `listen` that have this scheme, such as "spool".
   std::vector<std::string> listen_at(std::string_view scheme) const {

@@ -40,7 +40,7 @@ void run(std::size_t writes, std::size_t keys, const fs::path& directory) {
   caf::actor_system_config config;
   caf::actor_system system{config};
   const auto start = [&](const std::string& name) {
-    return must(hanse::node::start(system, {.listen = {"tls://127.0.0.1:0"}, .data_dir = directory / name}));
+    return must(hanse::node::start(system, {.data_dir = directory / name, .listen = {"tls://127.0.0.1:0"}}));
   };
   const auto founder = start("founder");
   const auto lab = must(founder->create_domain("lab"));

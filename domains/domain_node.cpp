@@ -178,6 +178,9 @@ void domain_node::activate(entry& e, time_ms now, domain_effects& out) {
   reach_introducers(e, out);
   for (const auto& n : links_)
     if (may_hear_of(e, n)) e.membership->peer_up(n, now, effects);
+  for (auto& [n, domains] : spoken_of_)
+    if (domains.erase(e.domain) != 0 && e.lattice() != nullptr && introduces(config, self_))
+      effects.emplace_back(lace_sync::ask_for_own_block(n)); // this node may have lost its disk
   take(e, std::move(effects), now, out);
   // until then, only searches that reach a node with the advert find the domain
   e.announces_at = now + random_.below(4 * config_.announce_min_ms);
@@ -228,6 +231,8 @@ expected<unit> domain_node::ask_in(entry& e, bool leaving, time_ms now, domain_e
 
 expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects& out) {
   const auto domain = wanted.advert.value.domain;
+  if (const auto* known = adverts_.find(domain); known && known->value.version > wanted.advert.value.version)
+    wanted.advert = *known;
   const auto& config = wanted.advert.value;
   HANSE_CHECK(make_membership(domain, stack_of(config, wanted.instance), true));
   if (config.auth == auth_mechanism::psk && wanted.keys.empty())
@@ -239,8 +244,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
     return error{errc::already_exists, "this node is " + std::string{to_string(e->role)} + " already"};
   const auto put =
       adverts_.put(std::move(wanted.advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
-  if (!put && put.code() != errc::already_exists && !(put.code() == errc::stale && e->role == domain_role::member))
-    return put;
+  if (!put && put.code() != errc::already_exists) return put;
   e->keys = std::move(wanted.keys);
   e->key_file = std::move(wanted.key_file);
   if (e->role == domain_role::member) {
@@ -284,7 +288,19 @@ void domain_node::lose_membership(entry& e, time_ms now, domain_effects& out) {
 }
 
 /// Another member spoke to this node, so it knows that this node is one.
+/// An introducer of which no block is here may know no member. If that holds for all, members must ask to be let in.
+bool domain_node::has_only_new_introducers(const entry& e) const {
+  const auto* lattice = e.lattice();
+  if (lattice == nullptr || !lattice->is_member(self_)) return false;
+  const auto all = introducers_of(adverts_.find(e.domain)->value);
+  const auto has_written = [lattice](const introducer& i) {
+    return lattice->lace().graph().find_creator(i.node).has_value();
+  };
+  return !all.empty() && std::none_of(all.begin(), all.end(), has_written);
+}
+
 void domain_node::heard(entry& e, time_ms now) const {
+  if (e.asks_again_ms != 0 && has_only_new_introducers(e)) return;
   e.asks_again_ms = (e.overlay ? 4 : 1) * config_.silence_ms; // neighbours in an idle overlay speak rarely
   e.asks_again_at = now + e.asks_again_ms;
 }
@@ -415,6 +431,28 @@ expected<unit> domain_node::checkpoint(const identity& domain, const checkpoint_
   auto* e = find_active(domain);
   if (!e) return error{errc::not_found, "this node is not in that domain"};
   return e->membership->checkpoint(request, signature, now, taking<membership_effects>{*this, now, out, e});
+}
+
+expected<domain_lattice*> domain_node::find_lattice(const identity& domain) const {
+  HANSE_TRY(const auto* e, find_writable(domain));
+  if (auto* lattice = e->lattice()) return lattice;
+  return error{errc::unsupported_protocol, "the domain's membership protocol cannot be carried by files"};
+}
+
+expected<bytes> domain_node::holdings(const identity& domain) const {
+  HANSE_TRY(const auto* lattice, find_lattice(domain));
+  return lattice->holdings();
+}
+
+expected<std::vector<bytes>> domain_node::news_for(const identity& domain, byte_view theirs) const {
+  HANSE_TRY(const auto* lattice, find_lattice(domain));
+  return lattice->news_for(theirs);
+}
+
+expected<news_count> domain_node::take_news(const identity& domain, const identity& author, byte_view item, time_ms now,
+                                            domain_effects& out) {
+  HANSE_TRY(auto* lattice, find_lattice(domain));
+  return lattice->take_news(author, item, now, taking<membership_effects>{*this, now, out, find_entry(domain)});
 }
 
 void domain_node::take_archives(bool can) {

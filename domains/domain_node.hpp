@@ -66,9 +66,9 @@ public:
   /// Enters a domain. This node founds an instance if the advert names it as an introducer; otherwise it joins. It is
   /// in the domain when this returns, or after a later `domain_role_changed`. A node that is already a member takes the
   /// new keys, and the advert if it is newer.
-  /// Errors: `unsupported_protocol`, `unsupported_version`, `bad_config` (the protocol stack), `stale` (an older
-  /// advert), `bad_proof` (no pre-shared key), `not_found` (no introducer to ask), `already_exists` (joining or leaving
-  /// is under way), `table_full`.
+  /// Errors: `unsupported_protocol`, `unsupported_version`, `bad_config` (the protocol stack), `bad_proof` (no
+  /// pre-shared key), `not_found` (no introducer to ask), `already_exists` (joining or leaving is under way),
+  /// `table_full`.
   expected<unit> enter(enrolment e, time_ms now, domain_effects& out);
 
   /// Errors: `not_found` (not in that domain).
@@ -95,6 +95,12 @@ public:
   /// Errors: `not_found`, `stale` (propose again), `permission_denied` (not signed by the owner), `in_doubt`.
   expected<unit> checkpoint(const identity& domain, const checkpoint_request& request,
                             const message_signature& signature, time_ms now, domain_effects& out);
+
+  /// As those of domain_lattice. Errors: also `not_found` and `in_doubt` (this node is not in the domain, or not yet).
+  expected<bytes> holdings(const identity& domain) const;
+  expected<std::vector<bytes>> news_for(const identity& domain, byte_view theirs) const;
+  expected<news_count> take_news(const identity& domain, const identity& author, byte_view item, time_ms now,
+                                 domain_effects& out);
 
   /// Whether the host can fetch the content that `domain_archive` asks for.
   void take_archives(bool can);
@@ -142,6 +148,8 @@ public:
   std::vector<domain_member> members(const identity& domain) const;
   const signed_domain_advert* advert(const identity& domain) const noexcept { return adverts_.find(domain); }
   const membership_protocol* membership(const identity& domain) const noexcept; ///< null if this node is not in it
+  /// The latest successor that has inherited from a domain and that this node is in, or else the domain itself.
+  identity present_of(const identity& domain) const;
   /// Whether this node is on its way into the domain: it waits for an introducer, or for the domain's state.
   bool is_entering(const identity& domain) const;
   std::string key_file(const identity& domain) const;
@@ -164,6 +172,7 @@ private:
   entry* find_entry(const identity& domain) const;
   entry* find_active(const identity& domain) const;
   expected<entry*> find_writable(const identity& domain) const;
+  expected<domain_lattice*> find_lattice(const identity& domain) const;
   expected<entry*> make_entry(const identity& domain);
   expected<std::unique_ptr<membership_protocol>> make_membership(const identity& domain, const protocol_stack& stack,
                                                                  bool is_new);
@@ -179,6 +188,7 @@ private:
   void view(const entry& e, domain_effects& out) const;
   void depart(entry& e, error why, domain_effects& out);
   void lose_membership(entry& e, time_ms now, domain_effects& out);
+  bool has_only_new_introducers(const entry& e) const;
   void heard(entry& e, time_ms now) const;
   void end_silence(entry& e, time_ms now, domain_effects& out);
   void remove_silent(entry& e, time_ms now, domain_effects& out);
@@ -224,7 +234,8 @@ private:
   entries entries_;
   std::map<identity, search> searches_;
   std::set<identity> links_;
-  std::map<identity, bytes> node_adverts_; ///< of nodes with a link
+  std::map<identity, std::set<identity>> spoken_of_; ///< by link: domains that this node was not in at that time
+  std::map<identity, bytes> node_adverts_;           ///< of nodes with a link
   std::map<identity, time_ms> seen_;
   bool started_ = false;
   bool takes_archives_ = false;

@@ -44,7 +44,10 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
   }
   HANSE_TRY(const auto decoded, decode_lattice_body(body));
   auto* e = find_active(decoded.domain);
-  if (!e) return error{errc::not_found, "this node is not in that domain"};
+  if (!e) {
+    if (links_.contains(from) && spoken_of_[from].size() < config_.domains_max) spoken_of_[from].insert(decoded.domain);
+    return error{errc::not_found, "this node is not in that domain"};
+  }
   e->silent_since.erase(from);
   auto result = e->membership->receive(from, decoded.body, now, taking<membership_effects>{*this, now, out, e});
   // Former members get answers, too. This node is one if it came back before its introducer knew that it had left.
@@ -67,6 +70,7 @@ void domain_node::link_up(const identity& node, time_ms now, domain_effects& out
 
 void domain_node::link_down(const identity& node, time_ms now) {
   links_.erase(node);
+  spoken_of_.erase(node);
   node_adverts_.erase(node);
   if (seen_.contains(node)) seen_[node] = now;
   for (auto& [domain, e] : entries_)
@@ -207,6 +211,7 @@ void domain_node::new_advert(const identity& domain, time_ms now, domain_effects
   reach_introducers(*e, out);
   e->announces_at = now + random_.below(4 * config_.announce_min_ms);
   e->announces_ms = 0;
+  if (has_only_new_introducers(*e)) e->asks_again_at = now + 1 + random_.below(config_.announce_min_ms);
   e->removes_at = now;
   serve(*e);
   configure(*e, now, out);

@@ -64,6 +64,11 @@ const domain_node::entry* domain_node::heir_of(const identity& domain) const {
   return latest;
 }
 
+identity domain_node::present_of(const identity& domain) const {
+  const auto* heir = heir_of(domain);
+  return heir != nullptr ? heir->domain : domain;
+}
+
 void domain_node::inherit(entry& e, time_ms now, domain_effects& out) {
   auto* lattice = e.lattice();
   if (lattice == nullptr || !lattice->map().has_entries() || !e.is_complete || !lattice->may_write()) return;

@@ -168,6 +168,8 @@ using router_actor = caf::typed_actor<
     caf::result<void>(link_down_atom, uint64_t, error),       // a link has ended, or could not be opened
     caf::result<void>(keep_link_atom, identity, std::string), // keep a link to that node; its address, or empty
     caf::result<void>(dial_atom, identity, std::string),      // the same for a program: router::keep_link_for_program
+    caf::result<void>(learn_atom, identity, std::string),     // router::hear_nearby
+    caf::result<void>(link_down_atom, std::string),           // this machine has lost that IP address
     caf::result<caf::strong_actor_ptr>(get_link_atom, identity), // the link_actor for that node or engine
 
     // engines and services of this node
@@ -246,6 +248,11 @@ using domain_actor = caf::typed_actor<
     // domain, one roster; the sender is a topic_actor, and gets check_domains_atom when an overlay changes
     caf::result<void>(set_roster_atom, identity, std::vector<bytes>),
     caf::result<void>(ask_to_dial_atom, identity), // a distant member, which this node fails to dial
+    // files with news: the holdings of a domain; what a node with other holdings lacks; takes items of a writer, and
+    // returns the two numbers of news_count when they are durable
+    caf::result<std::vector<bytes>>(load_atom, identity),
+    caf::result<std::vector<bytes>>(load_atom, identity, std::vector<bytes>),
+    caf::result<std::vector<bytes>>(learn_atom, identity, identity, std::vector<bytes>),
     caf::result<void>(use_blocks_atom,
                       caf::strong_actor_ptr),         // a block_actor, which stores the archives
     caf::result<void>(fetch_archive_atom, identity)>; // fetch the archive that is needed in that domain
@@ -254,26 +261,31 @@ using domain_actor = caf::typed_actor<
 using topic_listener_actor = caf::typed_actor<caf::result<void>(std::vector<topic_delivery>)>;
 
 /// The topics of a node: a service for their protocol, the claimant of every known topic, and requests (topics.hpp).
-using topic_actor =
-    caf::typed_actor<caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
-                     caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
-                     caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
-                     caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
-                     caf::result<void>(remove_atom, identity),           // that topic, at all members
-                     caf::result<void>(publish_atom, topic_publication), //
-                     caf::result<uint64_t>(add_subscriber_atom, subscribe_request),
-                     caf::result<void>(remove_subscriber_atom, uint64_t),
-                     caf::result<topic_fetch>(fetch_events_atom, uint64_t, uint32_t,
-                                              uint32_t),                 // subscription, events at most, ms to wait
-                     caf::result<void>(keep_topic_atom, identity, bool), //
-                     caf::result<void>(keep_topic_atom, identity, uint64_t, uint64_t), // as topic_retention
-                     caf::result<std::vector<topic_report>>(list_atom),                //
-                     caf::result<std::vector<topic_report>>(list_atom, identity),      // that topic, if it is known
-                     caf::result<uint64_t>(count_members_atom, identity),   // how many members of that domain it knows
-                     caf::result<void>(check_domains_atom),                 //
-                     caf::result<void>(report_trees_atom),                  //
-                     caf::result<void>(wait_over_atom, uint64_t, uint64_t), // a fetch has waited long enough
-                     caf::result<void>(flush_atom)>;
+using topic_actor = caf::typed_actor<
+    caf::result<void>(std::vector<inbound>), caf::result<void>(link_up_atom, identity),
+    caf::result<void>(link_down_atom, identity), caf::result<void>(stop_atom), //
+    caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
+    caf::result<void>(learn_atom, std::vector<bytes>),                         // signed topic adverts
+    caf::result<void>(remove_atom, identity),                                  // that topic, at all members
+    caf::result<void>(publish_atom, topic_publication),                        //
+    caf::result<uint64_t>(add_subscriber_atom, subscribe_request), caf::result<void>(remove_subscriber_atom, uint64_t),
+    caf::result<topic_fetch>(fetch_events_atom, uint64_t, uint32_t,
+                             uint32_t),                               // subscription, events at most, ms to wait
+    caf::result<void>(keep_topic_atom, identity, bool),               //
+    caf::result<void>(keep_topic_atom, identity, uint64_t, uint64_t), // as topic_retention
+    caf::result<std::vector<topic_report>>(list_atom),                //
+    caf::result<std::vector<topic_report>>(list_atom, identity),      // that topic, if it is known
+    caf::result<uint64_t>(count_members_atom, identity),              // how many members of that domain it knows
+    // files with news: the statements about a domain's topics, and takes those of a writer
+    caf::result<std::vector<bytes>>(load_atom, identity), caf::result<void>(learn_atom, identity, std::vector<bytes>),
+    // the events of a topic after a cursor, and then the next cursor; "": only the cursor at the end
+    caf::result<std::vector<bytes>>(load_atom, identity, std::string),
+    // topic, writer, such events; answers like the domain_actor
+    caf::result<std::vector<bytes>>(learn_atom, identity, identity, std::vector<bytes>),
+    caf::result<void>(check_domains_atom),                 //
+    caf::result<void>(report_trees_atom),                  //
+    caf::result<void>(wait_over_atom, uint64_t, uint64_t), // a fetch has waited long enough
+    caf::result<void>(flush_atom)>;
 
 /// The blocks of a node: a service for the storage protocols, and requests of operators and engines (blocks.hpp). A
 /// token identifies an operation, which ends with the actor that started it.
@@ -283,6 +295,7 @@ using block_actor = caf::typed_actor<
     caf::result<void>(domain_change), caf::result<void>(domain_role_changed),  //
     caf::result<content_kept>(put_atom, put_request, std::vector<bytes>),      // whole content, durable when answered
     caf::result<std::vector<bytes>>(load_atom, get_request),                   // whole content
+    caf::result<std::vector<bytes>>(load_atom, digest),                        // one block, if it is here
     caf::result<void>(put_atom, block_batch),                                  // durable after the next flush
     caf::result<void>(flush_atom),                                      // everything before it is durable when answered
     caf::result<uint64_t>(put_atom, identity, uint64_t),                // begins a put with that lease: returns a token

@@ -38,7 +38,12 @@ block_actor::behavior_type block_shell::make_behavior() {
       [this](link_up_atom, const identity& peer) {
         for (auto& [domain, e] : entries_)
           if (e.machine) e.machine->peer_up(peer);
-        ask_holders_for_removals([&peer](const identity& member) { return member == peer; });
+        const auto ask = [this, peer] {
+          ask_holders_for_removals([&peer](const identity& member) { return member == peer; });
+        };
+        ask();
+        constexpr std::chrono::seconds starting_time{3}; // a node links before it has loaded its domains
+        self_->run_delayed(starting_time, ask);
       },
       [this](link_down_atom, const identity& peer) {
         for (auto& [domain, e] : entries_) {
@@ -58,6 +63,12 @@ block_actor::behavior_type block_shell::make_behavior() {
         return put_whole(std::move(wish), std::move(content.front()));
       },
       [this](load_atom, get_request& wish) { return get_whole(std::move(wish)); },
+      [this](load_atom, const digest& name) -> caf::result<std::vector<bytes>> {
+        if (failed_) return to_caf(*failed_);
+        auto block = checked(store().get(name));
+        if (!block) return to_caf(block.error());
+        return *block ? std::vector<bytes>{std::move(**block)} : std::vector<bytes>{};
+      },
       [this](put_atom, const block_batch& b) { return put(b); },
       [this](put_atom, const identity& domain, std::uint64_t until) { return answer_of(begin_put(domain, until)); },
       [this](flush_atom, std::uint64_t token, const digest& root) { return answer_of(finish_put(token, root)); },

@@ -2,12 +2,14 @@
 // nodes at once from which address the other one's link comes. Each then connects there from the port of its own link
 // to the relay, for which its NAT has a mapping already.
 //
-// A peer never names the address that a node connects to. The relay does, and a node follows only a relay of its own,
-// or one that it has asked itself.
+// The relay names the address that a node connects to, and a node follows only a relay of its own, or one that it has
+// asked itself. Two nodes behind one NAT cannot meet at its public address, as most routers do not turn packets back.
+// So at every other attempt, they tell each other their own addresses, which count only within a node's own network.
 #include "hanse/actors/carriers/internal/builtin_transports.hpp"
 
 #include "hanse/actors/carriers/internal/stream_arrivals.hpp"
-#include "hanse/actors/transport/internal/socket_gauge.hpp"
+#include "hanse/actors/lan/internal/interfaces_of_machine.hpp"
+#include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 #include "hanse/transport/carriers/builtin_traits.hpp"
 
@@ -28,11 +30,12 @@ struct punch_message {
     invite, ///< from the relay to the other node, which consents or refuses
     dial,   ///< from the relay to the dialling node
     accept, ///< from the relay to the other node
+    offer,  ///< from the other node to the relay, before it consents to an invitation with an address
   };
 
   punch_message::kind what = kind::ask;
   identity other;      ///< the node that neither sends nor receives this message
-  ip_endpoint at = {}; ///< dial and accept: where the relay sees `other`
+  ip_endpoint at = {}; ///< dial and accept: where `other` is; otherwise the sender's own address, or none
 
   bytes encoded() const { return encode_array(1U, what, other, at.host, at.port); }
 
@@ -40,7 +43,7 @@ struct punch_message {
     punch_message m;
     msgpack_reader in{body};
     read_head(in, 5, 1);
-    read_values(in, field(m.what, kind::accept), m.other, field(m.at.host, punch_host_max), m.at.port);
+    read_values(in, field(m.what, kind::offer), m.other, field(m.at.host, punch_host_max), m.at.port);
     HANSE_CHECK(in.finish());
     return m;
   }
@@ -70,12 +73,13 @@ public:
 
   expected<unit> on_node_message(const inbound& in) override {
     HANSE_TRY(const auto m, punch_message::decode(in.message.body.view()));
-    if (m.what == kind::ask) return introduce(in, m.other);
+    if (m.what == kind::ask) return introduce(in, m);
+    if (m.what == kind::offer) return take_offer(in.peer, m);
     if (m.what == kind::dial) return take_dial(in.peer, m);
     if (std::ranges::count(own_relays_, in.peer) == 0)
       return error{errc::permission_denied, "this node punches holes only through its own relays"};
     if (*running_ >= punches_max) return error{errc::queue_full, "this node punches too many holes at the moment"};
-    return m.what == kind::invite ? consent(in, m.other) : take_accept(in.peer, m);
+    return m.what == kind::invite ? consent(in, m) : take_accept(in.peer, m);
   }
 
   void stop_listening() override { *has_stopped_ = true; }
@@ -91,9 +95,14 @@ private:
     return gauge->ends();
   }
 
+  static bool is_next_door(const ip_endpoint& at) {
+    const auto range = classify_ip(at.host);
+    return range && *range == address_range::private_use && is_in_own_network(at.host, machine_addresses());
+  }
+
   /// The relay's address counts as advertised.
   expected<tcp_ends> ends_towards(const identity& relay, const ip_endpoint& remote) const {
-    HANSE_CHECK(check_resolved(remote.host, host().core().allow_private));
+    HANSE_CHECK(check_resolved(remote.host, host().core().allow_private || is_next_door(remote)));
     HANSE_TRY(const auto link, ends_of_link(relay));
     return tcp_ends{link.local, remote};
   }
@@ -101,11 +110,16 @@ private:
   // --- the dialling node ---
 
   void ask_relay(const identity& relay, const identity& node, const std::shared_ptr<ends_promise>& promise) {
-    if (const auto link = ends_of_link(relay); !link) return promise->set_value(link.error());
+    const auto link = ends_of_link(relay);
+    if (!link) return promise->set_value(link.error());
+    if (tried_next_door_.size() >= punches_max * punches_max) tried_next_door_.clear();
+    const bool tells_address = tried_next_door_.erase(node) == 0 && is_next_door(link->local);
+    if (tells_address) tried_next_door_.insert(node);
     if (!asked_.emplace(std::pair{relay, node}, promise).second)
       return promise->set_value(error{errc::unreachable, "an earlier attempt has not ended yet"});
     host().ask(
-        relay, punch_message{kind::ask, node}.encoded(), 2 * punch_ask_ms, [this, relay, node](const error& why) {
+        relay, punch_message{kind::ask, node, tells_address ? link->local : ip_endpoint{}}.encoded(), 2 * punch_ask_ms,
+        [this, relay, node](const error& why) {
           if (const auto open = asked_.extract({relay, node}))
             open.mapped()->set_value(error{errc::unreachable, "the relay arranges no direct link: " + to_string(why)});
         });
@@ -121,29 +135,43 @@ private:
   // --- the relay ---
 
   /// The dialling node learns the other's address only if that node consents.
-  expected<unit> introduce(const inbound& in, const identity& other) {
+  expected<unit> introduce(const inbound& in, const punch_message& m) {
     if (!forwards_) return error{errc::permission_denied, "this node relays nothing"};
     HANSE_TRY(const auto here, ends_of_link(in.peer));
-    HANSE_TRY(const auto there, ends_of_link(other));
+    HANSE_TRY(const auto there, ends_of_link(m.other));
     if (introductions_.take(in.peer, host().now()) != 0) return errc::rate_limited;
     auto request = in.message;
     request.body = {};
-    host().ask(other, punch_message{kind::invite, in.peer}.encoded(), punch_ask_ms,
-               [this, request, other, from = here.remote, to = there.remote](const error& why) {
-                 if (why == errc::none) {
-                   host().tell(other, punch_message{kind::accept, request.source, from}.encoded());
-                   host().tell(request.source, punch_message{kind::dial, other, to}.encoded());
-                 }
-                 host().respond(request, why);
-               });
+    const auto own = here.remote.host == there.remote.host ? m.at : ip_endpoint{};
+    if (!own.host.empty()) offers_[{m.other, in.peer}] = {};
+    host().ask(
+        m.other, punch_message{kind::invite, in.peer, own}.encoded(), punch_ask_ms,
+        [this, request, other = m.other, own, from = here.remote, to = there.remote](const error& why) {
+          const auto offer = offers_.extract({other, request.source});
+          const bool is_local = offer && !offer.mapped().host.empty();
+          if (why == errc::none) {
+            host().tell(other, punch_message{kind::accept, request.source, is_local ? own : from}.encoded());
+            host().tell(request.source, punch_message{kind::dial, other, is_local ? offer.mapped() : to}.encoded());
+          }
+          host().respond(request, why);
+        });
+    return ok();
+  }
+
+  expected<unit> take_offer(const identity& node, const punch_message& m) {
+    const auto open = offers_.find({node, m.other});
+    if (open == offers_.end()) return error{errc::not_found, "this relay has not asked for that"};
+    open->second = m.at;
     return ok();
   }
 
   // --- the other node ---
 
-  expected<unit> consent(const inbound& in, const identity& other) {
-    if (!services().gauge_of(other)) return error{errc::permission_denied, "this node has no link to that one"};
-    if (consents_.take(other, host().now()) != 0) return errc::rate_limited;
+  expected<unit> consent(const inbound& in, const punch_message& m) {
+    if (!services().gauge_of(m.other)) return error{errc::permission_denied, "this node has no link to that one"};
+    if (consents_.take(m.other, host().now()) != 0) return errc::rate_limited;
+    if (const auto link = ends_of_link(in.peer); link && is_next_door(m.at))
+      host().tell(in.peer, punch_message{kind::offer, m.other, link->local}.encoded());
     host().respond(in.message);
     return ok();
   }
@@ -170,9 +198,11 @@ private:
   const bool forwards_;
   const std::vector<identity> own_relays_;
   std::map<std::pair<identity, identity>, std::shared_ptr<ends_promise>> asked_; ///< by relay and node; one for a dial
-  rate_limiter introductions_{{128, 2048, 60'000}};                              ///< by the node that asks
-  rate_limiter consents_{{6, 256, 60'000}};                                      ///< likewise
-  rate_limiter accepts_{{256, 1024, 60'000}};                                    ///< by relay
+  std::set<identity> tried_next_door_;                          ///< nodes that got this node's own address last time
+  std::map<std::pair<identity, identity>, ip_endpoint> offers_; ///< by the invited node and the dialling one
+  rate_limiter introductions_{{128, 2048, 60'000}};             ///< by the node that asks
+  rate_limiter consents_{{6, 256, 60'000}};                     ///< likewise
+  rate_limiter accepts_{{256, 1024, 60'000}};                   ///< by relay
   const std::shared_ptr<std::atomic<std::size_t>> running_ = std::make_shared<std::atomic<std::size_t>>(0);
   const std::shared_ptr<std::atomic<bool>> has_stopped_ = std::make_shared<std::atomic<bool>>(false);
 };

@@ -7,6 +7,7 @@
 #include "hanse/actors/domains/internal/kept_keys.hpp"
 #include "hanse/domains/domain_message.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse {
 
@@ -93,11 +94,19 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         return advert ? std::vector<bytes>{advert->wire} : std::vector<bytes>{};
       },
       [this](write_value_atom, const identity& domain, value_change& change, std::uint32_t wait_ms) {
-        return write_value(domain, std::move(change), wait_ms);
+        return write_value(node().present_of(domain), std::move(change), wait_ms);
       },
-      [this](get_value_atom, const identity& domain, const std::string& key) { return get_value(domain, key); },
-      [this](list_keys_atom, const key_query& query) { return list_keys(query); },
-      [this](watch_values_atom, change_query& query) { return watch_values(std::move(query)); },
+      [this](get_value_atom, const identity& domain, const std::string& key) {
+        return get_value(node().present_of(domain), key);
+      },
+      [this](list_keys_atom, key_query& query) {
+        query.domain = node().present_of(query.domain);
+        return list_keys(query);
+      },
+      [this](watch_values_atom, change_query& query) {
+        query.domain = node().present_of(query.domain);
+        return watch_values(std::move(query));
+      },
       [this](draw_lace_atom, const identity& domain, std::uint64_t blocks) -> caf::result<lace_drawing> {
         const auto* membership = node().membership(domain);
         if (!membership) return to_caf(error{errc::not_found, "this node is not in that domain"});
@@ -118,6 +127,17 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](propose_checkpoint_atom, const identity& domain) { return answer_of(node().propose_checkpoint(domain)); },
       [this](make_checkpoint_atom, const identity& domain, const std::vector<bytes>& signed_request,
              std::uint32_t replicas) { return checkpoint(domain, signed_request, replicas); },
+      [this](load_atom, const identity& domain) -> caf::result<std::vector<bytes>> {
+        auto holdings = node().holdings(domain);
+        if (!holdings) return to_caf(holdings.error());
+        return std::vector<bytes>{*std::move(holdings)};
+      },
+      [this](load_atom, const identity& domain, const std::vector<bytes>& holdings) {
+        return answer_of(node().news_for(domain, holdings.empty() ? byte_view{} : holdings.front()));
+      },
+      [this](learn_atom, const identity& domain, const identity& author, const std::vector<bytes>& items) {
+        return take_news(domain, author, items);
+      },
       [this](use_blocks_atom, const caf::strong_actor_ptr& blocks) {
         blocks_ = caf::actor_cast<caf::weak_actor_ptr>(blocks);
         node().take_archives(blocks != nullptr);
@@ -215,6 +235,21 @@ caf::result<std::vector<bytes>> domain_shell::find(const identity& domain) {
   perform(std::move(out)); // may answer at once
   if (!asked && finds_.erase(domain) != 0) promise.deliver(to_caf(asked.error()));
   compat::delayed_send_to_self(self_, std::chrono::milliseconds{domain_find_ms}, find_timeout_atom_v, domain);
+  return promise;
+}
+
+caf::result<std::vector<bytes>> domain_shell::take_news(const identity& domain, const identity& author,
+                                                        const std::vector<bytes>& items) {
+  if (items.size() != 1) return to_caf(error{errc::bad_value, "one item"});
+  domain_effects out;
+  const auto count = node().take_news(domain, author, items.front(), now(), out);
+  perform(std::move(out));
+  if (!count) return to_caf(count.error());
+  auto promise = self_->make_response_promise<std::vector<bytes>>();
+  const std::vector<bytes> answer{internal::encode_array(count->taken, count->left)};
+  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+      .then([promise, answer]() mutable { promise.deliver(answer); },
+            [promise](const caf::error& why) mutable { promise.deliver(why); });
   return promise;
 }
 

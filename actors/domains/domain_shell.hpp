@@ -42,6 +42,8 @@ private:
   template <class Act>
   caf::result<void> act(Act&& act);
   caf::result<std::vector<bytes>> find(const identity& domain);
+  caf::result<std::vector<bytes>> take_news(const identity& domain, const identity& author,
+                                            const std::vector<bytes>& items);
   void perform(domain_effects effects);
   void write(domain_write w);
   void tell(const std::function<void(const domain_listener_actor&)>& say);
@@ -65,6 +67,7 @@ private:
     std::map<std::uint64_t, waiting_write> writes = {}; ///< in the order of their requests
     std::map<std::uint64_t, waiting_watch> watches = {};
     bool has_changed = false; ///< since the watches were last answered
+    identity heir = {};       ///< to which its readers were passed on
   };
   domain_values& values_of(const identity& domain);
   expected<const membership_protocol*> readable(const identity& domain);
@@ -75,6 +78,7 @@ private:
   void write_now(const identity& domain, waiting_write w);
   caf::result<change_page> watch_values(change_query query);
   expected<change_page> changes(const change_query& query);
+  void pass_readers_on(domain_values& values, const identity& heir);
   void note_value(const domain_change& change);
   bool must_wait(const identity& domain);
   void serve_values();

@@ -114,10 +114,22 @@ bool domain_shell::must_wait(const identity& domain) {
   return node().is_entering(domain) || (membership && !membership->may_write());
 }
 
+/// Programs go on in a successor that has inherited. A watch gets an empty page, and asks again.
+void domain_shell::pass_readers_on(domain_values& values, const identity& heir) {
+  values.heir = heir;
+  values_of(heir).index.succeed(values.index);
+  for (auto& [number, watch] : std::exchange(values.watches, {})) {
+    watch.timer.dispose();
+    watch.promise.deliver(change_page{{}, watch.query.since});
+  }
+}
+
 /// Performs the writes that have become possible, and answers the watches that have news.
 void domain_shell::serve_values() {
   if (std::exchange(serves_values_, true)) return; // a write leads here again
   for (auto& [domain, values] : values_) {
+    if (const auto heir = node().present_of(domain); heir != domain && heir != values.heir)
+      pass_readers_on(values, heir);
     while (!values.writes.empty() && !must_wait(domain))
       write_now(domain, std::move(values.writes.extract(values.writes.begin()).mapped()));
     if (!std::exchange(values.has_changed, false)) continue;

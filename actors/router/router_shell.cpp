@@ -7,6 +7,7 @@
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/caf_private/internal/node_metrics.hpp"
 #include "hanse/actors/engine/internal/calls.hpp"
+#include "hanse/actors/sockets/internal/socket_gauge.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
@@ -113,6 +114,17 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](dial_atom, const identity& peer, const std::string& address) {
         return answer_of(run([&] { return router_.keep_link_for_program(peer, address); }));
+      },
+      [this](learn_atom, const identity& peer, const std::string& address) {
+        run([&] { router_.hear_nearby(peer, address); });
+      },
+      [this, &known](link_down_atom, const std::string& lost) {
+        run([&] {
+          for (const auto& peer : known.peers())
+            if (const auto gauge = std::dynamic_pointer_cast<const internal::socket_gauge>(router_.gauge_of(peer.id));
+                gauge && gauge->ends().local.host == lost)
+              router_.break_link(peer.id, {errc::link_closed, "this machine has lost the address " + lost});
+        });
       },
       [this](get_link_atom, const identity& target) -> caf::result<caf::strong_actor_ptr> {
         const auto host = router_.known().host_of(target);

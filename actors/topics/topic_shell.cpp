@@ -90,6 +90,16 @@ topic_actor::behavior_type topic_shell::make_behavior() {
         const auto known = settings_.find(domain);
         return known == settings_.end() ? 0 : known->second.members;
       },
+      [this](load_atom, const identity& domain) { return machine().statements_of(domain); },
+      [this](learn_atom, const identity& author, const std::vector<bytes>& bodies) {
+        return once_stored(take_statements(author, bodies));
+      },
+      [this](load_atom, const identity& topic, const std::string& cursor) {
+        return answer_of(events_after(topic, cursor));
+      },
+      [this](learn_atom, const identity& topic, const identity& author, const std::vector<bytes>& items) {
+        return take_events(topic, author, items);
+      },
       [this](check_domains_atom) { domains_changed(); },
       [this](report_trees_atom) { tell_trees(); },
       [this](wait_over_atom, std::uint64_t token, std::uint64_t round) {

@@ -5,7 +5,7 @@
 
 #include "hanse/actors/base/node_core.hpp"
 #include "hanse/actors/base/tick_timer.hpp"
-#include "hanse/domains/history/internal/log_publishing.hpp"
+#include "hanse/domains/history/internal/kept_topic.hpp"
 
 #include <caf/stateful_actor.hpp>
 #include <caf/typed_response_promise.hpp>
@@ -252,6 +252,14 @@ private:
   void take_domain(const identity& domain, const domain_report& carrier, const std::vector<domain_member>& members);
   void leave_domains(const std::set<identity>& left);
   identity carrier_of(const identity& domain) const;
+
+  // topic_files.cpp
+  expected<internal::kept_topic*> log_of_keeper(const identity& topic);
+  expected<unit> take_statements(const identity& author, const std::vector<bytes>& bodies);
+  expected<std::vector<bytes>> events_after(const identity& topic, const std::string& cursor);
+  caf::result<std::vector<bytes>> take_events(const identity& topic, const identity& author,
+                                              const std::vector<bytes>& items);
+  void answer_when_committed(caf::typed_response_promise<std::vector<bytes>> promise, const bytes& answer);
   caf::result<void> learn(const std::vector<bytes>& adverts);
   caf::result<void> remove(const identity& topic);
   void take_ruling(topic_ruled ruled);

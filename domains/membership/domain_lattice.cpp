@@ -127,7 +127,7 @@ void domain_lattice::perform(time_ms now, membership_effects& out, bool is_own_b
                },
                e);
   if (has_new_blocks) follow_values(effects, is_own_block, now);
-  if (map_.has_entries() && values_->is_current()) confirm_by_ = lace_.is_confirmed() ? 0 : confirm_by_;
+  if (map_.has_entries() && values_->has_compared() && lace_.is_confirmed()) confirm_by_ = 0;
   values_->flush(now, out); // first, so that no block is stored or sent without the entries that it has caused
   std::ranges::move(effects, std::back_inserter(out));
   flush(out);
@@ -147,9 +147,9 @@ void domain_lattice::follow_values(membership_effects& changes, bool is_own_bloc
 }
 
 expected<unit> domain_lattice::receive(const identity& from, byte_view body, time_ms now, membership_effects& out) {
-  if (!map_.is_member(from) && !contacts_.contains(from)) {
+  if (!map_.is_member(from) && !contacts_.contains(from) && (from != witness_ || map_.was_member(from))) {
     const auto why = map_.removal_of(from);
-    if (why == no_block) return error{errc::permission_denied, "not a member of the domain"};
+    if (why == no_block) return hear_stranger(from, body, now, out);
     if (internal::is_value_message(body)) return ok(); // it does not know yet that it was removed
     auto informed = sync_.inform(from, body, why, now, send_);
     flush(out);
@@ -166,6 +166,20 @@ expected<unit> domain_lattice::receive(const identity& from, byte_view body, tim
   }
   if (const auto offer = sync_.take_offer()) consider(*offer, now, out);
   return result;
+}
+
+/// An introducer that has lost its disk takes all members for strangers. So it asks a stranger for a block of its own.
+/// A block that it has forgotten proves that there is a history, which it then fetches from that node.
+expected<unit> domain_lattice::hear_stranger(const identity& from, byte_view body, time_ms now,
+                                             membership_effects& out) {
+  const bool knows_only_itself = lace_.graph().creators() == 1 && map_.level_of(lace_.self()) <= level_introducer;
+  if (!knows_only_itself || !sync_.shows_forgotten_block(from, body, send_)) {
+    flush(out);
+    return error{errc::permission_denied, "not a member of the domain"};
+  }
+  witness_ = from;
+  peer_up(from, now, out);
+  return ok();
 }
 
 void domain_lattice::peer_up(const identity& peer, time_ms now, membership_effects& out) {

@@ -13,6 +13,12 @@ namespace internal {
 class shared_values;
 }
 
+/// What a node has made of news from a file.
+struct news_count {
+  std::size_t taken = 0; ///< that were new here
+  std::size_t left = 0;  ///< that it lacks and cannot take yet
+};
+
 struct lattice_config {
   lace_config lace;
   lace_sync_config sync;
@@ -74,6 +80,18 @@ public:
   /// Repeats the values that this node has written in a predecessor, unless they were inherited or replaced.
   void carry_over(const membership_protocol& predecessor, time_ms now, membership_effects& out);
 
+  // --- for files that carry news between sites; see lattice_files.cpp ---
+
+  /// Describes the blocks and values that are here.
+  bytes holdings() const;
+
+  /// Returns what a node with these holdings lacks; empty holdings: everything. Errors: those of msgpack_reader,
+  /// `unsupported_protocol` (the old form, or a history with dropped payloads).
+  expected<std::vector<bytes>> news_for(byte_view theirs) const;
+
+  /// Takes one item of such news. Errors: `permission_denied`, and those of `receive`.
+  expected<news_count> take_news(const identity& author, byte_view item, time_ms now, membership_effects& out);
+
   /// Whether the values have been compared with another member's since the start and since the last advert.
   bool has_current_values() const;
 
@@ -118,6 +136,7 @@ private:
   bool wants_archive() const;
   void keep_archive(time_ms now, membership_effects& out);
   void use_archive(block_index checkpoint, membership_effects& out);
+  expected<unit> hear_stranger(const identity& from, byte_view body, time_ms now, membership_effects& out);
   void flush(membership_effects& out);
   void note(map_effects&& changes, membership_effects& out);
   void update_peers();
@@ -142,6 +161,7 @@ private:
   lace_sync sync_;
   std::unique_ptr<internal::shared_values> values_;
   std::set<identity> contacts_;
+  identity witness_;       ///< has shown a block that this node has written and forgotten
   time_ms confirm_by_ = 0; ///< 0: the wait after a start is over
   lattice_config config_;
   lace_effects lace_effects_;       ///< of the present call, until `perform`

@@ -11,6 +11,13 @@ void value_index::changed(const std::string& key, bool exists) {
   order_.emplace(last_, key);
 }
 
+void value_index::succeed(const value_index& earlier) {
+  first_ = std::min(first_, earlier.first_);
+  last_ = std::max(last_, earlier.last_);
+  for (const auto& [key, known] : earlier.keys_) keys_.try_emplace(key);
+  for (const auto& [key, known] : keys_) changed(key, known.exists);
+}
+
 key_page value_index::keys(const key_query& query) const {
   key_page page;
   auto i = query.after < query.prefix ? keys_.lower_bound(query.prefix) : keys_.upper_bound(query.after);

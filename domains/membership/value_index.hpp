@@ -62,6 +62,9 @@ public:
 
   void changed(const std::string& key, bool exists);
 
+  /// Goes on for the readers of another index. They get each key once more.
+  void succeed(const value_index& earlier);
+
   key_page keys(const key_query& query) const;
 
   /// Returns each key that changed after the cursor once, with its present value. A new reader gets all keys that

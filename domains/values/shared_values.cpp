@@ -77,6 +77,9 @@ void shared_values::flush_rows(membership_effects& out) {
 
 void shared_values::flush(time_ms now, membership_effects& out) {
   if (!is_started_) return;
+  if (has_compared() && !pull_)
+    for (const auto& e : std::exchange(refused_, {}))
+      if (is_early(*e, now) && table_.contains(e)) date_anew(e, now);
   flush_rows(out);
   send_news(now);
   for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
@@ -180,11 +183,17 @@ void shared_values::take_over(const shared_values& predecessor, bool only_own, t
   if (news_bytes_ > 0) sync_.changed(now);
 }
 
-/// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry.
+/// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry. Its
+/// true date is unknown, so it gives way to a value that another member has written meanwhile.
 void shared_values::date_anew(const value_ptr& own, time_ms now) {
   const auto stamp = std::max(stamp_of(now), own->seen.empty() ? 0 : own->seen.front().stamp + 1);
   if (stamp > stamp_of(now + value_lead_ms)) return;
-  const auto entry = sign_entry(domain_, own_, {own->key, stamp, own->seen, own->value, own->original});
+  const auto all = table_.find(own->key);
+  const auto is_rival = [&](const value_ptr& e) { return e != own && e->value && !is_replaced(*e, all); };
+  value_statement statement{own->key, stamp, own->seen};
+  if (std::none_of(all.begin(), all.end(), is_rival))
+    statement = {own->key, stamp, own->seen, own->value, own->original};
+  const auto entry = sign_entry(domain_, own_, statement);
   table_.remove(own);
   table_.add(entry, now);
   add_news(entry, {});
@@ -243,7 +252,7 @@ void shared_values::assume_current() {
 
 bool shared_values::is_catching_up(time_ms patience_ms, time_ms now) const {
   const bool is_pulling = pull_ && !pull_->is_stuck(now);
-  return map_.has_entries() && since_ms_ > map_.founded_ms() && (is_pulling || now < doubted_ms_ + patience_ms);
+  return map_.has_entries() && !is_current() && (is_pulling || now < doubted_ms_ + patience_ms);
 }
 
 // --- time ---

@@ -1,3 +1,4 @@
+// See internal/value_entry.hpp.
 #include "hanse/domains/values/internal/value_entry.hpp"
 
 #include "hanse/crypto/signatures/signature.hpp"

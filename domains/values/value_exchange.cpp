@@ -1,3 +1,4 @@
+// See internal/value_exchange.hpp.
 #include "hanse/domains/values/internal/value_exchange.hpp"
 
 #include <algorithm>

@@ -1,3 +1,4 @@
+// See internal/value_message.hpp.
 #include "hanse/domains/values/internal/value_message.hpp"
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"

@@ -1,3 +1,4 @@
+// See internal/value_table.hpp.
 #include "hanse/domains/values/internal/value_table.hpp"
 
 #include <algorithm>

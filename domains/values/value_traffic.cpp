@@ -47,11 +47,11 @@ expected<unit> shared_values::receive(const identity& from, byte_view body, time
   // An introducer can set any value anyway. So a large page counts on its word, and is verified afterwards.
   const bool trusts =
       is_pulled && map_.level_of(from) <= level_introducer && answer->entries.size() > value_leaf_entries;
-  HANSE_TRY(const auto knows_authors,
+  HANSE_TRY(const auto got,
             take_entries(from, answer ? answer->entries : std::get<values_news>(message).entries, trusts, now));
-  if (!knows_authors) compare_later(from); // when the next blocks have come
+  if (!got.knows_authors) compare_later(from); // when the next blocks have come
   if (is_pulled && pull_->take(*answer, now)) {
-    pull_->is_complete &= knows_authors;
+    pull_->is_complete &= got.knows_authors;
     go_on_pulling(now);
   }
   return ok();
@@ -79,32 +79,44 @@ expected<unit> shared_values::on(const identity& from, const values_ask& ask, ti
   auto body = encode(answer_ask(table_, ask, early));
   served += std::max(body.size(), ask.page_bytes);
   out_.emplace_back(peer_message{from, std::move(body)});
-  for (const auto& e : early)
-    if (e->author == own_.identity() && is_early(*e, now) && table_.contains(e)) date_anew(e, now);
+  std::erase_if(early, [this](const value_ptr& e) { return e->author != own_.identity(); });
+  if (!early.empty()) refused_ = std::move(early);
   return ok();
 }
 
-/// Returns false if an entry is of an author that the map does not know.
-expected<bool> shared_values::take_entries(const identity& from, const std::vector<byte_view>& wires, bool trusts,
-                                           time_ms now) {
-  bool knows_authors = true;
+/// Without `from`, the entries go on to all members.
+expected<shared_values::intake> shared_values::take_entries(const identity& from, const std::vector<byte_view>& wires,
+                                                            bool trusts, time_ms now) {
+  intake got;
   for (const auto wire : wires) {
     HANSE_TRY(const auto entry, read_entry(domain_, wire));
     const auto& author = entry->author;
     if (!table_.authors().contains(author) && !map_.accepts_entries_of(author)) {
-      knows_authors &= map_.is_member(author) || map_.was_member(author);
+      const bool is_known = map_.is_member(author) || map_.was_member(author);
+      got.knows_authors &= is_known;
+      got.left += is_known ? 0 : 1;
       continue;
     }
-    if (is_early(*entry, now) || !table_.would_keep(entry, now) || !fits_share(*entry, now)) continue;
+    if (!table_.would_keep(entry, now)) continue;
+    if (is_early(*entry, now) || !fits_share(*entry, now)) {
+      ++got.left;
+      continue;
+    }
     if (trusts && unchecked_.size() < unchecked_max)
       unchecked_.push_back(entry);
     else if (!has_good_signature(domain_, *entry))
       return error{errc::bad_signature, "an entry of a value"};
+    ++got.taken;
     table_.add(entry, now);
     sync_.changed(now);
-    if (!sync_.overlay().neighbours.empty()) add_news(entry, from);
+    if (!from || !sync_.overlay().neighbours.empty()) add_news(entry, from);
   }
-  return knows_authors;
+  return got;
+}
+
+expected<news_count> shared_values::take_from_file(const std::vector<byte_view>& wires, time_ms now) {
+  HANSE_TRY(const auto got, take_entries({}, wires, false, now));
+  return news_count{got.taken, got.left};
 }
 
 void shared_values::go_on_pulling(time_ms now) {

@@ -464,6 +464,22 @@ void lace_sync::on_archive(const identity& from, msgpack_reader& in, time_ms now
 
 // --- time ---
 
+peer_message lace_sync::ask_for_own_block(const identity& node) {
+  return {node, message(kind::tip_ask)};
+}
+
+bool lace_sync::shows_forgotten_block(const identity& from, byte_view body, std::vector<peer_message>& send) const {
+  msgpack_reader in{body};
+  in.array_exactly(3);
+  const auto what = internal::read_number<kind>(in);
+  if (in.unsigned_integer() != lace_sync_version) return false;
+  if (what == kind::root) send.push_back(ask_for_own_block(from));
+  if (what != kind::tip) return false;
+  const auto b = decode_block(shared_bytes::copy_of(in.blob(block_size_max)));
+  return b && b->header.domain == lace_.graph().domain() && b->header.creator == lace_.self() && !lace_.has(b->id) &&
+         verify_signature(*b);
+}
+
 void lace_sync::changed(time_ms now) {
   is_stale_ = true;
   busy_until_ms_ = now + config_.idle_ms;

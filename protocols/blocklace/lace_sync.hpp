@@ -84,6 +84,13 @@ public:
   expected<unit> inform(const identity& from, byte_view body, block_index until, time_ms now,
                         std::vector<peer_message>& send);
 
+  /// Asks a node that is no member for this node's newest block.
+  static peer_message ask_for_own_block(const identity& node);
+
+  /// Hears a node that is no member. Answers its root by asking for this node's newest block. Returns whether `body`
+  /// has a block that this node has signed and lacks.
+  bool shows_forgotten_block(const identity& from, byte_view body, std::vector<peer_message>& send) const;
+
   void publish(const lace_publish& own, time_ms now, std::vector<peer_message>& send);
   void missing(const lace_missing& what, time_ms now, std::vector<peer_message>& send);
   void changed(time_ms now);

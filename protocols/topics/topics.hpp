@@ -285,6 +285,9 @@ public:
   /// Sends `body` to the topic's log at `to`.
   void tell_log(const identity& to, const identity& topic, byte_view body, topics_effects& out) const;
 
+  /// Returns a body for `receive` for each advert, ruling and keeping of a domain, the adverts first.
+  std::vector<bytes> statements_of(const identity& domain) const;
+
   // --- network ---
 
   /// Handles a body of `topics_protocol_name` from another node. Errors: those of msgpack_reader and of the parts,

@@ -106,6 +106,21 @@ expected<unit> topics::restore_keeping(byte_view wire) {
   return ok();
 }
 
+std::vector<bytes> topics::statements_of(const identity& domain) const {
+  using internal::encode_array, internal::topics_kind, internal::topics_version;
+  std::vector<bytes> bodies;
+  if (!impl_->domains_.contains(domain)) return bodies;
+  for (const auto& topic : topics_of(domain))
+    bodies.push_back(encode_array(topics_kind::adverts, topics_version, std::array{byte_view{find(topic)->wire}}));
+  for (const auto wire : impl_->valid_rulings(domain))
+    bodies.push_back(
+        encode_array(topics_kind::rulings, topics_version, domain, internal::log_mark(), std::array{wire}));
+  for (const auto wire : impl_->valid_keepings(domain))
+    bodies.push_back(
+        encode_array(topics_kind::keepings, topics_version, domain, keepings_purpose::answer, std::array{wire}));
+  return bodies;
+}
+
 // --- statements of other nodes ---
 
 std::vector<byte_view> topics::impl::valid_keepings(const identity& domain) const {

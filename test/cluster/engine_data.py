@@ -100,11 +100,20 @@ class EngineData(Case):
         self.assertRegex(self.ok(a, "engine", "keys", "ann", "--prefix", "paid/"), r"bytes\n(paid/\d+ +1\n){2}$")
         self.assertEqual(self.ok(a, "engine", "get", "ann", "balance"), "999990\n")
         self.refused("has no value at bal", a, "engine", "get", "ann", "bal")
-        self.refused("has stored data", a, "engine", "spawn", "ann", "--type", "account", "--new-key")
+        self.refused("must first end the work", a, "engine", "spawn", "ann", "--type", "account", "--new-key")
         self.ok(a, "engine", "resume", "ann")
         self.pay(a)
         self.assertEqual(self.ok(a, "engine", "failed", "ann"), "no message was set aside\n")
         self.assert_bob_gets_all(a)
+
+    def test_an_engine_keeps_its_data_under_a_new_key(self):
+        a = self.node("a")
+        self.open_account(a)
+        self.assert_bob_gets_all(a)
+        until(lambda: self.shell(a, "engine", "rekey", "ann").returncode == 0)  # when bob has acknowledged
+        self.restart(a)
+        self.assertNotIn(self.ann, self.ok(a, "--json", "engine", "list"))
+        self.assertEqual(self.ok(a, "engine", "get", "ann", "balance"), "999995\n")
 
     def test_a_deleted_engine_leaves_nothing(self):
         a = self.node("a", engines=[{"name": "echo", "type": "echo"}])

@@ -97,6 +97,9 @@ class Nat(Case):
     def follow_guide(self, ports):
         self.home("alice", 2, ports)
         self.home("bob", 3, ports)
+        self.follow_snippets()
+
+    def follow_snippets(self):
         for block in snippets("nat", "sh"):
             place, *lines = block.splitlines()
             for line in lines:
@@ -146,6 +149,15 @@ class Nat(Case):
         before = self.relayed()
         self.seconds_of_get(1_000_000)
         self.assertEqual(self.relayed(), before)
+
+    def test_two_laptops_of_one_home_use_its_network(self):
+        self.home("alice", 2, "random")
+        self.machine("bob", "ip link add name eth0 type veth peer name lan2 netns alice-router;"
+                            "ip address add 192.168.1.3/24 dev eth0; ip link set dev eth0 up; ip route add default via 192.168.1.1")
+        self.at("alice-router", "ip address flush dev lan; ip link add name home up type bridge; ip address add 192.168.1.1/24 dev home;"
+                                "ip link set dev lan master home; ip link set dev lan2 master home up")
+        self.follow_snippets()
+        self.until(lambda: self.link("alice", "bob") == self.link("bob", "alice") == "direct", seconds=20)
 
     def test_everything_works_through_the_relay_if_nats_choose_random_ports(self):
         self.follow_guide("random")

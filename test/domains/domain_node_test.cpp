@@ -28,17 +28,17 @@ domain_config two_instances(auth_mechanism auth = auth_mechanism::psk, std::uint
 }
 
 /// Nodes 11 (west), 12, 13 in one instance, 14 (east), 15 in the other; no link between them.
-void start_two(domain_world& w) {
+void start_two(domain_world& w, const domain_config& config = two_instances()) {
   for (std::uint64_t n = 11; n <= 15; ++n) w.add(n);
-  REQUIRE(w.enter(11, two_instances(), good));
-  REQUIRE(w.enter(14, two_instances(), good));
+  REQUIRE(w.enter(11, config, good));
+  REQUIRE(w.enter(14, config, good));
   w.link(11, 12);
   w.link(11, 13);
   w.link(12, 13);
   w.link(14, 15);
-  REQUIRE(w.enter(12, two_instances(), good, "west"));
-  REQUIRE(w.enter(13, two_instances(), good, "west"));
-  REQUIRE(w.enter(15, two_instances(), good, "east"));
+  REQUIRE(w.enter(12, config, good, "west"));
+  REQUIRE(w.enter(13, config, good, "west"));
+  REQUIRE(w.enter(15, config, good, "east"));
   w.run(5000);
 }
 
@@ -323,7 +323,9 @@ TEST_CASE("members move by themselves to the domain that the owner names as the 
 
 TEST_CASE("a member that continued from an old backup is marked, can still write, and can be unmarked") {
   domain_world w;
-  start_two(w);
+  auto old_form = two_instances(); // in which a value is a block
+  set_value_entries(old_form, false);
+  start_two(w, old_form);
   const auto put = [&](std::string_view value) {
     return w.with(13, [&](auto& m, auto& out) { return m.put(id(1), "k", to_bytes(value), w.now, out); });
   };

@@ -11,10 +11,19 @@ namespace {
 
 constexpr time_ms patience_ms = 400'000; ///< longer than the longest pause between two tries to join
 
+hanse::content_source source_of(hanse::byte_view rest) {
+  return [rest](std::span<std::byte> out) mutable -> hanse::expected<std::size_t> {
+    const auto size = std::min(out.size(), rest.size());
+    std::copy_n(rest.begin(), size, out.begin());
+    rest = rest.subspan(size);
+    return size;
+  };
+}
+
 } // namespace
 
-club::club(hanse::test::world& world, std::size_t members, bool asks_for_old_form)
-    : w(world), has_old_form(asks_for_old_form) {
+club::club(hanse::test::world& world, std::size_t members, bool asks_for_old_form, bool are_laptops)
+    : w(world), has_old_form(asks_for_old_form), are_laptops_(are_laptops) {
   introducer = &start_stranger();
   introducer->level = hanse::level_introducer;
   introducer->is = standing::member;
@@ -45,6 +54,10 @@ person& club::start_stranger() {
   parts.blocks.store.quota_bytes = quota_bytes;
   hanse::node_options options;
   options.parts = std::make_shared<hanse::part_options>(parts);
+  if (are_laptops_) {
+    options.lan = "auto";
+    options.advertise = {"mem://yesterday"};
+  }
   return everybody.emplace_back(
       person{name, w.start(name, {}, options).node->id(), hanse::level_default, standing::departed});
 }
@@ -152,13 +165,36 @@ bool club::has_block(const person& p, const hanse::digest& name) {
   return std::any_of(all.begin(), all.end(), [&name](const auto& block) { return block.info.name == name; });
 }
 
+hanse::bytes club::write_news(const person& p, const hanse::bytes& answered, const std::vector<file>& content) {
+  hanse::news_request request{domain(), answered.empty() ? hanse::content_source{} : source_of(answered)};
+  for (const auto& f : content) request.contents.push_back({f.capability});
+  hanse::bytes news;
+  const auto sink = [&news](hanse::byte_view more) {
+    hanse::append(news, more);
+    return hanse::ok();
+  };
+  done(hanse::write_news(at(p), request, sink), "a member writes a file of news");
+  w.note(p.name + " writes " + std::to_string(news.size()) + " bytes of news");
+  return news;
+}
+
+hanse::expected<hanse::news_read> club::read_news(const person& p, const hanse::bytes& news) {
+  w.note(p.name + " reads " + std::to_string(news.size()) + " bytes of news");
+  auto read = hanse::read_news(at(p), source_of(news));
+  for (const auto& problem : read ? read->problems : std::vector{to_string(read.error())}) w.note(problem);
+  return read;
+}
+
 // --- checks ---
 
 values club::values_at(const person& p) {
   values seen;
   auto& domains = *at(p).domains;
   if (const auto page = domains.keys({domain()}))
-    for (const auto& key : page->keys) seen[key] = done(domains.get(domain(), key), "a listed key has a value");
+    for (const auto& key : page->keys) {
+      const auto value = domains.get(domain(), key);
+      seen[key] = value ? *value : "listed, but gone";
+    }
   return seen;
 }
 

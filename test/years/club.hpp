@@ -1,6 +1,7 @@
 // The simulated nodes of one domain, what its users and its owner can do, and the books that they keep meanwhile.
 #pragma once
 
+#include <hanse/actors/domain_news.hpp>
 #include <hanse/hanse.hpp>
 #include <hanse/test/world.hpp>
 
@@ -33,7 +34,7 @@ struct file {
 
 class club {
 public:
-  club(hanse::test::world& world, std::size_t members, bool asks_for_old_form);
+  club(hanse::test::world& world, std::size_t members, bool asks_for_old_form, bool are_laptops);
 
   template <class T>
   T done(hanse::expected<T> result, const std::string& promise) {
@@ -69,6 +70,9 @@ public:
   file put(const person& p, std::size_t size, std::uint32_t replicas);
   bool has_block(const person& p, const hanse::digest& name);
 
+  hanse::bytes write_news(const person& p, const hanse::bytes& answered, const std::vector<file>& content);
+  hanse::expected<hanse::news_read> read_news(const person& p, const hanse::bytes& news);
+
   // --- checks ---
 
   values values_at(const person& p);
@@ -89,6 +93,7 @@ private:
   const hanse::key_pair& owner() { return w.key("owner " + std::to_string(owners_)); }
   bool knows_members(const person& p);
 
+  bool are_laptops_; ///< their addresses are always out of date, so they have to hear each other
   std::size_t owners_ = 0;
   std::string ticket_;
 };

@@ -158,8 +158,11 @@ void fast_clock(step& s) {
   s.write(p, {"key2", "early " + std::to_string(s.random.below(1000))}, c.book);
   c.w.run_for(15'000);
   c.w.expect(c.values_at(*c.introducer) == before, "a write that is dated far ahead waits");
+  c.w.crash(p.name);
+  if (s.one_in(2)) s.write(*c.introducer, {"key2", "later"}, c.book);
   c.w.set_clock(p.name, 0);
   c.restart(p);
+  c.await_agreement();
   c.w.sleep(s.one_in(2) ? 7'200'000 : 0);
 }
 
@@ -196,6 +199,7 @@ void lost_disk(step& s) {
   s.c.w.crash(p.name);
   s.c.w.disk_of(p.name).tables.clear();
   s.c.w.restart(p.name);
+  s.c.w.run_for(s.one_in(2) ? 30'000 : 0);
   s.c.join(p);
   std::erase_if(s.c.files, [&p](const file& f) { return f.owner == &p; });
 }
@@ -204,6 +208,19 @@ void lost_disk(step& s) {
 
 void expulsion(step& s) {
   s.c.expel(s.any_guest());
+}
+
+/// The introducer has slept through many writes, and expels their author as soon as it can.
+void hasty_expulsion(step& s) {
+  auto& c = s.c;
+  auto& p = s.any_guest();
+  if (!c.may_write(p) || c.has_old_form) return;
+  c.w.crash(c.introducer->name);
+  for (int i = 0; i < 40; ++i) s.write(p, {"page" + std::to_string(i), p.name + std::string(8'000, 'x')}, c.book);
+  c.await_values(s.others_than(*c.introducer), c.book, "all members have the values");
+  c.w.crash(p.name);
+  c.restart(*c.introducer);
+  c.expel(p);
 }
 
 void departure(step& s) {
@@ -275,8 +292,14 @@ void successor(step& s) {
   c.done(topic_at(*c.introducer).keep(), "a node keeps a topic");
   c.done(topic_at(*c.introducer).publish("before"), "a node publishes");
   const auto old = c.domain();
+  auto& program = *c.at(s.any_of(c.members())).domains;
   c.change_owner();
   c.await_agreement();
+  s.write(*c.introducer, {"key0", name}, c.book);
+  c.await("a program goes on in the successor", [&] {
+    const auto value = program.get(old, "key0");
+    return value && *value == name;
+  });
   for (const auto* p : c.members())
     if (s.one_in(2)) c.done(c.at(*p).domains->leave(old), "a member leaves the predecessor");
   c.done(topic_at(s.any_of(c.members())).publish("after"), "a node publishes in the successor");
@@ -322,13 +345,109 @@ void full_quota(step& s) {
     c.done(c.at(*f.owner).blocks->remove(c.domain(), f.capability), "a member removes a file");
 }
 
+// --- files of news ---
+
+/// A member lives on a ship, and has no connection for a year. Files go to and fro, and some come late, twice or
+/// damaged.
+class courier {
+public:
+  explicit courier(step& s) : s_(s), c_(s.c), ship_(s.any_guest()), name_("log" + std::to_string(c_.w.now_ms())) {
+    for (const auto* p : {&ship_, c_.introducer}) c_.done(topic_at(*p).keep(), "a node keeps a topic");
+    c_.w.run_for(1'000);
+    c_.w.cut_off(ship_.name);
+  }
+
+  /// Things happen at one site, and a file tells the other one.
+  void carry(bool to_ship) {
+    const auto &from = to_ship ? *c_.introducer : ship_, &to = to_ship ? ship_ : *c_.introducer;
+    if (to_ship && s_.one_in(3)) c_.add_member();
+    s_.write_some(to_ship ? s_.others_than(ship_) : people{&ship_});
+    for (auto count = s_.random.below(4); count > 0; --count)
+      c_.done(topic_at(from).publish(std::to_string(events_++)), "a keeper publishes");
+    std::vector<file> content;
+    if (s_.one_in(2)) content.push_back(c_.put(from, 1 + s_.random.below(40'000), 0));
+    const auto news = c_.write_news(from, s_.one_in(4) || sent_.empty() ? hanse::bytes{} : sent_.back(), content);
+    c_.w.sleep((1 + s_.random.below(60)) * day_ms);
+    if (s_.one_in(3)) read_damaged(to, news);
+    c_.w.expect(is_whole(c_.done(c_.read_news(to, news), "a member reads a file")), "a file is taken whole");
+    if (s_.one_in(3)) c_.restart(to);
+    sent_.push_back(news);
+    const auto late = c_.done(c_.read_news(to, sent_.at(s_.random.below(sent_.size()))), "a member reads an old file");
+    c_.w.expect(late.events == 0 && is_whole(late), "an old file does no harm");
+    c_.w.expect(c_.values_at(to) == c_.book, "a file brings the values");
+    expect_events(to);
+    for (const auto& f : content) {
+      const auto got = c_.at(to).blocks->get(c_.domain(), f.capability, quota_bytes);
+      c_.w.expect(got && *got == f.content, "a file brings the chosen content");
+      for (const auto* p : {&from, &to})
+        c_.done(c_.at(*p).blocks->remove(c_.domain(), f.capability, true), "content is removed");
+    }
+    c_.await_values(s_.others_than(ship_), c_.book, "a site learns what one of its members has read");
+  }
+
+  void come_home() {
+    c_.w.heal();
+    c_.await_agreement();
+    c_.w.run_for(20'000);
+    expect_events(ship_);
+    expect_events(*c_.introducer);
+  }
+
+private:
+  hanse::topic_handle<news_actor> topic_at(const person& p) {
+    return c_.done(c_.w[p.name].domain(to_string(c_.domain())), "a node is in the domain").topic<news_actor>(name_);
+  }
+
+  /// The reader need not keep the topics of earlier steps.
+  bool is_whole(const hanse::news_read& read) const {
+    return std::all_of(read.problems.begin(), read.problems.end(), [this](const std::string& problem) {
+      return problem.starts_with("this node does not keep the topic") && problem.find(name_ + ';') == std::string::npos;
+    });
+  }
+
+  void read_damaged(const person& p, hanse::bytes news) {
+    const auto at = s_.random.below(news.size());
+    if (s_.one_in(2))
+      news.resize(at);
+    else
+      news.at(at) ^= std::byte{0x10};
+    const auto read = c_.read_news(p, news);
+    c_.w.expect(!read || !read->problems.empty(), "damage is reported");
+  }
+
+  void expect_events(const person& p) {
+    auto& topics = *c_.at(p).topics;
+    const auto token = c_.done(topics.open({.topic = topic_at(p).id(), .history = 100}), "a keeper subscribes");
+    std::size_t seen = 0;
+    const auto count = [&] { return seen += c_.done(topics.fetch(token, 100, 0), "a keeper fetches").events.size(); };
+    c_.await("a file brings the events", [&] { return count() >= events_; });
+    c_.w.run_for(100);
+    c_.w.expect(count() == events_, "no event is doubled");
+    topics.unsubscribe(token);
+  }
+
+  step& s_;
+  club& c_;
+  person& ship_;
+  std::string name_;
+  std::size_t events_ = 0;
+  std::vector<hanse::bytes> sent_;
+};
+
+void voyage(step& s) {
+  upgrade(s);
+  courier post{s};
+  for (auto trips = 2 + s.random.below(5); trips > 0; --trips) post.carry(trips % 2 == 0);
+  post.come_home();
+}
+
 struct feature {
   const char* name;
   std::uint32_t permille; ///< of the seeds have it
   void (*perform)(step&);
 };
 
-constexpr std::array<feature, 19> features{{
+constexpr std::array<feature, 21> features{{
     {"overwrites", 300, overwrites},
     {"large_saves", 15, large_saves},
     {"split", 700, split},
@@ -338,6 +457,7 @@ constexpr std::array<feature, 19> features{{
     {"restored_backup", 300, restored_backup},
     {"lost_disk", 300, lost_disk},
     {"expulsion", 400, expulsion},
+    {"hasty_expulsion", 100, hasty_expulsion},
     {"departure", 300, departure},
     {"new_level", 400, new_level},
     {"checkpoint", 400, checkpoint},
@@ -348,6 +468,7 @@ constexpr std::array<feature, 19> features{{
     {"kept_file", 400, kept_file},
     {"removed_file", 300, removed_file},
     {"full_quota", 100, full_quota},
+    {"voyage", 400, voyage},
 }};
 
 void judge_newcomer(club& c) {
@@ -374,7 +495,8 @@ void live(hanse::test::world& w, time_ms& lived_ms) {
       if (plan.below(1000) < f.permille) chosen.push_back(f);
   const auto began_ms = w.wall_ms();
   const auto members = 3 + plan.below(2);
-  club c{w, members, plan.below(3) == 0 && w.number_fault("old_form")};
+  const bool has_old_form = plan.below(3) == 0 && w.number_fault("old_form");
+  club c{w, members, has_old_form, plan.below(4) == 0 && w.number_fault("laptops")};
   for (int i = 0; i < steps_per_seed; ++i) {
     const auto when = " in step " + std::to_string(i);
     step users{c, hanse::seeded_random{plan.next_u64()}};

@@ -268,7 +268,7 @@ void pool::install(peer_ref peer, link_id link, link_entry& entry, time_ms now, 
   p.idle_close = entry.role == link_role::dialer;
   p.last_active = now;
   p.redial_at = p.grace_until = 0;
-  p.waiting = false;
+  p.waiting = p.is_greeted = false;
   p.round.clear();
   p.last_error = {};
   if (!p.announced) fx.up.push_back({peer.first, {}});

@@ -118,6 +118,10 @@ public:
   expected<unit> set_addresses(const identity& peer, std::vector<weighted_address> addresses, address_origin origin,
                                time_ms now, pool_effects& fx);
 
+  /// Notes that `peer` was heard at an address in this node's own network, and links to it there unless it has a direct
+  /// link. The address may have a zone. Errors: `table_full`, `cancelled`, those of parse_transport_address.
+  expected<unit> hear_nearby(const identity& peer, const std::string& address, time_ms now, pool_effects& fx);
+
   /// Whether `peer` has a link or addresses here, or is permanent. If not, call `set_addresses` before `send`.
   bool knows(const identity& peer) const;
 
@@ -199,7 +203,9 @@ private:
   };
   struct peer_entry {
     std::vector<weighted_address> configured, advertised;
-    std::vector<address_candidate> round; // addresses that this round of dials has not tried yet
+    std::vector<address_candidate> nearby; // the latest first
+    bool is_greeted = false;               // it was heard nearby, and is dialled once without a message
+    std::vector<address_candidate> round;  // addresses that this round of dials has not tried yet
     std::vector<outbound> queue;
     std::size_t queued_bytes = 0;
     link_id current = 0;

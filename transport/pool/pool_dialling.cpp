@@ -13,11 +13,14 @@ constexpr transport_preferences any_message{true, true, security_kind::encrypted
 // More doublings would overflow. The configured maximum is far below.
 constexpr unsigned doublings_max = 20;
 
+// A node may have several interfaces, and both versions of IP.
+constexpr std::size_t nearby_addresses_max = 4;
+
 } // namespace
 
 bool pool::wants_link(const peer_entry& p) const {
   return !stopped_ && p.current == 0 && p.dialling == 0 && !p.waiting && p.grace_until == 0 &&
-         (p.permanent || !p.queue.empty());
+         (p.permanent || p.is_greeted || !p.queue.empty());
 }
 
 // Whether nothing is going on with the peer, so that its entry may be forgotten.
@@ -80,7 +83,30 @@ expected<unit> pool::keep_for_program(const identity& peer, const std::string& a
   return ok();
 }
 
-// Selects among the addresses of both origins. Of equally good addresses, the configured ones come first.
+expected<unit> pool::hear_nearby(const identity& peer, const std::string& address, time_ms now, pool_effects& fx) {
+  if (stopped_) return errc::cancelled;
+  const auto zone = std::min(address.find('%'), address.size()),
+             end = std::min(address.find(']', zone), address.size());
+  HANSE_TRY(auto at,
+            parse_transport_address(address.substr(0, zone) + address.substr(end), config_.addresses.transports));
+  at.host += address.substr(zone, end - zone);
+  if (peers_.size() >= config_.peers_max && !peers_.contains(peer)) return errc::table_full;
+  auto& entry = *peers_.try_emplace(peer).first;
+  auto& p = entry.second;
+  const bool is_new = std::erase_if(p.nearby, [&](const address_candidate& c) { return c.text == address; }) == 0;
+  p.nearby.insert(p.nearby.begin(), {address, std::move(at), 1, 0, address_origin::configured});
+  p.nearby.resize(std::min(p.nearby.size(), nearby_addresses_max));
+  p.last_active = now;
+  p.is_greeted = p.current == 0;
+  if (is_new) p.redial_at = 0;
+  if (is_new && p.dialling != 0) p.round.insert(p.round.begin(), p.nearby.front());
+  if (is_new && p.upgrade_at != 0) p.upgrade_at = now;
+  if (wants_link(p)) want_link(entry, now, fx);
+  rearm(entry);
+  return ok();
+}
+
+// Selects among all addresses. Of equally good ones, those nearby come first, and then the configured ones.
 address_selection pool::select(const identity& id, const peer_entry& p, time_ms now) const {
   const auto judge = [&](const std::vector<weighted_address>& list, address_origin origin) {
     return select_addresses(id, list, origin, any_message, config_.addresses, failures_, now);
@@ -94,6 +120,10 @@ address_selection pool::select(const identity& id, const peer_entry& p, time_ms 
   for (auto& c : more.candidates) {
     const auto same = [&](const address_candidate& known) { return known.text == c.text; };
     if (std::none_of(out.candidates.begin(), out.candidates.end(), same)) out.candidates.push_back(std::move(c));
+  }
+  for (auto i = p.nearby.rbegin(); i != p.nearby.rend(); ++i) {
+    std::erase_if(out.candidates, [&i](const address_candidate& c) { return c.text == i->text; });
+    out.candidates.insert(out.candidates.begin(), *i)->penalty = failures_.penalty(id, i->text, now);
   }
   // A relay is dialled once, by the address that says where it listens.
   std::erase_if(out.candidates, [all = out.candidates](const address_candidate& c) {
@@ -160,6 +190,7 @@ void pool::dial_failed(peer_ref peer, const link_entry& entry, const error& why,
   if (p.current != 0) return;
   p.last_error = with_nat_advice(why, entry.address);
   if (p.round.empty()) {
+    p.is_greeted = false;
     fx.exhausted.push_back({peer.first, p.last_error});
     return plan_redial(p, now); // even if no message waits, so that the next one does not dial at once
   }

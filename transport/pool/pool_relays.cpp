@@ -47,7 +47,8 @@ void pool::plan_upgrade(peer_entry& p, time_ms now) {
   p.upgrade_at = now + wait + random_.below(wait / 2);
 }
 
-// Returns the transport of upgrades first, because it answers within seconds. A private address may never answer.
+// The transport of upgrades answers within seconds, and a private address may never answer. So only an address at which
+// the peer was heard comes before it.
 std::vector<address_candidate> pool::direct_candidates(peer_ref peer, time_ms now) const {
   auto all = select(peer.first, peer.second, now).candidates;
   std::erase_if(all, [](const address_candidate& c) { return c.address.form == address_form::relayed; });
@@ -55,7 +56,9 @@ std::vector<address_candidate> pool::direct_candidates(peer_ref peer, time_ms no
   const auto through = parse_transport_address(links_.at(peer.second.current).address, policy.transports);
   if (policy.upgrade_scheme.empty() || !through) return all;
   const transport_address first{policy.upgrade_scheme, internal::relay_of(*through), 0, address_form::name};
-  all.insert(all.begin(), address_candidate{to_string(first), first});
+  const auto& nearby = peer.second.nearby;
+  const bool is_near = !all.empty() && std::ranges::count(nearby, all.front().text, &address_candidate::text) != 0;
+  all.insert(all.begin() + (is_near ? 1 : 0), address_candidate{to_string(first), first});
   return all;
 }
 

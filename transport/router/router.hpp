@@ -121,6 +121,8 @@ public:
   void link_measured(link_id id, const link_metrics& metrics, const link_load& load);
   void link_closed(link_id id, const error& why);                        ///< it has ended, or could not be opened
   void keep_link(const identity& peer, const std::string& address = {}); ///< `address` is used if no advert has one
+  void hear_nearby(const identity& peer, const std::string& address);    ///< see pool::hear_nearby
+  void break_link(const identity& peer, const error& why);               ///< it cannot carry anything any more
   /// Like `keep_link`, for a program that lacks the operator's rights. Errors: those of pool::keep_for_program.
   expected<unit> keep_link_for_program(const identity& peer, const std::string& address);
   receiver link_to(const identity& peer) const;                                     ///< empty if there is none

@@ -89,6 +89,16 @@ void router::keep_link(const identity& peer, const std::string& address) {
   note_kept_link(peer);
 }
 
+void router::hear_nearby(const identity& peer, const std::string& address) {
+  if (peer == scope_.self || directory_.adverts().trust(peer) == trust_banned) return;
+  run<pool_effects>([&](auto& fx) { (void)pool_.hear_nearby(peer, address, scope_.now(), fx); }); // it is heard again
+}
+
+void router::break_link(const identity& peer, const error& why) {
+  if (const auto link = links_.find(peer); link != links_.end())
+    scope_.out.close.push_back({link->second.id, why, false});
+}
+
 expected<unit> router::keep_link_for_program(const identity& peer, const std::string& address) {
   if (directory_.adverts().trust(peer) == trust_banned) return ok(); // its calls say so
   pool_effects fx;

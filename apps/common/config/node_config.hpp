@@ -68,7 +68,6 @@ struct node_config : node_options {
   std::vector<std::filesystem::path> group_files; ///< for `groups`, as `hanse id group` writes them
   std::vector<engine_config> engines;
   std::vector<domain_entry_config> domains;
-  std::string lan; ///< the address of a network interface on which nodes find each other; empty: they don't
   metrics_config metrics;
   bool is_temporary = false;                           ///< see part_options
   std::map<std::string, std::uint64_t> quotas_by_name; ///< like `blocks.quotas`, for domains in `domains`

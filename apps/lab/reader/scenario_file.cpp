@@ -578,7 +578,6 @@ std::string provisional_config(json config, const std::filesystem::path& directo
 
 const char* setting_for_machines(const node_config& config) {
   return config.metrics.port != 0             ? "metrics"
-         : !config.lan.empty()                ? "lan"
          : !config.listen_at("spool").empty() ? "spool://"
          : !config.listen_at("dtls").empty()  ? "dtls://"
                                               : nullptr;

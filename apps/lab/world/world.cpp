@@ -22,6 +22,7 @@ namespace hanse::test {
 namespace {
 
 constexpr std::uint64_t wall_start_us = 1'800'000'000'000'000;
+constexpr time_ms announcement_pause_min_ms = 500, announcement_pause_max_ms = 8000;
 constexpr time_ms answer_ms = 120'000;           ///< longer than any call to a node waits
 constexpr std::uint64_t disk_group = 1ULL << 32; ///< for stores that wait; actors of a paused life wait by its number
 constexpr std::uint64_t busy_group = 2ULL << 32; ///< for actors that wait for their processor
@@ -136,6 +137,8 @@ struct world::host {
   std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
   std::optional<sim::range> commit_ms; ///< none: by the costs, or else as on an SSD
   std::int64_t clock_ahead_ms = 0;
+  std::string lan;
+  std::weak_ptr<node_core> core;
   std::unique_ptr<tap> observer;
   std::optional<processor> cpu; ///< none: computing takes no time
   bool is_own = false;          ///< the world starts it, and not the caller
@@ -206,10 +209,12 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   net_.listen(name);
   simulate_addresses(name, o);
   o.memory = memory_;
+  h.lan = faulty_->is_twin(name) ? "" : o.lan;
   auto tuning = std::make_shared<node_tuning>(o.tuning ? *o.tuning : node_tuning{});
   if (faulty_->is_twin(name)) { // it has no network, so no node can tell that there are two
     h.clock_ahead_ms = twin_ahead_ms;
     o.listen.clear();
+    o.lan.clear();
     o.memory = nullptr;
     tuning->schemes.clear();
   }
@@ -247,11 +252,25 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     lives_[number].store = n.core()->store->id();
     if (!faulty_->is_twin(name)) names_[n.id()] = name;
     hosts_.at(name).observer->posts = n.core()->posts;
+    hosts_.at(name).core = n.core();
+    if (!hosts_.at(name).lan.empty())
+      after(1, [this, name, number] { announce(name, number, announcement_pause_min_ms); });
     faulty_->started(name, n.core());
     return next ? next(n) : ok();
   };
   o.tuning = tuning;
   return *tuning;
+}
+
+void world::announce(const std::string& name, std::uint32_t number, time_ms pause_ms) {
+  const auto& from = hosts_.at(name);
+  const auto speaker = from.core.lock();
+  if (lives_[number].is_dead || !speaker) return;
+  for (const auto& [other, h] : hosts_)
+    if (const auto hearer = h.core.lock(); hearer && h.lan == from.lan && has_power(other) && !is_paused(name))
+      compat::anon_send(hearer->router, learn_atom_v, speaker->services->self, "mem://" + name);
+  const auto next_ms = std::min(2 * pause_ms, announcement_pause_max_ms);
+  after(pause_ms, [this, name, number, next_ms] { announce(name, number, next_ms); });
 }
 
 void world::use_tiny_limits(std::size_t nodes, std::set<std::string> only) {
@@ -319,7 +338,8 @@ void world::boot(const std::string& name, host& h) {
   h.now.emplace(*std::move(node));
   if (h.engines) h.engines(*h.now);
   for (auto& [other, far] : hosts_)
-    if (far.now && &far != &h && !faulty_->is_twin(name) && !faulty_->is_twin(other)) {
+    if (far.now && &far != &h && h.lan.empty() && far.lan.empty() && !faulty_->is_twin(name) &&
+        !faulty_->is_twin(other)) {
       (void)far.now->node->add(h.now->node->ticket());
       (void)h.now->node->add(far.now->node->ticket());
     }

@@ -72,7 +72,8 @@ public:
 
   // --- nodes ---
 
-  /// Starts a node. All nodes know each other. `engines` spawns the node's engines,
+  /// Starts a node. All nodes know each other, except those with `lan`: these hear the nodes with the same setting, and
+  /// reach them unless a partition lies between. `engines` spawns the node's engines,
   /// now and after each restart. The name, key and network in `options` are filled in.
   member_node& start(const std::string& name, set_up engines = {}, node_options options = {});
 
@@ -253,6 +254,7 @@ private:
   };
 
   void boot(const std::string& name, host& h);
+  void announce(const std::string& name, std::uint32_t number, time_ms pause_ms);
   bool run(time_ms until, const std::function<bool()>& done);
   void step();
   void check_invariants();

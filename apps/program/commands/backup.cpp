@@ -254,7 +254,8 @@ expected<unit> restore_backup(const fs::path& backup, const fs::path& directory)
 control_result restore_engine_from(const node_asker& node, const std::string& engine, const fs::path& backup) {
   HANSE_TRY(const auto id, stored_engine_named(node, engine));
   HANSE_CHECK(check_backup(backup));
-  const error missing{errc::not_found, backup.string() + " has no data of " + engine + "; take another backup"};
+  const error missing{errc::not_found,
+                      backup.string() + " has no data of " + engine + " under its present key; take another backup"};
   const auto place = text_member(read_stored_object(backup / "engines" / (to_string(id) + ".json")), "place");
   if (place == "arriving" || place == "gone") return missing;
   std::uint64_t part = 0;

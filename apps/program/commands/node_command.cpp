@@ -36,6 +36,7 @@ struct init_options {
   std::string listen;
   std::string public_address, relay_address; ///< HOST or HOST:PORT
   std::vector<std::string> relays;           ///< tickets
+  bool lan = false;
   new_key_options key;
 };
 
@@ -84,6 +85,8 @@ expected<std::string> first_config(const init_options& o, const std::string& nam
     config["relay"]["tickets"] = o.relays;
     if (o.listen.empty()) config["listen"].clear();
   }
+  if (o.lan) config["lan"] = "auto";
+  if (o.lan && o.listen.empty()) config["listen"].clear();
   if (!o.relay_address.empty()) config["relay"]["forwards"] = true;
   if (const auto& given = o.relay_address.empty() ? o.public_address : o.relay_address; !given.empty()) {
     HANSE_TRY(auto address, read_public_address(given));
@@ -203,7 +206,7 @@ void node_run(command_context& c, const node_run_options& o) {
     const auto* advice = config.error() == errc::not_found ? "; make a node with `hanse node init DIR`" : "";
     return c.fail("read the configuration", {config.error().code, config.error().detail + advice});
   }
-  if (o.lan && config->lan.empty()) config->lan = "0.0.0.0";
+  if (o.lan && config->lan.empty()) config->lan = "auto";
   config->control.clock_ahead_ms += o.clock_ahead_ms;
   config->control.has_agent = o.has_agent;
   raise_descriptor_limit(); // every link needs one
@@ -330,6 +333,7 @@ void add_node_commands(CLI::App& program, command_context& context) {
       ->excludes(as_public);
   init.add_option("--relay", i.relays, "The ticket of a relay, for a node behind a NAT; give up to three")
       ->allow_extra_args(false);
+  init.add_flag("--lan", i.lan, "Find the nodes of the local network, and let them find this one");
   i.key.add_to(init);
 
   auto [run, r] = add_command(node, context, "run", "Run a node until Ctrl-C or SIGTERM", node_run,

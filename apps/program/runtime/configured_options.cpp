@@ -39,7 +39,6 @@ expected<unit> add_named_quotas(const node_config& config, const std::vector<enr
 expected<node_options> configured_options(const node_config& config, const key_pair& key, bool allows_faults) {
   node_options o = config;
   o.key = key;
-  if (!config.lan.empty()) o.allow_private = true; // a local network has private addresses
   for (const auto& file : config.group_files) HANSE_CHECK(add_group_file(o.groups, file.string()));
   auto with_parts = std::make_shared<part_options>(); // a node without domains also helps others to find theirs
   HANSE_TRY(with_parts->entered, configured_domains(config));

@@ -6,7 +6,6 @@
 #include "hanse/program/runtime/configured_options.hpp"
 #include "hanse/program/runtime/engine_start.hpp"
 #include "hanse/program/runtime/engines/interfaces.hpp"
-#include "hanse/program/runtime/lan_beacon.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 #include "hanse/program/runtime/runtime_health.hpp"
 #include "hanse/program/runtime/runtime_remote.hpp"
@@ -80,9 +79,9 @@ void runtime_backend::add_commands() {
                              {"shutdown", command_of(&runtime_backend::shut_down, *this)}};
   for (const auto& table :
        {node_commands(parts_, config_, life_), engine_commands(parts_, engines_), move_commands(engines_, *this, life_),
-        domain_commands(parts_, life_), value_commands(parts_, life_), topic_commands(parts_, program_subscriptions_),
-        block_commands(parts_, life_), holder_commands(parts_), upkeep_commands(parts_, config_, life_, engines_),
-        spread_commands(parts_), others})
+        domain_commands(parts_, life_), news_commands(parts_, life_), value_commands(parts_, life_),
+        topic_commands(parts_, program_subscriptions_), block_commands(parts_, life_), holder_commands(parts_),
+        upkeep_commands(parts_, config_, life_, engines_), spread_commands(parts_), others})
     for (const auto& [name, run] : table)
       commands[name].answer = [this, run = run](control_request& request) { return life_.run(run, request); };
   for (const auto* name : for_programs) commands.at(name).for_programs = true;
@@ -129,7 +128,6 @@ expected<unit> runtime_backend::open_sockets() {
     return server.error();
   if (const auto linked = client_socket_ ? client_socket_->link_into(config_.data_path() / "clients") : ok(); !linked)
     node_->services().log(log_level::warning, "no_client_folder", {{"reason", linked.error().detail}});
-  HANSE_TRY(lan_, config_.lan.empty() ? lan_ : find_lan_nodes(*node_, config_.lan));
   return ok();
 }
 
@@ -160,7 +158,6 @@ void runtime_backend::wind_down() {
 void runtime_backend::stop() {
   life_.begin_ending();
   client_socket_.reset(); // requests of programs still need the node
-  lan_.reset();
   memory_ = {};
   if (agent_) agent_->stop();
   life_.stop([this] {

@@ -62,7 +62,6 @@ private:
   node_parts parts_; ///< of `node_`
   program_engines program_engines_{parts_, life_, engine_keys_, engines_, config_.control.requires_secrets};
   program_subscriptions program_subscriptions_;
-  std::shared_ptr<void> lan_; ///< null unless `lan` is configured
   std::jthread memory_;
   std::unique_ptr<control_server> client_socket_;
 };

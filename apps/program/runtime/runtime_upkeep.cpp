@@ -292,10 +292,12 @@ expected<unit> examine_domains(const node_parts& n, json& findings) {
     if (d.early_values > 0)
       report(std::to_string(d.early_values) + " values wait, because they are dated ahead of this node's clock",
              "Correct the clock of this node, or that of their writer.");
-    if (!d.heir && successor != domains.end() && successor->role == domain_role::member)
-      findings.push_back(as_hint(finding(
-          "domain", false, "the successor of " + name + " has inherited nothing",
-          "Create it with `--settings-of`, and let a member of the old domain be one of its introducers.", name)));
+    if (d.heir || successor == domains.end() || successor->role != domain_role::member) continue;
+    const auto empty = finding(
+        "domain", false, "the successor of " + name + " has inherited nothing",
+        "Create it with `--settings-of`, and let one of its introducers join the old domain. Or leave one of the two.",
+        name);
+    findings.push_back(successor->name == d.name ? empty : as_hint(empty));
   }
   return ok();
 }

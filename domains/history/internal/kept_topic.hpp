@@ -49,6 +49,16 @@ public:
   /// Handles a body from a member's log. Errors: those of decode_log_message.
   expected<unit> receive(const identity& from, byte_view body, time_ms now);
 
+  // --- files that carry news between sites ---
+
+  /// Returns the next entries and gaps after the cursor, and moves it. None at the end. Errors: those of the disk.
+  expected<std::vector<bytes>> news_after(topic_cursor& cursor) const;
+
+  /// Takes such items from a member, and returns how many events were new, and how many it has left out.
+  /// Errors: `queue_full` (try again), those of open_entry and verify_signature.
+  expected<std::pair<std::uint64_t, std::uint64_t>> take_news(const identity& author, std::span<const bytes> items,
+                                                              time_ms now);
+
   // --- as those of log_readers ---
 
   void subscribe(std::uint64_t token, topic_cursor from) { readers_.open(token, std::move(from)); }
@@ -95,6 +105,9 @@ private:
   void follow_role();
   void grow(time_ms now);
   void submit(time_ms now);
+
+  // log_files.cpp
+  bool decides_on_gaps(const identity& keeper) const;
 
   // log_exchange.cpp
   void poll_soon(time_ms delay_ms, time_ms now);

@@ -5,7 +5,7 @@
 // of its target again, as far as it has seen them. So these stay, and what the target has written meanwhile does not.
 #pragma once
 
-#include "hanse/domains/membership/membership_protocol.hpp"
+#include "hanse/domains/membership/domain_lattice.hpp"
 #include "hanse/domains/values/internal/value_exchange.hpp"
 
 #include <set>
@@ -62,7 +62,8 @@ public:
   void assume_current();
 
   bool has_joined() const noexcept { return since_ms_ != no_values; } ///< it has got the values of some member
-  bool is_current() const noexcept { return !is_in_doubt_ && since_ms_ <= map_.founded_ms(); }
+  bool has_compared() const noexcept { return !is_in_doubt_; }        ///< since the start and the last doubt
+  bool is_current() const noexcept { return has_compared() && since_ms_ <= map_.founded_ms(); }
 
   /// Whether values are missing that may still arrive within `patience_ms`.
   bool is_catching_up(time_ms patience_ms, time_ms now) const;
@@ -82,13 +83,21 @@ public:
   /// Appends the rows to write, the messages to send, and the values that have changed.
   void flush(time_ms now, membership_effects& out);
 
+  /// Takes entries from a file. Errors: those of read_entry, `bad_signature`.
+  expected<news_count> take_from_file(const std::vector<byte_view>& wires, time_ms now);
+
+  const value_table& table() const noexcept { return table_; }
   short_hash root() const { return table_.hash_of({}); }
   std::size_t early() const noexcept { return early_; }
 
 private:
   struct news_item {
     value_ptr entry;
-    identity from; ///< none: this node has signed it
+    identity from; ///< none: no other member is passing it on
+  };
+
+  struct intake : news_count {
+    bool knows_authors = true; ///< of all entries
   };
 
   // shared_values.cpp
@@ -108,7 +117,7 @@ private:
   void send_summary(const identity& to, bool is_reply);
   void on(const identity& from, const values_summary& summary, time_ms now);
   expected<unit> on(const identity& from, const values_ask& ask, time_ms now);
-  expected<bool> take_entries(const identity& from, const std::vector<byte_view>& wires, bool trusts, time_ms now);
+  expected<intake> take_entries(const identity& from, const std::vector<byte_view>& wires, bool trusts, time_ms now);
   void go_on_pulling(time_ms now);
   void end_pull();
   void caught_up(time_ms peer_since_ms);
@@ -137,6 +146,7 @@ private:
   std::optional<value_pull> pull_;
   std::uint64_t pulls_ = 0;
   std::size_t early_ = 0;
+  value_list refused_; ///< own entries that were too early for the last member that asked
   std::set<identity> waiting_peers_;
   std::vector<news_item> news_;
   std::size_t news_bytes_ = 0;

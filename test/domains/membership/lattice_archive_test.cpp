@@ -33,8 +33,8 @@ struct world {
   hand_node old{1, small_archives()};
   hand_node fresh{3, small_archives()};
   std::map<bytes, bytes> contents;
-  bool answers = true; ///< whether archive_wanted is answered
-  std::size_t wanted = 0;
+  bool answers = true;    ///< whether archive_wanted is answered
+  std::size_t wanted = 0; ///< archives, to get blocks from them
   time_ms now = 100;
 
   /// Writes `puts` values to `keys` registers in turn.
@@ -63,7 +63,7 @@ struct world {
         CHECK(to.lattice.receive(from.id(), m->body, now, to.out));
         to.settle();
       } else if (const auto* a = std::get_if<archive_wanted>(&e)) {
-        ++wanted;
+        wanted += a->is_kept ? 0 : 1;
         const auto found = contents.find(encode(a->content));
         std::optional<shared_bytes> data;
         if (found != contents.end()) data = shared_bytes::copy_of(found->second);
@@ -149,7 +149,7 @@ TEST_CASE("archive: a second archive has only headers for dropped payloads, and 
   CHECK(w.at_fresh().archives_taken == 1);
 }
 
-TEST_CASE("archive: members drop the payloads that a checkpoint covers, but only if it has an archive") {
+TEST_CASE("archive: members drop the payloads that a checkpoint covers, but only when they keep its archive") {
   for (const bool archived : {true, false}) {
     world w{60, 3};
     w.fresh.lattice.take_archives(false);
@@ -157,10 +157,13 @@ TEST_CASE("archive: members drop the payloads that a checkpoint covers, but only
     REQUIRE(w.agree());
     if (archived) {
       REQUIRE(w.checkpoint());
+      w.run(20'000);
+      CHECK(w.at_fresh().dropped == 0); // it does not keep the archive yet
     } else {
       const auto r = w.old.lattice.propose_checkpoint()->request;
       REQUIRE(w.old.lattice.checkpoint(r, by_owner(r), 1, w.old.out));
     }
+    w.fresh.lattice.take_archives(true);
     w.run(20'000);
     REQUIRE(w.agree());
     CHECK(w.at_fresh().version == 1);

@@ -124,7 +124,10 @@ void check_replicas(command_context& c, std::uint32_t wished, std::uint64_t foun
   c.exit_code = exit_failed;
   c.err << "hanse: the content is stored here and at " << found << " of " << wished << " other members"
         << (refusal.empty() ? "" : ": " + refusal)
-        << "\n       See who is online: hanse domain members DOMAIN. Put it again when more members are online.\n";
+        << (refusal.find("table_full") != std::string::npos
+                ? "\n       A member's quota is full. Make room there, or take this content back with hanse remove.\n"
+                : "\n       See who is online: hanse domain members DOMAIN. Put it again when more members are "
+                  "online.\n");
 }
 
 void put_directory(command_context& c, const put_options& o, transfer& t) {
@@ -378,7 +381,7 @@ void add_content_commands(CLI::App& program, command_context& context) {
 
   auto [r, unwanted] = add_command(
       program, context, "remove", "Remove content that was put at this node, and its replicas", remove_content,
-      "Blocks that other content needs stay. Other members keep their replicas until the lease ends.\n\n"
+      "Blocks that other content needs stay. Other members drop their replicas when they next meet this node.\n\n"
       "Example:\n  hanse remove urn:eris:…");
   r.add_option("CAPABILITY", unwanted.content, "The capability that hanse put printed: urn:eris:…")->required();
   r.add_option("--domain", unwanted.domain, "The domain that it is in; needed only if the node is in several");

@@ -1,0 +1,18 @@
+// Lets the nodes of a local network find each other. Each node announces its identity and its port to a multicast
+// group. A node that hears this dials the address from which it came, so an announcement leads nowhere else. It grants
+// no trust, because the link proves the identity. Layout: docs/reference/sites.md.
+#pragma once
+
+#include "hanse/actors/base/node_core.hpp"
+
+namespace hanse::internal {
+
+/// Announces a node and hears others, until the result is destroyed. `place` is node_options::lan, and `listening` are
+/// the addresses at which the node listens. Errors: `bad_config`, `io_error`.
+expected<std::shared_ptr<void>> start_lan_beacon(const std::shared_ptr<node_core>& core, const std::string& place,
+                                                 const std::vector<std::string>& listening);
+
+/// The addresses at which a node with `lan` listens if it was given none: all of this machine.
+std::vector<std::string> lan_listeners();
+
+} // namespace hanse::internal

@@ -1,0 +1,149 @@
+// read_news: gives each sound part of a file to the actor that would have got it from a peer.
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/domain_handle.hpp"
+#include "hanse/actors/domain_news.hpp"
+#include "hanse/domains/files/internal/news_file.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+namespace {
+
+class news_import {
+public:
+  news_import(const node_parts& parts, const content_source& source)
+      : parts_(parts), core_(*parts.node->core()), file_(*core_.key, source), self_(core_.system) {}
+
+  expected<news_read> run() {
+    for (;;) {
+      HANSE_TRY(const auto part, file_.next());
+      if (!part) break;
+      HANSE_CHECK(take(*part));
+    }
+    finish_content();
+    if (!file_.writer()) return error{errc::bad_type, "it is damaged or cut short, and no part of it is sound"};
+    result_.domain = file_.domain();
+    result_.writer = file_.writer();
+    if (file_.damaged_parts() > 0)
+      result_.problems.push_back(std::to_string(file_.damaged_parts()) + " of its parts are damaged; copy it again");
+    if (file_.is_cut_short()) result_.problems.emplace_back("it is cut short; copy it again");
+    for (const auto& [what, count] : left_) result_.problems.push_back(std::to_string(count) + ' ' + what);
+    return result_;
+  }
+
+private:
+  template <class Result, class Actor, class... Arguments>
+  expected<Result> ask(const Actor& actor, const Arguments&... arguments) {
+    return internal::receive<Result>(core_, self_, compat::request(self_.ptr(), actor, caf::infinite, arguments...));
+  }
+
+  /// Gives items to an actor, and adds its counts to `taken` and to what is left.
+  template <class Actor>
+  expected<unit> offer(const Actor& actor, const identity& subject, const std::vector<bytes>& items,
+                       std::uint64_t& taken, const std::string& what_is_left) {
+    HANSE_TRY(const auto answer, ask<std::vector<bytes>>(actor, learn_atom_v, subject, file_.writer(), items));
+    news_count count;
+    msgpack_reader in{answer.front()};
+    internal::read_array(in, count.taken, count.left);
+    taken += count.taken;
+    if (count.left > 0) left_[what_is_left] += count.left;
+    return in.finish();
+  }
+
+  void note(const std::string& problem) {
+    if (std::count(result_.problems.begin(), result_.problems.end(), problem) == 0) result_.problems.push_back(problem);
+  }
+
+  /// The blocks of the file come first, because they may admit its writer.
+  expected<unit> check_writer() {
+    if (std::exchange(knows_writer_, true)) return ok();
+    HANSE_CHECK(parts_.node->domain(to_string(file_.domain()))); // waits until the topics know all members
+    if (core_.level_of(file_.domain(), file_.writer()) != level_none) return ok();
+    return error{errc::permission_denied, "its writer is no member of the domain, as far as this node knows"};
+  }
+
+  expected<unit> take(const internal::news_part& part) {
+    using internal::news_kind;
+    if (part.kind == news_kind::held_state) HANSE_CHECK(parts_.node->domain(to_string(file_.domain())));
+    if (part.kind == news_kind::state)
+      return offer(parts_.domains->handle(), file_.domain(), part.items, result_.changes,
+                   "changes of members and values need earlier ones, or are dated ahead of this node's clock");
+    if (part.kind < news_kind::state || file_.writer() == core_.services->self) return ok();
+    HANSE_CHECK(check_writer());
+    if (part.kind == news_kind::statements)
+      return ask<unit>(parts_.topics->handle(), learn_atom_v, file_.writer(), part.items);
+    if (part.kind == news_kind::events) return take_events(part);
+    if (const auto kept = take_content(part); !kept) note("content was not stored: " + to_string(kept.error()));
+    return ok();
+  }
+
+  expected<unit> take_events(const internal::news_part& part) {
+    HANSE_TRY(const auto topic, identity::decode(part.subject));
+    const auto known = parts_.topics->report(topic);
+    const auto name = known ? known->info.advert.value.name : to_short_string(topic);
+    if (known && core_.level_of(known->info.advert.value.domain, file_.writer()) == level_none) {
+      HANSE_TRY(const auto report, parts_.domains->report(file_.domain()));
+      const auto& earlier = report.predecessors;
+      if (std::count(earlier.begin(), earlier.end(), known->info.advert.value.domain) == 0)
+        return error{errc::permission_denied, "it has events of another domain"};
+    }
+    const auto taken = offer(parts_.topics->handle(), topic, part.items, result_.events,
+                             "events of " + name + " need earlier ones; let the other site answer a new file");
+    if (taken.code() == errc::not_found)
+      note("this node does not keep the topic " + name + "; run `hanse topic keep`, and read the file again");
+    else if (!taken)
+      note("events of " + name + " were not taken: " + to_string(taken.error()));
+    return ok();
+  }
+
+  /// Content stays here like a put of this node, so that its site can fetch it.
+  expected<unit> take_content(const internal::news_part& part) {
+    const auto& blocks = parts_.blocks->handle();
+    if (part.subject.size() != digest::size_bytes) return errc::bad_value;
+    if (!equal(part.subject, root_.view())) {
+      finish_content();
+      std::copy(part.subject.begin(), part.subject.end(), root_.bytes.begin());
+      HANSE_TRY(put_, ask<std::uint64_t>(blocks, put_atom_v, file_.domain(), std::uint64_t{lease_forever}));
+    }
+    for (const auto& block : put_ == 0 ? std::vector<bytes>{} : part.items) {
+      const auto size =
+          block.size() == bytes_of(eris_block_size::small) ? eris_block_size::small : eris_block_size::large;
+      const block_batch batch{file_.domain(), lease_forever, size, {blake2b_256(block)}, block, put_};
+      if (const auto stored = ask<unit>(blocks, put_atom_v, batch); !stored) {
+        HANSE_CHECK(ask<unit>(blocks, remove_atom_v, std::exchange(put_, 0)));
+        result_.blocks -= std::exchange(put_blocks_, 0);
+        return stored.error();
+      }
+      ++result_.blocks;
+      ++put_blocks_;
+    }
+    return ok();
+  }
+
+  void finish_content() {
+    put_blocks_ = 0;
+    if (put_ == 0) return;
+    if (const auto done = ask<unit>(parts_.blocks->handle(), flush_atom_v, std::exchange(put_, 0), root_); !done)
+      note("content was not stored: " + to_string(done.error()));
+  }
+
+  const node_parts& parts_;
+  const node_core& core_;
+  internal::news_reader file_;
+  caf::scoped_actor self_; ///< a put ends with the actor that has begun it
+  news_read result_;
+  std::map<std::string, std::uint64_t> left_;
+  bool knows_writer_ = false;
+  digest root_;
+  std::uint64_t put_ = 0, put_blocks_ = 0;
+};
+
+} // namespace
+
+expected<news_read> read_news(const node_parts& parts, const content_source& source) {
+  return news_import{parts, source}.run();
+}
+
+} // namespace hanse

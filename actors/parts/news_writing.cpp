@@ -1,0 +1,176 @@
+// write_news: first what this node has, so that the other site can answer, and then what that site lacks.
+#include "hanse/actors/base/internal/ask.hpp"
+#include "hanse/actors/domain_handle.hpp"
+#include "hanse/actors/domain_news.hpp"
+#include "hanse/domains/files/internal/news_file.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+namespace {
+
+using internal::news_kind;
+using item_list = std::vector<bytes>;
+
+constexpr std::size_t content_part_bytes = std::size_t{256} * 1024;
+constexpr std::size_t statements_in_part = 256;
+constexpr std::size_t statement_hash_size = 16;
+
+/// What the other site has said that it has.
+struct site_holdings {
+  item_list state;
+  std::set<bytes> statements;
+  std::map<bytes, item_list> cursors; ///< by topic; empty: the site does not want its events
+};
+
+bytes hash_of_statement(byte_view body) {
+  return to_bytes(blake2b_256(body).view().first(statement_hash_size));
+}
+
+/// The holdings come first, so the rest of the file is not read. A damaged part only makes the answer longer.
+expected<site_holdings> read_holdings(const node_core& core, const news_request& request) {
+  site_holdings held;
+  if (!request.answers) return held;
+  internal::news_reader reader{*core.key, request.answers};
+  for (;;) {
+    HANSE_TRY(auto part, reader.next());
+    if (part && reader.domain() != request.domain)
+      return error{errc::bad_value, "the file that it should answer belongs to another domain"};
+    if (part && reader.writer() == core.services->self)
+      return error{errc::bad_value, "this node has written the file that it should answer; give one of the other site"};
+    if (!part || part->kind > news_kind::held_events) return held;
+    if (part->kind == news_kind::held_state) held.state = part->items;
+    if (part->kind == news_kind::held_statements) held.statements.insert(part->items.begin(), part->items.end());
+    if (part->kind == news_kind::held_events) held.cursors[part->subject] = part->items;
+  }
+}
+
+class news_export {
+public:
+  news_export(const node_parts& parts, const identity& domain, const content_sink& sink)
+      : parts_(parts), core_(*parts.node->core()), domain_(domain),
+        file_(domain, *core_.key, core_.services->random(), sink) {}
+
+  expected<news_written> run(const news_request& request) {
+    HANSE_TRY(const auto theirs, read_holdings(core_, request));
+    HANSE_TRY(const auto state, ask(parts_.domains->handle(), domain_, theirs.state));
+    HANSE_CHECK(begin());
+    HANSE_TRY(const auto statements, add_holdings());
+    for (const auto& item : state) HANSE_CHECK(file_.add({news_kind::state, {}, {item}}));
+    HANSE_CHECK(add_statements(statements, theirs));
+    for (const auto& topic : kept_) HANSE_CHECK(add_events(topic, theirs));
+    for (const auto& content : request.contents) HANSE_CHECK(add_content(content));
+    HANSE_CHECK(file_.add({}));
+    result_.size_bytes = file_.size();
+    return result_;
+  }
+
+private:
+  template <class Actor, class... Arguments>
+  expected<item_list> ask(const Actor& actor, const Arguments&... arguments) const {
+    return internal::ask<item_list>(core_, actor, load_atom_v, arguments...);
+  }
+
+  expected<unit> begin() {
+    HANSE_TRY(const auto members, parts_.domains->members(domain_));
+    std::vector<identity> readers;
+    std::transform(members.begin(), members.end(), std::back_inserter(readers), [](auto& m) { return m.view.member; });
+    result_.readers = readers.size();
+    return file_.begin(readers);
+  }
+
+  /// Returns the statements about topics.
+  expected<item_list> add_holdings() {
+    HANSE_TRY(const auto state, ask(parts_.domains->handle(), domain_));
+    HANSE_CHECK(file_.add({news_kind::held_state, {}, state}));
+    HANSE_TRY(const auto report, parts_.domains->report(domain_));
+    auto lineage = report.predecessors;
+    lineage.push_back(domain_);
+    item_list statements, hashes;
+    for (const auto& domain : lineage) {
+      HANSE_TRY(const auto more, ask(parts_.topics->handle(), domain));
+      statements.insert(statements.end(), more.begin(), more.end());
+    }
+    std::transform(statements.begin(), statements.end(), std::back_inserter(hashes), hash_of_statement);
+    HANSE_CHECK(file_.add({news_kind::held_statements, {}, hashes}));
+    HANSE_TRY(const auto topics, parts_.topics->reports());
+    for (const auto& r : topics) {
+      const auto& advert = r.info.advert.value;
+      if (r.keepers.empty() || std::count(lineage.begin(), lineage.end(), advert.domain) == 0) continue;
+      const auto cursor = ask(parts_.topics->handle(), advert.topic, std::string{});
+      if (!cursor && cursor.code() != errc::not_found) return cursor.error();
+      if (cursor)
+        kept_.push_back(advert.topic);
+      else
+        result_.topics_left_out.push_back(advert.name);
+      HANSE_CHECK(file_.add({news_kind::held_events, to_bytes(advert.topic.wire()), cursor ? *cursor : item_list{}}));
+    }
+    return statements;
+  }
+
+  expected<unit> add_statements(const item_list& statements, const site_holdings& theirs) {
+    item_list lacked;
+    for (const auto& body : statements) {
+      if (!theirs.statements.contains(hash_of_statement(body))) lacked.push_back(body);
+      if (lacked.size() == statements_in_part || (!lacked.empty() && &body == &statements.back()))
+        HANSE_CHECK(file_.add({news_kind::statements, {}, std::exchange(lacked, {})}));
+    }
+    return ok();
+  }
+
+  expected<unit> add_events(const identity& topic, const site_holdings& theirs) {
+    const auto subject = to_bytes(topic.wire());
+    const auto known = theirs.cursors.find(subject);
+    if (known != theirs.cursors.end() && known->second.empty()) return ok();
+    auto cursor = to_string(topic_cursor{topic});
+    if (known != theirs.cursors.end()) cursor = as_text(known->second.front());
+    for (;;) {
+      HANSE_TRY(auto items, ask(parts_.topics->handle(), topic, cursor));
+      cursor = as_text(items.back());
+      items.pop_back();
+      if (items.empty()) return ok();
+      HANSE_CHECK(file_.add({news_kind::events, subject, std::move(items)}));
+    }
+  }
+
+  expected<unit> add_content(const std::vector<eris_capability>& pieces) {
+    internal::news_part part{news_kind::content,
+                             pieces.empty() ? bytes{} : to_bytes(pieces.back().root.reference.view())};
+    std::size_t size = 0;
+    for (const auto& piece : pieces) {
+      HANSE_CHECK(parts_.blocks->get({domain_, piece}, [](byte_view) { return ok(); }));
+      for (eris_walk tree{piece}; tree.current() != nullptr;) {
+        HANSE_TRY(auto block, ask(parts_.blocks->handle(), tree.current()->pair.reference));
+        if (block.empty()) return error{errc::table_full, "the content does not fit into this node's quota"};
+        if (tree.current()->level > 0)
+          HANSE_CHECK(tree.enter(block.front(), block_check::trusted));
+        else
+          tree.next();
+        size += block.front().size();
+        part.items.push_back(std::move(block.front()));
+        if (size < content_part_bytes) continue;
+        HANSE_CHECK(file_.add(part));
+        part.items.clear();
+        size = 0;
+      }
+    }
+    return part.items.empty() ? ok() : file_.add(part);
+  }
+
+  const node_parts& parts_;
+  const node_core& core_;
+  identity domain_;
+  internal::news_writer file_;
+  std::vector<identity> kept_; ///< topics
+  news_written result_;
+};
+
+} // namespace
+
+expected<news_written> write_news(const node_parts& parts, const news_request& request, const content_sink& sink) {
+  HANSE_CHECK(parts.node->domain(to_string(request.domain))); // waits until the topics know the domain
+  return news_export{parts, request.domain, sink}.run(request);
+}
+
+} // namespace hanse

@@ -1,0 +1,61 @@
+// What the topics give to a file that carries a domain's news, and take from one. See domain_news.hpp.
+#include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/topics/topic_logs.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
+
+namespace hanse {
+
+expected<internal::kept_topic*> topic_shell::log_of_keeper(const identity& topic) {
+  const auto keepings = machine().keepings(topic);
+  const auto is_own = [this](const topic_keeping& k) { return k.keeps && k.by == core_->services->self; };
+  HANSE_TRY(auto* log, std::any_of(keepings.begin(), keepings.end(), is_own) ? logs_->touch_reviewed(topic) : nullptr);
+  if (log == nullptr) return error{errc::not_found, "this node does not keep the topic"};
+  finish_burst();
+  return log;
+}
+
+expected<unit> topic_shell::take_statements(const identity& author, const std::vector<bytes>& bodies) {
+  for (const auto& body : bodies) {
+    topics_effects out;
+    const auto done = machine().receive(author, body, now(), out);
+    perform(std::move(out));
+    finish_burst();
+    HANSE_CHECK(done);
+  }
+  return ok();
+}
+
+expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, const std::string& cursor) {
+  HANSE_TRY(const auto* log, log_of_keeper(topic));
+  if (cursor.empty()) return std::vector<bytes>{to_bytes(to_string(log->log().tops()))};
+  HANSE_TRY(auto at, parse_topic_cursor(cursor));
+  HANSE_TRY(auto items, log->news_after(at));
+  items.push_back(to_bytes(to_string(at)));
+  return items;
+}
+
+caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, const identity& author,
+                                                         const std::vector<bytes>& items) {
+  const auto log = log_of_keeper(topic);
+  const auto count = log ? (*log)->take_news(author, items, now()) : log.error();
+  if (!count) return to_caf(count.error());
+  auto promise = self_->make_response_promise<std::vector<bytes>>();
+  answer_when_committed(promise, internal::encode_array(count->first, count->second));
+  return promise;
+}
+
+/// Waits for the commit that is under way, and for the one after it, which has the events.
+void topic_shell::answer_when_committed(caf::typed_response_promise<std::vector<bytes>> promise, const bytes& answer) {
+  auto after_commit = [this, promise](auto then) mutable {
+    flush();
+    compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+        .then(std::move(then), [promise](const caf::error& why) mutable { promise.deliver(why); });
+  };
+  after_commit([second = after_commit, promise, answer]() mutable {
+    second([promise, answer]() mutable { promise.deliver(std::vector<bytes>{answer}); });
+  });
+}
+
+} // namespace hanse

@@ -1,0 +1,87 @@
+// The container of a file that carries a domain's news. It has a key of its own, which is sealed for each member. Each
+// part is signed by the writer and sealed for that key, so damage costs only the parts that it hits. Layout:
+// docs/reference/sites.md.
+#pragma once
+
+#include "hanse/crypto/keys.hpp"
+#include "hanse/crypto/random.hpp"
+
+#include <functional>
+#include <optional>
+
+namespace hanse::internal {
+
+inline constexpr std::size_t news_part_size_max = std::size_t{16} << 20;
+
+/// The numbers are stored.
+enum class news_kind : std::uint8_t {
+  held_state = 0,      ///< the blocks and values that the writer has
+  held_statements = 1, ///< the hashes of what it knows about topics
+  held_events = 2,     ///< its cursor in the topic `subject`, or nothing if it does not keep that topic
+  state = 3,
+  statements = 4,
+  events = 5,  ///< of the topic `subject`
+  content = 6, ///< blocks of the content whose root is `subject`
+  end = 7,
+};
+
+struct news_part {
+  news_kind kind = news_kind::end;
+  bytes subject = {};
+  std::vector<bytes> items = {};
+};
+
+using news_sink = std::function<expected<unit>(byte_view)>;
+using news_source = std::function<expected<std::size_t>(std::span<std::byte>)>; ///< returns 0 at the end
+
+/// All functions return the errors of the sink.
+class news_writer {
+public:
+  news_writer(const identity& domain, key_pair own, random_source& random, news_sink sink);
+
+  expected<unit> begin(const std::vector<identity>& readers);
+
+  /// Error: also `too_long`.
+  expected<unit> add(const news_part& part);
+
+  std::uint64_t size() const noexcept { return size_; }
+
+private:
+  expected<unit> write_frame(byte_view body);
+
+  identity domain_;
+  key_pair own_, file_key_;
+  random_source& random_;
+  news_sink sink_;
+  std::uint64_t parts_ = 0, size_ = 0;
+};
+
+class news_reader {
+public:
+  news_reader(key_pair own, news_source source) : own_(std::move(own)), source_(std::move(source)) {}
+
+  /// Returns the next sound part, or nothing after the last one. Errors: `bad_type` (no such file, or its beginning is
+  /// damaged), `permission_denied` (it was not written for this node), and those of the source.
+  expected<std::optional<news_part>> next();
+
+  const identity& domain() const noexcept { return domain_; } ///< known after the first part, as is the writer
+  const identity& writer() const noexcept { return writer_; }
+  std::uint64_t damaged_parts() const noexcept { return damaged_; }
+  bool is_cut_short() const noexcept { return !has_ended_; }
+
+private:
+  expected<bool> fill(std::size_t size);
+  expected<std::optional<bytes>> next_frame();
+  expected<unit> open_key();
+  expected<news_part> open_part(byte_view frame);
+
+  key_pair own_;
+  news_source source_;
+  std::optional<key_pair> file_key_;
+  bytes buffer_;
+  identity domain_, writer_;
+  std::uint64_t parts_ = 0, damaged_ = 0;
+  bool has_ended_ = false;
+};
+
+} // namespace hanse::internal

@@ -1,0 +1,97 @@
+// The events of a kept topic in a file that carries news between sites. Layout: docs/reference/sites.md.
+#include "hanse/domains/history/event_content.hpp"
+#include "hanse/domains/history/internal/kept_topic.hpp"
+#include "hanse/protocols/wire/internal/wire_fields.hpp"
+
+#include <algorithm>
+
+namespace hanse::internal {
+
+namespace {
+
+/// An entry, or a gap.
+struct carried_entry : packed_entry {
+  std::optional<gap_reason> gap = {};
+};
+
+constexpr auto carried_fields = [](auto& e, const auto& f) {
+  f(e.range.chain.publisher, e.range.chain.epoch, e.range.first, e.range.last, field(e.gap, gap_reason::forgotten),
+    field(e.parcel, parcel_size_max), e.large.secret, field(e.large.content, event_content_max));
+};
+
+bytes encode_carried(const carried_entry& entry) {
+  bytes wire;
+  carried_fields(entry, [&wire](const auto&... fields) { wire = encode_array(fields...); });
+  return wire;
+}
+
+expected<carried_entry> decode_carried(byte_view wire) {
+  carried_entry entry{};
+  msgpack_reader in{wire, 2 * event_content_max};
+  carried_fields(entry, [&in](auto&&... fields) { read_array(in, fields...); });
+  HANSE_CHECK(in.finish());
+  if (entry.range.first == 0 || entry.range.first > entry.range.last)
+    return error{errc::bad_value, "a range of events"};
+  return entry;
+}
+
+} // namespace
+
+expected<std::vector<bytes>> kept_topic::news_after(topic_cursor& cursor) const {
+  HANSE_TRY(const auto page, log_->read(cursor, log_page_bytes_max, no_date_ms));
+  std::vector<bytes> items;
+  const auto add = [&](const carried_entry& entry) {
+    items.push_back(encode_carried(entry));
+    cursor.pass(entry.range.chain, entry.range.last);
+  };
+  for (const auto& packed : page.entries) {
+    HANSE_TRY(const auto entry, open_entry(context_.host.topic, packed));
+    for (const auto& need : entry->needs)
+      if (const auto mark = cursor.mark_of(need.chain); mark < need.seq && log_->stored_top(need.chain) < need.seq)
+        add({{{need.chain, mark + 1, need.seq}}, gap_reason::forgotten});
+    add({packed});
+  }
+  for (const auto& obstacle : page.obstacles)
+    if (obstacle.gap) add({{obstacle.range}, obstacle.gap});
+  return items;
+}
+
+/// Events become a gap only if all keepers lack them. Those that are near have given this log what they have.
+bool kept_topic::decides_on_gaps(const identity& keeper) const {
+  const auto& c = context_.company;
+  return c.keepers.contains(keeper) && std::all_of(c.keepers.begin(), c.keepers.end(), [&](const auto& other) {
+           return other.first == keeper || !other.second || std::count(c.near.begin(), c.near.end(), other.first) != 0;
+         });
+}
+
+expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const identity& author,
+                                                                        std::span<const bytes> items, time_ms now) {
+  if (failure_.code != errc::none) return failure_;
+  if (is_paused()) return error{errc::queue_full, "the log of the topic is being rebuilt"};
+  std::uint64_t taken = 0, left = 0;
+  for (const auto& item : items) {
+    HANSE_TRY(const auto carried, decode_carried(item));
+    const auto& range = carried.range;
+    const auto top = log_->tops().mark_of(range.chain);
+    if (range.last <= top) continue;
+    const auto count = range.last - std::max(top, range.first - 1);
+    if (carried.gap) {
+      if (range.first <= top + 1 && decides_on_gaps(author)) append_gap(gap_entry(range, *carried.gap, now), now);
+      continue;
+    }
+    HANSE_TRY(const auto entry, open_entry(context_.host.topic, carried));
+    if (!log_->fits(*entry) ||
+        (!context_.host.may_publish(range.chain.publisher) && !context_.host.may_vouch(author))) {
+      left += count;
+      continue;
+    }
+    HANSE_CHECK(verify_signature(*entry, context_.host.verifier));
+    HANSE_CHECK(verify_large_body(*entry));
+    HANSE_CHECK(log_->append(entry, now));
+    taken += count;
+    news_ = {author, {range.chain, range.last}};
+  }
+  return std::pair{taken, left};
+}
+
+} // namespace hanse::internal

@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""A domain outlives its release, its owner and its introducer's disk. Usage: lasting_domains.py HANSE PREVIOUS_HANSE"""
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+from scenario_kit import HANSE, Case, main, skip
+
+PREVIOUS = os.path.abspath(sys.argv.pop(2))
+
+
+class LastingDomains(Case):
+    def run_as(self, program, name):
+        return self.run_node(name, before=["sh", "-c", 'shift; exec "$0" "$@"', program])  # replaces today's program
+
+    def found_lab(self, program, *members):
+        """Starts the introducer gate and the members, and sets a value at each."""
+        self.nodes = {}
+        for name in ("gate", *members):
+            self.call(HANSE, "node", "init", name, "--no-passphrase", "--name", name)
+            self.nodes[name] = self.run_as(program, name)
+        self.call(program, "id", "new", "--no-passphrase", "--out", "lab.key")
+        self.call(program, "domain", "create", "--owner", "lab.key", "--name", "lab", "--out", "lab.json",
+                  "--introducer", self.nodes["gate"].ready["ticket"])
+        self.on("gate", "domain", "publish", "lab.json")
+        for name in members:
+            self.on(name, "domain", "join", "lab.json")
+            self.on(name, "domain", "set", "lab", name, "was here")
+        self.until(lambda: self.keys_at("gate") == sorted(members))
+
+    def stop(self, name):
+        self.nodes[name].terminate()
+        self.nodes[name].wait()
+
+    def restart_upgraded(self, name):
+        self.stop(name)
+        self.nodes[name] = self.run_as(HANSE, name)
+
+    def keys_at(self, name):
+        return self.on(name, "domain", "keys", "lab", status=None).split()
+
+    def test_an_upgrade_names_the_old_nodes_and_keeps_the_values(self):
+        self.found_lab(PREVIOUS, "ann", "bob")
+        upgrade = "domain", "upgrade", "lab", "--key", "lab.key", "--out", "lab-2.json"
+        for name in ("gate", "ann"):
+            self.restart_upgraded(name)
+        self.until(lambda: "ann" not in (said := self.on("gate", *upgrade, status=1)) and "bob" in said)
+        self.restart_upgraded("bob")
+        self.until(lambda: "hdomain1" in self.on("gate", *upgrade, status=None))
+        self.until(lambda: "blocklace/2" in self.on("bob", "domain", "status", "lab"))
+        self.on("bob", "domain", "erase", "lab", "ann")
+        self.make_node("cy")
+        self.nodes["cy"] = self.run_as(PREVIOUS, "cy")
+        self.assertIn("unsupported_version", self.on("cy", "domain", "join", "lab-2.json", status=1))
+        self.restart_upgraded("cy")
+        self.on("cy", "domain", "join", "lab.json")
+        self.until(lambda: self.keys_at("cy") == ["bob"])
+
+    def test_a_successor_inherits_and_a_watch_goes_on_there(self):
+        self.found_lab(HANSE, "ann", "eve")
+        self.on("gate", "domain", "promote", "lab", "ann", "--level", "5")
+        self.on("gate", "domain", "expel", "lab", "eve")
+        watch = self.start(HANSE, "--socket", "ann/data/control.sock", "domain", "watch", "lab", stdout=subprocess.PIPE)
+        self.assertIn("was here", watch.stdout.readline())
+        heir = json.loads(self.call(HANSE, "--json", "id", "new", "--no-passphrase", "--out", "heir.key"))["identity"]
+        self.call(HANSE, "domain", "create", "--settings-of", "lab.json", "--owner", "heir.key", "--out", "heir.json")
+        self.call(HANSE, "domain", "create", "--replaces", "lab.json", "--owner", "lab.key", "--successor", heir,
+                  "--out", "last.json")
+        for file in ("heir.json", "last.json"):
+            self.on("gate", "domain", "publish", file)
+        self.until(lambda: '"level":5' in self.on("ann", "--json", "domain", "status", heir, status=None).replace(" ", ""))
+        self.on("gate", "domain", "set", heir, "news", "from the heir")
+        self.assertTrue(any("from the heir" in line for line in watch.stdout))
+        self.assertEqual(self.keys_at("ann"), ["ann", "eve", "news"])
+        self.assertIn("expelled", self.on("eve", "domain", "join", "heir.json", status=1))
+
+    def test_the_only_introducer_gets_the_domain_back_after_it_has_lost_its_disk(self):
+        self.found_lab(HANSE, "ann")
+        self.stop("gate")
+        shutil.rmtree("gate/data")
+        self.nodes["gate"] = self.run_as(HANSE, "gate")
+        self.until(lambda: "ann" in self.on("gate", "peers"))
+        self.on("gate", "domain", "publish", "lab.json")
+        self.until(lambda: self.keys_at("gate") == ["ann"], seconds=30)  # members compare by themselves each minute
+
+
+if not os.access(PREVIOUS, os.X_OK):
+    skip("there is no program of the previous release")
+main()
