@@ -44,6 +44,14 @@ expected<unit> check_value_key(const std::string& key) {
   return ok();
 }
 
+expected<unit> check_form(const signed_domain_advert* known, const domain_config& next) {
+  if (known == nullptr || known->value.version >= next.version || !has_value_entries(known->value) ||
+      has_value_entries(next))
+    return ok();
+  return error{errc::bad_config, "the domain has the form blocklace/2, and cannot return to an earlier one; create "
+                                 "this version with --protocol membership=blocklace/2"};
+}
+
 } // namespace
 
 domain_node::domain_node(const key_pair& own, random_source& random, domain_protocols protocols,
@@ -233,6 +241,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   const auto domain = wanted.advert.value.domain;
   if (const auto* known = adverts_.find(domain); known && known->value.version > wanted.advert.value.version)
     wanted.advert = *known;
+  HANSE_CHECK(check_form(adverts_.find(domain), wanted.advert.value));
   const auto& config = wanted.advert.value;
   HANSE_CHECK(make_membership(domain, stack_of(config, wanted.instance), true));
   if (config.auth == auth_mechanism::psk && wanted.keys.empty())
@@ -368,11 +377,7 @@ expected<unit> domain_node::publish(signed_domain_advert advert, time_ms now, do
   const auto domain = advert.value.domain;
   auto* e = find_entry(domain);
   if (e) HANSE_CHECK(make_membership(domain, stack_of(advert.value, e->instance), true));
-  const auto* known = adverts_.find(domain);
-  if (known && known->value.version < advert.value.version && has_value_entries(known->value) &&
-      !has_value_entries(advert.value))
-    return error{errc::bad_config, "the domain has the form blocklace/2, and cannot return to an earlier one; create "
-                                   "this version with --protocol membership=blocklace/2"};
+  HANSE_CHECK(check_form(adverts_.find(domain), advert.value));
   if (e) e->publishes = true;
   auto put = adverts_.put(std::move(advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   if (!put && e) e->publishes = false;

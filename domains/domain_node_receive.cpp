@@ -134,10 +134,16 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
       (void)adverts_.put(*std::move(advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
   }
   const bool is_complete = e.membership->lacks().empty();
-  is_other_view |= std::exchange(e.is_complete, is_complete) != is_complete;
-  if (trace_lineage(e))
+  const bool was_complete = std::exchange(e.is_complete, is_complete), is_other_lineage = trace_lineage(e);
+  if (is_other_lineage)
     out.push_back(
         domain_change{e.domain, config_changed{e.membership->advert_version(), e.lattice()->map().newest_advert()}});
+  if (is_other_lineage || was_complete != is_complete) {
+    is_other_view = true;
+    for (const auto& domain : e.predecessors) // programs move here now, and must find what they have written
+      if (auto* old = find_entry(domain)) old->carries_at = 0;
+    if (!e.predecessors.empty()) inherit(e, now, out);
+  }
   if (is_other_view) {
     serve(e);
     update_overlay(e, now, out);

@@ -66,7 +66,7 @@ const domain_node::entry* domain_node::heir_of(const identity& domain) const {
 
 identity domain_node::present_of(const identity& domain) const {
   const auto* heir = heir_of(domain);
-  return heir != nullptr ? heir->domain : domain;
+  return heir != nullptr && heir->is_complete ? heir->domain : domain;
 }
 
 void domain_node::inherit(entry& e, time_ms now, domain_effects& out) {

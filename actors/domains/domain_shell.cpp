@@ -11,6 +11,13 @@
 
 namespace hanse {
 
+namespace {
+
+constexpr time_ms doubt_patience_ms = 3'000; // for a node that has just started or joined
+constexpr std::chrono::milliseconds doubt_pause{50};
+
+} // namespace
+
 domain_shell::domain_shell(pointer self, std::shared_ptr<node_core> core, std::shared_ptr<domain_node> restored)
     : self_(self), core_(std::move(core)), machine_(std::move(restored)) {
   compat::ignore_stray_errors(self_);
@@ -66,10 +73,11 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         });
       },
       [this](expel_atom, const identity& domain, const identity& member) {
-        return act([&](auto& out) { return node().expel(domain, member, now(), out); });
+        return act_when_sure([this, domain, member](auto& out) { return node().expel(domain, member, now(), out); });
       },
       [this](promote_atom, const identity& domain, const identity& member, std::uint8_t level) {
-        return act([&](auto& out) { return node().promote(domain, member, level, now(), out); });
+        return act_when_sure(
+            [this, domain, member, level](auto& out) { return node().promote(domain, member, level, now(), out); });
       },
       [this](put_atom, const identity& domain, std::string& key, std::vector<bytes>& values) {
         return act([&](auto& out) -> expected<unit> {
@@ -154,6 +162,21 @@ domain_actor::behavior_type domain_shell::make_behavior() {
   };
 }
 
+caf::result<void> domain_shell::act_when_sure(const doubtful_act& act) {
+  auto promise = self_->make_response_promise<void>();
+  try_until(now() + doubt_patience_ms, act, promise);
+  return promise;
+}
+
+void domain_shell::try_until(time_ms deadline, const doubtful_act& act, caf::typed_response_promise<void> promise) {
+  domain_effects out;
+  const auto done = act(out);
+  perform(std::move(out));
+  if (done) return promise.deliver();
+  if (done.code() != errc::in_doubt || now() >= deadline) return promise.deliver(to_caf(done.error()));
+  self_->run_delayed(doubt_pause, [this, deadline, act, promise] { try_until(deadline, act, promise); });
+}
+
 void domain_shell::receive(const inbound& in, domain_effects& out) {
   if (in.message.protocol == internal::value_write_protocol()) {
     perform(std::exchange(out, {})); // the write performs its own effects, which must come after these
@@ -215,7 +238,12 @@ void domain_shell::set_view(domain_members view) {
   std::map<identity, std::uint8_t> levels;
   if (const auto* membership = node().membership(view.domain))
     for (const auto& member : view.members) levels.emplace(member, membership->level_of(member));
-  core_->set_levels(view.domain, std::move(levels));
+  if (node().present_of(view.domain) == view.domain) { // rules that name a predecessor mean its heir
+    for (const auto& r : node().summaries())
+      for (const auto& old : r.domain == view.domain ? r.predecessors : std::vector<identity>{})
+        if (node().present_of(old) == view.domain || levels.empty()) core_->set_levels(old, levels);
+    core_->set_levels(view.domain, std::move(levels));
+  }
   compat::anon_send(core_->router, set_members_atom_v, std::move(view));
   tell_topics();
   core_->changes->raise();

@@ -41,6 +41,9 @@ private:
   void tell_topics();
   template <class Act>
   caf::result<void> act(Act&& act);
+  using doubtful_act = std::function<expected<unit>(domain_effects&)>;
+  caf::result<void> act_when_sure(const doubtful_act& act); ///< repeats it for a while if it is `in_doubt`
+  void try_until(time_ms deadline, const doubtful_act& act, caf::typed_response_promise<void> promise);
   caf::result<std::vector<bytes>> find(const identity& domain);
   caf::result<std::vector<bytes>> take_news(const identity& domain, const identity& author,
                                             const std::vector<bytes>& items);

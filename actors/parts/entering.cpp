@@ -192,6 +192,8 @@ entrance opening(std::string name) {
           found.push_back(r.domain);
       for (const auto& r : all) // a program goes on in the successor, whatever that is called
         if (r.heir && r.name == name && std::ranges::find(found, r.heir) == found.end()) found.push_back(r.heir);
+      for (const auto& r : all) // but not before that has inherited
+        if (!r.heir && r.name == name && r.role == domain_role::member) std::erase(found, r.successor);
       if (found.empty())
         return op.fail({errc::not_found, "this node is in no domain called " + name + "; create or join it"});
       if (found.size() > 1)

@@ -313,8 +313,18 @@ expected<unit> domain_lattice::inherit(const membership_protocol& predecessor, m
 }
 
 void domain_lattice::carry_over(const membership_protocol& predecessor, time_ms now, membership_effects& out) {
-  if (const auto* lattice = dynamic_cast<const domain_lattice*>(&predecessor))
-    values_->take_over(*lattice->values_, true, now);
+  const auto* old = dynamic_cast<const domain_lattice*>(&predecessor);
+  if (old == nullptr) return;
+  values_->take_over(*old->values_, true, now);
+  const auto& g = old->lace_.graph();
+  for (const auto b : old->lace_.accepted()) {
+    if (g[b].bare || g.creator(b) != lace_.self()) continue;
+    const auto op = decode_map_op(g.payload(b));
+    const auto* key = op ? std::get_if<std::string>(&op->key) : nullptr;
+    if (key == nullptr || key->empty() || old->values_->decides(*key)) continue;
+    const auto written = op->kind == map_op_kind::remove ? std::nullopt : std::optional{op->value};
+    if (old->value_of(*key) == written) values_->repeat(*key, written, op->at_ms, now);
+  }
   values_->flush(now, out);
 }
 

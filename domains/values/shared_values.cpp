@@ -183,6 +183,15 @@ void shared_values::take_over(const shared_values& predecessor, bool only_own, t
   if (news_bytes_ > 0) sync_.changed(now);
 }
 
+void shared_values::repeat(const std::string& key, const std::optional<bytes>& value, time_ms written_ms, time_ms now) {
+  const auto here = entries_of(key);
+  const auto stamp = stamp_of(std::min(written_ms, now));
+  if (!map_.may(own_.identity(), domain_action::record) || value_of(key) == value || latest_stamp(here) >= stamp)
+    return;
+  sign({.key = key, .stamp = stamp, .value = value}, here, now);
+  sync_.changed(now);
+}
+
 /// Gives an own entry the present date. This node's clock was ahead when it wrote, and others refuse the entry. Its
 /// true date is unknown, so it gives way to a value that another member has written meanwhile.
 void shared_values::date_anew(const value_ptr& own, time_ms now) {

@@ -51,6 +51,8 @@ class LastingDomains(Case):
         self.until(lambda: "hdomain1" in self.on("gate", *upgrade, status=None))
         self.until(lambda: "blocklace/2" in self.on("bob", "domain", "status", "lab"))
         self.on("bob", "domain", "erase", "lab", "ann")
+        self.call(HANSE, "domain", "create", "--replaces", "lab.json", "--owner", "lab.key", "--out", "back.json")
+        self.assertIn("cannot return", self.on("gate", "domain", "publish", "back.json", status=1))
         self.make_node("cy")
         self.nodes["cy"] = self.run_as(PREVIOUS, "cy")
         self.assertIn("unsupported_version", self.on("cy", "domain", "join", "lab-2.json", status=1))

@@ -120,7 +120,7 @@ void club::upgrade() {
   w.run_for(2'000);
 }
 
-void club::change_owner() {
+void club::change_owner(const std::function<void()>& meanwhile) {
   w.note("the owner changes");
   auto last = config;
   const auto& old_owner = owner();
@@ -133,6 +133,10 @@ void club::change_owner() {
   ticket_ = to_ticket(sign(config, owner()));
   join(*introducer);
   done(at(*introducer).domains->publish(sign(last, old_owner)), "the owner names a successor");
+  for (int i = 0; i < 50; ++i) {
+    meanwhile();
+    w.run_for(10);
+  }
   for (const auto* p : members())
     await("members follow to the successor", [&] { return w[p->name].domain(to_string(domain())).has_value(); });
 }

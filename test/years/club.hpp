@@ -61,7 +61,7 @@ public:
   void publish(const person& where); ///< the next version of `config`
   void checkpoint(const person& maker);
   void upgrade();
-  void change_owner();
+  void change_owner(const std::function<void()>& meanwhile);
 
   // --- users ---
 

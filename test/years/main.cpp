@@ -153,6 +153,7 @@ void fast_clock(step& s) {
   const auto& p = s.any_guest();
   if (!c.may_write(p) || c.has_old_form) return;
   const auto before = c.book;
+  c.w.run_for(100); // for the disks
   c.w.set_clock(p.name, 3'600'000);
   c.restart(p);
   s.write(p, {"key2", "early " + std::to_string(s.random.below(1000))}, c.book);
@@ -292,8 +293,20 @@ void successor(step& s) {
   c.done(topic_at(*c.introducer).keep(), "a node keeps a topic");
   c.done(topic_at(*c.introducer).publish("before"), "a node publishes");
   const auto old = c.domain();
-  auto& program = *c.at(s.any_of(c.members())).domains;
-  c.change_owner();
+  const auto& user = s.any_guest();
+  auto& program = *c.at(user).domains;
+  const bool is_away = c.may_write(user) && s.one_in(2);
+  if (is_away) {
+    c.w.cut_off(user.name);
+    s.write(user, s.any_change(), c.book);
+    c.w.after(5'000, [&w = c.w] { w.heal(); });
+  }
+  c.change_owner([&] {
+    for (const auto& [key, value] : c.book) {
+      const auto seen = program.get(old, key);
+      c.w.expect(seen && *seen == value, "a program sees all values during a succession");
+    }
+  });
   c.await_agreement();
   s.write(*c.introducer, {"key0", name}, c.book);
   c.await("a program goes on in the successor", [&] {
@@ -304,6 +317,8 @@ void successor(step& s) {
     if (s.one_in(2)) c.done(c.at(*p).domains->leave(old), "a member leaves the predecessor");
   c.done(topic_at(s.any_of(c.members())).publish("after"), "a node publishes in the successor");
   const auto& reader = c.add_member();
+  c.await("rules follow the successor",
+          [&] { return c.w[user.name].core()->level_of(old, reader.id) == reader.level; });
   auto& topics = *c.at(reader).topics;
   const auto token = c.done(topics.open({.topic = topic_at(reader).id(), .history = 10}), "a newcomer subscribes");
   std::size_t events = 0;

@@ -73,6 +73,6 @@ expected<unit> set_parameter(protocol_stack& stack, std::string_view text);
 
 /// Returns the next version of a domain, with the form `blocklace/2`. Errors: `already_exists` (it has that form),
 /// `unsupported_protocol` (it has another membership protocol).
-expected<domain_config> in_new_form(domain_config config, time_ms now);
+expected<domain_config> in_new_form(domain_config config, std::uint64_t now);
 
 } // namespace hanse::app

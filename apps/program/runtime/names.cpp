@@ -47,9 +47,17 @@ expected<identity> choose_namesake(const namesakes& all, const std::string& name
 
 expected<unit> add_domains_called(const node_parts& n, const std::string& name, namesakes& found) {
   HANSE_TRY(const auto all, n.domains->summaries());
+  std::set<identity> hidden; // the name passes to a successor when this node has all that it has inherited
   for (const auto& r : all) {
-    const auto heir = std::ranges::find(all, r.heir, &domain_report::domain);
-    if (r.name == name && (heir == all.end() || heir->name != name))
+    const auto next = std::ranges::find(all, r.heir ? r.heir : r.successor, &domain_report::domain);
+    if (next == all.end() || next->name != name || r.name != name) continue;
+    if (r.heir && (next->lacks.empty() || r.role != domain_role::member))
+      hidden.insert(r.domain);
+    else if (r.role == domain_role::member)
+      hidden.insert(next->domain);
+  }
+  for (const auto& r : all) {
+    if (r.name == name && !hidden.contains(r.domain))
       found.push_back({"domain", r.domain, r.role == domain_role::outside ? standing::stranger : standing::own});
   }
   return ok();

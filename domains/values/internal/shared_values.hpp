@@ -50,6 +50,9 @@ public:
   /// Signs the values and marks of a predecessor, with their dates. `only_own`: just those that this node has written.
   void take_over(const shared_values& predecessor, bool only_own, time_ms now);
 
+  /// Signs a write that this node has made in a predecessor of the old form, unless the key has a later one.
+  void repeat(const std::string& key, const std::optional<bytes>& value, time_ms written_ms, time_ms now);
+
   // --- authority ---
 
   /// The map has changed. `is_own_block`: by this node, which therefore signs for the members that it has silenced.
