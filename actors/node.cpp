@@ -166,7 +166,7 @@ expected<std::unique_ptr<node>> node::start(caf::actor_system& system, node_opti
   HANSE_CHECK(internal::add_plugin_parts(options));
   HANSE_CHECK(internal::apply_limits(options, tuning));
   HANSE_CHECK(internal::add_relay_tickets(options, tuning));
-  if (!options.lan.empty() && options.listen.empty()) options.listen = internal::lan_listeners();
+  internal::add_lan_listeners(options.lan, options.listen);
   HANSE_TRY(auto transports,
             internal::node_transports::make(internal::builtin_transports_for(options, tuning), options, tuning));
   HANSE_CHECK(internal::open_data_dir(options, tuning));

@@ -239,9 +239,10 @@ expected<unit> domain_node::ask_in(entry& e, bool leaving, time_ms now, domain_e
 
 expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects& out) {
   const auto domain = wanted.advert.value.domain;
-  if (const auto* known = adverts_.find(domain); known && known->value.version > wanted.advert.value.version)
-    wanted.advert = *known;
-  HANSE_CHECK(check_form(adverts_.find(domain), wanted.advert.value));
+  const auto* known = adverts_.find(domain);
+  const bool is_newer = known != nullptr && known->value.version < wanted.advert.value.version;
+  if (known != nullptr && known->value.version > wanted.advert.value.version) wanted.advert = *known;
+  HANSE_CHECK(check_form(known, wanted.advert.value));
   const auto& config = wanted.advert.value;
   HANSE_CHECK(make_membership(domain, stack_of(config, wanted.instance), true));
   if (config.auth == auth_mechanism::psk && wanted.keys.empty())
@@ -249,7 +250,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   if (!wanted.instance.empty() && !find_instance(config, wanted.instance))
     return error{errc::not_found, "the domain names no instance " + wanted.instance};
   HANSE_TRY(auto* e, make_entry(domain));
-  if (e->role == domain_role::joining || e->role == domain_role::leaving)
+  if ((e->role == domain_role::joining && !is_newer) || e->role == domain_role::leaving)
     return error{errc::already_exists, "this node is " + std::string{to_string(e->role)} + " already"};
   const auto put =
       adverts_.put(std::move(wanted.advert), domain_origin::kept, taking<domain_store_effects>{*this, now, out});
@@ -265,6 +266,7 @@ expected<unit> domain_node::enter(enrolment wanted, time_ms now, domain_effects&
   const auto& latest = adverts_.find(domain)->value;
   const bool founds = is_introducer(latest, self_) && !e->membership;
   if (founds) {
+    requester_.cancel(domain);
     if (e->instance.empty()) e->instance = instance_of(latest, self_);
     HANSE_CHECK(open_membership(*e, true));
     set_role(*e, domain_role::member, {}, out);

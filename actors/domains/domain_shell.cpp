@@ -305,6 +305,11 @@ void domain_shell::write(domain_write w) {
           [](const caf::error&) {}); // the store stops the node
 }
 
+void domain_shell::after_commit(std::function<void()> then) {
+  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+      .then([then = std::move(then)] { then(); }, [](const caf::error&) {}); // the store stops the node
+}
+
 void domain_shell::keep_keys(const identity& domain, bool is_inside) {
   compat::anon_send(core_->store, write_atom_v,
                     std::vector<record>{internal::kept_keys_record(*core_, node(), domain, is_inside)});
@@ -343,7 +348,10 @@ void domain_shell::perform(domain_effects effects) {
       log(std::get<domain_event>(effect));
     }
   }
-  if (!posts.empty()) compat::send(self_, core_->router, std::move(posts));
+  if (!posts.empty() && unstored_changes_ > 0) // or others would see a value that a crash takes back
+    after_commit([this, posts = std::move(posts)] { compat::send(self_, core_->router, posts); });
+  else if (!posts.empty())
+    compat::send(self_, core_->router, std::move(posts));
   serve_values();
   schedule();
 }

@@ -49,6 +49,7 @@ private:
                                             const std::vector<bytes>& items);
   void perform(domain_effects effects);
   void write(domain_write w);
+  void after_commit(std::function<void()> then);
   void tell(const std::function<void(const domain_listener_actor&)>& say);
   void log(const domain_event& e);
   void found(const identity& domain);
@@ -125,6 +126,7 @@ private:
   std::map<identity, domain_values> values_;
   std::uint64_t last_waiting_ = 0;
   bool serves_values_ = false;
+  std::size_t unstored_changes_ = 0;          ///< of values, by this node
   std::map<bytes, turn_writer> turn_writers_; ///< by domain and engine
   bool has_asked_for_turn_writers_ = false, knows_turn_writers_ = false;
   time_ms turn_writers_swept_ms_ = 0;

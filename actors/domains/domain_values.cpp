@@ -73,7 +73,9 @@ expected<unit> domain_shell::change_value(const identity& domain, const value_ch
   domain_effects out;
   const auto& [key, value] = change;
   auto done = value ? node().put(domain, key, to_bytes(*value), now(), out) : node().erase(domain, key, now(), out);
+  ++unstored_changes_;
   perform(std::move(out));
+  after_commit([this] { --unstored_changes_; });
   return done;
 }
 

@@ -223,10 +223,19 @@ expected<std::shared_ptr<void>> start_lan_beacon(const std::shared_ptr<node_core
   return std::shared_ptr<void>{std::move(beacon)};
 }
 
-std::vector<std::string> lan_listeners() {
-  std::vector<std::string> all{"tls://0.0.0.0:0"};
-  if (socket_fd{::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)}.get() >= 0) all.emplace_back("tls://[::]:0");
-  return all;
+void add_lan_listeners(const std::string& place, std::vector<std::string>& listen) {
+  const auto parsed = parse_lan_place(place);
+  const auto is_local = [](const std::string& text) {
+    const auto at = parse_transport_address(text);
+    return at && at->scheme == "tls" && classify(*at) == address_range::loopback;
+  };
+  if (place.empty() || !parsed || !std::all_of(listen.begin(), listen.end(), is_local)) return;
+  if (const auto one = "tls://" + parsed->host + ":0"; !parsed->host.empty()) {
+    if (listen.empty() || !is_local(one)) listen.push_back(one);
+    return;
+  }
+  listen.emplace_back("tls://0.0.0.0:0");
+  if (socket_fd{::socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0)}.get() >= 0) listen.emplace_back("tls://[::]:0");
 }
 
 } // namespace hanse::internal

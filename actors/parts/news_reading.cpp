@@ -11,6 +11,10 @@ namespace hanse {
 
 namespace {
 
+constexpr const char* earlier_advice =
+    "; read earlier files and then this one again, or let its writer answer a new file of this node";
+constexpr std::size_t compared_topics_max = 1024;
+
 class news_import {
 public:
   news_import(const node_parts& parts, const content_source& source)
@@ -29,7 +33,11 @@ public:
     if (file_.damaged_parts() > 0)
       result_.problems.push_back(std::to_string(file_.damaged_parts()) + " of its parts are damaged; copy it again");
     if (file_.is_cut_short()) result_.problems.emplace_back("it is cut short; copy it again");
+    HANSE_TRY(const auto goes_on, file_.goes_on());
+    if (goes_on) result_.problems.emplace_back("something follows its end; read each file by itself");
     for (const auto& [what, count] : left_) result_.problems.push_back(std::to_string(count) + ' ' + what);
+    if (core_.level_of(file_.domain(), file_.writer()) != level_none)
+      for (const auto& cursor : held_) compare_with(cursor);
     return result_;
   }
 
@@ -56,17 +64,32 @@ private:
     if (std::count(result_.problems.begin(), result_.problems.end(), problem) == 0) result_.problems.push_back(problem);
   }
 
+  /// A file that answers another site leaves out what that site has.
+  void compare_with(const topic_cursor& theirs) {
+    const auto& topics = parts_.topics->handle();
+    const auto own = ask<std::vector<bytes>>(topics, load_atom_v, theirs.topic, std::string{});
+    if (!own || !ask<std::vector<bytes>>(topics, learn_atom_v, theirs.topic, file_.writer(), std::vector<bytes>{}))
+      return;
+    const auto here = parse_topic_cursor(as_text(own->front()));
+    const auto is_ahead = [&here](const auto& mark) { return mark.second > here->mark_of(mark.first); };
+    if (here && result_.problems.empty() && std::any_of(theirs.marks.begin(), theirs.marks.end(), is_ahead))
+      note(std::string{"its writer has events that it has left out"} + earlier_advice);
+  }
+
   /// The blocks of the file come first, because they may admit its writer.
   expected<unit> check_writer() {
     if (std::exchange(knows_writer_, true)) return ok();
     HANSE_CHECK(parts_.node->domain(to_string(file_.domain()))); // waits until the topics know all members
     if (core_.level_of(file_.domain(), file_.writer()) != level_none) return ok();
-    return error{errc::permission_denied, "its writer is no member of the domain, as far as this node knows"};
+    return error{errc::permission_denied,
+                 "its writer is no member, as far as this node knows; if it is new, let it answer a file of this node"};
   }
 
   expected<unit> take(const internal::news_part& part) {
     using internal::news_kind;
     if (part.kind == news_kind::held_state) HANSE_CHECK(parts_.node->domain(to_string(file_.domain())));
+    if (part.kind == news_kind::held_events && !part.items.empty() && held_.size() < compared_topics_max)
+      if (auto cursor = parse_topic_cursor(as_text(part.items.front()))) held_.push_back(*std::move(cursor));
     if (part.kind == news_kind::state)
       return offer(parts_.domains->handle(), file_.domain(), part.items, result_.changes,
                    "changes of members and values need earlier ones, or are dated ahead of this node's clock");
@@ -90,7 +113,7 @@ private:
         return error{errc::permission_denied, "it has events of another domain"};
     }
     const auto taken = offer(parts_.topics->handle(), topic, part.items, result_.events,
-                             "events of " + name + " need earlier ones; let the other site answer a new file");
+                             "events of " + name + " need earlier ones" + earlier_advice);
     if (taken.code() == errc::not_found)
       note("this node does not keep the topic " + name + "; run `hanse topic keep`, and read the file again");
     else if (!taken)
@@ -135,6 +158,7 @@ private:
   caf::scoped_actor self_; ///< a put ends with the actor that has begun it
   news_read result_;
   std::map<std::string, std::uint64_t> left_;
+  std::vector<topic_cursor> held_; ///< by the writer
   bool knows_writer_ = false;
   digest root_;
   std::uint64_t put_ = 0, put_blocks_ = 0;

@@ -34,7 +34,9 @@ expected<site_holdings> read_holdings(const node_core& core, const news_request&
   if (!request.answers) return held;
   internal::news_reader reader{*core.key, request.answers};
   for (;;) {
-    HANSE_TRY(auto part, reader.next());
+    const auto next = reader.next();
+    if (!next) return error{next.code(), "the file that it should answer: " + next.error().detail};
+    const auto& part = *next;
     if (part && reader.domain() != request.domain)
       return error{errc::bad_value, "the file that it should answer belongs to another domain"};
     if (part && reader.writer() == core.services->self)

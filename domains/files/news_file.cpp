@@ -108,7 +108,8 @@ expected<unit> news_reader::open_key() {
       file_key_ = key_pair::from_seed(std::span{*seed}.first<file_seed_size>());
       return ok();
     }
-  return error{errc::permission_denied, "its writer did not know this node as a member; read it at an introducer"};
+  return error{errc::permission_denied,
+               "its writer did not count this node among the members; read it at an older member"};
 }
 
 expected<news_part> news_reader::open_part(byte_view frame) {

@@ -56,18 +56,11 @@ expected<std::vector<bytes>> kept_topic::news_after(topic_cursor& cursor) const 
   return items;
 }
 
-/// Events become a gap only if all keepers lack them. Those that are near have given this log what they have.
-bool kept_topic::decides_on_gaps(const identity& keeper) const {
-  const auto& c = context_.company;
-  return c.keepers.contains(keeper) && std::all_of(c.keepers.begin(), c.keepers.end(), [&](const auto& other) {
-           return other.first == keeper || !other.second || std::count(c.near.begin(), c.near.end(), other.first) != 0;
-         });
-}
-
 expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const identity& author,
                                                                         std::span<const bytes> items, time_ms now) {
   if (failure_.code != errc::none) return failure_;
   if (is_paused()) return error{errc::queue_full, "the log of the topic is being rebuilt"};
+  context_.gets_files = context_.out.wakes = true;
   std::uint64_t taken = 0, left = 0;
   for (const auto& item : items) {
     HANSE_TRY(const auto carried, decode_carried(item));
@@ -76,7 +69,8 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
     if (range.last <= top) continue;
     const auto count = range.last - std::max(top, range.first - 1);
     if (carried.gap) {
-      if (range.first <= top + 1 && decides_on_gaps(author)) append_gap(gap_entry(range, *carried.gap, now), now);
+      if (range.first <= top + 1 && context_.company.keepers.contains(author))
+        append_gap(gap_entry(range, *carried.gap, now), now);
       continue;
     }
     HANSE_TRY(const auto entry, open_entry(context_.host.topic, carried));

@@ -133,7 +133,8 @@ expected<news_count> domain_lattice::take_news(const identity& author, byte_view
   internal::read_array(in, has_values, internal::list_of(wires, internal::message_entries_max, block_size_max));
   HANSE_CHECK(in.finish());
   if (has_values ? !map_.is_member(author) : map_.was_member(author))
-    return error{errc::permission_denied, "the file's writer is no member of the domain"};
+    return error{errc::permission_denied,
+                 "its writer is no member, as far as this node knows; if it is new, let it answer a file of this node"};
   if (has_values) {
     auto count = values_->take_from_file(wires, now);
     values_->flush(now, out);

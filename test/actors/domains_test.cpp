@@ -103,8 +103,8 @@ TEST_CASE_FIXTURE(domain_fixture, "nodes join with a pre-shared key, and are sti
   for (auto& m : *members) CHECK(m.online);
   auto drawing = a->domains->drawing(c.domain, 100);
   REQUIRE(drawing);
-  CHECK(drawing->creators.size() == 2);
-  CHECK(drawing->blocks.size() >= 3);
+  CHECK(drawing->creators.size() == 1); // a value is no block
+  CHECK(drawing->blocks.size() == 2);
   REQUIRE(a->domains->expel(c.domain, b_id));
   REQUIRE(eventually([&] { return role(*b, c.domain) == domain_role::expelled; }));
 }

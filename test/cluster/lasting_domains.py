@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import socket
 import subprocess
 import sys
 
@@ -19,7 +20,9 @@ class LastingDomains(Case):
         """Starts the introducer gate and the members, and sets a value at each."""
         self.nodes = {}
         for name in ("gate", *members):
-            self.call(HANSE, "node", "init", name, "--no-passphrase", "--name", name)
+            with socket.create_server(("127.0.0.1", 0)) as free:  # the port stays over restarts
+                address = f"tls://127.0.0.1:{free.getsockname()[1]}"
+            self.make_node(name, listen=[address], log={"level": "error"})
             self.nodes[name] = self.run_as(program, name)
         self.call(program, "id", "new", "--no-passphrase", "--out", "lab.key")
         self.call(program, "domain", "create", "--owner", "lab.key", "--name", "lab", "--out", "lab.json",

@@ -114,6 +114,24 @@ class Sites(Case):
         self.enter("bob", "hanse domain join hdomain1… --psk-file lab.psk")
         self.assertIn("bob", self.at("alice", "hanse domain members lab"))
 
+    def test_the_setting_is_enough_for_nodes_that_exist(self):
+        self.plug(["alice", "bob"], "room", "192.168.1.{}/24")
+        for name in ("alice", "bob"):
+            self.enter(name, "hanse node init --name $USER --no-passphrase")
+            self.enter(name, "hanse node run --lan &")
+        self.until(lambda: "bob" in self.at("alice", "hanse peers"))
+
+    def test_events_that_have_expired_at_another_site_hold_up_no_later_ones(self):
+        self.plug(LAPTOPS, "room", "192.168.1.{}/24")
+        self.follow(0, 1, 2)
+        self.plug(["dave"], "ship", "10.9.0.{}/24")
+        self.plug(["alice"], "camp", "10.3.0.{}/24")
+        self.at("alice", "hanse topic keep notes --age 1s; hanse pub notes --body '[\"old\"]'")
+        self.until(lambda: '"events":0' in self.at("alice", "hanse --json topic show notes").replace(" ", ""))
+        self.enter("alice", "hanse topic keep notes --age 30d; hanse pub notes --body '[\"new\"]'; hanse domain export lab --out a.news")
+        self.at("dave", "hanse domain import a.news")
+        self.assertIn("new", self.at("dave", "timeout 60 hanse sub notes --history 1000000 --count 1", status=None))
+
     def test_a_file_that_is_cut_short_gives_what_is_sound(self):
         self.plug(LAPTOPS, "room", "192.168.1.{}/24")
         self.follow(0, 1, 2)

@@ -368,7 +368,7 @@ TEST_CASE("an introducer that restarts admits nodes, even if the other introduce
   CHECK(w.report(12).role == domain_role::member);
 }
 
-TEST_CASE("a member that its introducer has forgotten joins again") {
+TEST_CASE("a member that its introducer has forgotten stays a member") {
   domain_world w;
   w.add(11);
   w.add(12);
@@ -379,7 +379,6 @@ TEST_CASE("a member that its introducer has forgotten joins again") {
   REQUIRE(w.members(11).size() == 3);
   w.node(11).disk = before; // a backup
   w.restart(11, good);
-  CHECK(w.members(11).size() == 2);
   w.run(120'000);
   CHECK(w.report(12).role == domain_role::member);
   CHECK(w.members(11).size() == 3);

@@ -79,10 +79,15 @@ void add_messages(collection& out) {
   out.add("monitor/down", encode(monitor_message{id(5), errc::engine_down}));
 }
 
+domain_config in_old_form(domain_config config) {
+  set_value_entries(config, false);
+  return config;
+}
+
 void add_identities(collection& out) {
   out.add("composite/two_of_three", encode(two_of_three()));
   out.add("signature/single", encode(message_signature{sign_single(key(1), some_digest("message"))}));
-  out.add("signature/composite", encode(signed_by(sample_config(), {two_of_three()}, {1, 2})));
+  out.add("signature/composite", encode(signed_by(in_old_form(sample_config()), {two_of_three()}, {1, 2})));
   const auto node = sign(sample_node_advert(), key(1));
   const auto engine = sign(sample_engine_advert(), key(5));
   const std::array wires{node.wire, engine.wire};
@@ -190,8 +195,8 @@ void add_topics(collection& out) {
 }
 
 void add_domains(collection& out) {
-  out.add("domain_advert/sample", sign(sample_config(), key(1)).wire);
-  out.add("domain_advert/full", sign(full_config(), key(1)).wire);
+  out.add("domain_advert/sample", sign(in_old_form(sample_config()), key(1)).wire);
+  out.add("domain_advert/full", sign(in_old_form(full_config()), key(1)).wire);
   out.add("domain_message/lattice", encode(lattice_body{id(1), to_bytes("body")}));
   const join_nonce nonce{std::byte{1}};
   const mac_bytes proof{std::byte{2}};

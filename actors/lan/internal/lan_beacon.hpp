@@ -12,7 +12,7 @@ namespace hanse::internal {
 expected<std::shared_ptr<void>> start_lan_beacon(const std::shared_ptr<node_core>& core, const std::string& place,
                                                  const std::vector<std::string>& listening);
 
-/// The addresses at which a node with `lan` listens if it was given none: all of this machine.
-std::vector<std::string> lan_listeners();
+/// Lets a node listen at the addresses that `place` names, if others could not dial it otherwise.
+void add_lan_listeners(const std::string& place, std::vector<std::string>& listen);
 
 } // namespace hanse::internal

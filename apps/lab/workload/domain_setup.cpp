@@ -3,6 +3,8 @@
 
 #include "hanse/lab/workload/internal/workload_node.hpp"
 
+#include <algorithm>
+
 namespace hanse::sim {
 
 namespace {
@@ -45,6 +47,10 @@ void domain_setup::seal(const run_state& w) {
   const auto slash = rule.dissemination.find('/');
   c.stack.dissemination.id = {rule.dissemination.substr(0, slash), 1, 0};
   c.stack.dissemination.parameters = rule.parameters;
+  const auto forks = [](const fault_rule& f) {
+    return f.what == fault_kind::byzantine && f.behaviour == byzantine_behaviour::equivocate;
+  };
+  set_value_entries(c, std::none_of(w.what.faults.begin(), w.what.faults.end(), forks)); // or it has no blocks to fork
   for (std::uint32_t i = 0; i < rule.introducers; ++i) {
     const auto& node = *w.nodes[nodes[i]];
     c.introducers.push_back(make_introducer(*node.adverts().node(node.node_id())));

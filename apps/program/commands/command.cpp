@@ -65,6 +65,7 @@ std::string_view advice_for(const error& e, const CLI::App& program) {
        "See its addresses with hanse peers. In your network, set allow_private; behind a NAT, see docs/guide/nat.md."},
       {"this node relays nothing", "Name a node as the relay that was made with hanse node init --relay-at HOST."},
       {"has the form blocklace/2 already", "There is nothing to do."},
+      {"is joining already", "It keeps asking; see hanse domain status. To begin anew, run hanse domain leave."},
       {"is leaving already", "It tells the other members for ten seconds. Join again after that."},
       {"not a ticket", "A ticket begins with hticket1; hanse node status prints a node's."}};
   constexpr std::pair<errc, std::string_view> by_code[] = {

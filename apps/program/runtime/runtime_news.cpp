@@ -5,6 +5,7 @@
 #include "hanse/program/runtime/names.hpp"
 #include "hanse/program/runtime/runtime_commands.hpp"
 
+#include <cstdio>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -39,14 +40,17 @@ control_result domain_export(const node_parts& n, const node_life& life, control
   });
   HANSE_TRY(request.domain, read_domain(n, r));
   HANSE_TRY(request.answers, answers.empty() ? content_source{} : open_news(answers, life));
-  const unique_fd file{::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644)};
+  if (::access(path.c_str(), F_OK) == 0) return io_failure(path, EEXIST);
+  const auto unfinished = path + ".unfinished";
+  const unique_fd file{::open(unfinished.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644)};
   if (!file) return io_failure(path, errno);
   auto written = write_news(n, request, [&](byte_view data) {
     return life.is_ending() ? error{errc::cancelled, "the node stops"} : write_all(file.get(), data, path);
   });
-  if (written && ::fsync(file.get()) != 0) written = io_failure(path, errno);
+  if (written && (::fsync(file.get()) != 0 || ::rename(unfinished.c_str(), path.c_str()) != 0))
+    written = io_failure(path, errno);
   if (written) return HANSE_MEMBERS((*written), size_bytes, readers, topics_left_out);
-  ::unlink(path.c_str());
+  ::unlink(unfinished.c_str());
   return written.error();
 }
 

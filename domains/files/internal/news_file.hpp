@@ -68,6 +68,7 @@ public:
   const identity& writer() const noexcept { return writer_; }
   std::uint64_t damaged_parts() const noexcept { return damaged_; }
   bool is_cut_short() const noexcept { return !has_ended_; }
+  expected<bool> goes_on() { return has_ended_ ? fill(1) : false; } ///< behind its last part
 
 private:
   expected<bool> fill(std::size_t size);

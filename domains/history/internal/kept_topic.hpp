@@ -106,9 +106,6 @@ private:
   void grow(time_ms now);
   void submit(time_ms now);
 
-  // log_files.cpp
-  bool decides_on_gaps(const identity& keeper) const;
-
   // log_exchange.cpp
   void poll_soon(time_ms delay_ms, time_ms now);
   time_ms busy_pause_ms() const;

@@ -47,6 +47,7 @@ struct log_context {
   log_company company = {};
   log_effects out = {};
   std::uint64_t last_ticket = 0;
+  bool gets_files = false; ///< so absent keepers may stay absent for good, and readers do not wait for them
 
   void send(const identity& to, const log_message& message) { out.messages.push_back({to, encode(message)}); }
 

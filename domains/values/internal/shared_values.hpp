@@ -14,10 +14,10 @@ namespace hanse::internal {
 
 /// The bytes of entries that a member may have at first. Members that may expel are exempt, because they sign for
 /// others.
-inline constexpr std::size_t value_share_bytes = std::size_t{64} << 20;
+inline constexpr std::size_t value_share_bytes = 64UL << 20;
 
 /// A share grows by so much each day, because the marks of erased keys stay for good.
-inline constexpr std::size_t value_share_growth_bytes = std::size_t{1} << 20;
+inline constexpr std::size_t value_share_growth_bytes = 1UL << 20;
 
 inline constexpr std::size_t value_news_bytes_max = std::size_t{64} * 1024;    ///< members pull more than this
 inline constexpr std::size_t value_served_bytes_per_s = std::size_t{64} << 20; ///< in answers to one member

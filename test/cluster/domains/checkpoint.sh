@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Checkpoints by the command line, in three real nodes: the owner signs, members drop payloads, a newcomer takes the archive
+# Checkpoints of the old form, in three real nodes: the owner signs, members drop payloads, a newcomer takes the archive
 # instead of blocks, and again what came later; other keys, a group as owner, a restart. Usage: checkpoint.sh HANSE
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b
 ticket=$(value "$(cat a/ready)" ticket)
 on b add "$ticket" >/dev/null
-lab=$(new_domain lab --parameter membership.archive_blocks=20)
+lab=$(new_domain lab --protocol membership=blocklace/1 --parameter membership.archive_blocks=20)
 on a domain publish lab.json >/dev/null
 on b domain join "$lab" >/dev/null
 state() { value "$(on "$1" --json domain status lab)" state; }

@@ -3,7 +3,7 @@
 # Usage: lives.sh HANSE
 . "$(dirname "${BASH_SOURCE[0]}")/../nodes.bash"
 new_nodes '' a b c d
-joined_lab a b c d
+form=blocklace/1 joined_lab a b c d # in which two copies of a member fork its blocks
 
 # Introducers rotate by an advert that is published at an ordinary member, while a and d are down.
 on a node stop >/dev/null

@@ -137,10 +137,12 @@ class Cursors(NodeTest):
 
     async def test_a_temporary_node_confirms_no_event_while_it_is_alone(self):
         async with hanse.start("guest") as guest:
-            lab = await guest.join(self.lab.ticket)
             async with hanse.start("b", directory=self.folder / "b") as keeper:
-                await (await (await keeper.join(self.lab.ticket)).topic("orders")).keep()
-                orders = await lab.topic("orders")
+                kept = await (await keeper.join(self.lab.ticket)).topic("orders")
+                await kept.keep()
+                await kept.publish(0)
+                orders = await (await guest.join(self.lab.ticket)).topic("orders")
+                await take(await orders.subscribe(history=1), 1)  # so the guest knows the keeper
                 await orders.publish(1)
             self.assertEqual((await self.error_of(orders.publish(2))).code, "in_doubt")
 

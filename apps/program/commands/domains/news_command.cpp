@@ -50,7 +50,8 @@ void import_news(command_context& c, const std::string& file) {
   });
   std::string problems;
   for (const auto& problem : answer->at("problems")) problems += "\n  " + printable(problem.get<std::string>(), 1000);
-  if (!problems.empty())
+  if (!problems.empty()) c.exit_code = exit_failed;
+  if (!problems.empty() && !c.json)
     c.fail("read all of " + file, {errc::truncated, "this node has taken what it could:" + problems});
 }
 
