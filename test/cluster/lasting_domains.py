@@ -49,7 +49,7 @@ class LastingDomains(Case):
         upgrade = "domain", "upgrade", "lab", "--key", "lab.key", "--out", "lab-2.json"
         for name in ("gate", "ann"):
             self.restart_upgraded(name)
-        self.until(lambda: "ann" not in (said := self.on("gate", *upgrade, status=1)) and "bob" in said)
+        self.until(lambda: " ann" not in (said := self.on("gate", *upgrade, status=1)) and "bob" in said)
         self.restart_upgraded("bob")
         self.until(lambda: "hdomain1" in self.on("gate", *upgrade, status=None))
         self.until(lambda: "blocklace/2" in self.on("bob", "domain", "status", "lab"))

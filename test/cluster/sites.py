@@ -128,7 +128,8 @@ class Sites(Case):
         self.plug(["alice"], "camp", "10.3.0.{}/24")
         self.at("alice", "hanse topic keep notes --age 1s; hanse pub notes --body '[\"old\"]'")
         self.until(lambda: '"events":0' in self.at("alice", "hanse --json topic show notes").replace(" ", ""))
-        self.enter("alice", "hanse topic keep notes --age 30d; hanse pub notes --body '[\"new\"]'; hanse domain export lab --out a.news")
+        self.at("alice", "hanse topic keep notes --age 30d; hanse pub notes --body '[\"new\"]'")
+        self.enter("alice", "hanse domain export lab --out a.news")
         self.at("dave", "hanse domain import a.news")
         self.assertIn("new", self.at("dave", "timeout 60 hanse sub notes --history 1000000 --count 1", status=None))
 

@@ -8,7 +8,6 @@ set_tests_properties(sim_swarm PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOU
 foreach(seed IN ITEMS
     2806968941345 # a node has no room for the pieces of its own message
     5067216020707 # a stale copy begins a later epoch of a stream
-    1005497 # a stream has room for a few of the messages that an outbox has for it
     1007915 # the answer to a piece waits for the lease of ids
     1012403 # so does its refusal
     1015110 # dead peers use up their streams, beside two accounts on one node

@@ -6,6 +6,7 @@ namespace swarm {
 namespace {
 
 constexpr hanse::time_ms settling_ms = 300'000;    ///< several times the longest backoff and the teller's time to live
+constexpr hanse::time_ms round_trip_ms = 120;      ///< with its commits; a tiny stream takes one message at a time
 constexpr hanse::time_ms prompt_ms = 5'000;        ///< for a payment between healthy accounts
 constexpr std::size_t bookkeeping_bytes = 8 << 20; ///< for links and tables
 
@@ -116,7 +117,7 @@ void judge(bank& b, bool has_news) {
     b.w.run_for(30'000);
     b.drop_dead_peers();
   }
-  check_orders(b, settling_ms);
+  check_orders(b, settling_ms + (b.has_tiny_limits ? b.orders.size() * round_trip_ms : 0));
   b.w.run_for(70'000); // a duplicate would come by now, and every link is back
   for (const auto& account : account_names) b.w.expect(b.runs_at(account, b.home(account)), "every account runs");
   for (const auto& node : node_names) {

@@ -224,7 +224,7 @@ ordered_json to_file_json(const protocol_stack& stack) {
   return all;
 }
 
-expected<domain_config> in_new_form(domain_config config, time_ms now) {
+expected<domain_config> in_new_form(domain_config config, std::uint64_t now) {
   if (has_value_entries(config)) return error{errc::already_exists, "the domain has the form blocklace/2 already"};
   set_value_entries(config, true);
   if (!has_value_entries(config))
