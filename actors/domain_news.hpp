@@ -10,7 +10,7 @@ struct news_request {
   identity domain;
   /// The last file from the other site. What its writer had is left out. Empty: the file has everything.
   content_source answers = {};
-  /// Each element is one content, or the files and manifests of a directory with the topmost manifest last.
+  /// One list for each file or directory. For a directory, list all its files and manifests, and its own manifest last.
   std::vector<std::vector<eris_capability>> contents = {};
 };
 

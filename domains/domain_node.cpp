@@ -298,7 +298,6 @@ void domain_node::lose_membership(entry& e, time_ms now, domain_effects& out) {
   set_role(e, domain_role::joining, {}, out);
 }
 
-/// Another member spoke to this node, so it knows that this node is one.
 /// An introducer of which no block is here may know no member. If that holds for all, members must ask to be let in.
 bool domain_node::has_only_new_introducers(const entry& e) const {
   const auto* lattice = e.lattice();
@@ -310,6 +309,7 @@ bool domain_node::has_only_new_introducers(const entry& e) const {
   return !all.empty() && std::none_of(all.begin(), all.end(), has_written);
 }
 
+/// Another member spoke to this node, so it knows that this node is one.
 void domain_node::heard(entry& e, time_ms now) const {
   if (e.asks_again_ms != 0 && has_only_new_introducers(e)) return;
   e.asks_again_ms = (e.overlay ? 4 : 1) * config_.silence_ms; // neighbours in an idle overlay speak rarely

@@ -28,7 +28,7 @@ bytes hash_of_statement(byte_view body) {
   return to_bytes(blake2b_256(body).view().first(statement_hash_size));
 }
 
-/// The holdings come first, so the rest of the file is not read. A damaged part only makes the answer longer.
+/// Reads only the first parts, which say what the other site has. If one is damaged, our file leaves out less.
 expected<site_holdings> read_holdings(const node_core& core, const news_request& request) {
   site_holdings held;
   if (!request.answers) return held;

@@ -41,7 +41,7 @@ public:
 
   expected<unit> begin(const std::vector<identity>& readers);
 
-  /// Error: also `too_long`.
+  /// Returns `too_long` if the part does not fit into a frame.
   expected<unit> add(const news_part& part);
 
   std::uint64_t size() const noexcept { return size_; }
