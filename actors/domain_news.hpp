@@ -28,7 +28,7 @@ expected<news_written> write_news(const node_parts& parts, const news_request& r
 struct news_read {
   identity domain, writer;
   std::uint64_t changes = 0, events = 0,
-                blocks = 0; ///< new changes of members and values, new events, blocks of content
+                blocks = 0; ///< new changes of members and values, new events, new blocks of content
   /// What the file should have and this node has not taken, and why. Empty: the node has all that the file says.
   std::vector<std::string> problems = {};
 };

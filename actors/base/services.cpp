@@ -124,8 +124,8 @@ caf::disposable node_services::tick_later(caf::weak_actor_ptr receiver, time_ms 
       compat::deliver(alive, nullptr, caf::make_message_id(), caf::make_message(tick_atom_v), nullptr);
   });
   auto& clock = ticker_->home_system->clock();
-  const auto due = clock.now() + std::chrono::milliseconds{delay_ms};
-  auto set = caf::make_action([&clock, due, tick, ticker = caf::weak_actor_ptr{ticker_.get()}] {
+  auto set = caf::make_action([&clock, delay_ms, tick, ticker = caf::weak_actor_ptr{ticker_.get()}] {
+    const auto due = clock.now() + std::chrono::milliseconds{delay_ms}; // a simulated caller may have another clock
     clock.schedule_message(due, ticker, compat::make_element(nullptr, caf::make_message_id(), caf::make_message(tick)));
   });
   compat::deliver(ticker_, nullptr, caf::make_message_id(), caf::make_message(std::move(set)), nullptr);

@@ -274,7 +274,7 @@ caf::result<std::vector<bytes>> domain_shell::take_news(const identity& domain, 
   perform(std::move(out));
   if (!count) return to_caf(count.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
-  const std::vector<bytes> answer{internal::encode_array(count->taken, count->left)};
+  const std::vector<bytes> answer{internal::encode_array(count->taken, count->left, count->ahead_ms)};
   compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
       .then([promise, answer]() mutable { promise.deliver(answer); },
             [promise](const caf::error& why) mutable { promise.deliver(why); });

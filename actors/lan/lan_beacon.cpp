@@ -39,6 +39,7 @@ expected<lan_place> parse_lan_place(const std::string& text) {
   const auto colon = std::min(text.find(':'), text.size());
   lan_place place{text.substr(0, colon)};
   const auto* end = text.data() + text.size();
+  if (colon < text.size()) place.port = 0; // it stays so if the number is too large
   if (colon < text.size() && (std::from_chars(text.data() + colon + 1, end, place.port).ptr != end || place.port == 0))
     return error{errc::bad_config, "lan: " + text + ": expected auto or ADDRESS, with or without :PORT"};
   if (place.host == "auto" || place.host == "0.0.0.0") place.host.clear();

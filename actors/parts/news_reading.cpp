@@ -36,6 +36,9 @@ public:
     HANSE_TRY(const auto goes_on, file_.goes_on());
     if (goes_on) result_.problems.emplace_back("something follows its end; read each file by itself");
     for (const auto& [what, count] : left_) result_.problems.push_back(std::to_string(count) + ' ' + what);
+    if (ahead_ms_ > 0)
+      note("values are dated up to " + std::to_string(ahead_ms_ / 1000) +
+           " s ahead of this node's clock; correct the wrong clock, or read the file again after that time");
     if (core_.level_of(file_.domain(), file_.writer()) != level_none)
       for (const auto& cursor : held_) compare_with(cursor);
     return result_;
@@ -54,9 +57,10 @@ private:
     HANSE_TRY(const auto answer, ask<std::vector<bytes>>(actor, learn_atom_v, subject, file_.writer(), items));
     news_count count;
     msgpack_reader in{answer.front()};
-    internal::read_array(in, count.taken, count.left);
+    internal::read_array(in, count.taken, count.left, count.ahead_ms);
     taken += count.taken;
-    if (count.left > 0) left_[what_is_left] += count.left;
+    ahead_ms_ = std::max(ahead_ms_, count.ahead_ms);
+    if (count.left > 0 && count.ahead_ms == 0) left_[what_is_left] += count.left;
     return in.finish();
   }
 
@@ -92,7 +96,7 @@ private:
       if (auto cursor = parse_topic_cursor(as_text(part.items.front()))) held_.push_back(*std::move(cursor));
     if (part.kind == news_kind::state)
       return offer(parts_.domains->handle(), file_.domain(), part.items, result_.changes,
-                   "changes of members and values need earlier ones, or are dated ahead of this node's clock");
+                   std::string{"changes of members and values need earlier ones"} + earlier_advice);
     if (part.kind < news_kind::state || file_.writer() == core_.services->self) return ok();
     HANSE_CHECK(check_writer());
     if (part.kind == news_kind::statements)
@@ -105,7 +109,7 @@ private:
   expected<unit> take_events(const internal::news_part& part) {
     HANSE_TRY(const auto topic, identity::decode(part.subject));
     const auto known = parts_.topics->report(topic);
-    const auto name = known ? known->info.advert.value.name : to_short_string(topic);
+    const auto name = known ? known->info.advert.value.name : to_string(topic);
     if (known && core_.level_of(known->info.advert.value.domain, file_.writer()) == level_none) {
       HANSE_TRY(const auto report, parts_.domains->report(file_.domain()));
       const auto& earlier = report.predecessors;
@@ -133,12 +137,15 @@ private:
     for (const auto& block : put_ == 0 ? std::vector<bytes>{} : part.items) {
       const auto size =
           block.size() == bytes_of(eris_block_size::small) ? eris_block_size::small : eris_block_size::large;
-      const block_batch batch{file_.domain(), lease_forever, size, {blake2b_256(block)}, block, put_};
+      const auto name = blake2b_256(block);
+      const auto held = ask<std::vector<bytes>>(blocks, load_atom_v, name);
+      const block_batch batch{file_.domain(), lease_forever, size, {name}, block, put_};
       if (const auto stored = ask<unit>(blocks, put_atom_v, batch); !stored) {
         HANSE_CHECK(ask<unit>(blocks, remove_atom_v, std::exchange(put_, 0)));
         result_.blocks -= std::exchange(put_blocks_, 0);
         return stored.error();
       }
+      if (held && !held->empty()) continue;
       ++result_.blocks;
       ++put_blocks_;
     }
@@ -159,6 +166,7 @@ private:
   news_read result_;
   std::map<std::string, std::uint64_t> left_;
   std::vector<topic_cursor> held_; ///< by the writer
+  time_ms ahead_ms_ = 0;
   bool knows_writer_ = false;
   digest root_;
   std::uint64_t put_ = 0, put_blocks_ = 0;

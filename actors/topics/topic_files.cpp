@@ -38,11 +38,15 @@ expected<std::vector<bytes>> topic_shell::events_after(const identity& topic, co
 
 caf::result<std::vector<bytes>> topic_shell::take_events(const identity& topic, const identity& author,
                                                          const std::vector<bytes>& items) {
+  if (machine().is_removed(topic)) return std::vector<bytes>{internal::encode_array(0U, 0U, 0U)};
+  for (const auto& k : machine().keepings(topic))
+    if (k.by == core_->services->self && k.keeps && !k.gets_files)
+      if (const auto told = logs_->keep(topic, true, {}, true); !told) return to_caf(told.error());
   const auto log = log_of_keeper(topic);
   const auto count = log ? (*log)->take_news(author, items, now()) : log.error();
   if (!count) return to_caf(count.error());
   auto promise = self_->make_response_promise<std::vector<bytes>>();
-  answer_when_committed(promise, internal::encode_array(count->first, count->second));
+  answer_when_committed(promise, internal::encode_array(count->first, count->second, 0U));
   return promise;
 }
 

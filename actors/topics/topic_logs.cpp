@@ -78,7 +78,8 @@ void topic_shell::logs::sweep(std::uint64_t number) {
 
 // --- keeping ---
 
-expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention) {
+expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::optional<topic_retention> retention,
+                                       bool gets_files) {
   if (wanted) HANSE_CHECK(shell_.available(topic));
   const auto is_valid = [](std::uint64_t bound) { return bound != 0 && bound <= topic_retention::unlimited; };
   if (retention && (!is_valid(retention->age_ms) || !is_valid(retention->size_bytes)))
@@ -101,7 +102,8 @@ expected<unit> topic_shell::logs::keep(const identity& topic, bool wanted, std::
   }
   if (!after && !stated) return ok(); // otherwise it signs anew, because a restored disk may lack its last statement
   topics_effects out;
-  HANSE_CHECK(shell_.machine().keep(topic, after, shell_.memory_.outlives_node, *shell_.core_->key, shell_.now(), out));
+  HANSE_CHECK(shell_.machine().keep(topic, after, shell_.memory_.outlives_node, gets_files, *shell_.core_->key,
+                                    shell_.now(), out));
   shell_.perform(std::move(out));
   return review(topic);
 }
@@ -150,6 +152,7 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   for (const auto& k : machine.keepings(topic)) {
     if (k.keeps && k.by == shell_.core_->services->self) company.retention = k.retention;
     if (k.keeps && k.by != shell_.core_->services->self) company.keepers[k.by] = k.has_disk;
+    company.gets_files = company.gets_files || k.gets_files;
   }
   auto users = machine.company_of(topic);
   std::erase(users.subscribers, topic_log_token);

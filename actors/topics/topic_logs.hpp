@@ -15,7 +15,8 @@ public:
   void restore(const std::vector<record>& wishes);
 
   /// Begins, changes or ends this node's keeping. Without a retention, an earlier one stays.
-  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention);
+  expected<unit> keep(const identity& topic, bool wanted, std::optional<topic_retention> retention,
+                      bool gets_files = false);
 
   void note_removal(const identity& topic, time_ms at_ms) { removed_[topic] = at_ms; }
 

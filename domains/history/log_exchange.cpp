@@ -37,7 +37,7 @@ void kept_topic::set_company(log_company company, time_ms now) {
   }
   for (const auto& node : met) fetch_.wake(node, now);
   if (!met.empty()) may_skip_ = true;
-  if (!met.empty() || c.keepers != before.keepers) readers_.wake(met, now);
+  if (!met.empty() || c.keepers != before.keepers || c.gets_files != before.gets_files) readers_.wake(met, now);
   if (c.retention != before.retention) log_->trim_soon();
   if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
 }

@@ -81,7 +81,7 @@ void log_fetch::clear() {
 bool log_fetch::is_awaited(const identity& node) const {
   const auto keeper = context_.company.keepers.find(node);
   const auto& near = context_.company.near;
-  if (context_.gets_files && std::ranges::find(near, node) == near.end()) return false;
+  if (context_.company.gets_files && std::ranges::find(near, node) == near.end()) return false;
   return is_stuck() && keeper != context_.company.keepers.end() && keeper->second;
 }
 

@@ -60,7 +60,7 @@ expected<std::pair<std::uint64_t, std::uint64_t>> kept_topic::take_news(const id
                                                                         std::span<const bytes> items, time_ms now) {
   if (failure_.code != errc::none) return failure_;
   if (is_paused()) return error{errc::queue_full, "the log of the topic is being rebuilt"};
-  context_.gets_files = context_.out.wakes = true;
+  context_.out.wakes = true;
   std::uint64_t taken = 0, left = 0;
   for (const auto& item : items) {
     HANSE_TRY(const auto carried, decode_carried(item));

@@ -17,6 +17,7 @@ class shared_values;
 struct news_count {
   std::size_t taken = 0; ///< that were new here
   std::size_t left = 0;  ///< that it lacks and cannot take yet
+  time_ms ahead_ms = 0;  ///< of those that are dated too far ahead of this node's clock, the latest
 };
 
 struct lattice_config {

@@ -100,6 +100,7 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
     if (!table_.would_keep(entry, now)) continue;
     if (is_early(*entry, now) || !fits_share(*entry, now)) {
       ++got.left;
+      if (is_early(*entry, now)) got.ahead_ms = std::max(got.ahead_ms, entry->stamp / stamp_of(1) - now);
       continue;
     }
     if (trusts && unchecked_.size() < unchecked_max)
@@ -116,7 +117,7 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
 
 expected<news_count> shared_values::take_from_file(const std::vector<byte_view>& wires, time_ms now) {
   HANSE_TRY(const auto got, take_entries({}, wires, false, now));
-  return news_count{got.taken, got.left};
+  return news_count{got};
 }
 
 void shared_values::go_on_pulling(time_ms now) {

@@ -14,6 +14,7 @@ struct topic_keeping {
   bool keeps = false;    ///< false: it has ended its keeping
   bool has_disk = false; ///< otherwise it loses its log when it stops, so nobody waits for it
   topic_retention retention = {};
+  bool gets_files = false; ///< of news, so other keepers may stay absent for good, and readers do not wait for them
 };
 using signed_topic_keeping = signed_advert<topic_keeping>;
 

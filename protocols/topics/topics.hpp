@@ -252,10 +252,10 @@ public:
 
   // --- keepers and logs ---
 
-  /// Tells all members that this node keeps a topic. Without a retention, it ends that. Errors: `not_found`,
-  /// `table_full`.
+  /// Tells all members that this node keeps a topic. Without a retention, it ends that. `gets_files` holds until then.
+  /// Errors: `not_found`, `table_full`.
   expected<unit> keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
-                      const key_pair& key, time_ms now, topics_effects& out);
+                      bool gets_files, const key_pair& key, time_ms now, topics_effects& out);
 
   /// Restores what a `topic_kept` had. Errors: those of decode_topic_keeping, `table_full`.
   expected<unit> restore_keeping(byte_view wire);

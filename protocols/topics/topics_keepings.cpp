@@ -83,14 +83,18 @@ bool topics::impl::store_keeping(signed_topic_keeping keeping) {
 }
 
 expected<unit> topics::keep(const identity& topic, const std::optional<topic_retention>& retention, bool has_disk,
-                            const key_pair& key, time_ms now, topics_effects& out) {
+                            bool gets_files, const key_pair& key, time_ms now, topics_effects& out) {
   const auto* advert = find(topic);
   const auto d = advert ? impl_->domains_.find(advert->value.domain) : impl_->domains_.end();
   if (d == impl_->domains_.end()) return error{errc::not_found, "this node is not in the topic's domain"};
   topic_keeping k{
-      impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{})};
-  for (const auto& earlier : keepings(topic))
-    if (earlier.by == k.by) k.at_ms = std::max(now, earlier.at_ms + 1);
+      impl_->self_, now, d->first, topic, retention.has_value(), has_disk, retention.value_or(topic_retention{}),
+      gets_files};
+  for (const auto& earlier : keepings(topic)) {
+    if (earlier.by != k.by) continue;
+    k.at_ms = std::max(now, earlier.at_ms + 1);
+    k.gets_files = k.keeps && (gets_files || earlier.gets_files);
+  }
   const auto statement = sign(k, key);
   if (!impl_->store_keeping(statement)) return error{errc::table_full, "the keepers of topics"};
   out.emplace_back(topic_kept{statement});

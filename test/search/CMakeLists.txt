@@ -12,6 +12,8 @@ if(HANSE_PYTHON3)
                                      $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
   set_tests_properties(sim_planted_bugs sim_verdicts PROPERTIES LABELS sim TIMEOUT 600)
 endif()
-add_test(NAME sim_endings COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../search/endings.py
-                                  $<TARGET_FILE:hanse_program>)
-set_tests_properties(sim_endings PROPERTIES LABELS sim TIMEOUT 400 SKIP_RETURN_CODE 77)
+foreach(test endings drawn_flaws)
+  add_test(NAME sim_${test} COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../search/${test}.py
+                                    $<TARGET_FILE:hanse_program>)
+  set_tests_properties(sim_${test} PROPERTIES LABELS sim TIMEOUT 600 SKIP_RETURN_CODE 77)
+endforeach()

@@ -358,12 +358,11 @@ class Evidence(Searching):
             self.assertIn(note, self.search(echoes([{**rule, "from": "c"}]), "--seeds", "2", status=0))
             self.assertNotIn(note, self.run_scenario("sim", echoes([{**rule, "from": "s"}]))["said"])
 
-    def test_wrong_answers_of_a_load_are_noted_or_limited(self):
+    def test_wrong_answers_of_a_load_fail_unless_it_tolerates_them(self):
         wrong = {"bodies": [["a"], ["b"]], "expect": ["a"]}
-        self.assertIn("got WRONG answers", self.run_scenario("sim", echoes(**wrong))["said"])
-        self.assertIn("got WRONG answers", self.search(echoes(**wrong), "--seeds", "2", status=0))
+        self.assertGreater(self.run_scenario("sim", echoes(wrong_max=1000, **wrong))["checked"]["calls"], 0)
         stall = [{"do": "stuck", "from": "s", "at_ms": [0], "length_ms": 500}]
-        self.refused('answers were wrong; c: another answer than expected: ["b"]', echoes(stall, wrong_max=0, **wrong))
+        self.refused('answers were wrong; c: another answer than expected: ["b"]', echoes(stall, **wrong))
         self.assertEqual(self.run_scenario("sim", echoes(stall, wrong_max=0, expect=["a"]))["notes"], [])
 
     def test_keys_of_a_load_or_an_asynchrony_that_cannot_act_are_noted_or_refused(self):

@@ -385,6 +385,7 @@ public:
     c_.w.sleep((1 + s_.random.below(60)) * day_ms);
     if (s_.one_in(3)) read_damaged(to, news);
     c_.w.expect(is_whole(c_.done(c_.read_news(to, news), "a member reads a file")), "a file is taken whole");
+    c_.w.expect(c_.done(c_.read_news(to, news), "a member reads a file again").blocks == 0, "no block is new twice");
     if (s_.one_in(3)) c_.restart(to);
     sent_.push_back(news);
     const auto late = c_.done(c_.read_news(to, sent_.at(s_.random.below(sent_.size()))), "a member reads an old file");
@@ -449,11 +450,39 @@ private:
   std::vector<hanse::bytes> sent_;
 };
 
+/// Events expire before a file carries them. Each node of the site that reads it must get past them without their keeper.
+void late_file(step& s) {
+  auto& c = s.c;
+  const auto &ship = s.any_guest(), &reader = *c.introducer;
+  const auto name = "brief" + std::to_string(c.w.now_ms());
+  const auto topic_at = [&](const person& p) {
+    return c.done(c.w[p.name].domain(to_string(c.domain())), "a node is in the domain").topic<news_actor>(name);
+  };
+  const auto site = s.others_than(ship);
+  for (const auto* p : c.members())
+    if (p == &ship || p == &reader || s.one_in(2)) c.done(topic_at(*p).keep({.age_ms = day_ms}), "a node keeps a topic");
+  c.w.run_for(1'000);
+  c.w.cut_off(ship.name);
+  c.done(topic_at(ship).publish("old"), "a keeper publishes");
+  c.w.sleep(3 * day_ms);
+  c.w.run_for(70'000);
+  c.done(topic_at(ship).publish("new"), "a keeper publishes");
+  c.done(c.read_news(reader, c.write_news(ship, {}, {})), "a member reads a file");
+  if (s.one_in(2)) c.restart(reader);
+  const auto& subscriber = s.any_of(site);
+  auto& topics = *c.at(subscriber).topics;
+  const auto token = c.done(topics.open({.topic = topic_at(subscriber).id(), .history = 100}), "a member subscribes");
+  c.await("a site reads past expired events", [&] { return !c.done(topics.fetch(token, 100, 0), "it fetches").events.empty(); });
+  topics.unsubscribe(token);
+  c.w.heal();
+}
+
 void voyage(step& s) {
   upgrade(s);
   courier post{s};
   for (auto trips = 2 + s.random.below(5); trips > 0; --trips) post.carry(trips % 2 == 0);
   post.come_home();
+  if (s.one_in(2)) late_file(s);
 }
 
 struct feature {

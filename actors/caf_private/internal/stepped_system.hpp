@@ -55,10 +55,9 @@ public:
   std::deque<caf::resumable*>& jobs = scheduler.jobs;
 
   void run_front() { scheduler.run_once(); }
-  void advance(std::chrono::microseconds by) { clock.advance_time(by); }
-  std::uint64_t next_timer() const {
-    return clock.schedule.empty() ? UINT64_MAX : in_us(clock.schedule.begin()->first);
-  }
+  auto& time() { return clock.current_time; }
+  auto& timers() { return clock.schedule; }
+  void fire_timers() { clock.advance_time({}); }
 };
 
 #else
@@ -72,8 +71,7 @@ public:
     return std::move(f).as_disposable();
   }
 
-  void advance_time(duration_type by) {
-    current_time += by;
+  void fire_timers() {
     while (!timers.empty() && timers.begin()->first <= current_time) {
       auto f = std::move(timers.begin()->second);
       timers.erase(timers.begin());
@@ -134,8 +132,9 @@ public:
   std::deque<caf::resumable*>& jobs = scheduler->jobs;
 
   void run_front() { scheduler->run_front(); }
-  void advance(std::chrono::microseconds by) { clock->advance_time(by); }
-  std::uint64_t next_timer() const { return clock->timers.empty() ? UINT64_MAX : in_us(clock->timers.begin()->first); }
+  auto& time() { return clock->current_time; }
+  auto& timers() { return clock->timers; }
+  void fire_timers() { clock->fire_timers(); }
 };
 
 #endif

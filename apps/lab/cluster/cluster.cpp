@@ -207,13 +207,15 @@ expected<program_launch> cluster::launch_of(const node& n, const engine_program&
     peer_nodes.push_back(other.name);
   }
   HANSE_TRY(const auto config, parse_node_config(provisional_config(n.config, directory()), n.config_file()));
+  HANSE_TRY(const auto given, parse_json(program.parameters));
+  HANSE_TRY(const auto parameters, fill(given, scope));
   program_launch launch{
       program.name,
       program.maelstrom,
       {"HANSE_CLIENT_SOCKET=" + (config.data_path() / "client.sock").string(),
        "HANSE_NODE_DIRECTORY=" + n.directory.string(), "HANSE_ENGINE=" + program.name,
        "HANSE_IDENTITY=" + identity_at(n), "HANSE_PEERS=" + joined(peers, " "),
-       "HANSE_PEER_NODES=" + joined(peer_nodes, " "),
+       "HANSE_PEER_NODES=" + joined(peer_nodes, " "), "HANSE_PARAMETERS=" + to_line(parameters),
        "HANSE_KEY_FILE=" + (config.data_path() / "engines/clients" / (program.name + ".key")).string()},
       {}};
   for (const auto& word : program.command) {

@@ -5,12 +5,34 @@ namespace hanse::sim {
 namespace {
 
 constexpr std::uint64_t commits_before_crash = 4; ///< a crash happens at one of this many next commits
+constexpr std::uint64_t writes_before_crash = 6;  ///< with fewer, no crash falls late in a handler
 
 std::vector<action> draw_crash(const occurrence& o) {
   if (o.rule.follows_events()) return {{.at = o.at, .what = action_kind::crash, .a = o.node, .y = o.length}};
   const auto commits = o.random.below(commits_before_crash);
   const bool is_last_done = o.random.below(2) == 0;
   return {{.at = o.at, .what = action_kind::crash, .a = o.node, .x = commits, .y = o.length, .flag = is_last_done}};
+}
+
+std::vector<action> draw_crash_in_handler(const occurrence& o) {
+  return {{.at = o.at,
+           .what = action_kind::crash,
+           .a = o.node,
+           .y = o.length,
+           .z = 1 + o.random.below(writes_before_crash)}};
+}
+
+/// Each node gets a rate of its own. Half of them have the greatest error.
+std::vector<action> draw_clock_drift(const occurrence& o) {
+  std::vector<action> all;
+  for (const auto node : nodes_of(o.in, o.rule.from)) {
+    if (o.rule.permille == 0 || o.length == 0) break;
+    action drift{.at = o.at, .what = action_kind::clock_drift, .a = node, .x = o.rule.permille, .y = o.end()};
+    if (o.random.below(2) == 0) drift.x = 1 + o.random.below(drift.x);
+    drift.flag = o.random.below(2) == 0;
+    all.push_back(drift);
+  }
+  return all;
 }
 
 std::vector<action> draw_pause(const occurrence& o) {
@@ -33,6 +55,14 @@ fault_types node_faults() {
       {.name = "crash",
        .description = "A node dies, and starts `length_ms` later from what was durable.",
        .draw = draw_crash},
+      {.name = crash_in_handler_name,
+       .description = "A node dies right after its program has written to a file or sent a message.",
+       .draw = draw_crash_in_handler,
+       .counted_as = "crash"},
+      {.name = clock_drift_name,
+       .description = "The clocks of each node run fast or slow, by up to `permille`.",
+       .draw = draw_clock_drift,
+       .timing = fault_timing::period},
       {.name = "pause", .description = "A node does nothing for a while.", .draw = draw_pause, .needs_length = true},
       {.name = "clock_jump",
        .description = "A node restarts with a clock that is wrong by `length_ms`.",

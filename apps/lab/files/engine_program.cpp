@@ -14,6 +14,10 @@ engine_program read_engine_program(object_reader& in) {
   for (const auto& word : in.required_list("command"))
     program.command.push_back(word.is_string() ? word.get<std::string>() : word.dump());
   if (program.command.empty()) in.problem("command", "expected a list of a program and its arguments");
+  if (const auto* parameters = in.find("parameters")) {
+    program.parameters = to_line(*parameters);
+    if (!parameters->is_object()) in.problem("parameters", "expected an object");
+  }
   if (in.find("callers")) in.problem("callers", "a program says itself who may call its engine; leave this key out");
   in.finish();
   return program;

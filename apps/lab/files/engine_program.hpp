@@ -9,6 +9,7 @@ struct engine_program {
   std::string name;
   std::vector<std::string> command;
   std::string maelstrom; ///< the workload, if the program speaks Maelstrom's protocol; empty: it uses the client socket
+  std::string parameters = "{}"; ///< JSON
 };
 
 /// The command of a program that the simulator can run.

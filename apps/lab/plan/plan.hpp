@@ -10,71 +10,73 @@ namespace hanse::sim {
 
 /// What happens to node a, or between a and b. `action_forms` says what the numbers x, y and z mean.
 enum class action_kind : std::uint8_t {
-  send,       ///< the engine of a sends a message to that of b
-  loss,       ///< messages from a to b are lost; any_node stands for all nodes
-  duplicate,  ///< messages from a to b arrive twice
-  replay,     ///< messages from a to b arrive again up to z ms later
-  reorder,    ///< messages from a to b are delayed by up to z ms, or with `flag` until the end
-  clog,       ///< the path from a to b is blocked
-  block,      ///< the path from a to b is blocked, and also back unless `flag`
-  pause,      ///< a does nothing
-  clock_jump, ///< a restarts with a wrong clock
-  crash,      ///< a crashes after x more commits, or after `crash_within_ms`, and restarts
-  disk_error, ///< the next commit of a fails, and a restarts
-  byzantine,  ///< a misbehaves
-  enter,      ///< a joins the domain
-  leave,      ///< a leaves the domain, and joins again y ms later unless y is 0
-  put,        ///< a writes a register
-  promote,    ///< a changes the level of b
-  expel,      ///< a expels b
-  publish,    ///< a publishes in a topic
-  faulty,     ///< the engines of a commit the misdeed x; see misdeeds.hpp
-  sleep,      ///< the clocks of all nodes jump ahead by x ms
-  slow,       ///< the engines of a take x ms for each message
-  stuck,      ///< the engines of a handle nothing
-  failing,    ///< the engines of a answer each request with an error
-  drop,       ///< the messages of a's engines that `aim` names are lost; a may be any_node
-  delay,      ///< they are z ms late, or with `flag` wait until z ms after the end
-  adversary,  ///< it drops, delays and crashes as it sees fit, or with `flag` only delays; see internal/adversary.hpp
+  send,        ///< the engine of a sends a message to that of b
+  loss,        ///< messages from a to b are lost; any_node stands for all nodes
+  duplicate,   ///< messages from a to b arrive twice
+  replay,      ///< messages from a to b arrive again up to z ms later
+  reorder,     ///< messages from a to b are delayed by up to z ms, or with `flag` until the end
+  clog,        ///< the path from a to b is blocked
+  block,       ///< the path from a to b is blocked, and also back unless `flag`
+  pause,       ///< a does nothing
+  clock_jump,  ///< a restarts with a wrong clock
+  crash,       ///< a crashes after x more commits or z more writes of its programs, and restarts
+  disk_error,  ///< the next commit of a fails, and a restarts
+  byzantine,   ///< a misbehaves
+  enter,       ///< a joins the domain
+  leave,       ///< a leaves the domain, and joins again y ms later unless y is 0
+  put,         ///< a writes a register
+  promote,     ///< a changes the level of b
+  expel,       ///< a expels b
+  publish,     ///< a publishes in a topic
+  faulty,      ///< the engines of a commit the misdeed x; see misdeeds.hpp
+  sleep,       ///< the clocks of all nodes jump ahead by x ms
+  slow,        ///< the engines of a take x ms for each message
+  stuck,       ///< the engines of a handle nothing
+  failing,     ///< the engines of a answer each request with an error
+  drop,        ///< the messages of a's engines that `aim` names are lost; a may be any_node
+  delay,       ///< they are z ms late, or with `flag` wait until z ms after the end
+  adversary,   ///< it drops, delays and crashes as it sees fit, or with `flag` only delays; see internal/adversary.hpp
+  clock_drift, ///< the clocks of a gain x thousandths, or with `flag` lose them
 };
 template <>
-inline constexpr std::array<std::string_view, 26> words<action_kind>{
-    "send",   "loss",       "duplicate", "replay", "reorder", "clog", "block",   "pause",    "clock_jump",
-    "crash",  "disk_error", "byzantine", "enter",  "leave",   "put",  "promote", "expel",    "publish",
-    "faulty", "sleep",      "slow",      "stuck",  "failing", "drop", "delay",   "adversary"};
+inline constexpr std::array<std::string_view, 27> words<action_kind>{
+    "send",   "loss",       "duplicate", "replay", "reorder", "clog", "block",   "pause",     "clock_jump",
+    "crash",  "disk_error", "byzantine", "enter",  "leave",   "put",  "promote", "expel",     "publish",
+    "faulty", "sleep",      "slow",      "stuck",  "failing", "drop", "delay",   "adversary", "clock_drift"};
 
 /// The names of an action's values in schedules. An empty name means that the action has no such value.
 struct action_form {
   bool has_target = false; ///< whether `b` names a node
   std::string_view x = {}, y = {}, z = {}, flag = {};
 };
-inline constexpr std::array<action_form, 26> action_forms{{
-    {true, "bytes", "ttl_ms", "reply_permille", "reliable"}, // send
-    {true, "permille", "until_ms"},                          // loss
-    {true, "permille", "until_ms"},                          // duplicate
-    {true, "permille", "until_ms", "late_ms"},               // replay
-    {true, "permille", "until_ms", "late_ms", "held"},       // reorder
-    {true, "", "until_ms"},                                  // clog
-    {true, "", "until_ms", "", "one_way"},                   // block
-    {false, "", "until_ms"},                                 // pause
-    {false, "by_ms", "", "", "behind"},                      // clock_jump
-    {false, "commits", "down_ms", "", "last_one_done"},      // crash
-    {false, "", "down_ms"},                                  // disk_error
-    {false, "behaviour"},                                    // byzantine
-    {},                                                      // enter
-    {false, "", "away_ms"},                                  // leave
-    {false, "register"},                                     // put
-    {true, "level"},                                         // promote
-    {true},                                                  // expel
-    {false, "topic", "bytes", "", "ordered"},                // publish
-    {false, "way", "until_ms", "late_ms", "some_handlers"},  // faulty
-    {false, "by_ms"},                                        // sleep
-    {false, "each_ms", "until_ms"},                          // slow
-    {false, "", "until_ms"},                                 // stuck
-    {false, "", "until_ms"},                                 // failing
-    {false, "", "until_ms"},                                 // drop
-    {false, "", "until_ms", "late_ms", "held"},              // delay
-    {false, "", "until_ms", "", "lossless"},                 // adversary
+inline constexpr std::array<action_form, 27> action_forms{{
+    {true, "bytes", "ttl_ms", "reply_permille", "reliable"},  // send
+    {true, "permille", "until_ms"},                           // loss
+    {true, "permille", "until_ms"},                           // duplicate
+    {true, "permille", "until_ms", "late_ms"},                // replay
+    {true, "permille", "until_ms", "late_ms", "held"},        // reorder
+    {true, "", "until_ms"},                                   // clog
+    {true, "", "until_ms", "", "one_way"},                    // block
+    {false, "", "until_ms"},                                  // pause
+    {false, "by_ms", "", "", "behind"},                       // clock_jump
+    {false, "commits", "down_ms", "writes", "last_one_done"}, // crash
+    {false, "", "down_ms"},                                   // disk_error
+    {false, "behaviour"},                                     // byzantine
+    {},                                                       // enter
+    {false, "", "away_ms"},                                   // leave
+    {false, "register"},                                      // put
+    {true, "level"},                                          // promote
+    {true},                                                   // expel
+    {false, "topic", "bytes", "", "ordered"},                 // publish
+    {false, "way", "until_ms", "late_ms", "some_handlers"},   // faulty
+    {false, "by_ms"},                                         // sleep
+    {false, "each_ms", "until_ms"},                           // slow
+    {false, "", "until_ms"},                                  // stuck
+    {false, "", "until_ms"},                                  // failing
+    {false, "", "until_ms"},                                  // drop
+    {false, "", "until_ms", "late_ms", "held"},               // delay
+    {false, "", "until_ms", "", "lossless"},                  // adversary
+    {false, "permille", "until_ms", "", "slow"},              // clock_drift
 }};
 constexpr const action_form& form_of(action_kind k) noexcept {
   return action_forms[static_cast<std::size_t>(k)];
@@ -82,6 +84,8 @@ constexpr const action_form& form_of(action_kind k) noexcept {
 
 inline constexpr std::uint32_t any_node = UINT32_MAX;
 inline constexpr time_ms clock_jump_max_ms = 3600 * 1000;
+inline constexpr std::uint64_t drift_max_permille = 500;
+inline constexpr time_ms write_within_ms = 500; ///< a crash waits at most this long for the writes of a program
 
 /// The handler by which `drop` and `delay` know the answer to a request.
 inline constexpr const char* reply_handler = "reply";
@@ -142,6 +146,11 @@ constexpr bool hits_engines(action_kind k) noexcept {
   return k >= action_kind::slow && k <= action_kind::failing;
 }
 
+/// Returns whether processes cannot perform this kind of fault.
+constexpr bool needs_simulator(action_kind k) noexcept {
+  return k == action_kind::sleep || k == action_kind::adversary || k == action_kind::clock_drift || hits_engines(k);
+}
+
 /// The name of the engine that shows whether a node still answers. No fault of engines hits it.
 inline constexpr std::string_view spared_engine = "hanse-idle";
 
@@ -163,6 +172,16 @@ inline bool is_attack(const action& a) noexcept {
 /// Returns how long a fault with `down_ms` or `until_ms` lasts.
 inline time_ms length_of(const action& a) noexcept {
   return a.what == action_kind::crash || a.what == action_kind::disk_error ? a.y : std::max(a.at, a.y) - a.at;
+}
+
+/// Returns how long a crash may wait for its commit or its write.
+inline time_ms wait_of_crash(const action& a, time_ms crash_within_ms) noexcept {
+  return a.z > 0 ? write_within_ms : crash_within_ms;
+}
+
+/// Returns whether texts and files name the `z` of this action. Most crashes wait for no write.
+inline bool shows_z(const action& a) noexcept {
+  return !form_of(a.what).z.empty() && (a.what != action_kind::crash || a.z > 0);
 }
 
 /// Returns how long after its end a `delay` still keeps messages waiting.

@@ -46,7 +46,7 @@ void plan_runner::perform(const std::vector<action>& actions, bool is_caused) {
   const auto is_timed = form_of(a.what).y == "until_ms";
   stage_.perform(actions, is_caused);
   if (is_timed || a.what == action_kind::crash)
-    last_until(a.at + length_of(a) + (is_timed ? aftermath_of(a) : scenario_.crash_within_ms));
+    last_until(a.at + length_of(a) + (is_timed ? aftermath_of(a) : wait_of_crash(a, scenario_.crash_within_ms)));
   else if (!is_work(a.what)) // it lasts until everything heals
     last_until(scenario_.duration_ms);
 }

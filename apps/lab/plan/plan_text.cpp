@@ -136,7 +136,7 @@ std::string describe(const action& a, const scenario& s) {
   };
   add(form.x, a.x < names.size() ? names[a.x] : std::to_string(a.x));
   add(form.y, std::to_string(a.y));
-  add(form.z, std::to_string(a.z));
+  if (shows_z(a)) add(form.z, std::to_string(a.z));
   if (!a.protocol.empty()) add("protocol", a.protocol);
   if (!a.handler.empty()) add("handler", a.handler);
   if (!a.engine.empty()) add("engine", a.engine);

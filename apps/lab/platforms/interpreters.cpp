@@ -40,7 +40,9 @@ expected<std::pair<unique_fd, unique_fd>> connected_sockets() {
 
 command_words interpreter_command(const command_words& interpreter, std::uint64_t hash_seed,
                                   const command_words& what) {
-  command_words words{"env", "PYTHONHASHSEED=" + std::to_string(1 + hash_seed % python_hash_seeds)};
+  // With PYTHONOPTIMIZE, Python would drop each `assert` of a judge or an engine.
+  command_words words{"env", "-u", "PYTHONOPTIMIZE",
+                      "PYTHONHASHSEED=" + std::to_string(1 + hash_seed % python_hash_seeds)};
   words.insert(words.end(), standard_machine.begin(), standard_machine.end());
   words.insert(words.end(), interpreter.begin(), interpreter.end());
   // The folder comes last in the path, so that it hides no package of the user's environment.

@@ -30,15 +30,16 @@ std::vector<std::string> left_out_by_processes(const scenario_file& plan, link_p
     const auto name = type_of(rule.what).name;
     add_if(!powers.cuts && rule.what == sim::fault_kind::partition, "partitions");
     add_if(!powers.cuts && rule.what == sim::fault_kind::clog, "clogs");
-    add_if(rule.what == sim::fault_kind::sleep || hits_engines(rule.what) || name == sim::asynchrony_name,
+    add_if(rule.what == sim::fault_kind::sleep || hits_engines(rule.what) || name == sim::asynchrony_name ||
+               name == sim::crash_in_handler_name || (name == sim::clock_drift_name && rule.permille > 0),
            simulated_fault(name));
   }
   using kind = sim::action_kind;
   for (const auto& a : plan.actions) {
     add_if(!powers.cuts && a.what == kind::block, "partitions");
     add_if(!powers.cuts && a.what == kind::clog, "clogs");
-    if (plan.schedule && (a.what == kind::sleep || a.what == kind::adversary || hits_engines(a.what)))
-      parts.insert(simulated_fault(to_string(a.what)));
+    add_if(plan.schedule && needs_simulator(a.what), simulated_fault(to_string(a.what)));
+    add_if(a.what == kind::crash && a.z > 0, simulated_fault(sim::crash_in_handler_name));
   }
   return {parts.begin(), parts.end()};
 }

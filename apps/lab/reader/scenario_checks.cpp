@@ -35,6 +35,8 @@ std::string why_empty(const sim::period& p, const sim::scenario& s) {
 /// Returns why a fault can never happen, or nothing. `given` is the rule as the file has it.
 std::string why_never(const sim::fault_rule& f, const json& given, const sim::scenario& s, bool has_steps) {
   const auto& type = type_of(f.what);
+  if (type.name == sim::clock_drift_name && !given.contains("permille"))
+    return "expected \"permille\", the greatest error of a clock's rate";
   if (type.timing == fault_timing::period) return why_empty(f.when, s);
   if (type.timing == fault_timing::always)
     return f.what == fault_kind::byzantine && s.domain && nodes_of(s, f.from) == std::vector{domain_nodes(s).front()}
@@ -66,7 +68,8 @@ std::vector<std::string> keys_beside(const sim::fault_rule& f) {
   const auto has_times = type.timing == fault_timing::moments && f.on.empty();
   const auto has_period = has_times ? f.per_minute > 0 : type.timing != fault_timing::always;
   std::vector<std::string> keys;
-  if (!hits_messages(f) && f.on.empty() && f.permille > 0) keys.emplace_back("permille");
+  if (!hits_messages(f) && f.on.empty() && type.name != sim::clock_drift_name && f.permille > 0)
+    keys.emplace_back("permille");
   if (f.on.empty() && f.after_ms.max > 0) keys.emplace_back("after_ms");
   if (!hits_messages(f) && !type.has_receivers && f.to != "*") keys.emplace_back("to");
   if (!has_times && f.per_minute > 0) keys.emplace_back("per_minute");

@@ -334,6 +334,8 @@ void read_schedule(object_reader& in, scenario_file& f) {
     if (a.what == sim::action_kind::faulty) read_misdeed(o, f.scenario, a);
     if (a.what == sim::action_kind::adversary) a.aim = {.pick = number("pick"), .usual = o.texts("usual")};
     if (hits_engines(a.what)) a.engine = o.text("engine");
+    if (a.what == sim::action_kind::clock_drift && a.x > sim::drift_max_permille)
+      o.problem("permille", "expected 0.." + std::to_string(sim::drift_max_permille));
     schedule.push_back(std::move(a));
   });
   std::ranges::stable_sort(schedule, {}, &sim::action::at);
@@ -351,7 +353,7 @@ ordered_json json_of(const sim::action& a, const sim::scenario& s) {
   else if (!form.x.empty())
     out[std::string{form.x}] = a.x;
   if (!form.y.empty()) out[std::string{form.y}] = a.y;
-  if (!form.z.empty()) out[std::string{form.z}] = a.z;
+  if (shows_z(a)) out[std::string{form.z}] = a.z;
   if (a.flag) out[std::string{form.flag}] = true;
   if (!a.protocol.empty()) out["protocol"] = a.protocol;
   if (!a.engine.empty()) out["engine"] = a.engine;
@@ -634,6 +636,7 @@ expected<scenario_file> parse_scenario(std::string_view text, const std::filesys
       problems.add(problem.substr(0, colon), problem.substr(colon + 2));
     }
   if (problems.empty()) read_schedule(in, f);
+  if (seed == f.seed) seed.reset(); // the file of a failure stays as it is
   if (seed) f.seed = seed;
   const bool is_script = f.schedule && !f.schedule->empty() && std::ranges::all_of(*f.schedule, sim::is_attack);
   if (f.schedule && ((seed && !is_script) || nodes != 0)) { // it belongs to the seed and the nodes of the file

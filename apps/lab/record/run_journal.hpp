@@ -77,8 +77,9 @@ struct trace_moment {
   std::string protocol = {};    ///< of a message
 
   // Only a run that is drawn has these. The search reads `text`, so that is the same in all runs.
-  shared_text named = {};                  ///< `text` with the names of fields, unless it is null or empty
-  std::vector<stored_change> changes = {}; ///< of a "store", whose `key` is the identity of the engine
+  shared_text named = {};                   ///< `text` with the names of fields, unless it is null or empty
+  std::vector<stored_change> changes = {};  ///< of a "store", whose `key` is the identity of the engine
+  std::optional<std::int64_t> held_us = {}; ///< of a "sent": since when the network has held it
 };
 
 struct run_history {

@@ -48,6 +48,7 @@ std::size_t fitting_moments(std::span<const trace_moment* const> moments) {
 nlohmann::json json_of_moment(const trace_moment& m) {
   nlohmann::json shown{{"at_us", m.at_us}, {"what", m.what}, {"node", m.node},   {"text", shown_text_of(m)},
                        {"peer", m.peer},   {"key", m.key},   {"label", m.label}, {"own", m.is_own}};
+  if (m.held_us) shown["held_us"] = *m.held_us;
   const auto or_null = [](const shared_text& text) { return text ? nlohmann::json(*text) : nlohmann::json{}; };
   for (const auto& [key, after, before] : shown_changes_of(m))
     shown["changes"].push_back(nlohmann::json::array({key, or_null(before), or_null(after)}));

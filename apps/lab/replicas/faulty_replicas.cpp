@@ -61,7 +61,9 @@ struct faulty_replicas::sending : faulty_message {
     if (!read_fields) read_fields = fields_of(split_call(original.message.body.view()).arguments);
     return *read_fields;
   }
-  field_reader reader() { return std::bind_front(&sending::fields, this); }
+  field_reader reader() {
+    return [this]() -> const message_fields& { return fields(); };
+  }
 };
 
 namespace {
@@ -439,6 +441,7 @@ void faulty_replicas::cross_network(sending& s) {
        fate.is_lost      ? "lost"
        : fate.held_until ? "held back"
                          : std::to_string(fate.late_ms) + " ms late");
+  if (on_hold && !is_reliable && !fate.is_lost) on_hold(s.from, s.to, s.original.message);
   if (!is_reliable)
     s.fate = std::move(fate);
   else if (fate.held_until)

@@ -115,6 +115,9 @@ public:
   /// Is told what a misdeed has done to a message, perhaps within an actor.
   std::function<void(const std::string& node, const std::string& peer, const std::string& text)> report;
 
+  /// Is told of each message that waits at its sender, because the network delays it.
+  std::function<void(const std::string& node, const std::string& peer, const envelope& message)> on_hold;
+
   // --- for the stage ---
 
   void started(const std::string& name, const std::shared_ptr<node_core>& core);

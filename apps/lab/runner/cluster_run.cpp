@@ -115,6 +115,15 @@ void note_missing_links(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back(R"(no step links the nodes; begin with {"do": "add"})");
 }
 
+/// A run whose steps were to check something, and have found nothing to check, has not passed.
+void demand_evidence(run_report& report) {
+  const auto is_zero = [](const auto& kind) { return kind.second == 0; };
+  if (!report.ok || report.checked.empty() || !std::ranges::all_of(report.checked, is_zero)) return;
+  report.ok = false;
+  report.problem = "inconclusive: no call was answered, and no other step has checked anything";
+  report.problem_kind = verdict_kind::no_evidence;
+}
+
 /// If a check of progress has failed, notes a possible cause outside of the engines.
 void note_obstacles(const std::vector<step_record>& steps, run_report& report) {
   const auto failed = std::ranges::find_if(steps, [](const step_record& r) {
@@ -288,6 +297,7 @@ void cluster_run::conclude(run_report& report) {
   report.early_checks = early_checks_;
   report.checked = report.history.checked;
   if (report.simulated) report.checked.insert(report.simulated->checked.begin(), report.simulated->checked.end());
+  demand_evidence(report);
   blame_lost_host(cluster_.platform(), report);
   if (!report.kept) {
     shown_.note("stopping the nodes");

@@ -45,6 +45,9 @@ std::optional<attempt> explorer::next() {
 fault_plan explorer::fresh_faults(std::uint64_t seed) {
   auto plan = chosen_faults(seed);
   auto& schedule = plan.schedule;
+  const bool has_adversary = std::ranges::count(schedule, action_kind::adversary, &action::what) > 0;
+  if (seed != first_seed_ && chance(has_adversary ? 20 : 60))
+    storms_.add_rare_faults(schedule, calm_from(scenario_), known_.has_programs);
   schedule.insert(schedule.begin(), known_.script.begin(), known_.script.end());
   limit_faulty_nodes(scenario_, schedule);
   // A replica that falls silent for good is the least that a protocol with faulty replicas has to survive.
@@ -66,8 +69,8 @@ fault_plan explorer::chosen_faults(std::uint64_t seed) {
     listed.schedule.push_back(adversary_from(0));
     return listed;
   }
-  // Runs without further faults get far, and bring other orders of the work.
-  if (random_.below(scenario_.faults.empty() ? 32 : 5) == 0) return listed;
+  // Runs with few faults get far, and bring other orders of the work.
+  if (random_.below(scenario_.faults.empty() ? 8 : 5) == 0) return listed;
   if (chance(20) && !synchronous_from(scenario_)) return plan_random_faults(scenario_, seed, known_.events);
   const auto begin =
       !scenario_.faults.empty() || random_.below(2) == 0 ? 0 : random_.below(scenario_.duration_ms / 4 + 1);

@@ -32,6 +32,7 @@ struct briefing {
   bool has_engine_messages = false;             ///< between its nodes
   bool judges_progress = false;                 ///< a step does
   std::vector<action> script = {};              ///< the attacks of the scenario's file, with which each run begins
+  bool has_programs = false;                    ///< engines in Python
 };
 
 /// The same scenario and first seed give the same attempts, however many of them run at once.

@@ -1,5 +1,6 @@
 #include "hanse/lab/search/storms.hpp"
 
+#include "hanse/lab/plan/fault_type.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 
 #include <algorithm>
@@ -13,6 +14,7 @@ constexpr std::size_t routes_max = 1000;        // bounds the memory if messages
 constexpr std::size_t storm_nodes_max = 4;      // of one group; more: longer schedules, and less progress
 constexpr std::uint64_t storm_phases_max = 50;  // of one fault that goes on and off
 constexpr std::uint32_t meeting_nodes_max = 10; // silencing more nodes takes too many actions
+constexpr std::uint32_t drift_permille = 20;    // with more, a search blames leases that real clocks keep
 
 } // namespace
 
@@ -86,6 +88,78 @@ void storms::add_lies(std::vector<action>& schedule, time_ms end) {
   std::erase_if(schedule, [](const action& a) { return a.what == action_kind::faulty && !a.aim.stays; });
   std::ranges::move(misdeeds_in_a_row(scenario_, faulty[random_.below(faulty.size())], handler, 0, end, random_),
                     std::back_inserter(schedule));
+}
+
+void storms::add_rare_faults(std::vector<action>& schedule, time_ms end, bool has_programs) {
+  using enum rare_kind;
+  if (end == 0) return;
+  begin_ = 0;
+  end_ = end;
+  std::vector kinds{late_messages, drift, pauses, late_messages};
+  if (!synchronous_from(scenario_)) kinds.insert(kinds.end(), {jump, disk_error}); // they last until the very end
+  for (std::size_t i = 0; has_programs && i < kinds.size(); i += 3)
+    kinds.insert(kinds.begin() + static_cast<std::ptrdiff_t>(i), crashes_in_handlers);
+  const auto first = kinds[rare_turns_++ % kinds.size()], second = kinds[random_.below(kinds.size())];
+  add(first);
+  if (second != first && chance(40)) add(second);
+  std::ranges::move(std::exchange(faults_, {}), std::back_inserter(schedule));
+  std::ranges::stable_sort(schedule, {}, &action::at);
+}
+
+void storms::add(rare_kind kind) {
+  const auto per_minute = [this](std::uint64_t count) {
+    return static_cast<std::uint32_t>(std::min<std::uint64_t>(1 + count * 60'000 / end_, 60'000));
+  };
+  const auto drifts = [](const fault_rule& rule) { return type_of(rule.what).name == clock_drift_name; };
+  switch (kind) {
+  case rare_kind::late_messages:
+    return nodes_ > 1 ? add_late_messages() : void();
+  case rare_kind::drift: // a rule of the scenario says how good its clocks are
+    if (std::ranges::any_of(scenario_.faults, drifts)) return;
+    return add_by_rule({.what = *fault_called(clock_drift_name), .permille = drift_permille, .when = {0, end_}});
+  case rare_kind::pauses:
+    return add_pauses();
+  case rare_kind::jump: {
+    const auto by_ms = any_length(scenario_, random_) << random_.below(4);
+    return add_by_rule({.what = fault_kind::clock_jump, .at_ms = {random_time() / 2}, .length_ms = {by_ms, by_ms}});
+  }
+  case rare_kind::disk_error:
+    return add_by_rule({.what = fault_kind::disk_error, .at_ms = {random_time() / 2}, .length_ms = {0, end_ / 4}});
+  case rare_kind::crashes_in_handlers:
+    if (end_ <= write_within_ms) return;
+    return add_by_rule({.what = *fault_called(crash_in_handler_name),
+                        .per_minute = per_minute(3 + random_.below(3 * std::min<std::size_t>(nodes_, storm_nodes_max))),
+                        .length_ms = {0, 0},
+                        .when = {0, end_ - write_within_ms}});
+  }
+}
+
+void storms::add_by_rule(const fault_rule& rule) {
+  scenario alone{.name = {},
+                 .groups = scenario_.groups,
+                 .links = {},
+                 .workload = {},
+                 .faults = {rule},
+                 .domain = {},
+                 .topics = {},
+                 .expect = {}};
+  alone.duration_ms = scenario_.duration_ms;
+  std::ranges::move(plan(alone, random_.below(UINT32_MAX)), std::back_inserter(faults_));
+}
+
+/// Delays the messages of a few short periods, often to the end of the storm. Those that follow overtake them.
+void storms::add_late_messages() {
+  for (auto count = 1 + random_.below(6); count > 0; --count) {
+    const auto route = any_route();
+    action late{.at = random_time() * 2 / 3, .what = action_kind::delay, .a = some_like(route.node).front()};
+    late.y = std::min(end_, late.at + 1 + std::min(any_length(scenario_, random_), end_ / 4));
+    const auto latest_ms = end_ - late.y;
+    late.z = chance(30) ? latest_ms : latest_ms / 4 + random_.below(1 + latest_ms - latest_ms / 4);
+    if (chance(70)) late.handler = route.handler;
+    if (chance(30)) late.a = any_node;
+    if (chance(50)) late.aim.nodes = {some_like(route.peer == any_node ? route.node : route.peer).front()};
+    if (late.z > 0) faults_.push_back(late);
+  }
 }
 
 /// Returns how many faults this storm gets, if one that lasts for the whole run gets `of_whole_run`.

@@ -44,7 +44,13 @@ public:
   /// misdeeds. The other kinds stay true, so that the protocol gets far enough for the lie to matter.
   void add_lies(std::vector<action>& schedule, time_ms end);
 
+  /// Adds one or two of the faults that storms and adversaries lack: drifting and jumping clocks, very late messages,
+  /// long pauses, disk errors, and with `has_programs` crashes within handlers. The kinds take turns.
+  void add_rare_faults(std::vector<action>& schedule, time_ms end, bool has_programs);
+
 private:
+  enum class rare_kind : std::uint8_t { late_messages, drift, pauses, jump, disk_error, crashes_in_handlers };
+
   bool chance(std::uint64_t percent) { return random_.below(100) < percent; }
   std::uint64_t share(std::uint64_t of_whole_run) const;
   std::uint32_t random_node() { return static_cast<std::uint32_t>(random_.below(nodes_)); }
@@ -55,6 +61,9 @@ private:
 
   void add_crashes();
   void add_pauses();
+  void add(rare_kind kind);
+  void add_by_rule(const fault_rule& rule);
+  void add_late_messages();
   void hinder_messages();
   std::vector<action> losses_along(const landmark& route);
   void switch_on_and_off(action fault, time_ms on_ms, time_ms off_ms);
@@ -66,6 +75,7 @@ private:
   std::map<std::tuple<std::string, std::size_t, std::size_t>, landmark> routes_;
   time_ms begin_ = 0, end_ = 0; ///< of the storm that is being drawn
   std::vector<action> faults_;  ///< the same
+  std::size_t rare_turns_ = 0;
 };
 
 } // namespace hanse::sim

@@ -85,6 +85,15 @@ judged<std::string> judge_broadcasts(const sim::call_history& history, const std
   return std::to_string(engines.size()) + " engines have all " + std::to_string(answered.size()) + " values";
 }
 
+/// Only faults excuse an engine that answers nothing.
+judged<unit> demand_an_answer(const sim::call_history& history, step_work& w) {
+  if (history.empty() || count_calls(history, sim::call_outcome::unknown) < history.size() ||
+      !w.nodes.journal.faults().empty() || has_faults(w.nodes.plan()))
+    return ok();
+  return failed_at("no answer", {errc::bad_value, "none of " + std::to_string(history.size()) +
+                                                      " calls was answered, although the run has had no fault"});
+}
+
 /// Reads the protocol whose calls a step judges.
 std::string read_checked_protocol(step_reader& r) {
   auto protocol = r.in.protocol("protocol");
@@ -115,6 +124,7 @@ step_action check_history(step_reader& r) {
     if (std::ranges::any_of(history, &sim::recorded_call::is_at_faulty) &&
         count_calls(history, sim::call_outcome::ok) == 0)
       w.nodes.journal.note_unjudged("check_history ignores the answers to calls from or to faulty nodes");
+    HANSE_CHECK(demand_an_answer(history, w));
     HANSE_CHECK(filled.prepare(history));
     HANSE_TRY(const auto verdict, has_order               ? judge_order(check, history, w)
                                   : check.model == "echo" ? judge_echoes(history)

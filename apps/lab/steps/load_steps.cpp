@@ -203,8 +203,7 @@ struct load_plan : call_plan {
   double per_second = 0;     ///< calls of each caller
   std::uint64_t seconds = 5; ///< duration
   std::uint32_t at_once = 8; ///< concurrent calls of each caller
-  std::uint64_t failed_max = 0;
-  std::optional<std::uint64_t> wrong_max;
+  std::uint64_t failed_max = 0, wrong_max = 0;
   std::map<std::string, std::uint64_t> at_most; ///< limits of figures such as p99_us
   std::uint32_t retries = 0;
   milliseconds call_timeout{30'000};
@@ -231,8 +230,6 @@ control_result attempt_in_load(const load_plan& plan, const endpoint& from, cons
 /// Notes what `failed_max` has tolerated, and its user may not have had in mind.
 void note_tolerated(const load_plan& plan, const load_tally& t, run_journal& journal) {
   const auto load = "a load of " + plan.protocol + " for " + plan.to.text();
-  if (t.wrong > 0 && !plan.wrong_max)
-    journal.note_unjudged(load + R"( got WRONG answers, which "failed_max" tolerates; write "wrong_max": 0 to fail)");
   if (t.latencies_us.size() + t.failed < plan.calls() * plan.from.size())
     journal.note_unjudged(load +
                           R"( had no time for all its calls, which "failed_max" tolerates; lower "call_timeout_ms")");
@@ -248,7 +245,7 @@ step_result judge_load(const load_plan& plan, load_tally& t, double seconds) {
   if (t.failed > plan.failed_max)
     return failed_at("failed_max", {errc::bad_value, std::to_string(t.failed) + " of " + std::to_string(made) +
                                                          " calls failed; " + t.problem});
-  if (t.wrong > plan.wrong_max.value_or(t.wrong))
+  if (t.wrong > plan.wrong_max)
     return failed_at("wrong_max", {errc::bad_value, std::to_string(t.wrong) + " of " + std::to_string(made) +
                                                         " answers were wrong; " + t.problem});
   if (made < all && all - answered > plan.failed_max)
@@ -405,8 +402,9 @@ step_action load_step(step_reader& r) {
   plan.seconds = r.in.number("seconds", 1, 86'400, 5);
   plan.at_once = r.in.count("at_once", 1, 64, 8);
   plan.failed_max = r.in.number("failed_max", 0, 1'000'000, 0);
-  if (r.in.has("wrong_max")) plan.wrong_max = r.in.number("wrong_max", 0, 1'000'000, 0);
-  if (plan.wrong_max && plan.expect.is_null()) r.in.problem("wrong_max", "no answer is wrong without \"expect\"");
+  plan.wrong_max = r.in.number("wrong_max", 0, 1'000'000, 0);
+  if (r.in.has("wrong_max") && plan.expect.is_null())
+    r.in.problem("wrong_max", "no answer is wrong without \"expect\"");
   r.in.object("at_most", [&](object_reader& limits) {
     for (const auto& [name, part] : load_percentiles)
       if (const auto us = limits.number(name, 1, wire_number_max, 0); us > 0) plan.at_most[name] = us;

@@ -215,8 +215,7 @@ private:
     const auto timeout = length + beyond + scenario_step{}.timeout * patience_for(names_.size());
     attempt(std::string{to_string(a.what)}, timeout, true, [&](step_work& w) {
       if (hits_messages(a.what)) return disturb(a, w);
-      // The report says that only the simulator can do these.
-      if (a.what == sim::action_kind::sleep || a.what == adversary || hits_engines(a.what)) return ok();
+      if (needs_simulator(a.what)) return ok(); // the report says so
       if (a.what == clock_jump) return jump_clock(a, w);
       if (a.what == disk_error) return fail_disk(a, w);
       if (a.what == crash || a.what == pause)

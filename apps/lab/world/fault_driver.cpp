@@ -103,9 +103,10 @@ bool fault_driver::apply(const sim::action& a) {
     }
     block_path(name(a.a), name(a.b), until, is_partition);
     if (is_partition && !a.flag) block_path(name(a.b), name(a.a), until, true);
-  } else if (a.what == kind::crash && crash_within_ms_ == 0) {
-    if (is_up(a.a)) begin(sim::fault_kind::crash, a.a);
-    is_up(a.a) ? reboot(a.a, a.y) : keep_down(a.a, a.y);
+  } else if (a.what == kind::crash) {
+    plan_crash(a);
+  } else if (a.what == kind::clock_drift) {
+    drift(a, until);
   } else if (a.what == kind::clock_jump) {
     begin(sim::fault_kind::clock_jump, a.a);
     nodes_[a.a].has_wrong_clock = true;
@@ -117,9 +118,6 @@ bool fault_driver::apply(const sim::action& a) {
     hinder_engines(a, until);
   } else if (a.what == kind::pause) {
     pause(a.a, until);
-  } else if (a.what == kind::crash) {
-    nodes_[a.a].crash = a;
-    later(a.a, crash_within_ms_, [this, node = a.a] { crash_as_planned(node); });
   } else {
     nodes_[a.a].disk_error = a;
   }
@@ -216,6 +214,34 @@ void fault_driver::heal_engines(std::uint32_t node) {
 
 // --- nodes ---
 
+void fault_driver::plan_crash(sim::action a) {
+  const auto node = a.a;
+  if (!has_program(node)) a.z = 0;
+  const auto wait_ms = wait_of_crash(a, crash_within_ms_);
+  if (!is_up(node)) return wait_ms == 0 ? keep_down(node, a.y) : void();
+  nodes_[node].crash = std::move(a);
+  if (wait_ms == 0) return crash_as_planned(node);
+  later(node, wait_ms, [this, node] { crash_as_planned(node); });
+}
+
+void fault_driver::count_writes(std::uint32_t node, std::uint64_t writes) {
+  if (writes_left(node) == 0) return;
+  auto& left = nodes_[node].crash->z;
+  left -= std::min(left, writes);
+  if (left == 0) later(node, 1, [this, node] { crash_as_planned(node); });
+}
+
+void fault_driver::drift(const sim::action& a, time_ms until) {
+  ++happened_[std::string{to_string(a.what)}];
+  const auto permille = static_cast<std::int64_t>(std::min(a.x, sim::drift_max_permille));
+  world_.set_drift(names_[a.a], a.flag ? -permille : permille);
+  drifts_[a.a] = until;
+  later(sim::any_node, until - world_.now_ms(), [this, node = a.a, until] {
+    if (std::erase_if(drifts_, [&](const auto& d) { return d.first == node && d.second == until; }) > 0)
+      world_.set_drift(names_[node], 0);
+  });
+}
+
 void fault_driver::pause(std::uint32_t node, time_ms until) {
   if (!world_.is_paused(names_[node])) begin(sim::fault_kind::pause, node);
   report(sim::trace_kind::pause, node, until);
@@ -267,7 +293,7 @@ commit_fate fault_driver::commit(std::uint32_t node, std::size_t records) {
     later(node, stop_after_disk_error_ms, [this, node, down_ms = planned->y] { reboot(node, down_ms); });
   }
   if (n.has_failed_disk) return commit_fate::failed;
-  if (n.crash && n.crash->x-- == 0) {
+  if (n.crash && n.crash->z == 0 && n.crash->x-- == 0) {
     const bool is_written = n.crash->flag;
     if (is_written) on_unconfirmed_commit(node);
     crash_as_planned(node);
@@ -317,6 +343,7 @@ void fault_driver::heal() {
   world_.faulty().calm();
   blocked_.clear();
   block_again();
+  for (const auto& [node, until] : std::exchange(drifts_, {})) world_.set_drift(names_[node], 0);
   for (std::uint32_t node = 0; node < nodes_.size(); ++node) { // first, because actors run while a node starts
     auto& n = nodes_[node];
     crash_as_planned(node); // it has waited in vain for its commit

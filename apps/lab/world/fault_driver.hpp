@@ -54,6 +54,12 @@ public:
   /// and the node counts as down for the faults that begin meanwhile.
   void spare_during(std::uint32_t node, const std::function<void()>& shut_down);
 
+  /// Returns how many more writes the programs of a node make before it crashes, or 0 if no such crash is planned.
+  std::uint64_t writes_left(std::uint32_t node) const { return nodes_[node].crash ? nodes_[node].crash->z : 0; }
+
+  /// Counts those writes. A millisecond after the last, the node crashes, so it sends what it was told before.
+  void count_writes(std::uint32_t node, std::uint64_t writes);
+
   /// Ends all faults: nodes run, clocks are right, and messages pass.
   void heal();
 
@@ -80,6 +86,9 @@ public:
   /// Is told when a node crashes after a commit is on its disk, and before the node has learnt that.
   std::function<void(std::uint32_t node)> on_unconfirmed_commit = [](auto) {};
 
+  /// Says whether a node runs a program, whose writes a crash can wait for.
+  std::function<bool(std::uint32_t node)> has_program = [](auto) { return false; };
+
   sim::range start_ms{0, 0};  ///< a node stays down this much longer, as a process takes time to start
   bool loses_messages = true; ///< a partition loses the unreliable messages of engines
 
@@ -99,6 +108,8 @@ private:
   void block_path(const std::string& from, const std::string& to, time_ms until, bool loses);
   void block_again();
   void lose_messages();
+  void plan_crash(sim::action a);
+  void drift(const sim::action& a, time_ms until);
   void pause(std::uint32_t node, time_ms until);
   void update_pause(std::uint32_t node);
   void hinder_engines(sim::action a, time_ms until);
@@ -116,6 +127,7 @@ private:
   std::vector<node_state> nodes_;
   std::vector<decltype(disk::on_commit)> earlier_on_commit_; ///< by node; they still decide if no fault does
   std::set<std::uint32_t> spared_;
+  std::map<std::uint32_t, time_ms> drifts_; ///< the end of each, by node
   bool follows_events_ = false;
   std::set<std::pair<time_ms, time_ms>> partitions_; ///< by begin and end, because each blocks many paths
   struct blockage {

@@ -7,10 +7,46 @@
 #include <caf/system_messages.hpp>
 
 #include <algorithm>
+#include <set>
+#include <vector>
 
 namespace hanse::test {
 
-class seeded_system::impl : public internal::stepped_system {};
+/// CAF has one clock, which holds the time and the timers of the machine in use.
+class seeded_system::impl : public internal::stepped_system {
+public:
+  struct machine {
+    machine_clock clock;
+    std::remove_reference_t<decltype(std::declval<stepped_system>().timers())> timers = {}; ///< unless it is in use
+    std::uint64_t due_us = UINT64_MAX;                                                      ///< its entry in `due`
+  };
+
+  void use(std::size_t number) {
+    if (number != in_use) {
+      note_first_timer();
+      timers().swap(machines[in_use].timers);
+      timers().swap(machines[number].timers);
+      in_use = number;
+    }
+    time() = start + std::chrono::microseconds{machines[number].clock.reading(now_us) - internal::in_us(start)};
+  }
+
+  void note_first_timer() {
+    auto& m = machines[in_use];
+    const auto due_us = timers().empty() ? UINT64_MAX : m.clock.time_of(internal::in_us(timers().begin()->first));
+    if (due_us == m.due_us) return;
+    due.erase({std::exchange(m.due_us, due_us), in_use});
+    if (due_us != UINT64_MAX) due.emplace(due_us, in_use);
+  }
+
+  const caf::actor_clock::time_point start = time();
+  std::uint64_t now_us = internal::in_us(start);
+  std::deque<machine> machines = std::deque<machine>(1, machine{machine_clock{}});
+  std::size_t in_use = 0;
+  std::set<std::pair<std::uint64_t, std::size_t>> due; ///< the first timer of each machine
+};
+
+std::atomic<std::uint64_t> seeded_system::advances;
 
 seeded_system::seeded_system() : impl_(std::make_unique<impl>()) {
   impl_->system.await_actors_before_shutdown(false); // no thread would run them
@@ -65,15 +101,45 @@ void seeded_system::put_back(std::uint64_t group) {
 }
 
 std::uint64_t seeded_system::now_us() const noexcept {
-  return internal::in_us(impl_->system.clock().now());
+  return impl_->now_us;
 }
 
 std::uint64_t seeded_system::next_timer_us() const noexcept {
-  return impl_->next_timer();
+  impl_->note_first_timer();
+  return impl_->due.empty() ? UINT64_MAX : impl_->due.begin()->first;
 }
 
 void seeded_system::advance_us(std::uint64_t by) {
-  impl_->advance(std::chrono::microseconds{by});
+  advances.fetch_add(1, std::memory_order_relaxed);
+  const auto before = impl_->in_use;
+  impl_->note_first_timer();
+  impl_->now_us += by;
+  const std::vector due_now(impl_->due.begin(), impl_->due.upper_bound({now_us(), SIZE_MAX}));
+  for (const auto& [due_us, number] : due_now) {
+    impl_->use(number);
+    impl_->fire_timers();
+  }
+  impl_->use(before);
+}
+
+std::size_t seeded_system::add_clock(std::uint64_t origin_us) {
+  impl_->machines.push_back({machine_clock{origin_us}});
+  return impl_->machines.size() - 1;
+}
+
+void seeded_system::use_clock(std::size_t number) {
+  if (number != impl_->in_use) impl_->use(number);
+}
+
+const machine_clock& seeded_system::clock(std::size_t number) const {
+  return impl_->machines[number].clock;
+}
+
+void seeded_system::set_drift(std::size_t number, std::int64_t permille) {
+  const auto before = impl_->in_use;
+  impl_->use(number);
+  impl_->machines[number].clock.set_drift(permille, now_us());
+  impl_->use(before);
 }
 
 } // namespace hanse::test

@@ -2,8 +2,11 @@
 // actor runs next.
 #pragma once
 
+#include "hanse/lab/world/machine_clock.hpp"
+
 #include <caf/actor_system.hpp>
 
+#include <atomic>
 #include <map>
 #include <memory>
 
@@ -37,6 +40,16 @@ public:
   std::uint64_t now_us() const noexcept;
   std::uint64_t next_timer_us() const noexcept; ///< UINT64_MAX: none
   void advance_us(std::uint64_t by);
+
+  /// Counts the calls of `advance_us` in this process. It stands still while an actor hangs.
+  static std::atomic<std::uint64_t> advances;
+
+  // Actors read the clock that is in use, and set their timers by it. The clock 0 shows `now_us`.
+
+  std::size_t add_clock(std::uint64_t origin_us);
+  void use_clock(std::size_t number);
+  const machine_clock& clock(std::size_t number) const;
+  void set_drift(std::size_t number, std::int64_t permille);
 
 private:
   class impl;

@@ -26,6 +26,7 @@ constexpr time_ms announcement_pause_min_ms = 500, announcement_pause_max_ms = 8
 constexpr time_ms answer_ms = 120'000;           ///< longer than any call to a node waits
 constexpr std::uint64_t disk_group = 1ULL << 32; ///< for stores that wait; actors of a paused life wait by its number
 constexpr std::uint64_t busy_group = 2ULL << 32; ///< for actors that wait for their processor
+constexpr time_ms uptime_max_ms = 86'400'000;    ///< with more, Python's floats lose the nanoseconds of a clock
 constexpr time_ms end_ms = 3'600'000;            ///< by then, the last timers of ended actors are due
 
 void end_at_once(const caf::strong_actor_ptr& actor) {
@@ -136,7 +137,7 @@ struct world::host {
   std::shared_ptr<disk> records = std::make_shared<disk>();
   std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
   std::optional<sim::range> commit_ms; ///< none: by the costs, or else as on an SSD
-  std::int64_t clock_ahead_ms = 0;
+  std::int64_t clock_ahead_ms = 0, drift_permille = 0;
   std::string lan;
   std::weak_ptr<node_core> core;
   std::unique_ptr<tap> observer;
@@ -205,6 +206,11 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
   auto& h = hosts_[name];
   h.life = static_cast<std::uint32_t>(lives_.size());
   lives_.push_back({&h, now_ms()});
+  if (has_own_clocks_) {
+    auto random = random_for(seed_, "clock of life " + std::to_string(h.life));
+    lives_.back().clock = system_.add_clock(1000 * random.below(uptime_max_ms));
+    system_.set_drift(lives_.back().clock, h.drift_permille);
+  }
   spawn_for(h.life);
   net_.listen(name);
   simulate_addresses(name, o);
@@ -219,8 +225,10 @@ node_tuning& world::power_on(const std::string& name, node_options& o) {
     tuning->schemes.clear();
   }
   auto& environment = tuning->environment;
-  environment.now_us = [this, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms)] {
-    return start + system_.now_us() + 1000 * slept_ms_;
+  environment.now_us = [this, start = wall_start_us + static_cast<std::uint64_t>(1000 * h.clock_ahead_ms),
+                        &clock = clock_of(name)] {
+    const auto now = system_.now_us();
+    return start + now + static_cast<std::uint64_t>(clock.gained(now)) + 1000 * slept_ms_;
   };
   environment.random = std::make_shared<seeded_random>(random_.next_u64());
   environment.machine = draw_machine(random_for(seed_, "machine of " + name));
@@ -552,9 +560,10 @@ bool world::lets_others_go_first(std::uint32_t number, caf::actor_id actor) cons
   return false;
 }
 
-/// Assigns the actors that are spawned from now on to a life of a node.
+/// Assigns the actors that are spawned from now on to a life of a node, and shows them its clock.
 void world::spawn_for(std::uint32_t life) {
   if (spawned_.back().second == life) return;
+  system_.use_clock(lives_[life].clock);
   const auto next = actors().latest_actor_id() + 1;
   if (spawned_.back().first == next)
     spawned_.back().second = life;
@@ -646,6 +655,18 @@ void world::set_commit_time(const std::string& name, time_ms least, time_ms most
 
 void world::set_clock(const std::string& name, std::int64_t ahead_ms) {
   hosts_[name].clock_ahead_ms = ahead_ms;
+}
+
+void world::set_drift(const std::string& name, std::int64_t permille) {
+  expect(has_own_clocks_, "use_own_clocks() is called before the nodes start, so that their clocks can drift");
+  expect(permille > -1000, "a clock goes forward");
+  auto& h = hosts_[name];
+  h.drift_permille = permille;
+  if (const auto clock = lives_[h.life].clock; clock != 0) system_.set_drift(clock, permille);
+}
+
+const machine_clock& world::clock_of(const std::string& name) const {
+  return system_.clock(lives_[hosts_.at(name).life].clock);
 }
 
 void world::cut_off(const std::string& name) {

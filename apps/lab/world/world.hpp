@@ -187,6 +187,15 @@ public:
   /// Makes the clock of a node wrong by this much, from its next start on.
   void set_clock(const std::string& name, std::int64_t ahead_ms);
 
+  /// Gives each node that starts from now on a monotonic clock with an origin of its own, and another after a restart.
+  void use_own_clocks() { has_own_clocks_ = true; }
+
+  /// Lets the clocks and timers of a node gain so many thousandths from now on. It needs `use_own_clocks`.
+  void set_drift(const std::string& name, std::int64_t permille);
+
+  /// Returns the monotonic clock of a node's present life.
+  const machine_clock& clock_of(const std::string& name) const;
+
   /// Lets the machine of all nodes sleep for this time. Their clocks jump ahead by it. `now_ms` and the timers of CAF
   /// stand still, as a machine's steady clock does.
   void sleep(time_ms duration) { slept_ms_ += duration; }
@@ -245,7 +254,8 @@ private:
     time_ms commit_ms = 0;     ///< when the store's next commit is complete
     std::uint64_t commits = 0; ///< of its disk, when that commit began
     bool is_dead = false, is_paused = false;
-    time_ms wakes_ms = 0; ///< when its actors that wait for the processor run again
+    time_ms wakes_ms = 0;  ///< when its actors that wait for the processor run again
+    std::size_t clock = 0; ///< see seeded_system
   };
 
   struct slow_engine {
@@ -295,6 +305,7 @@ private:
   std::uint32_t depth_ = 0;
   std::uint64_t steps_ = 0;
   time_ms slept_ms_ = 0;
+  bool has_own_clocks_ = false;
   kept_faults kept_faults_;
   seed_runs* search_ = nullptr;
   std::optional<sim::computing_costs> costs_;

@@ -98,7 +98,9 @@ control_result status(const node_parts& n, const node_config& config, const node
 std::string address_of_link(const peer_info& p) {
   const auto fits = [&p](const weighted_address& a) {
     const auto parsed = parse_transport_address(a.address);
-    return !p.connected || (parsed && parsed->form == address_form::relayed) == p.load.is_relayed;
+    if (!p.connected || !parsed) return !p.connected;
+    return parsed->scheme != "relay" &&
+           (parsed->form == address_form::relayed) == p.load.is_relayed; // no link is "relay"
   };
   const auto found = std::ranges::find_if(p.addresses, fits);
   return found == p.addresses.end() ? std::string{} : found->address;

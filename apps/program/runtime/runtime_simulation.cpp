@@ -48,11 +48,32 @@ expected<node_config> simulated_config(const std::string& text, const std::files
   return config;
 }
 
-/// Returns the protocol and the body of a message, for people.
-std::string message_in_words(const envelope& m) {
-  const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
-  return kind + body_in_words(arguments_of(split_call(m.body.view()).arguments)) + " " + to_string(m.protocol);
-}
+/// Describes messages for people. It remembers recent bodies, because replicas send each of them to all their peers.
+class message_describer {
+public:
+  /// Returns the protocol and the body.
+  std::string words_of(const envelope& m) {
+    const auto arguments = arguments_of(split_call(m.body.view()).arguments);
+    if (bodies_.size() == bodies_max) bodies_.clear();
+    const auto [body, is_new] = bodies_.try_emplace(to_bytes(arguments));
+    if (is_new) body->second = body_in_words(arguments);
+    const auto* kind = m.kind == message_kind::reply ? "reply " : m.kind == message_kind::fault ? "error " : "";
+    return kind + body->second + " " + to_string(m.protocol);
+  }
+
+  /// Returns a text that is the same for a message and its arrival.
+  std::string key_of(const envelope& m) {
+    const auto [source, is_new] = sources_.try_emplace(m.source);
+    if (is_new) source->second = to_short_string(m.source);
+    return source->second + std::to_string(m.id);
+  }
+
+private:
+  static constexpr std::size_t bodies_max = 32; ///< with more, large bodies take more memory
+
+  std::map<bytes, std::string> bodies_;
+  std::map<identity, std::string> sources_;
+};
 
 class simulation final : public simulated_nodes, virtual_time {
 public:
@@ -80,6 +101,9 @@ public:
       if (journal_ && begins) journal_->fault_begins(kind, name);
       if (journal_ && !begins && (kind != "crash" || hosts_.empty() || hosts_.at(name).is_wanted))
         journal_->fault_ends(kind, name);
+    };
+    driver_.has_program = [this](std::uint32_t node) {
+      return !hosts_.empty() && !hosts_.at(names_[node]).programs.empty();
     };
     driver_.on_unconfirmed_commit = [this](std::uint32_t node) {
       if (journal_) journal_->may_have_lost_events(names_[node]);
@@ -208,7 +232,13 @@ public:
     if (!nodes.empty()) engines_.emplace(*journal, std::move(nodes), picture_.get());
   }
 
-  void prepare_picture() override { picture_ = std::make_unique<picture_recorder>(); }
+  void prepare_picture() override {
+    picture_ = std::make_unique<picture_recorder>();
+    world_.faulty().on_hold = [this](const std::string& node, const std::string& peer, const envelope& m) {
+      if (journal_) held_since_.emplace(std::tuple{node, peer, describer_.words_of(m)}, journal_->now_us());
+    };
+  }
+
   void complete_picture(run_history& history) override { picture_->complete(history); }
 
   void introduce_all() override {
@@ -416,7 +446,9 @@ private:
             .needs_field_names = std::ranges::any_of(plan_.actions, reads_fields),
             .picture = picture_.get(),
             .abort = abort_,
-            .on_failure = on_failure};
+            .on_failure = on_failure,
+            .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : driver_.writes_left(index); },
+            .count_writes = std::bind_front(&test::fault_driver::count_writes, &driver_, h.index)};
   }
 
   /// Waits until the programs of a node host their engines, or a fault has ended them.
@@ -475,8 +507,9 @@ private:
     const auto end = a.y + aftermath_of(a);
     auto name = "#" + std::to_string(a.at) + "-" + std::to_string(end);
     std::string detail;
-    if (hits_engines(a.what)) name += "-" + names_[a.a];
-    if (intercepts(a.what) || a.what == sim::action_kind::adversary || hits_engines(a.what)) {
+    const bool is_of_node = hits_engines(a.what) || a.what == clock_drift;
+    if (is_of_node) name += "-" + names_[a.a];
+    if (intercepts(a.what) || a.what == sim::action_kind::adversary || is_of_node) {
       const auto line = describe(on_clock_of_run(a, journal_->work_began_us()), plan_.scenario);
       detail = line.substr(line.find(' ', line.find(' ') + 1) + 1);
     } else if (a.what == block || a.what == clog) {
@@ -520,10 +553,21 @@ private:
     const auto fate = s.what == kind::lost ? "lost: " : s.what == kind::refused ? to_string(error{s.why}) + ": " : "";
     const bool is_named = picture_ && s.what != kind::received;
     auto named = is_named ? picture_->name_later(m, fate, ' ' + to_string(m.protocol)) : nullptr;
-    journal_->add(trace_moment{journal_->now_us(), names[static_cast<std::size_t>(s.what)], name_of(s.node),
-                               s.what == kind::received ? "" : fate + message_in_words(m), name_of(s.peer),
-                               to_short_string(m.source) + std::to_string(m.id), m.protocol.name.starts_with("hanse."),
-                               "", world_.faulty().name_of_handler(m), m.protocol.name, std::move(named)});
+    trace_moment moment{journal_->now_us(),
+                        names[static_cast<std::size_t>(s.what)],
+                        name_of(s.node),
+                        s.what == kind::received ? "" : fate + describer_.words_of(m),
+                        name_of(s.peer),
+                        describer_.key_of(m),
+                        m.protocol.name.starts_with("hanse."),
+                        "",
+                        world_.faulty().name_of_handler(m),
+                        m.protocol.name,
+                        std::move(named)};
+    if (s.what == kind::sent && !held_since_.empty())
+      if (const auto held = held_since_.extract({moment.node, moment.peer, moment.text}))
+        moment.held_us = held.mapped();
+    journal_->add(std::move(moment));
   }
 
   /// Returns the scenario's name of a node of the world.
@@ -556,6 +600,9 @@ private:
   std::optional<sim::real_value_signatures> real_values_; ///< because programs verify them
   bool is_closing_ = false, is_world_running_ = false, has_told_verdict_ = false;
   std::unique_ptr<picture_recorder> picture_; ///< null unless the run is drawn; it outlives the nodes
+  message_describer describer_;
+  std::multimap<std::tuple<std::string, std::string, std::string>, std::int64_t>
+      held_since_; ///< by sender, receiver and text
   sim::simulated_run run_;
   test::world& world_ = run_.state().world;
   test::fault_driver& driver_ = run_.state().faults;

@@ -24,7 +24,7 @@ test::field_names field_names_in(const nlohmann::json& tree) {
 } // namespace
 
 simulated_program::simulated_program(program_place place, const program_launch& launch)
-    : engine(launch.engine), place_(std::move(place)) {
+    : engine(launch.engine), place_(std::move(place)), clock_(place_.world.clock_of(place_.node)) {
   steps_.emplace([this, launch] {
     const auto ran = run(launch);
     if (!ran && ran.code() != errc::cancelled) {
@@ -66,8 +66,6 @@ judged<unit> simulated_program::run(const program_launch& launch) {
                      {"node", place_.node},
                      {"directory", place_.directory.string()},
                      {"seed", world.random().next_u64()},
-                     {"now_ms", world.now_ms()},
-                     {"wall_ms", place_.wall_ms()},
                      {"is_faulty", world.faulty().is_faulty(place_.node)},
                      {"tells_names", place_.needs_field_names},
                      {"is_drawn", place_.picture != nullptr},
@@ -82,15 +80,22 @@ judged<unit> simulated_program::run(const program_launch& launch) {
       return could_not_run(
           {errc::engine_down, "does not start; " + python_needs_package(command->interpreter.front())});
     if (!wake) return wake.error();
-    time_.wait([this] { return is_killed_ || !output_.empty(); }, *wake);
+    time_.wait([this] { return is_killed_ || (!output_.empty() && !has_crashed_); }, *wake);
   }
+}
+
+std::string simulated_program::step_line() const {
+  const auto now_ms = place_.world.now_ms();
+  std::string line = "0";
+  for (const auto number : {clock_.reading(1000 * now_ms) / 1000, place_.wall_ms(), now_ms, place_.writes_left()})
+    line += ' ' + std::to_string(number);
+  return line;
 }
 
 /// Lets the program run until it waits, and returns when its next timer is due.
 judged<steady_time> simulated_program::step() try {
-  const auto input = std::exchange(output_, {}) + "0 " + std::to_string(place_.world.now_ms()) + ' ' +
-                     std::to_string(place_.wall_ms());
-  (void)lines_->write_line(input, steady_time::max()); // a program that has ended may have said why
+  // A program that has ended may have said why.
+  (void)lines_->write_line(std::exchange(output_, {}) + step_line(), steady_time::max());
   while (true) {
     HANSE_TRY(const auto line, lines_->read_line(steady_time::max()));
     has_begun_ = true;
@@ -103,9 +108,14 @@ judged<steady_time> simulated_program::step() try {
     if (connection != 0) {
       take(connection, *std::move(parsed), text);
     } else if (const auto wake = parsed->find("wake_ms"); wake != parsed->end()) {
-      return wake->is_null() ? steady_time::max() : steady_time{milliseconds{wake->get<std::int64_t>()}};
+      if (wake->is_null()) return steady_time::max();
+      return steady_time{milliseconds{(clock_.time_of(1000 * wake->get<time_ms>()) + 999) / 1000}};
+    } else if (const auto writes = parsed->find("writes"); writes != parsed->end()) {
+      place_.count_writes(writes->get<std::uint64_t>());
+      has_crashed_ = place_.writes_left() == 0;
     } else if (parsed->contains("failed")) {
       auto why = failed_at(parsed->value("place", ""), {errc::engine_down, parsed->value("failed", "")});
+      if (parsed->value("could_not_run", false)) why.kind = verdict_kind::could_not_run;
       why.has_hung = parsed->value("has_hung", false);
       return why;
     } else {

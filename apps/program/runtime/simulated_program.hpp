@@ -10,6 +10,7 @@
 #include <deque>
 
 namespace hanse::test {
+class machine_clock;
 class world;
 } // namespace hanse::test
 
@@ -29,6 +30,8 @@ struct program_place {
   picture_recorder* picture = nullptr; ///< null unless the run is drawn
   const stop_event* abort = nullptr;
   std::function<void(const check_verdict&)> on_failure;
+  std::function<std::uint64_t()> writes_left;      ///< see fault_driver
+  std::function<void(std::uint64_t)> count_writes; ///< the same
 };
 
 /// Needs a `virtual_time`.
@@ -55,6 +58,7 @@ private:
 
   judged<unit> run(const program_launch& launch);
   judged<steady_time> step();
+  std::string step_line() const;
   void take(std::uint64_t connection, nlohmann::json line, std::string_view text);
   void answer(const channel_id& id, channel& c, const std::string& request, bool hosts_the_engine);
   void learn_names(const nlohmann::json& names);
@@ -65,7 +69,9 @@ private:
   std::optional<line_channel> lines_;
   int socket_ = -1;    ///< that of `lines_`
   std::string output_; ///< for the program's next step
+  const test::machine_clock& clock_;
   bool has_begun_ = false, is_ready_ = false, is_killed_ = false;
+  bool has_crashed_ = false; ///< within a handler; its node follows
   std::map<channel_id, channel> channels_;
   std::optional<task> steps_;
 };

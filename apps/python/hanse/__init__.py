@@ -23,6 +23,7 @@ from .objects import Conversation, Failure, Object, Promise, engine_for
 from .outcomes import Outcome, outcome_of
 from .process import OwnNode, start
 from .remotes import Remote
+from .settings import parameters
 from .signed import Collector, Group, Key, Signed, seal
 from .structs import Struct
 from .topics import Event, Events, EventsAndGaps, Gap, Topic
@@ -30,4 +31,5 @@ from .values import Identity
 
 __all__ = ["Collector", "Context", "Conversation", "Domain", "Engine", "Error", "Event", "Events", "EventsAndGaps", "Failure",
            "Gap", "GivenUp", "Group", "Identity", "Key", "Node", "Object", "Outcome", "OwnNode", "Promise", "Remote", "Signed",
-           "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "seal", "sim", "start", "time_left"]
+           "Store", "Struct", "Topic", "connect", "convert", "engine_for", "outcome_of", "parameters", "seal", "sim", "start",
+           "time_left"]

@@ -27,6 +27,7 @@ struct log_company {
   std::vector<identity> near = {};
   std::optional<topic_retention> retention = {}; ///< set if this node keeps the topic
   bool has_joined = false;                       ///< the multicast
+  bool gets_files = false;                       ///< a keeper does; see topic_keeping
 };
 
 using publication_done = std::function<void(const expected<unit>&)>;
@@ -47,7 +48,6 @@ struct log_context {
   log_company company = {};
   log_effects out = {};
   std::uint64_t last_ticket = 0;
-  bool gets_files = false; ///< so absent keepers may stay absent for good, and readers do not wait for them
 
   void send(const identity& to, const log_message& message) { out.messages.push_back({to, encode(message)}); }
 

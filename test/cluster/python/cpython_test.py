@@ -52,13 +52,13 @@ def outcomes_of_one_program(program, folder):
     theirs.close()
     with ours, ours.makefile("rb") as lines:
         wall_ms = 1_800_000_000_000
-        orders = {"program": ["program.py"], "environment": [], "node": "a", "directory": folder, "seed": 1, "now_ms": 0, "wall_ms": wall_ms,
-                  "is_faulty": False, "tells_names": False, "is_drawn": False, "may_stop": False}
-        ours.sendall(f"{json.dumps(orders)}\n0 0 {wall_ms}\n".encode())
+        orders = {"program": ["program.py"], "environment": [], "node": "a", "directory": folder, "seed": 1, "is_faulty": False,
+                  "tells_names": False, "is_drawn": False, "may_stop": False}
+        ours.sendall(f"{json.dumps(orders)}\n0 0 {wall_ms} 0 0\n".encode())
         for line in lines:
             match json.loads(line[2:]):
                 case {"wake_ms": int(now_ms)}:
-                    ours.sendall(f"0 {now_ms} {wall_ms + now_ms}\n".encode())
+                    ours.sendall(f"0 {now_ms} {wall_ms + now_ms} {now_ms} 0\n".encode())
                 case {"outcome": outcome, "text": text}:
                     yield outcome, text
                 case {"failed": text}:

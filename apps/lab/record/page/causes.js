@@ -26,12 +26,13 @@ for (const moment of trace.moments) {
 // A misdeed is drawn in the lane of its node, and leads to the message that it has changed or delayed.
 const faulty = new Set(twins), lastMisdeed = new Map();
 for (const moment of trace.moments) {
-  const route = [moment.at_us, moment.node, moment.peer].join();
+  const route = [moment.held_us ?? moment.at_us, moment.node, moment.peer].join();
   if (moment.what === "fault" && moment.key === "faulty") faulty.add((moment.node = moment.text.split(" ")[1]));
   if (moment.what === "recovery" && moment.begin) moment.node = moment.begin.node;
   if (moment.what === "misdeed") lastMisdeed.set(`${route} ${moment.text.split(" ")[0]}`, moment);
-  const misdeed = moment.what === "sent" && lastMisdeed.get(`${route} ${moment.label}`);
+  const misdeed = moment.what === "sent" && lastMisdeed.get(`${route} ${moment.label || "message"}`);
   if (misdeed) misdeed.message = moment;
+  if (misdeed && "held_us" in moment) moment.hold = misdeed;
 }
 
 const laneTitle = (node) => (faulty.has(node) ? `${node} (faulty)` : node);
@@ -49,8 +50,9 @@ function likelyInput(step, inputs) {
 const lastInputs = new Map(), lastCommit = new Map();
 for (const moment of trace.moments.filter((moment) => !moment.own)) {
   const inputs = lastInputs.get(moment.node) ?? [], commit = lastCommit.get(moment.node);
-  const isEffect = ["sent", "event", "answer", "local"].includes(moment.what);
+  const isEffect = ["sent", "event", "answer", "local", "misdeed"].includes(moment.what);
   if (moment.what === "received") moment.cause = moment.begin;
+  else if (moment.hold) moment.cause = moment.hold;
   else if (isEffect && moment.at_us - commit?.at_us < RELEASE_US) moment.cause = commit;
   else if (isEffect || moment.what === "store") moment.cause = likelyInput(moment, inputs);
   if (moment.what === "store") lastCommit.set(moment.node, moment);
@@ -86,10 +88,14 @@ function rankMoments() {
     if (moment.evidence || what === "violation") rank(moment, 0);
     if (what === "fault" || what === "recovery") rank(moment, (what === "fault" ? 0.5 : 2) + extra);
     if (what === "event" && namesIn(moment).some((name) => disputed.has(name) && isFirstOfKind(moment, name))) rank(moment, 1);
-    if (what === "misdeed" && faulty.has(node)) { // a correct node only loses what a split says
+    if (what === "misdeed" && faulty.has(node)) {
       const value = (isFirstOfKind({node}, moment.text.split(" ")[0]) ? 0.5 : 3) + extra;
       rank(moment, value);
       rank(moment.message, value);
+    }
+    if (moment.hold) rank(moment.ends[0] ?? moment, (isFirstOfKind(moment, "held") ? 1 : 2.5) + extra);
+    if (what === "misdeed" && !moment.message && !faulty.has(node)) { // it is lost, or still held
+      rank(moment, (isFirstOfKind(moment, moment.text) ? 2.5 : 6) + extra);
     }
     if (what === "fault" && moment.key !== "faulty" && lastStep.has(node)) rank(lastStep.get(node), 2.5 + extra);
     if (what === "recovery" && moment.key !== "faulty") restarted.add(node);

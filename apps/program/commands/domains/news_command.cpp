@@ -24,6 +24,7 @@ std::string whole_path(const std::string& path) {
 }
 
 void export_news(command_context& c, const news_options& o) {
+  if (o.out == "-") return c.usage_error("--out: expected a file, because the node writes it");
   json request{{"command", "domain_export"}, {"domain", o.domain}, {"file", whole_path(o.out)}};
   if (!o.answers.empty()) request["answers"] = whole_path(o.answers);
   for (const auto& content : o.contents) {
@@ -52,7 +53,7 @@ void import_news(command_context& c, const std::string& file) {
   for (const auto& problem : answer->at("problems")) problems += "\n  " + printable(problem.get<std::string>(), 1000);
   if (!problems.empty()) c.exit_code = exit_failed;
   if (!problems.empty() && !c.json)
-    c.fail("read all of " + file, {errc::truncated, "this node has taken what it could:" + problems});
+    c.err << "hanse: this node has taken only a part of " << printable(file) << ':' << problems << '\n';
 }
 
 } // namespace

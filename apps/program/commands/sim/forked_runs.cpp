@@ -4,6 +4,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/lab/world/seeded_system.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 
 #include <csignal>
@@ -16,6 +17,7 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 
 namespace hanse::app {
@@ -47,7 +49,28 @@ void tune_heap() {
 #endif
 }
 
+constexpr int looks_at_standstill = 4; // within its limit; with fewer, a hang is seen later
+
+/// Leaves it to the signal's default action to end the process.
+void look_at_virtual_time(int signal) {
+  static std::uint64_t seen = 0;
+  static int looks = 0;
+  const auto advances = test::seeded_system::advances.load();
+  looks = std::exchange(seen, advances) == advances ? looks + 1 : 0;
+  if (looks < looks_at_standstill) return;
+  (void)std::signal(signal, SIG_DFL);
+  (void)std::raise(signal);
+}
+
 } // namespace
+
+void forked_runs::limit_standstill(std::chrono::seconds limit) {
+  const auto pause_ms = milliseconds{limit}.count() / looks_at_standstill;
+  const timeval pause{pause_ms / 1000, pause_ms % 1000 * 1000};
+  const itimerval timer{pause, pause};
+  (void)std::signal(SIGVTALRM, look_at_virtual_time);
+  ::setitimer(ITIMER_VIRTUAL, &timer, nullptr);
+}
 
 forked_runs::forked_runs(std::size_t jobs, const stop_event& abort, std::function<void()> idle)
     : jobs_(jobs == 0 ? usable_cores() : jobs), abort_(abort), idle_(std::move(idle)) {}
@@ -150,6 +173,9 @@ std::pair<std::uint64_t, forked_runs::result> forked_runs::finish(std::list<run>
     out.second = in_time.error();
   else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT && ended->text.ends_with('\n'))
     out.second = error{errc::internal, ended->text.substr(0, ended->text.size() - 1)};
+  else if (WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM)
+    out.second = error{errc::timed_out, "the run did not end: it computed while virtual time stood still; "
+                                        "HANSE_STEP_SECONDS sets this limit"};
   else if (WIFSIGNALED(status))
     out.second = error{errc::engine_down, std::string{"the process died: "} + ::strsignal(WTERMSIG(status))};
   else if (WEXITSTATUS(status) != 0 || ended->text.empty())

@@ -26,6 +26,9 @@ public:
   /// waits for a processor counts for neither, so a loaded machine makes no run hang.
   milliseconds computing_max = std::chrono::hours{24}, blocking_max = std::chrono::hours{24};
 
+  /// Ends the calling run as a hang if its virtual time stands still for so much processor time.
+  static void limit_standstill(std::chrono::seconds limit);
+
   /// Returns the processor time of the run that has ended last.
   milliseconds last_processor_time() const noexcept { return last_processor_time_; }
 

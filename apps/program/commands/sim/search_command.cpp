@@ -25,7 +25,8 @@ using nlohmann::json;
 constexpr auto search_progress_every = std::chrono::seconds{5};
 constexpr std::size_t undone_reasons_max = 40;
 constexpr std::uint64_t seeds_of_a_shard = 1'000'000'000;
-constexpr std::size_t difference_size_max = 300; ///< characters of each side
+constexpr std::array<std::uint64_t, 3> repeated_runs{0, 10, 100}; ///< a search without a failure makes these again
+constexpr std::size_t difference_size_max = 300;                  ///< characters of each side
 
 struct search_arguments : shard_arguments {
   std::uint64_t from_seed = 1;
@@ -39,7 +40,7 @@ bool is_counted(const sim::counts::value_type& kind) {
   return kind.second > 0;
 }
 
-/// Returns the first difference between a failing run and its repetition, or null if there is none.
+/// Returns the first difference between a run and its repetition, or null if there is none.
 json difference_between(const trial& first, const trial& again) {
   const auto ending = [](const trial& t) { return t.kind == verdict_kind::passed ? "the run passes" : t.problem; };
   const auto sides = [](const std::string& one, const std::string& other) -> json {
@@ -51,7 +52,18 @@ json difference_between(const trial& first, const trial& again) {
   const auto [one, other] = std::ranges::mismatch(first.story, again.story);
   if (!first.has_died && !again.has_died && (one != first.story.end() || other != again.story.end()))
     return sides(one == first.story.end() ? ending(first) : *one, other == again.story.end() ? ending(again) : *other);
-  return again.fails_like(first) ? json{} : sides(ending(first), ending(again));
+  return again.kind == first.kind && again.place == first.place ? json{} : sides(ending(first), ending(again));
+}
+
+/// Returns the path of a failure's files, without their endings. They replace only those of the same scenario.
+std::string stem_of_failure(const std::filesystem::path& out, std::uint64_t seed, const json& document) {
+  const auto first = (out / ("sim-failure-" + std::to_string(seed))).string();
+  for (std::size_t number = 1;; ++number) {
+    auto stem = number == 1 ? first : first + '-' + std::to_string(number);
+    const auto text = read_text_file(stem + ".json", scenario_size_max);
+    const auto other = text ? parse_json(*text) : text.error();
+    if (!other || !other->is_object() || other->value("name", json{}) == document.value("name", json{})) return stem;
+  }
 }
 
 class fault_search {
@@ -63,8 +75,7 @@ public:
 
   /// Returns the summary, or nothing after it has reported an error.
   std::optional<json> run() {
-    const auto has_programs = [](scenario_node n) { return !take_programs(n.config).empty(); };
-    runs_.waits_for_python = has_step(plan_.steps, "check_python") || std::ranges::any_of(plan_.nodes, has_programs);
+    runs_.waits_for_python = has_step(plan_.steps, "check_python") || has_programs();
     runs_.set_patience(patience::confirming);
     runs_.stories = trial_runs::story_choice::failing;
     for (const auto& rule : plan_.scenario.faults)
@@ -85,12 +96,17 @@ public:
 private:
   using patience = trial_runs::patience;
 
+  bool has_programs() const {
+    return std::ranges::any_of(plan_.nodes, [](scenario_node n) { return !take_programs(n.config).empty(); });
+  }
+
   /// Searches until a run fails, and then repeats and shrinks that run.
   void find_failure() {
     if (!failure_) explore();
     found_after_ = seconds();
     runs_.stories = trial_runs::story_choice::none;
-    if (!failure_ || c_.exit_code == exit_failed) return;
+    if (c_.exit_code == exit_failed) return;
+    if (!failure_) return repeat_passing_runs();
     if (failure_->outcome.has_hung) {
       if (!fails_without_faults_ && !is_generous_) shrink_hang();
     } else if (fails_again() && !fails_without_faults_) {
@@ -130,6 +146,16 @@ private:
     if (again) difference_ = difference_between(failure_->outcome, *again);
     failure_->outcome.story.clear();
     return again && again->fails_like(failure_->outcome);
+  }
+
+  /// Notes the first difference, which shows that the seed does not decide all that happens.
+  void repeat_passing_runs() {
+    runs_.stories = trial_runs::story_choice::all;
+    for (const auto& [attempt, first] : passing_runs_) {
+      const auto again = runs_.run_one(with_attempt(document_, plan_.scenario, attempt));
+      if (again && !again->has_hung) difference_ = difference_between(first, *again);
+      if (!again || !difference_.is_null()) return;
+    }
   }
 
   void shrink_failure() {
@@ -183,8 +209,8 @@ private:
   /// Returns whether a run says anything about the engines. If it does not, the search ends.
   bool has_run(const trial& t) {
     if (t.is_broken) c_.exit_code = exit_failed;
-    if (t.kind == verdict_kind::could_not_run) obstacle_ = t.problem;
-    return !t.is_broken && obstacle_.empty();
+    if (t.kind == verdict_kind::could_not_run) obstacle_.emplace(error{errc::none, t.problem}, t.kind);
+    return !t.is_broken && !obstacle_;
   }
 
   /// Learns which events the engines report, and how long the steps take. Returns whether the search can go on.
@@ -194,8 +220,7 @@ private:
     auto t = runs_.run_one(calm);
     if (!t || !has_run(*t)) return false;
     if (t->kind == verdict_kind::no_evidence) {
-      c_.fail("search for faults", {errc::bad_config, "the scenario checks nothing without any: " + t->problem +
-                                                          "; let a step wait or call before the check"});
+      obstacle_.emplace(error{errc::none, "the scenario checks nothing without any fault: " + t->problem}, t->kind);
       return false;
     }
     fails_without_faults_ = t->has_failed();
@@ -211,9 +236,9 @@ private:
       document_.emplace("undone_turns", "fail");
     if (!t->has_hung) runs_.expect_time(own_seconds());
     const bool judges_progress = has_step(plan_.steps, "check_progress") || has_step(plan_.steps, "check_followed");
-    explorer_.emplace(
-        plan_.scenario, a_.from_seed,
-        sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages, judges_progress, script()});
+    explorer_.emplace(plan_.scenario, a_.from_seed,
+                      sim::briefing{events_, t->landmarks, t->usual_handlers, t->has_engine_messages, judges_progress,
+                                    script(), has_programs()});
     return true;
   }
 
@@ -256,14 +281,18 @@ private:
         if (!attempt) return std::nullopt;
         under_way_.push_back(*std::move(attempt));
       }
+      using enum trial_runs::story_choice;
+      runs_.stories = std::ranges::count(repeated_runs, started) > 0 ? all : failing;
       return std::make_optional(with_attempt(document_, plan_.scenario, under_way_[started++ - runs_done_]));
     };
     runs_.run(next, [&](trial t) {
       if (runs_done_ == runs_stored_ && !explorer_ && !t.has_hung && !is_generous_) runs_.expect_time(own_seconds());
+      if (!t.has_failed() && !t.story.empty()) passing_runs_.emplace_back(under_way_.front(), t);
+      if (!t.has_failed()) t.story.clear();
       auto line = store_ ? json{{"number", runs_done_}, {"seconds", seconds()}, {"trial", trial_as_json(t)}} : json{};
       take(std::move(under_way_.front()), std::move(t));
       under_way_.pop_front();
-      if (failure_ || !early_check_.empty() || !obstacle_.empty() || c_.exit_code == exit_failed) return false;
+      if (failure_ || !early_check_.empty() || obstacle_ || c_.exit_code == exit_failed) return false;
       const auto stored = store_ ? store_->add(std::move(line)) : ok();
       if (!stored) c_.fail("write the results", stored.error());
       return stored.has_value();
@@ -331,6 +360,7 @@ private:
       notes.emplace_back("only the attacks of \"schedule\" were kept; --listed-faults keeps all of its actions");
     for (const auto& [text, runs] : unjudged_)
       notes.push_back("in " + std::to_string(runs) + " runs, " + printable(text));
+    if (!difference_.is_null()) notes.push_back("a passing run " + difference_in_words(difference_));
     if (!undone_turns_.empty()) notes.push_back(undone_turns_in_words(undone_turns_));
     if (checked_.size() == 1 && checked_.contains("calls"))
       notes.emplace_back("only the steps that make calls have judged them; add a check such as check_history");
@@ -346,7 +376,7 @@ private:
       return ended(verdict_kind::failed,
                    "seed " + std::to_string(failure_->attempt.seed) + ": " + failure_->outcome.problem);
     if (!early_check_.empty()) return ended(verdict_kind::failed, "in the last run, " + early_check_);
-    if (!obstacle_.empty()) return ended(verdict_kind::could_not_run, obstacle_);
+    if (obstacle_) return obstacle_;
     if (interrupts_.abort.is_set()) return ended(verdict_kind::interrupted, "the search has not made all of its runs");
     return std::nullopt;
   }
@@ -391,7 +421,7 @@ private:
     const auto& attempt = failure_->attempt;
     const auto& outcome = failure_->outcome;
     const auto document = failing_document();
-    const auto stem = (std::filesystem::path{a_.out} / ("sim-failure-" + std::to_string(attempt.seed))).string();
+    const auto stem = stem_of_failure(a_.out, attempt.seed, document);
     json written{{"seed", attempt.seed},
                  {"problem", outcome.problem},
                  {"shrinking_runs", shrinking_runs_},
@@ -434,13 +464,14 @@ private:
   sim::counts events_, handlers_, round_fields_, faults_, checked_, undone_turns_, unjudged_;
   std::set<std::string> hit_aims_;
   std::set<std::string> idle_attacks_; ///< of the file, in words: those that have hit nothing in any run
-  std::map<std::string, std::string> unseen_messages_; ///< names that faults aim at, with "handler" or "protocol"
-  json difference_;                                    ///< between the failing run and its repetition
+  std::map<std::string, std::string> unseen_messages_;       ///< names that faults aim at, with "handler" or "protocol"
+  std::vector<std::pair<sim::attempt, trial>> passing_runs_; ///< those of `repeated_runs`, with their stories
+  json difference_;                                          ///< between a run and its repetition
   std::uint64_t runs_done_ = 0, inconclusive_ = 0, shrinking_runs_ = 0;
   std::string inconclusive_example_;
   std::set<std::string> calm_early_checks_; ///< the scenario breaks the rules of these steps on purpose
   std::string early_check_;                 ///< in words: another step whose rule was broken after it had passed
-  std::string obstacle_;                    ///< in words: why a check could not run
+  std::optional<check_verdict> obstacle_;   ///< why the search cannot go on
   std::optional<failing_run> failure_;
   bool fails_without_faults_ = false;
   bool is_generous_ = false;       ///< a run has been so slow that it seemed to hang

@@ -31,11 +31,7 @@ void print_found_failure(std::ostream& out, const json& failure) {
       << (schedule.empty() ? ".\n" : ":\n");
   for (std::size_t i = 0; i < schedule.size() && i < faults_shown_max; ++i) out << "  " << schedule[i] << '\n';
   if (schedule.size() > faults_shown_max) out << "  … and " << schedule.size() - faults_shown_max << " more\n";
-  if (failure.contains("difference"))
-    out << "This run differed when it was repeated, so an engine or a judge is not deterministic, and the file may "
-           "pass.\nTake time and randomness from the engine's context. The first difference is:\n  first: "
-        << failure["difference"].value("first", "") << "\n  again: " << failure["difference"].value("again", "")
-        << '\n';
+  if (failure.contains("difference")) out << "This run " << difference_in_words(failure["difference"]) << '\n';
   if (failure.contains("picture")) out << "See it:    " << shell_word(failure.value("picture", "")) << '\n';
   if (failure.contains("file") && !failure.contains("picture"))
     out << "There is no picture, because the run that draws it has not come to its end.\n";
@@ -76,6 +72,12 @@ void add_search(json& sum, const json& more) {
 }
 
 } // namespace
+
+std::string difference_in_words(const json& difference) {
+  return "differed when it was repeated, so an engine or a judge is not deterministic, and a failure's file may pass.\n"
+         "Take time and randomness from the engine's context. The first difference is:\n  first: " +
+         difference.value("first", "") + "\n  again: " + difference.value("again", "");
+}
 
 void judge_evidence(json& summary) {
   std::string why;

@@ -5,6 +5,9 @@
 
 namespace hanse::app {
 
+/// Ends a sentence that begins with a run. `difference` has the lines "first" and "again".
+std::string difference_in_words(const nlohmann::json& difference);
+
 /// Sets the verdict of a search that has made all its runs, from the keys "lacks_evidence", "checked" and "never".
 void judge_evidence(nlohmann::json& summary);
 

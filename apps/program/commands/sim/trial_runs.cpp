@@ -196,6 +196,9 @@ trial trial_runs::simulate(const nlohmann::json& document) {
   const auto* given = std::getenv("HANSE_STEP_SECONDS");
   if (step_seconds_ > 0 && (!given || std::strtod(given, nullptr) > step_seconds_))
     ::setenv("HANSE_STEP_SECONDS", std::to_string(step_seconds_).c_str(), 1);
+  if (!usual_processor_time_) // nothing tells yet how long a whole run may take
+    forked_runs::limit_standstill(given ? std::chrono::seconds{std::max(1L, std::strtol(given, nullptr, 10))}
+                                        : hang_limits.back().least);
   const auto plan = parse(document);
   if (!plan) {
     c_.fail("read the scenario", plan.error());

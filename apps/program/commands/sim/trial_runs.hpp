@@ -53,8 +53,8 @@ public:
   /// Says how soon a run counts as a hang. Only `confirming` and `generous` are long enough for a verdict.
   enum class patience : std::uint8_t { shrinking, searching, confirming, generous };
 
-  /// Derives the time limits of later runs from the last run, which took `seconds` of real time. Before this call, no
-  /// run is killed for its processor time.
+  /// Derives the time limits of later runs from the last run, which took `seconds` of real time. Before this call, a
+  /// run may compute for as long as its virtual time goes on.
   void expect_time(double seconds);
 
   void set_patience(patience level);

@@ -175,7 +175,7 @@ class _Command:
     def run(self, seed: int | None) -> Run:
         record, logs = self._folder / "record", self._folder / "logs"
         options = [f"--record={record}", f"--trace={self.picture}", f"--logs={logs}"]
-        if seed is not None and "schedule" in (document := self._document()):  # `--seed` would discard the schedule
+        if seed is not None and "schedule" in (document := self._document()):  # another `--seed` would discard the schedule
             self._scenario = document | {"seed": seed}
         elif seed is not None:
             options.append(f"--seed={seed}")
@@ -199,6 +199,8 @@ class _Command:
             raise Error("bad_config", result["reason"]) from self.raised
         if result["verdict"] == "no_evidence" and self._skip:
             raise self._skip
+        if result["verdict"] == "no_evidence" and result.get("seeds") == 0:  # the search could not begin
+            raise Error("bad_config", result["reason"])
 
     def perform(self, what: str, *options: str) -> Record:
         """Returns what the command prints. Raises `Error` if it refuses the scenario."""

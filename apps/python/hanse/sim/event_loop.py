@@ -23,6 +23,7 @@ class VirtualLoop(asyncio.BaseEventLoop):
         self._selector = self
         self._clock_resolution = -MARGIN_NS / 2e9  # a timer fires only when the clocks are clearly past it
         self._readers: dict[NodeSocket, Callable[[], None]] = {}
+        self._signals: set[int] = set()
         self._lost_exceptions = LostExceptions()
 
     def time(self) -> float:
@@ -70,9 +71,12 @@ class VirtualLoop(asyncio.BaseEventLoop):
 
     def add_signal_handler(self, sig: int, callback: Callable[..., Any], *args: Any) -> None:
         """No signal comes, because a simulated program ends only by being killed."""
+        self._signals.add(sig)
 
     def remove_signal_handler(self, sig: int) -> bool:
-        return False
+        had_handler = sig in self._signals
+        self._signals.discard(sig)
+        return had_handler
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         if isinstance(context.get("exception"), BaseException):

@@ -13,6 +13,7 @@ import sys
 import traceback
 from collections.abc import Callable, Mapping
 from pathlib import Path
+from types import FrameType, TracebackType
 from typing import Any
 
 from ..errors import BadType, Error
@@ -110,7 +111,7 @@ def _judge(record: dict[str, Any], given: Mapping[str, Judge]) -> tuple[dict[str
         sys.breakpointhook = lambda *_, **__: None
     judge = None
     try:
-        _check_result((judge := given.get(name) or load(name))(run))
+        _call(judge := given.get(name) or load(name), run)
     except KeyboardInterrupt:
         raise
     except BaseException as failure:  # pytest.fail raises no Exception
@@ -119,6 +120,8 @@ def _judge(record: dict[str, Any], given: Mapping[str, Judge]) -> tuple[dict[str
             return {"skipped": f"the judge has skipped the run: {text}"}, failure
         if judge is None or isinstance(failure, ImportError):
             return {"could_not_run": f"cannot import the judge {name}: {text}\n{trace}"}, failure
+        if _is_misuse(failure):
+            return {"could_not_run": f"the judge {name} is wrong: {text}\n{trace}"}, failure
         held = _records_in_hand(failure)
         return {"failed": f"{name.rpartition(':')[2]}: {text}", "traceback": trace, "place": place_of(failure),
                 "is_assertion": isinstance(failure, AssertionError) or not isinstance(failure, Exception),
@@ -137,16 +140,42 @@ def is_skip(failure: BaseException | None) -> bool:
     return any(kind.__name__ in ("Skipped", "SkipTest") for kind in type(failure).__mro__)
 
 
-def _check_result(result: object) -> None:
-    """A result that is neither None nor true would pass unnoticed."""
+def _is_misuse(failure: BaseException) -> bool:
+    """Whether this package has refused the judge, or what the judge has asked of it."""
+    *_, (frame, _) = traceback.walk_tb(failure.__traceback__)
+    return not isinstance(failure, AssertionError) and frame.f_globals.get("__package__") == __package__
+
+
+def _call(judge: Judge, run: Run) -> None:
+    """Turns the result False into an AssertionError at the line that has returned it."""
+    outermost: list[FrameType] = []
+
+    def find_frame(frame: FrameType, event: str, argument: object) -> Any:
+        if not is_installed(frame.f_code.co_filename):
+            outermost.append(frame)
+            sys.settrace(tracer)
+        return tracer(frame, event, argument) if tracer else None
+
+    tracer = sys.gettrace()  # of a debugger, or of coverage
+    sys.settrace(find_frame)
+    try:
+        result = judge(run)
+    finally:
+        if not outermost:
+            sys.settrace(tracer)
+    if not _holds(result):
+        line = [TracebackType(None, frame, frame.f_lasti, frame.f_lineno) for frame in outermost]
+        raise AssertionError("the judge has returned False").with_traceback(next(iter(line), None))
+
+
+def _holds(result: object) -> bool:
+    """A result that is neither None nor a truth value would pass unnoticed."""
     if inspect.iscoroutine(result) or inspect.isgenerator(result):
         result.close()
-    elif result is None or result is True:
-        return
-    elif result is False:
-        raise AssertionError("the judge has returned False")
+    elif result is None or isinstance(result, bool):
+        return result is not False
     elif hasattr(result, "item"):  # of NumPy
-        return _check_result(result.item())
+        return _holds(result.item())
     raise BadType("bad_type", f"a judge asserts, or returns True or False; this one has returned {type(result).__name__}")
 
 

@@ -15,6 +15,7 @@ import traceback
 from collections.abc import Callable
 from typing import Any, NoReturn
 
+from .file_writes import FileWrites
 from .tracebacks import describe
 
 Condition = Callable[[], object]
@@ -45,7 +46,8 @@ class Simulator:
     """The connection to the simulator, and its clock."""
 
     def __init__(self) -> None:
-        self.now_ms = 0
+        self.now_ms = 0  # on the monotonic clock of the node
+        self.run_ms = 0  # since the run began
         self.wall_ahead_ms = 0
         self.steps = 0
         self.is_waiting = False  # for the simulator
@@ -53,29 +55,40 @@ class Simulator:
         self._socket: socket.socket | None = None
         self._now_ns = 0  # what the program sees; a little ahead of `now_ms` after a sleep
         self._reads = 0  # of the clock since the program has waited
+        self._writes_left = self._writes = 0  # before a crash, and in this step
         self._output: list[bytes] = []
         self._threads: dict[threading.Thread, _Turns] = {}
+        self._file_writes = FileWrites(self._count_write)
 
     def connect(self, connection: socket.socket) -> dict[str, Any]:
         """Returns the program's orders."""
         self._socket = connection
         self._lines = connection.makefile("rb")
         orders: dict[str, Any] = json.loads(self._read_line())
-        self.wall_ahead_ms = orders["wall_ms"] - orders["now_ms"]
         self._read_step()
         return orders
 
     def write(self, connection: int, line: bytes | memoryview) -> None:
         self._output.append(b"%d %b" % (connection, line))
+        if connection != 0:
+            self._count_write()
+
+    def _count_write(self) -> None:
+        """Does not return from the last write before a crash."""
+        if self._writes_left == 0:
+            return
+        self._writes += 1
+        if self._writes == self._writes_left:
+            self._step(math.inf)  # the simulator closes the socket
 
     def tell(self, **news: Any) -> None:
         self.write(0, json.dumps(news).encode() + b"\n")
 
-    def fail(self, text: str, trace: str = "", *, place: str = "", has_hung: bool = False) -> NoReturn:
+    def fail(self, text: str, trace: str = "", *, place: str = "", has_hung: bool = False, could_not_run: bool = False) -> NoReturn:
         """Fails the run, and ends the program. No `except` can hide that."""
         print(trace or text, file=sys.stderr, flush=True)
         if self._socket:
-            self.tell(failed=f"{text}\n{trace}".strip(), place=place, has_hung=has_hung)
+            self.tell(failed=f"{text}\n{trace}".strip(), place=place, has_hung=has_hung, could_not_run=could_not_run)
             self._flush()
         os._exit(1)
 
@@ -111,16 +124,18 @@ class Simulator:
             turns.is_done, turns.until_ms = is_done, until_ms
             turns.has_paused.release()
             turns.resume.acquire()
-            return
+            return self._file_writes.watch(self._writes_left > 0)
         while self._socket:
             self._run_threads()
             if until_ms <= self.now_ms or is_done():
-                return
+                return self._file_writes.watch(self._writes_left > 0)
             self._reads = 0
             self._step(min([until_ms, *(turns.until_ms for turns in self._threads.values())]))
 
     def _step(self, wake_ms: float) -> None:
         self.is_waiting = True
+        if self._writes:
+            self.tell(writes=self._writes)
         self._output.append(b'0 {"wake_ms":null}\n' if wake_ms > 1e12 else b'0 {"wake_ms":%d}\n' % int(wake_ms))
         self._flush()
         self._read_step()
@@ -156,7 +171,8 @@ class Simulator:
         while True:
             connection, _, line = self._read_line().partition(b" ")
             if connection == b"0":
-                self.now_ms, wall_ms = map(int, line.split())
+                self.now_ms, wall_ms, self.run_ms, self._writes_left = map(int, line.split())
+                self._writes = 0
                 self._now_ns = max(self._now_ns, self.now_ms * 1_000_000)
                 self.wall_ahead_ms = wall_ms - self.now_ms  # it grows when the machine sleeps
                 self.steps += 1
@@ -216,3 +232,22 @@ class Queue:
         if not self._items:
             simulator.wait(self._items.__len__)
         return self._items.popleft()
+
+
+class Waiter:
+    """Stands for the lock at which a `threading.Condition` waits, so that its timeout takes virtual time."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self.release, self.locked = self._lock.release, self._lock.locked
+
+    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+        if timeout <= 0:
+            return self._lock.acquire(blocking, timeout)
+        simulator.sleep(timeout, lambda: not self.locked())
+        return self._lock.acquire(False)
+
+    __enter__ = acquire
+
+    def __exit__(self, *_: object) -> None:
+        self.release()

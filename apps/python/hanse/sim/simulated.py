@@ -14,6 +14,7 @@ import signal
 import socket
 import sys
 import threading
+import time
 import traceback
 import types
 import warnings
@@ -25,7 +26,7 @@ from ..errors import is_answer, leaves_of
 from ..handlers import failure_watchers
 from . import field_names, seeded
 from .event_loop import NETWORK, VirtualLoop
-from .lockstep import NodeSocket, Queue, simulator
+from .lockstep import NodeSocket, Queue, Waiter, simulator
 from .lost_exceptions import LostExceptions
 from .tracebacks import describe, describe_exception, is_installed, place_of
 
@@ -98,6 +99,8 @@ class Program:
         if words[0] == "-m":
             runpy.run_module(words[1], run_name="__main__", alter_sys=True)
             return
+        if not os.path.exists(self._file):
+            simulator.fail(f"is missing: there is no {self._file}; run the scenario from its first directory", could_not_run=True)
         main = sys.modules["__main__"] = types.ModuleType("__main__")
         main.__file__ = self._file
         exec(self._code or self._compile(), vars(main))
@@ -106,7 +109,7 @@ class Program:
 def _fail_with(failure: BaseException) -> NoReturn:
     failure = min(leaves_of(failure), key=is_answer)  # of a group, the first that is no answer
     text, trace = describe_exception(failure)
-    simulator.fail(f"has raised {text}", trace, place=place_of(failure))
+    simulator.fail(f"has raised {text}", trace, place=place_of(failure), could_not_run=isinstance(failure, (ImportError, SyntaxError)))
 
 
 def _replace_waiting() -> None:
@@ -119,6 +122,9 @@ def _replace_waiting() -> None:
         return NodeSocket(next(numbers))
 
     setattr(connection, "_connect", connect)
+    setattr(threading, "_allocate_lock", Waiter)
+    setattr(threading, "_time", time.monotonic)
+    setattr(queue, "time", time.monotonic)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", DeprecationWarning)
         setattr(type(asyncio.get_event_loop_policy()), "_loop_factory", VirtualLoop)
@@ -203,5 +209,5 @@ class _Debugger:
 
         signal.setitimer(signal.ITIMER_REAL, 0)
         self._pdb = self._pdb or pdb.Pdb(stdin=open(self._terminal[0]), stdout=open(self._terminal[1], "w", 1), nosigint=True)
-        self._pdb.prompt = f"({self._node} at {simulator.now_ms} ms) "
+        self._pdb.prompt = f"({self._node} at {simulator.run_ms} ms) "
         self._pdb.set_trace(sys._getframe(1))
