@@ -57,7 +57,7 @@ private:
     if (has_restarted_ && has_bug("hangs")) std::this_thread::sleep_for(std::chrono::hours{1});
     if (has_restarted_ && has_bug("is_slow") && !std::exchange(has_dozed, true))
       std::this_thread::sleep_for(std::chrono::seconds{5});
-    for (volatile bool spins = has_restarted_ && has_bug("spins"); spins;) {
+    for (volatile bool spins = (has_restarted_ && has_bug("spins")) || has_bug("spins_at_once"); spins;) {
     }
     if (has_bug("stores_decisions")) store_.put("decided", d.sent_ms); // no bug, but its event now follows a commit
     context_.event("decided", {{"height", d.height}, {"round", d.round}, {"value", d.value}});

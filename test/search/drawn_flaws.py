@@ -81,13 +81,14 @@ FLAWS = {
     "the clock of another node": Flaw("failed", "answers were wrong", more="def now(self, caller): return time.monotonic()",
                                       work=f"return int(abs(await {OTHER}.now() - time.monotonic()) < 5)"),
     "a lease without a margin": Flaw(
-        "failed", "clock_drift", needs_search=True,
-        more="def now(self, caller): return time.time()",
-        work=f"before = time.time(); theirs = await {OTHER}.now(); return int(not 0.012 < before - theirs < 0.1)"),
+        "failed", "clock_drift", needs_search=True, top="life = os.urandom(8)",
+        more="def now(self, caller): return [life, time.monotonic()]",
+        work=f"start = time.monotonic(); first, a = await {OTHER}.now(); await asyncio.sleep(0.35); last, b = await {OTHER}.now(); "
+             "return int(first != last or b - a <= time.monotonic() - start + 0.001)"),
     "a message that is older than its timeout": Flaw(
-        "failed", "delay", needs_search=True, top="sent, seen = [0], [0]",
-        more="def tick(self, caller, number):\n        assert number > seen[0] - 4\n        seen[0] = max(seen[0], number)",
-        work=f"sent[0] = max(sent[0] + 1, int(time.time() * 10)); await {OTHER}.tell('tick', sent[0]); return 1"),
+        "failed", "delay", needs_search=True, top="life, sent, seen = os.urandom(8), [0], {}",
+        more="def tick(self, caller, life, n):\n        seen[life] = max(seen.get(life, 0), n)\n        assert n > seen[life] - 4",
+        work=f"sent[0] += 1; await {OTHER}.tick(life, sent[0]); return 1"),
 }
 JUNIT = {"passed": [], "failed": ["failure"], "no_evidence": ["error"], "could_not_run": ["error"]}
 

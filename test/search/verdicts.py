@@ -422,6 +422,10 @@ class Evidence(Searching):
         self.assertRegex(self.search(replicas(AGREEMENT, bug="random"), "--seeds", "60", status=1),
                          r"(?s)not deterministic.*first: (\d+ ms, r\d): [^\n]+\n  again: \1")
 
+    def test_a_loop_in_the_first_run_is_a_hang(self):
+        self.env["HANSE_STEP_SECONDS"] = "2"
+        self.assertIn("virtual time stood still", self.failure_of(replicas(AGREEMENT, bug="spins_at_once"))["problem"])
+
     def test_a_crash_of_the_engine_names_no_earlier_picture(self):
         for seed in range(1, 61):
             Path(f"sim-failure-{seed}.html").write_text("an earlier failure")

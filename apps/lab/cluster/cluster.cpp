@@ -231,6 +231,7 @@ expected<unit> cluster::end(const std::string& name, int signal, step_scope& sco
       return error{errc::not_found, name + " is not running"};
     journal.fault_ends("pause", name);
     journal.fault_begins(signal == SIGKILL ? "crash" : "stop", name);
+    if (signal == SIGKILL && !simulation()) journal.may_have_lost_events(name); // a simulation knows if it has
   }
   return platform().end(name, signal, scope);
 }

@@ -1,9 +1,13 @@
 // The monotonic clock of a simulated machine. It has its own origin, and may run fast or slow.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 
 namespace hanse::test {
+
+/// Counts how often the time of any simulation in this process has advanced. It stands still while an actor hangs.
+inline std::atomic<std::uint64_t> time_advances;
 
 /// All times are in microseconds. `now` is the time of the simulation, which must not go back.
 class machine_clock {

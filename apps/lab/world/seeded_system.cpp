@@ -46,8 +46,6 @@ public:
   std::set<std::pair<std::uint64_t, std::size_t>> due; ///< the first timer of each machine
 };
 
-std::atomic<std::uint64_t> seeded_system::advances;
-
 seeded_system::seeded_system() : impl_(std::make_unique<impl>()) {
   impl_->system.await_actors_before_shutdown(false); // no thread would run them
 }
@@ -110,7 +108,7 @@ std::uint64_t seeded_system::next_timer_us() const noexcept {
 }
 
 void seeded_system::advance_us(std::uint64_t by) {
-  advances.fetch_add(1, std::memory_order_relaxed);
+  time_advances.fetch_add(1, std::memory_order_relaxed);
   const auto before = impl_->in_use;
   impl_->note_first_timer();
   impl_->now_us += by;

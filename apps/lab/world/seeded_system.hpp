@@ -6,7 +6,6 @@
 
 #include <caf/actor_system.hpp>
 
-#include <atomic>
 #include <map>
 #include <memory>
 
@@ -40,9 +39,6 @@ public:
   std::uint64_t now_us() const noexcept;
   std::uint64_t next_timer_us() const noexcept; ///< UINT64_MAX: none
   void advance_us(std::uint64_t by);
-
-  /// Counts the calls of `advance_us` in this process. It stands still while an actor hangs.
-  static std::atomic<std::uint64_t> advances;
 
   // Actors read the clock that is in use, and set their timers by it. The clock 0 shows `now_us`.
 

@@ -55,12 +55,12 @@ std::string unknown_command(const CLI::App& program, int argc, const char* const
 /// Gives each command the heading under which --help lists it.
 void group_by_subject(CLI::App& program) {
   const std::pair<const char*, std::vector<std::string>> subjects[] = {
-      {"Nodes and keys", {"node", "id", "verify", "add", "peers", "trust"}},
-      {"Engines and messages", {"new", "engine", "engines", "send", "ping"}},
-      {"Domains and topics", {"domain", "topic", "pub", "sub"}},
-      {"Content", {"put", "get", "remove", "block"}},
-      {"Watching a network", {"top", "dashboard", "counters", "why", "trace", "spool"}},
-      {"Testing and experiments", {"sim", "cluster", "inject"}},
+      {"Everyday commands", {"node", "add", "engines", "send", "new", "domain", "sim", "top"}},
+      {"Peers and keys", {"id", "verify", "peers", "trust"}},
+      {"Running engines", {"engine", "ping"}},
+      {"Topics and content", {"topic", "pub", "sub", "put", "get", "remove", "block"}},
+      {"Watching a network", {"dashboard", "counters", "why", "trace", "spool"}},
+      {"Tests with processes", {"cluster", "inject"}},
       {"Help", {"man", "completion"}}};
   for (const auto& [subject, names] : subjects)
     for (auto* command : program.get_subcommands([](CLI::App*) { return true; }))

@@ -447,6 +447,10 @@ private:
             .picture = picture_.get(),
             .abort = abort_,
             .on_failure = on_failure,
+            .note =
+                [this](const std::string& text) {
+                  if (journal_) journal_->note_unjudged(text);
+                },
             .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : driver_.writes_left(index); },
             .count_writes = std::bind_front(&test::fault_driver::count_writes, &driver_, h.index)};
   }

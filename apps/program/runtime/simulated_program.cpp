@@ -5,6 +5,7 @@
 #include "hanse/lab/replicas/faulty_replicas.hpp"
 #include "hanse/lab/replicas/internal/field_names.hpp"
 #include "hanse/lab/world/world.hpp"
+#include "hanse/program/commands/command.hpp"
 #include "hanse/program/runtime/picture_recorder.hpp"
 
 #include <charconv>
@@ -48,7 +49,12 @@ simulated_program::~simulated_program() {
   if (!lines_) return;
   // The program waits for its next step, and ends at once instead. Its successor may need the locks of its files.
   ::shutdown(socket_, SHUT_WR);
-  (void)lines_->read_line(std::chrono::steady_clock::now() + std::chrono::seconds{10});
+  while (const auto line = lines_->read_line(std::chrono::steady_clock::now() + std::chrono::seconds{10})) {
+    const auto words = parse_json(std::string_view{*line}.substr(std::min<std::size_t>(2, line->size())));
+    if (words && words->contains("untaken"))
+      place_.note("the program of " + engine +
+                  " ended before it had taken the exception of a task: " + field(*words, "untaken"));
+  }
 }
 
 judged<unit> simulated_program::run(const program_launch& launch) {

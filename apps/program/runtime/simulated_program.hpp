@@ -30,6 +30,7 @@ struct program_place {
   picture_recorder* picture = nullptr; ///< null unless the run is drawn
   const stop_event* abort = nullptr;
   std::function<void(const check_verdict&)> on_failure;
+  std::function<void(const std::string&)> note;    ///< for the report
   std::function<std::uint64_t()> writes_left;      ///< see fault_driver
   std::function<void(std::uint64_t)> count_writes; ///< the same
 };

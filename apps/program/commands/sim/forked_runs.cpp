@@ -4,7 +4,7 @@
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/crypto/internal/assertions.hpp"
-#include "hanse/lab/world/seeded_system.hpp"
+#include "hanse/lab/world/machine_clock.hpp"
 #include "hanse/program/commands/cluster_command.hpp"
 
 #include <csignal>
@@ -55,7 +55,7 @@ constexpr int looks_at_standstill = 4; // within its limit; with fewer, a hang i
 void look_at_virtual_time(int signal) {
   static std::uint64_t seen = 0;
   static int looks = 0;
-  const auto advances = test::seeded_system::advances.load();
+  const auto advances = test::time_advances.load();
   looks = std::exchange(seen, advances) == advances ? looks + 1 : 0;
   if (looks < looks_at_standstill) return;
   (void)std::signal(signal, SIG_DFL);

@@ -243,6 +243,8 @@ void add_sim_commands(CLI::App& program, command_context& context) {
   r->add_option("--set", run->set, "NAME=VALUE: set a variable of the scenario")->allow_extra_args(false);
   r->add_option("--logs", run->logs, "Collect the nodes' logs in this directory")->type_name("DIR");
   r->add_option("--report", run->report, "Write a JSON report to this file");
+  r->add_option("--junit", run->junit, "Write a JUnit report to this file, with a case for each step")
+      ->type_name("FILE.xml");
   r->add_option("--record", run->record, "Write the events, calls and faults to this file, as JSON");
   r->add_option("--trace", run->trace,
                 "Write a trace: FILE.html as a picture, FILE.json for Perfetto or Chrome, any other name as text");

@@ -52,6 +52,7 @@ class Simulator:
         self.steps = 0
         self.is_waiting = False  # for the simulator
         self.inputs: dict[int, bytearray] = {}  # what the node has written to each connection
+        self.last_words: Callable[[], str] = str  # what a crash would hide
         self._socket: socket.socket | None = None
         self._now_ns = 0  # what the program sees; a little ahead of `now_ms` after a sleep
         self._reads = 0  # of the clock since the program has waited
@@ -186,7 +187,10 @@ class Simulator:
         except ConnectionError:
             line = b""
         if not line.endswith(b"\n"):
-            os._exit(0)  # this is a crash, so nothing is flushed or cleaned up
+            if text := self.last_words():
+                self.tell(untaken=text)
+                self._flush()
+            os._exit(0)  # this is a crash, so no file is flushed and nothing is cleaned up
         return line
 
 

@@ -19,6 +19,12 @@ class LostExceptions:
     """Watches the tasks of one event loop."""
 
     report: Callable[[BaseException], None]
+    _suspects: weakref.WeakKeyDictionary[asyncio.Future[Any], None] = weakref.WeakKeyDictionary()  # in their order
+
+    @classmethod
+    def first_untaken(cls) -> BaseException | None:
+        """Returns an exception that the program still has time to take."""
+        return next((_exception_of(future) for future in cls._suspects if _is_untaken(future)), None)
 
     def __init__(self) -> None:
         self._running: list[asyncio.Future[Any]] = []  # may end in this round
@@ -59,9 +65,11 @@ class LostExceptions:
             return
 
         def report_if_untaken() -> None:
+            self._suspects.pop(future, None)
             if _is_untaken(future) and (_is_assertion(failure) or not self._takers.get(future) and not _is_gathered(future)):
                 LostExceptions.report(failure)
 
+        self._suspects[future] = None
         future.get_loop().call_later(0 if _is_assertion(failure) else UNTAKEN_SECONDS_MAX, report_if_untaken)
 
 

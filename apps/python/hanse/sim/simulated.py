@@ -163,7 +163,12 @@ def _fail_at_exceptions(is_faulty: bool) -> None:
         if not isinstance(failure, asyncio.CancelledError):
             judge(failure)
 
+    def describe_untaken() -> str:
+        failure = LostExceptions.first_untaken()
+        return describe_exception(failure)[0] if failure and not is_faulty else ""
+
     LostExceptions.report = judge_lost
+    simulator.last_words = describe_untaken
     failure_watchers.append(judge)
 
 
