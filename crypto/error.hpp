@@ -46,7 +46,7 @@ enum class errc : std::uint8_t {
   unsupported_version = 47,  ///< nobody here speaks that major version
   schema_mismatch = 48,      ///< the body does not fit the engine's interface
   stale = 49,                ///< an older version than the one that is known
-  in_doubt = 50,             ///< the receiver crashed while it handled this: it may or may not have acted
+  in_doubt = 50,             ///< it may or may not have taken effect
   rate_limited = 51,         ///< asked too often in too short a time
   // routing and transport
   no_route = 60,         ///< no advert says where the destination is

@@ -55,11 +55,10 @@ std::string unknown_command(const CLI::App& program, int argc, const char* const
 /// Gives each command the heading under which --help lists it.
 void group_by_subject(CLI::App& program) {
   const std::pair<const char*, std::vector<std::string>> subjects[] = {
-      {"Everyday commands", {"node", "add", "engines", "send", "new", "domain", "sim", "top"}},
+      {"Everyday commands", {"node", "add", "engines", "send", "new", "engine", "domain", "sim", "top"}},
       {"Peers and keys", {"id", "verify", "peers", "trust"}},
-      {"Running engines", {"engine", "ping"}},
       {"Topics and content", {"topic", "pub", "sub", "put", "get", "remove", "block"}},
-      {"Watching a network", {"dashboard", "counters", "why", "trace", "spool"}},
+      {"Watching a network", {"ping", "dashboard", "counters", "why", "trace", "spool"}},
       {"Tests with processes", {"cluster", "inject"}},
       {"Help", {"man", "completion"}}};
   for (const auto& [subject, names] : subjects)
