@@ -44,6 +44,14 @@ def save(place):
     os.replace(place, file)
     return found
 """
+LATE_JOURNAL = """
+journal = open(folder / "journal", "a")
+def append():
+    lines = len((folder / "journal").read_text().split())
+    for _ in range(3): (folder / "scratch").write_text("x")
+    for line in "ab": print(line, file=journal, flush=True)
+    return 1 + lines % 2
+"""
 OTHER = 'engine.remote(next(p for p in peers if p != os.environ["HANSE_IDENTITY"]), "flaw/1.0")'
 
 
@@ -76,6 +84,9 @@ FLAWS = {
                               work='engine.event("drawn", pid=ctypes.CDLL(None).getpid()); return 1'),
     "one commit": Flaw("passed", top=DATABASE, work="return move()", needs_search=True),
     "two commits": Flaw("failed", "writes", top=DATABASE, work="return move(db.commit)", needs_search=True),
+    "two commits in a script": Flaw("failed", "writes", top=DATABASE, needs_search=True,
+                                    work='db.executescript("update t set v = v - 1 where k = 0; update t set v = v + 1 where k = 1"); return move()'),
+    "two lines late in a handler": Flaw("failed", "writes", top=LATE_JOURNAL, work="return append()", needs_search=True),
     "a file that is replaced": Flaw("passed", top=FILE, work="return save(other)", needs_search=True),
     "a file that is overwritten": Flaw("failed", "writes", top=FILE, work="return save(file)", needs_search=True),
     "the clock of another node": Flaw("failed", "answers were wrong", more="def now(self, caller): return time.monotonic()",
@@ -111,7 +122,7 @@ class Flaws(Case):
             self.env["PYTHONOPTIMIZE"] = "1"
         first = str(draw.randrange(1, 1000))
         is_search = flaw.needs_search or draw.random() < 0.5
-        runs = "200" if flaw.verdict == "failed" else "12" if flaw.top else "2"
+        runs = "400" if flaw.verdict == "failed" else "12" if flaw.top else "2"
         words = ["search", "s.json", "--from-seed", first, "--seeds", runs] if is_search else ["run", "s.json", "--seed", first]
         said = self.call(HANSE, "--json", "sim", *words, "--junit", "junit.xml", status=int(flaw.verdict != "passed"))
         report = json.JSONDecoder().raw_decode(said, said.index("{\n"))[0]

@@ -5,7 +5,7 @@ namespace hanse::sim {
 namespace {
 
 constexpr std::uint64_t commits_before_crash = 4; ///< a crash happens at one of this many next commits
-constexpr std::uint64_t writes_before_crash = 6;  ///< with fewer, no crash falls late in a handler
+constexpr std::uint64_t write_doublings = 5;      ///< a crash follows one of the next 4 to 64 writes
 
 std::vector<action> draw_crash(const occurrence& o) {
   if (o.rule.follows_events()) return {{.at = o.at, .what = action_kind::crash, .a = o.node, .y = o.length}};
@@ -15,11 +15,8 @@ std::vector<action> draw_crash(const occurrence& o) {
 }
 
 std::vector<action> draw_crash_in_handler(const occurrence& o) {
-  return {{.at = o.at,
-           .what = action_kind::crash,
-           .a = o.node,
-           .y = o.length,
-           .z = 1 + o.random.below(writes_before_crash)}};
+  const auto writes = 1 + o.random.below(std::uint64_t{4} << o.random.below(write_doublings));
+  return {{.at = o.at, .what = action_kind::crash, .a = o.node, .y = o.length, .z = writes}};
 }
 
 /// Each node gets a rate of its own. Half of them have the greatest error.

@@ -3,6 +3,7 @@
 #include "hanse/program/runtime/runtime_backend.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/common/base/text_table.hpp"
 #include "hanse/common/json/body_text.hpp"
 #include "hanse/lab/cluster/agents.hpp"
 #include "hanse/lab/cluster/overlapping_faults.hpp"
@@ -53,6 +54,9 @@ class message_describer {
 public:
   /// Returns the protocol and the body.
   std::string words_of(const envelope& m) {
+    if (m.kind == message_kind::fault)
+      if (const auto fault = decode_fault(m.body.view()))
+        return "error " + printable(to_string(error{fault->code, fault->detail})) + " " + to_string(m.protocol);
     const auto arguments = arguments_of(split_call(m.body.view()).arguments);
     if (bodies_.size() == bodies_max) bodies_.clear();
     const auto [body, is_new] = bodies_.try_emplace(to_bytes(arguments));
@@ -451,6 +455,7 @@ private:
                 [this](const std::string& text) {
                   if (journal_) journal_->note_unjudged(text);
                 },
+            .draw = [this, name](std::string text) { note("misdeed", name, std::move(text)); },
             .writes_left = [this, name, index = h.index] { return is_twin(name) ? 0 : driver_.writes_left(index); },
             .count_writes = std::bind_front(&test::fault_driver::count_writes, &driver_, h.index)};
   }

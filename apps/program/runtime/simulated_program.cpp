@@ -119,6 +119,8 @@ judged<steady_time> simulated_program::step() try {
     } else if (const auto writes = parsed->find("writes"); writes != parsed->end()) {
       place_.count_writes(writes->get<std::uint64_t>());
       has_crashed_ = place_.writes_left() == 0;
+    } else if (parsed->contains("crashes_after")) {
+      place_.draw(engine + " dies after " + field(*parsed, "crashes_after"));
     } else if (parsed->contains("failed")) {
       auto why = failed_at(parsed->value("place", ""), {errc::engine_down, parsed->value("failed", "")});
       if (parsed->value("could_not_run", false)) why.kind = verdict_kind::could_not_run;

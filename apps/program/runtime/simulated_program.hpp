@@ -31,6 +31,7 @@ struct program_place {
   const stop_event* abort = nullptr;
   std::function<void(const check_verdict&)> on_failure;
   std::function<void(const std::string&)> note;    ///< for the report
+  std::function<void(std::string)> draw;           ///< a row of the picture
   std::function<std::uint64_t()> writes_left;      ///< see fault_driver
   std::function<void(std::uint64_t)> count_writes; ///< the same
 };

@@ -88,7 +88,7 @@ class Engine:
         if not isinstance(name, str):
             raise BadType("bad_type", f"the name of an event is a str, not {type(name).__name__}")
         if self._failure or not self._session or self._session.channel.ended.done():
-            raise Error("link_closed", "the engine does not run at its node, so the event would be lost")
+            raise Error("link_closed", "the engine does not run at its node, so the event would be lost; await the engine first")
         self._session.add("events", {"name": name, "fields": texts_of(fields)})
 
     async def serve(self) -> None:

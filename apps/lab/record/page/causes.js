@@ -35,6 +35,7 @@ for (const moment of trace.moments) {
   if (misdeed && "held_us" in moment) moment.hold = misdeed;
 }
 
+const arrivalOf = (moment) => (moment?.what === "sent" ? moment : moment?.message)?.ends[0];
 const laneTitle = (node) => (faulty.has(node) ? `${node} (faulty)` : node);
 
 // Returns the message or call that has probably led to a step. Of those that came to its node just before, that is the one
@@ -55,6 +56,7 @@ for (const moment of trace.moments.filter((moment) => !moment.own)) {
   else if (moment.hold) moment.cause = moment.hold;
   else if (isEffect && moment.at_us - commit?.at_us < RELEASE_US) moment.cause = commit;
   else if (isEffect || moment.what === "store") moment.cause = likelyInput(moment, inputs);
+  if (isEffect) moment.lastInput = inputs.at(-1);
   if (moment.what === "store") lastCommit.set(moment.node, moment);
   if (!["received", "call", "local"].includes(moment.what)) continue;
   const quoted = [...(moment.begin ?? moment).text.matchAll(/"([^"]*)"/g)].map((found) => found[1]);

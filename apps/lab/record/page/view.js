@@ -59,6 +59,7 @@ function placeOf(moment) {
 function textOf(moment, isWhole) {
   if (moment.what === "received") return `gets ${moment.begin.text}`;
   if (moment.what === "sent" && moment.ends.length === 0 && isWhole) return `${moment.text} (it has not arrived)`;
+  if (moment.message?.hold === moment) return `${moment.text}: ${moment.message.text}`;
   if (moment.what !== "store") return moment.text;
   const changes = changesInWords(moment, (value) => isWhole || withShortHashes(value).length <= OLD_VALUE_MAX);
   return `${moment.store.engine} ${moment.text || "commits"}` + (isWhole ? `\n${changes.join("\n")}` : `  ${changes.join(";  ")}`);
@@ -99,6 +100,8 @@ function draw() {
     } else if (moment.what === "sent" && moment.ends.length > 0) {
       for (const end of moment.ends.filter((end) => end.row >= first))
         add(picture, "line", {class: [moment, end].includes(current) ? "arrow current" : "arrow", ...from, x2: x(end.node), y2: y(end.row)});
+    } else if (moment.message?.hold === moment && moment.message.row > moment.row) {
+      add(picture, "line", {class: "arrow lost", ...from, x2: from.x1 + 6, y2: y(moment.message.row)});
     } else if (moment.what === "sent" && moment.row >= first) {
       add(picture, "line", {class: "arrow lost", ...from, x2: (from.x1 + x(moment.peer)) / 2, y2: from.y1 + ROW / 2});
     }
@@ -124,8 +127,8 @@ function stepTo(row) {
   current = rows[Math.max(0, Math.min(row, rows.length - 1))];
   byId("position").textContent = `row ${current ? current.row + 1 : 0} of ${rows.length}`;
   byId("detail").textContent = current ? `${timeOf(current)} ${placeOf(current)}  ${textOf(current, true)}` : "";
-  byId("cause").disabled = !current?.cause;
-  byId("arrival").disabled = !(current?.what === "sent" && current.ends.length > 0);
+  byId("cause").disabled = !(current?.cause ?? current?.lastInput);
+  byId("arrival").disabled = !arrivalOf(current);
   if (current) main.scrollTop = Math.min(Math.max(main.scrollTop, (current.row + 2) * ROW - main.clientHeight), current.row * ROW);
   showStores(current);
   draw();
@@ -158,8 +161,8 @@ const steps = {
   back: {key: "ArrowUp", take: () => stepTo(current.row - 1)},
   next: {key: "ArrowDown", take: () => stepTo(current.row + 1)},
   last: {key: "End", take: () => stepTo(rows.length)},
-  cause: {key: "ArrowLeft", take: () => reveal(current.cause)},
-  arrival: {key: "ArrowRight", take: () => reveal(current.what === "sent" && current.ends[0])},
+  cause: {key: "ArrowLeft", take: () => reveal(current.cause ?? current.lastInput)},
+  arrival: {key: "ArrowRight", take: () => reveal(arrivalOf(current))},
 };
 for (const [id, {take}] of Object.entries(steps)) byId(id).onclick = () => current && take();
 document.onkeydown = (event) => {

@@ -72,14 +72,15 @@ class Simulator:
     def write(self, connection: int, line: bytes | memoryview) -> None:
         self._output.append(b"%d %b" % (connection, line))
         if connection != 0:
-            self._count_write()
+            self._count_write("a message")
 
-    def _count_write(self) -> None:
+    def _count_write(self, what: str) -> None:
         """Does not return from the last write before a crash."""
         if self._writes_left == 0:
             return
         self._writes += 1
         if self._writes == self._writes_left:
+            self.tell(crashes_after=what)
             self._step(math.inf)  # the simulator closes the socket
 
     def tell(self, **news: Any) -> None:

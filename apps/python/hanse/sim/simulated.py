@@ -192,6 +192,8 @@ def _watch_steps() -> None:
 
 
 def _write_to_log(file: Path) -> None:
+    if not file.parent.exists():  # an interrupted search has ended this run
+        os._exit(0)
     with open(os.devnull, "rb") as nothing, open(file, "ab") as output:
         for opened, number in (nothing, 0), (output, 1), (output, 2):
             os.dup2(opened.fileno(), number)
