@@ -225,7 +225,7 @@ TEST_CASE("a load step fails if too many of its calls fail") {
   for (const auto* key : {"count", "from"}) wrong.erase(key);
   wrong.update({{"do", "load"}, {"from", {"b"}}, {"per_second", 20}, {"seconds", 1}, {"expect", {"ho"}}});
   auto tolerated = wrong;
-  tolerated.update({{"name", "tolerated"}, {"failed_max", 20}});
+  tolerated.update({{"name", "tolerated"}, {"failed_max", 20}, {"wrong_max", 20}});
   cluster_process run{scenario({add, tolerated, wrong})};
   CHECK(run.finish() == "exited with status 1");
   CHECK(step_of(run.report(), "tolerated").at("figures").at("failed") == 20);

@@ -20,13 +20,13 @@ from scenario_kit import ECHO, HANSE, ROOT, Case, main
 CALL = {"do": "call", "from": "c", "to": "c/e", "protocol": "echo/1.0", "body": ["a"]}
 TWO_CRASHES = [{"do": "crash", "from": "s", "at_ms": [300, 1000], "length_ms": 100}]
 JUDGES = """
-import pathlib, unittest
+import os, pathlib, unittest
 def passes(run): assert run.calls()
 def reads_nothing(run): pass
 def skips(run): raise unittest.SkipTest("not today")
 def lacks_a_module(run): import no_such_module
 def fails(run): assert not run.calls()
-def signs(run): assert run.calls(); pathlib.Path("judged").touch()
+def signs(run): assert run.calls(); pathlib.Path(os.environ.get("SIGNATURE", "judged")).touch()
 def demand(holds, text): assert holds, text
 def grave(run): demand(run.calls() and len(run.faults()) < 2, "grave")
 def slight(run): demand(run.calls() and len(run.faults()) < 1, "slight")
@@ -140,6 +140,12 @@ class Endings(Case):
             self.assertIn("AssertionError: grave", failure["problem"])
             self.assertEqual(len(failure["schedule"]), 2)
 
+    def test_an_exception_that_a_crash_would_hide_is_named(self):
+        program = COUNTS_STARTS.replace("    def look(", "    async def fail(self): raise KeyError(7)\n"
+                                        "    def begin(self, caller): self.kept = asyncio.create_task(self.fail())\n    def look(")
+        report = self.run_scenario("sim", with_program(ask("begin"), {"do": "kill", "node": "s"}, program=program))
+        self.assertIn("before it had taken the exception of a task: KeyError: 7", report["said"])
+
     def test_shrinking_keeps_the_exception_of_an_engine(self):
         failure = self.search(after_crashes() | with_program(ask("look")), "--listed-faults")["failure"]
         self.assertIn("AssertionError: grave", failure["problem"])
@@ -154,10 +160,11 @@ class Endings(Case):
     def test_an_interrupted_search_does_not_pass(self):
         Path("s.json").write_text(json.dumps(scenario(judge("signs"))))
         for options in [], ["--listed-faults"]:
-            Path("judged").unlink(missing_ok=True)
+            self.env["SIGNATURE"] = f"judged {options}"  # a judge of the search before may still run
             search = self.start(HANSE, "sim", "search", "s.json", "--seeds", "1000000", "--jobs", "1", *options, stdout=subprocess.PIPE)
-            self.until(Path("judged").exists)
-            search.send_signal(signal.SIGINT)
+            self.until(Path(self.env["SIGNATURE"]).exists)
+            for twice in signal.SIGINT, signal.SIGTERM:
+                search.send_signal(twice)
             said = search.communicate()[0]
             self.assertEqual((search.returncode, "no failure" in said, "INTERRUPTED" in said), (1, False, True), said)
 
@@ -172,7 +179,7 @@ class Endings(Case):
         may_fail = CALL | {"do": "load", "from": ["c"], "per_second": 1, "seconds": 1, "failed_max": 1}  # so that no seed ends the search
         Path("idle.json").write_text(json.dumps(scenario() | {"steps": [may_fail]}))
         options = "--seeds", "1000000", "--jobs", "1"
-        piped = self.start(HANSE, "sim", "search", "s.json", *options, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
+        piped = self.start(HANSE, "sim", "search", "s.json", "--listed-faults", *options, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
         self.until(Path("judged").exists)
         screen, terminal = pty.openpty()
         self.addCleanup(os.close, terminal)

@@ -184,7 +184,7 @@ class Liveness(Searching):
 
     def test_a_wrong_answer_is_no_progress(self):
         def progress(expect):
-            scenario = echoes(expect=expect)
+            scenario = echoes(expect=expect, wrong_max=1000)
             return {**scenario, "steps": [*scenario["steps"], {"do": "check_progress", "protocol": "echo/1.0", "within_ms": 500}]}
         self.run_scenario("sim", progress(["a"]))
         self.refused("no call was answered within 500 ms", progress(["b"]))
@@ -205,7 +205,7 @@ class Liveness(Searching):
 class Evidence(Searching):
     def test_a_check_that_cannot_fail_is_no_evidence(self):
         said = self.search(replicas({**AGREEMENT, "same": ["round"]}), "--seeds", "2", status=1)
-        self.assertRegex(said, r'(?s)in 2 runs, check_events of "decided" cannot fail.*INCONCLUSIVE: no run has checked anything')
+        self.assertRegex(said, r'(?s)check_events of "decided" cannot fail.*INCONCLUSIVE: the scenario checks nothing')
 
     def test_a_contradiction_after_its_check_is_noted(self):
         lie = {"do": "set", "node": "r1", "to": "r3", "where": {"height": 3}, "field": "value", "value": "w"}

@@ -31,6 +31,12 @@ public:
     return ::read(fd_.get(), &taken, sizeof taken) == sizeof taken ? static_cast<int>(taken.ssi_signo) : SIGTERM;
   }
 
+  /// Drops the signals that nobody has taken.
+  void discard() {
+    for (const timespec at_once{}; ::sigtimedwait(&set_, nullptr, &at_once) > 0;) {
+    }
+  }
+
   /// Lets signals through to this thread again: the next one ends the program at once.
   void unblock() { ::pthread_sigmask(SIG_UNBLOCK, &set_, nullptr); }
 
@@ -50,6 +56,7 @@ public:
   ~interrupt_watch() {
     done_.set();
     thread_.join();
+    if (abort.is_set()) signals_.discard(); // `timeout` sends its signal twice, and the verdict has yet to be written
   }
 
   stop_event abort;

@@ -115,12 +115,13 @@ void note_missing_links(const scenario_file& plan, run_report& report) {
     report.notes.emplace_back(R"(no step links the nodes; begin with {"do": "add"})");
 }
 
-/// A run whose steps were to check something, and have found nothing to check, has not passed.
+/// A run has not passed if its checks have found nothing to check. A load without `expect` may only measure an outage.
 void demand_evidence(run_report& report) {
   const auto is_zero = [](const auto& kind) { return kind.second == 0; };
-  if (!report.ok || report.checked.empty() || !std::ranges::all_of(report.checked, is_zero)) return;
+  const bool has_checks = report.checked.size() > report.checked.count("calls");
+  if (!report.ok || !has_checks || !std::ranges::all_of(report.checked, is_zero)) return;
   report.ok = false;
-  report.problem = "inconclusive: no call was answered, and no other step has checked anything";
+  report.problem = "inconclusive: no step has found anything to check";
   report.problem_kind = verdict_kind::no_evidence;
 }
 

@@ -233,6 +233,7 @@ void note_tolerated(const load_plan& plan, const load_tally& t, run_journal& jou
   if (t.latencies_us.size() + t.failed < plan.calls() * plan.from.size())
     journal.note_unjudged(load +
                           R"( had no time for all its calls, which "failed_max" tolerates; lower "call_timeout_ms")");
+  if (t.latencies_us.empty() && !plan.expect.is_null()) journal.count_checked("answers", 0);
   if (t.misfit != errc::none)
     journal.note_unjudged(load + " had calls that failed with " + std::string{to_string(t.misfit)} +
                           "; compare its protocol and bodies with the engine");

@@ -402,9 +402,12 @@ class Judges(Test):
         async def awaits(run):
             assert run.calls()
         for judge, said in [(lambda run: None, "inconclusive"), (lambda run: all(run.calls("ad")), r"answers to \[add\]"),
-                            (lambda run: not run.calls(), "has returned False"), (lambda run: run.calls(), "has returned list"),
-                            (awaits, "has returned coroutine"), (lambda run: run.calls()[0].reslt, "no field 'reslt'")]:
+                            (lambda run: not run.calls(), "has returned False")]:
             with self.subTest(said), self.assertRaisesRegex(sim.Failure, said):
+                sim.run(self.CALCULATOR, judge=judge, out=self.folder)
+        for judge, said in [(lambda run: run.calls(), "has returned list"), (awaits, "has returned coroutine"),
+                            (lambda run: run.calls()[0].reslt, "no field 'reslt'")]:
+            with self.subTest(said), self.assertRaisesRegex(hanse.Error, said):
                 sim.run(self.CALCULATOR, judge=judge, out=self.folder)
         with self.assertRaisesRegex(sim.Failure, "no run has checked anything"):
             sim.search(self.CALCULATOR, judge=lambda run: None, seeds=2, listed_faults=True)

@@ -220,6 +220,7 @@ private:
     auto t = runs_.run_one(calm);
     if (!t || !has_run(*t)) return false;
     if (t->kind == verdict_kind::no_evidence) {
+      plan_.notes = t->notes;
       obstacle_.emplace(error{errc::none, "the scenario checks nothing without any fault: " + t->problem}, t->kind);
       return false;
     }
