@@ -450,7 +450,8 @@ private:
   std::vector<hanse::bytes> sent_;
 };
 
-/// Events expire before a file carries them. Each node of the site that reads it must get past them without their keeper.
+/// Events expire before a file carries them. Each node of the site that reads it must get past them without their
+/// keeper.
 void late_file(step& s) {
   auto& c = s.c;
   const auto &ship = s.any_guest(), &reader = *c.introducer;
@@ -460,7 +461,8 @@ void late_file(step& s) {
   };
   const auto site = s.others_than(ship);
   for (const auto* p : c.members())
-    if (p == &ship || p == &reader || s.one_in(2)) c.done(topic_at(*p).keep({.age_ms = day_ms}), "a node keeps a topic");
+    if (p == &ship || p == &reader || s.one_in(2))
+      c.done(topic_at(*p).keep({.age_ms = day_ms}), "a node keeps a topic");
   c.w.run_for(1'000);
   c.w.cut_off(ship.name);
   c.done(topic_at(ship).publish("old"), "a keeper publishes");
@@ -472,7 +474,8 @@ void late_file(step& s) {
   const auto& subscriber = s.any_of(site);
   auto& topics = *c.at(subscriber).topics;
   const auto token = c.done(topics.open({.topic = topic_at(subscriber).id(), .history = 100}), "a member subscribes");
-  c.await("a site reads past expired events", [&] { return !c.done(topics.fetch(token, 100, 0), "it fetches").events.empty(); });
+  c.await("a site reads past expired events",
+          [&] { return !c.done(topics.fetch(token, 100, 0), "it fetches").events.empty(); });
   topics.unsubscribe(token);
   c.w.heal();
 }

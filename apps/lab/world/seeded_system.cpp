@@ -7,19 +7,27 @@
 #include <caf/system_messages.hpp>
 
 #include <algorithm>
+#include <deque>
 #include <set>
 #include <vector>
 
 namespace hanse::test {
 
+/// It outlives the actor system, whose last actors may read the time.
+struct machine_times {
+  std::uint64_t now_us = 0;
+  std::deque<machine_clock> clocks = std::deque<machine_clock>(1);
+};
+
 /// CAF has one clock, which holds the time and the timers of the machine in use.
-class seeded_system::impl : public internal::stepped_system {
+class seeded_system::impl : public machine_times, public internal::stepped_system {
 public:
   struct machine {
-    machine_clock clock;
     std::remove_reference_t<decltype(std::declval<stepped_system>().timers())> timers = {}; ///< unless it is in use
     std::uint64_t due_us = UINT64_MAX;                                                      ///< its entry in `due`
   };
+
+  impl() { now_us = internal::in_us(start); }
 
   void use(std::size_t number) {
     if (number != in_use) {
@@ -28,20 +36,20 @@ public:
       timers().swap(machines[number].timers);
       in_use = number;
     }
-    time() = start + std::chrono::microseconds{machines[number].clock.reading(now_us) - internal::in_us(start)};
+    time() = start + std::chrono::microseconds{clocks[number].reading(now_us) - internal::in_us(start)};
   }
 
   void note_first_timer() {
     auto& m = machines[in_use];
-    const auto due_us = timers().empty() ? UINT64_MAX : m.clock.time_of(internal::in_us(timers().begin()->first));
+    const auto due_us =
+        timers().empty() ? UINT64_MAX : clocks[in_use].time_of(internal::in_us(timers().begin()->first));
     if (due_us == m.due_us) return;
     due.erase({std::exchange(m.due_us, due_us), in_use});
     if (due_us != UINT64_MAX) due.emplace(due_us, in_use);
   }
 
   const caf::actor_clock::time_point start = time();
-  std::uint64_t now_us = internal::in_us(start);
-  std::deque<machine> machines = std::deque<machine>(1, machine{machine_clock{}});
+  std::deque<machine> machines = std::deque<machine>(1, machine{{}, UINT64_MAX}); ///< one for each clock
   std::size_t in_use = 0;
   std::set<std::pair<std::uint64_t, std::size_t>> due; ///< the first timer of each machine
 };
@@ -121,7 +129,8 @@ void seeded_system::advance_us(std::uint64_t by) {
 }
 
 std::size_t seeded_system::add_clock(std::uint64_t origin_us) {
-  impl_->machines.push_back({machine_clock{origin_us}});
+  impl_->clocks.emplace_back(origin_us);
+  impl_->machines.emplace_back();
   return impl_->machines.size() - 1;
 }
 
@@ -130,13 +139,13 @@ void seeded_system::use_clock(std::size_t number) {
 }
 
 const machine_clock& seeded_system::clock(std::size_t number) const {
-  return impl_->machines[number].clock;
+  return impl_->clocks[number];
 }
 
 void seeded_system::set_drift(std::size_t number, std::int64_t permille) {
   const auto before = impl_->in_use;
   impl_->use(number);
-  impl_->machines[number].clock.set_drift(permille, now_us());
+  impl_->clocks[number].set_drift(permille, now_us());
   impl_->use(before);
 }
 
