@@ -131,6 +131,8 @@ class Flaws(Case):
         problems = {part.tag for part in ElementTree.parse("junit.xml").iter() if part.tag in ("failure", "error")}
         self.assertEqual(sorted(problems), JUNIT[flaw.verdict])
         if failure := report.get("failure"):
+            if flaw.text == "delay":
+                self.assertIn('"held_us"', Path(failure["picture"]).read_text())
             given = ["--seed", str(failure["seed"])] * draw.randrange(2)
             self.assertIn("FAILED", self.call(HANSE, "sim", "run", failure["file"], *given, status=1))
 

@@ -101,7 +101,7 @@ function draw() {
       for (const end of moment.ends.filter((end) => end.row >= first))
         add(picture, "line", {class: [moment, end].includes(current) ? "arrow current" : "arrow", ...from, x2: x(end.node), y2: y(end.row)});
     } else if (moment.message?.hold === moment && moment.message.row > moment.row) {
-      add(picture, "line", {class: "arrow lost", ...from, x2: from.x1 + 6, y2: y(moment.message.row)});
+      add(picture, "line", {class: "held", ...from, x2: from.x1, y2: y(moment.message.row)});
     } else if (moment.what === "sent" && moment.row >= first) {
       add(picture, "line", {class: "arrow lost", ...from, x2: (from.x1 + x(moment.peer)) / 2, y2: from.y1 + ROW / 2});
     }
