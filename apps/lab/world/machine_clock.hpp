@@ -9,7 +9,7 @@ namespace hanse::test {
 /// Counts how often the time of any simulation in this process has advanced. It stands still while an actor hangs.
 inline std::atomic<std::uint64_t> time_advances;
 
-/// All times are in microseconds. `now` is the time of the simulation, which must not go back.
+/// All times are in microseconds. `now` is the time of the simulation, and it never decreases.
 class machine_clock {
 public:
   explicit machine_clock(std::uint64_t origin = 0) : origin_(origin) {}

@@ -5,7 +5,7 @@
 
 namespace hanse::app {
 
-/// Ends a sentence that begins with a run. `difference` has the lines "first" and "again".
+/// Describes how two runs of one seed differ. The caller puts the subject, such as "This run", before the text.
 std::string difference_in_words(const nlohmann::json& difference);
 
 /// Sets the verdict of a search that has made all its runs, from the keys "lacks_evidence", "checked" and "never".
