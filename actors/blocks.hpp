@@ -71,8 +71,8 @@ public:
 
   /// Undoes the puts of this content at this node, and returns how many blocks that frees. Blocks that other content
   /// needs stay. Other members drop their replicas when they next meet this node. Error: `not_found` if the node has no
-  /// record of such a put, as for a download or a replica. `force` removes that, too, and may damage other unrecorded
-  /// content with equal blocks.
+  /// record of such a put, as for a download or a replica. `force` removes that, too. It may damage other unrecorded
+  /// content with equal blocks, if this node keeps both for the same member or for itself.
   expected<std::uint64_t> remove(const identity& domain, const eris_capability& content, bool force = false);
 
   /// Fetches content in order: blocks that are here come from the store, the others from several members at once.

@@ -109,8 +109,15 @@ expected<unit> own_content::walk(const eris_capability& content,
   return ok();
 }
 
+/// A holder without a lease on the root block has its leases for other content, so they stay.
 expected<std::uint64_t> own_content::release_unrecorded(const std::vector<identity>& domains,
                                                         const eris_capability& content, time_ms now) {
+  HANSE_TRY(const auto root_leases, store_.leases_of(content.root.reference));
+  const auto is_for_content = [&](const block_lease& lease) {
+    return is_in(domains, lease) && std::ranges::any_of(root_leases, [&](const block_lease& root) {
+             return is_in(domains, root) && root.holder.member == lease.holder.member;
+           });
+  };
   std::uint64_t released = 0;
   HANSE_TRY(const auto walked, ledger_->begin(domains.front(), 0)); // only for the list of removed blocks
   const auto release = [&](const digest& name) -> expected<unit> {
@@ -118,7 +125,7 @@ expected<std::uint64_t> own_content::release_unrecorded(const std::vector<identi
     HANSE_TRY(const auto leases, store_.leases_of(name));
     bool has_ended = false;
     for (const auto& lease : leases) {
-      if (!is_in(domains, lease)) continue;
+      if (!is_for_content(lease)) continue;
       if (lease.holder.member) {
         HANSE_CHECK(store_.release(lease.holder, name));
         has_ended = true;

@@ -29,7 +29,7 @@ enum ledger_statement : std::size_t {
   ledger_note_heard,
 };
 
-constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than the lease of any replica
+constexpr std::uint64_t removal_memory_ms = 401ULL * 24 * 3600 * 1000; // longer than any lease that has an end
 
 // The numbers of removals follow the clock in microseconds, so they go on rising after this file was lost.
 constexpr sqlite_migration ledger_with_removals{

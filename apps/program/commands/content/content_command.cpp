@@ -387,7 +387,7 @@ void add_content_commands(CLI::App& program, command_context& context) {
   r.add_option("--domain", unwanted.domain, "The domain that it is in; needed only if the node is in several");
   r.add_flag(
       "--force", unwanted.force,
-      "Also remove a download, a replica or a put of release 0.2; other such content loses the blocks that it shares");
+      "Also remove a download, a replica or a put of release 0.2; the same member's other replicas may lose blocks");
 }
 
 void add_block_commands(CLI::App& program, command_context& context) {
