@@ -113,6 +113,8 @@ struct domain_report : membership_status {
   std::vector<identity> predecessors = {}; ///< the domains from which it has inherited, the latest first
   identity successor = {};                 ///< as the latest advert names it
   identity heir = {};                      ///< the latest domain of this node that has inherited from this one
+  /// The expelled members that were not replaced. The replicas of their content end.
+  std::vector<identity> expelled_outright = {};
 
   /// The domain that the adverts of its topics name.
   const identity& origin() const noexcept { return predecessors.empty() ? domain : predecessors.back(); }

@@ -406,6 +406,19 @@ expected<unit> domain_node::promote(const identity& domain, const identity& memb
   return e->membership->admit(member, level, std::move(value), now, taking<membership_effects>{*this, now, out, e});
 }
 
+expected<unit> domain_node::replace(const identity& domain, const identity& member, const identity& successor,
+                                    time_ms now, domain_effects& out) {
+  HANSE_TRY(auto* e, find_writable(domain));
+  if (!e->membership->is_member(member)) return error{errc::not_found, "no member: " + to_string(member)};
+  if (successor == member)
+    return error{errc::bad_value, "a member cannot replace itself; give the identity of the new node"};
+  const auto level = std::max(e->membership->level_of(member), member_level{level_introducer + 1});
+  if (e->membership->level_of(successor) != level) HANSE_CHECK(promote(domain, successor, level, now, out));
+  const auto written = e->membership->expel_replaced(member, now, taking<membership_effects>{*this, now, out, e});
+  if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e}); // as in `expel`
+  return written;
+}
+
 expected<unit> domain_node::put(const identity& domain, std::string key, bytes value, time_ms now,
                                 domain_effects& out) {
   HANSE_TRY(auto* e, find_writable(domain));

@@ -89,6 +89,11 @@ public:
   expected<unit> put(const identity& domain, std::string key, bytes value, time_ms now, domain_effects& out);
   expected<unit> erase(const identity& domain, const std::string& key, time_ms now, domain_effects& out);
 
+  /// Gives the level of `member` to `successor`, and expels `member`. The replicas of its content stay. Errors: those
+  /// of `promote` and `expel`, `bad_value` (the two are the same).
+  expected<unit> replace(const identity& domain, const identity& member, const identity& successor, time_ms now,
+                         domain_effects& out);
+
   /// Returns what the owner should sign for a checkpoint, and what its archive would contain.
   /// Errors: `not_found`, `in_doubt`, `unsupported_protocol`.
   expected<checkpoint_proposal> propose_checkpoint(const identity& domain) const;

@@ -114,7 +114,7 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
             },
             [&](value_changed& c) {
               const auto* member = std::get_if<identity>(&c.key);
-              if (member && *member != self_ && c.value && !c.value->empty())
+              if (member && *member != self_ && c.value && !c.value->empty() && as_text(*c.value) != replaced_mark)
                 out.push_back(peer_reach{*member, *c.value});
               out.push_back(domain_change{e.domain, std::move(c)});
             },

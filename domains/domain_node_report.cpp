@@ -158,6 +158,7 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
     if (j.domain == domain) r.join = std::move(j);
   if (!e->membership || !e->started) return r;
   r.expelled = e->membership->expelled();
+  r.expelled_outright = e->membership->expelled_outright();
   r.departed = e->membership->departed();
   if (e->role == domain_role::member) r.lacks = e->membership->lacks();
   r.predecessors = e->predecessors;

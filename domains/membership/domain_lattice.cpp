@@ -238,10 +238,22 @@ bool domain_lattice::takes_power(const map_op& op) const {
   return op.level > map_.level_of(std::get<identity>(op.key));
 }
 
+expected<unit> domain_lattice::check_caught_up(time_ms now) const {
+  if (!values_->is_catching_up(config_.confirm_ms, now)) return ok();
+  return error{errc::in_doubt, "this node is still fetching the domain's values, and those of that member would be "
+                               "lost; try again"};
+}
+
+/// The mark displaces the member's advert, so it is written only if the Revoke can follow.
+expected<unit> domain_lattice::expel_replaced(const identity& member, time_ms now, membership_effects& out) {
+  HANSE_CHECK(check_caught_up(now));
+  if (map_.may(lace_.self(), domain_action::expel))
+    HANSE_CHECK(admit(member, map_.level_of(member), to_bytes(replaced_mark), now, out));
+  return expel(member, now, out);
+}
+
 expected<unit> domain_lattice::write(const map_op& op, time_ms now, membership_effects& out) {
-  if (takes_power(op) && values_->is_catching_up(config_.confirm_ms, now))
-    return error{errc::in_doubt, "this node is still fetching the domain's values, and those of that member would be "
-                                 "lost; try again"};
+  if (takes_power(op)) HANSE_CHECK(check_caught_up(now));
   const auto id = lace_.write(encode(op), lace_effects_);
   perform(now, out, true);
   if (id) return ok();

@@ -69,6 +69,7 @@ public:
   expected<unit> expel(const identity& member, time_ms now, membership_effects& out) override {
     return write(revoke_op(member, now), now, out);
   }
+  expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) override;
   expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) override;
   expected<unit> erase(const std::string& key, time_ms now, membership_effects& out) override;
   void assume_current(time_ms now, membership_effects& out) override;
@@ -115,6 +116,7 @@ public:
   bool may_write() const override;
   membership_status status() const override;
   std::vector<identity> expelled() const override { return map_.expelled(); }
+  std::vector<identity> expelled_outright() const override { return map_.expelled_outright(); }
   std::vector<identity> departed() const override { return map_.departed(); }
   std::string lacks() const override;
   lace_drawing drawing(std::size_t blocks_max) const override;
@@ -134,6 +136,7 @@ private:
   void follow_values(membership_effects& changes, bool is_own_block, time_ms now);
   expected<unit> write_value(const std::string& key, std::optional<bytes> value, time_ms now, membership_effects& out);
   bool takes_power(const map_op& op) const;
+  expected<unit> check_caught_up(time_ms now) const;
   bool wants_archive() const;
   void keep_archive(time_ms now, membership_effects& out);
   void use_archive(block_index checkpoint, membership_effects& out);

@@ -105,6 +105,10 @@ public:
   /// All expelled nodes.
   std::vector<identity> expelled() const;
 
+  /// The expelled nodes that were members here and were not replaced. Inherited expulsions are left out, because only
+  /// the predecessor knows their reason.
+  std::vector<identity> expelled_outright() const;
+
   /// All nodes that have left, or that were removed without being expelled.
   std::vector<identity> departed() const;
 

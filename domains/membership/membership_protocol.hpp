@@ -151,6 +151,10 @@ public:
   /// Removes a member that wants to leave, which may be this node itself.
   virtual expected<unit> withdraw(const identity& member, time_ms now, membership_effects& out) = 0;
   virtual expected<unit> expel(const identity& member, time_ms now, membership_effects& out) = 0;
+  /// Expels a member whose place another identity has taken. Optional, together with `expelled_outright`.
+  virtual expected<unit> expel_replaced(const identity& member, time_ms now, membership_effects& out) {
+    return expel(member, now, out);
+  }
   /// Sets a register that all members see.
   virtual expected<unit> put(std::string key, bytes value, time_ms now, membership_effects& out) = 0;
   /// Removes a register. Optional; error: `unsupported_protocol`.
@@ -194,6 +198,8 @@ public:
   virtual membership_status status() const = 0;
   /// The same as in `status`. Override it if `status` takes longer with each value.
   virtual std::vector<identity> expelled() const { return status().expelled; }
+  /// The expelled nodes that were not replaced. The replicas of their content end.
+  virtual std::vector<identity> expelled_outright() const { return expelled(); }
   /// The nodes that were members and have been withdrawn. Their events stay valid. Optional.
   virtual std::vector<identity> departed() const { return {}; }
 

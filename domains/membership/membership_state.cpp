@@ -315,6 +315,22 @@ std::vector<identity> membership_map::expelled() const {
   return out;
 }
 
+std::vector<identity> membership_map::expelled_outright() const {
+  auto out = expelled();
+  std::erase_if(out, [this](const identity& who) {
+    const auto& k = keys_[find_key(who)];
+    auto adds = k.ops;
+    std::erase_if(adds, [this](block_index b) { return records_[b].kind != map_op_kind::add || !records_[b].applied; });
+    const auto is_last_mark = [&](block_index a) {
+      return !(*lace_)[a].bare && as_text(value_in(lace_->payload(a))) == replaced_mark &&
+             std::ranges::none_of(adds, [&](block_index later) { return later != a && lace_->in_past(a, later); });
+    };
+    const bool is_inherited = adds.empty() && !k.is_named;
+    return is_inherited || std::ranges::any_of(adds, is_last_mark);
+  });
+  return out;
+}
+
 std::vector<identity> membership_map::departed() const {
   std::vector<identity> out;
   for (const auto& [name, k] : key_by_name_) {
