@@ -260,6 +260,22 @@ class Programs(Test):
         given["nodes"][0]["engines"][0] = given["nodes"][0]["engines"][0] | {"name": "durable"}
         self.assertEqual([event.count for event in sim.run(given).events("added")], [1, 2, 3])
 
+    def crash_after(self, writes, *body):
+        """Calls a handler while a crash waits for that many writes."""
+        crash = {"at_ms": 100, "do": "crash", "node": "a", "writes": writes, "down_ms": 1}
+        load = {"do": "load", "from": ["a"], "to": "a/plain", "protocol": "plain/1.0", "body": body, "per_second": 5, "seconds": 1,
+                "call_timeout_ms": 100, "failed_max": 5}
+        return sim.run(scenario(wait(200), load, schedule=[crash], crash_within_ms=3000, duration_ms=500, steps_begin="with_faults"), check=False)
+
+    def test_a_program_keeps_its_profile_function_and_its_trace_callback_while_a_crash_waits_for_a_write(self):
+        first, second, third, *_ = self.crash_after(12, "use_hooks").calls()
+        self.assertEqual([first.result, second.result], [(3, ["executescript", "execute"], True)] * 2)
+        self.assertNotEqual(third.outcome, "ok")
+
+    def test_a_profiler_that_would_hide_writes_from_a_crash_is_refused(self):
+        if sys.version_info < (3, 12):  # later ones leave the profile function alone
+            self.assertIn("runs a profiler such as cProfile", self.crash_after(12, "profile_in_c").problem)
+
     def test_what_breaks_the_lock_step_fails_the_run_with_its_traceback(self):
         for what, said in {"thread": "starts a thread", "pool": "starts a thread", "socket": "uses a socket", "process": "starts a process",
                            "spin": "has not waited for 0.5 s", "raise": "has raised AssertionError: as planned",

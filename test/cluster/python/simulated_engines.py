@@ -5,6 +5,7 @@ import asyncio
 import collections
 import concurrent.futures
 import contextlib
+import cProfile
 import dataclasses
 import datetime
 import importlib
@@ -14,6 +15,7 @@ import os
 import random
 import secrets
 import socket
+import sqlite3
 import subprocess
 import sys
 import threading
@@ -125,6 +127,24 @@ class Plain:
 
     def process(self, caller):
         return os.getpid()
+
+    def use_hooks(self, caller):
+        """Makes five writes: two statements of a script, the script, another statement and the answer."""
+        def note(frame, event, function):
+            if event == "c_call" and function.__name__.startswith("execute"):
+                functions.append(function.__name__)
+        database, statements, functions = sqlite3.connect(":memory:"), [], []
+        database.set_trace_callback(statements.append)
+        sys.setprofile(note)
+        time.sleep(0.01)
+        database.executescript("select 1; select 2")
+        database.execute("select 3")
+        is_own = sys.getprofile() is note
+        sys.setprofile(None)
+        return len(statements), functions, is_own
+
+    def profile_in_c(self, caller):
+        cProfile.Profile().runcall(int)
 
     async def relay(self, caller, to, protocol, *message):
         return await self.engine.remote(to, protocol)(*message)

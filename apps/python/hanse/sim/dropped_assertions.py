@@ -21,7 +21,9 @@ def refusing_dropped_assertions(judges: Iterable[object]) -> Iterator[None]:
         return
     called: set[CodeType] = set()
 
-    def note(frame: FrameType, event: str, _: object) -> None:
+    def note(frame: FrameType, event: str, argument: object) -> None:
+        if callable(before):
+            before(frame, event, argument)
         if event == "call" and "@pytest_ar" not in frame.f_globals:
             called.add(frame.f_code)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import functools
 import json
 import math
 import os
@@ -59,7 +60,7 @@ class Simulator:
         self._writes_left = self._writes = 0  # before a crash, and in this step
         self._output: list[bytes] = []
         self._threads: dict[threading.Thread, _Turns] = {}
-        self._file_writes = FileWrites(self._count_write)
+        self.file_writes = FileWrites(self._count_write, functools.partial(self.fail, could_not_run=True))
 
     def connect(self, connection: socket.socket) -> dict[str, Any]:
         """Returns the program's orders."""
@@ -126,11 +127,11 @@ class Simulator:
             turns.is_done, turns.until_ms = is_done, until_ms
             turns.has_paused.release()
             turns.resume.acquire()
-            return self._file_writes.watch(self._writes_left > 0)
+            return self.file_writes.watch(self._writes_left > 0)
         while self._socket:
             self._run_threads()
             if until_ms <= self.now_ms or is_done():
-                return self._file_writes.watch(self._writes_left > 0)
+                return self.file_writes.watch(self._writes_left > 0)
             self._reads = 0
             self._step(min([until_ms, *(turns.until_ms for turns in self._threads.values())]))
 

@@ -48,6 +48,7 @@ class Program:
         self._code: types.CodeType | None = None
         sys.path.insert(0, os.getcwd() if file == "-m" else os.path.dirname(os.path.realpath(file)))
         seeded.install()
+        simulator.file_writes.install()
         _replace_waiting()
         with contextlib.suppress(Exception):  # `run` meets the same error, and reports it
             if file != "-m":
