@@ -161,6 +161,14 @@ class Liveness(Searching):
         self.assertIn("a crash right after a commit may have lost it", self.run_scenario("sim", crash(True))["notes"][0])
         self.refused("but r2 did not report decided", crash(False))
 
+    def test_a_report_that_a_killed_process_may_have_lost_blames_nobody(self):
+        def killing(node):
+            steps = [{"do": "wait_for_event", "event": "decided", "nodes": ["r2"]}, {"do": "kill", "node": node, "length_ms": 1},
+                     {**FOLLOWED, "at": "each", "nodes": ["r2"]}]
+            return replicas(*steps, schedule=[{"do": "drop", "to": "r2", "where": {"round": 1}}])
+        self.assertIn("a crash right after a commit may have lost it", self.run_scenario("cluster", killing("r2"))["said"])
+        self.refused("but r2 did not report decided", killing("r3"), "cluster")
+
     def test_the_survivors_of_a_node_that_stays_down_are_judged(self):
         self.run_scenario("sim", replicas({"do": "kill", "node": "r3", "stays": True}, PROGRESS, {**FOLLOWED, "at": "each", "nodes": ["r2", "r3"]}))
         self.refused('r2, r3 did not report "decided"', replicas({"do": "kill", "node": "r1", "stays": True}, PROGRESS))
