@@ -81,10 +81,12 @@ class Caller:
 
     async def _call(self, b, index):
         await asyncio.sleep((b.at_ms + index * b.every_ms) / 1000)
-        call, way = b.first + index, (b.to, b.reliable, b.timeout_ms)
+        call, way = b.first + index, (b.to, b.reliable, b.timeout_ms, b.key)
         if way not in self._handles or b.renews:
-            self._handles[way] = self.engine.remote(b.to, WORKER, timeout=b.timeout_ms / 1000, reliable=b.reliable)
-        arguments = [call, b.work_ms, b.hold_ms, b.code, b.next or "", "x" * b.size] if b.fits else []
+            self._handles[way] = self.engine.remote(b.to, WORKER, timeout=b.timeout_ms / 1000, reliable=b.reliable,
+                                                    idempotency_key=b.key or None)
+        job = b.first if b.key else call  # repetitions have the same body
+        arguments = [job, b.work_ms, b.hold_ms, b.code, b.next or "", "x" * b.size] if b.fits else []
         note("sent", call)
         if b.asker:
             return await self.engine.remote(b.asker, "asker/1.0", timeout=60, reliable=True).ask(str(call), b.to, b.code)

@@ -49,6 +49,7 @@ class Batch:
     timeout_ms: int = 60_000
     size: int = 0  # of the ballast
     renews: bool = False  # the caller takes a new handle
+    key: int = 0  # for idempotency
 
     # Only the caller in Python offers these.
     fits: bool = True  # the arguments fit the handler
@@ -56,7 +57,6 @@ class Batch:
 
     # Only the caller in C++ offers these.
     one_way: bool = False
-    key: int = 0  # for idempotency
     monitors: bool = False
 
     # The handler gets these. Its message to `next` has the negative number of the call.
@@ -179,8 +179,10 @@ def questions(story):
 def repetitions(story):
     """Requests with one idempotency key share one run of the handler, and its result or error."""
     for i, code in enumerate(["", *story.random.sample(CODES, 4)]):
-        story.call(1000 * i, caller="C++", count=3, every_ms=story.random.choice([0, 300]), key=story.now_ms + i, code=code,
-                   reliable=True, outcomes=("failed" if code else "answered",))
+        every_ms = story.random.choice([0, 300])
+        for caller in "C++", "Python":  # a key belongs to its caller, so both can take the same
+            story.call(1000 * i, caller=caller, count=3, every_ms=every_ms, key=story.now_ms + i, code=code, reliable=True,
+                       outcomes=("failed" if code else "answered",))
     return 5000
 
 

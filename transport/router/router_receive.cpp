@@ -194,6 +194,8 @@ void router::to_engine(inbound&& in) {
       return take_barrier(engines_.all_serving(target), in, call->header);
     const auto serving = serving_engine(m, [&](const engine_entry& e) { return ask_gate(e, in, call); });
     if (!serving) return reject(in, serving.error());
+    if (m.idempotency_key()) // the sender's group table has not seen it if this node serves the domain itself
+      return reject(in, {errc::constraint, "an idempotency key is for one engine: a domain may choose another one"});
     if (last_.wound_down_ms != 0 && m.kind == message_kind::ask)
       return reject(in, {errc::engine_down, "the member's node is stopping"});
     target = *serving;
@@ -220,7 +222,7 @@ void router::to_engine(inbound&& in) {
     in.sender_node = directory_.account_of(host ? host : m.source);
   }
   // A durable engine keeps its idempotency keys itself. The router knows only those that Hanse 0.3 has stored.
-  if (m.idempotency_key() && target == m.destination && (!engine->is_durable || idempotent_.knows(m)))
+  if (m.idempotency_key() && (!engine->is_durable || idempotent_.knows(m)))
     return to_engine_once(std::move(in), decided.admitted());
   scope_.trace(m, "deliver");
   scope_.deliver(engine->gateway, std::move(in), decided.admitted());
@@ -269,6 +271,8 @@ void router::to_service(const receiver& service, inbound in) {
   const auto call = internal::read_call(in.message.body.view());
   const auto decided = ask_gate_of_services(in, call);
   if (!decided) return reject(in, decided.why);
+  if (in.message.idempotency_key() && in.message.destination != scope_.self)
+    return reject(in, {errc::constraint, "an idempotency key is for one engine: a topic publishes each repetition"});
   if (call && in.peer == scope_.self) in.position = call->header.position;
   if (!is_for_actors && !remove_header(in, call)) return;
   if (is_for_actors && is_window_barrier(in.message, call))

@@ -198,7 +198,10 @@ void add_send(CLI::App& program, command_context& context) {
   s.add("--from", "from", "A local engine to send from; by default the node itself");
   s.add("--key", "key", "Messages to a domain with the same key go to the same member");
   auto* reliable = s.add_flag("--reliable", "reliable", "Reliable causal delivery; waits for the acknowledgement");
-  s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
+  auto* expect_reply = s.add_flag("--expect-reply", "expect_reply", "Wait for the reply and print it");
+  s.add<std::uint64_t>("--idempotency-key", "idempotency_key",
+                       "A number from 1; for an hour, the engine handles only one of the sender's requests with it")
+      ->needs(expect_reply);
   add_way_options(s);
   s->get_option("--unreliable")->excludes(reliable);
 }

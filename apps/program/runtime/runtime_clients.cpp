@@ -69,6 +69,7 @@ public:
   expected<unit> start(engine_entry entry, json line) {
     add_handler_rules(line, entry.access.get());
     line["takes_begun"] = true;
+    line["takes_idempotency_keys"] = true;
     line["calls_max"] = client_own_calls_max;
     HANSE_CHECK(internal::ask<unit>(core_, core_.router, add_engine_atom_v, std::move(entry)));
     program_.progress(std::move(line));
@@ -174,7 +175,8 @@ private:
 
   /// Sends a call of the program. If it is wrong, the program gets the error as its answer, and other calls go on.
   expected<unit> take_call(const json& item) {
-    HANSE_CHECK(check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable"}));
+    HANSE_CHECK(
+        check_keys(item, {"id", "to", "protocol", "body", "msgpack", "timeout_ms", "reliable", "idempotency_key"}));
     const auto id = item.value("id", std::uint64_t{0});
     std::unique_lock guard{mutex_};
     if (asked_.contains(id)) return error{errc::bad_value, "the call " + std::to_string(id) + " is still open"};
@@ -208,10 +210,19 @@ private:
   expected<post> make_post(const json& item, std::uint64_t id) {
     if (asked_.size() >= client_own_calls_max) return error{errc::queue_full, "too many calls wait for their answers"};
     HANSE_TRY(auto p, post_of_program(id_, item));
-    if (id == 0) return p;
-    p.message.kind = message_kind::ask;
-    p.token = id;
-    p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(actor_);
+    if (id != 0) {
+      p.message.kind = message_kind::ask;
+      p.token = id;
+      p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(actor_);
+    }
+    if (const auto key = item.find("idempotency_key"); key != item.end()) {
+      if (!key->is_number_unsigned() || key->get<std::uint64_t>() == 0)
+        return error{errc::bad_value, "an idempotency key is a whole number from 1 to 2^64 - 1"};
+      if (id == 0) return error{errc::bad_value, "only a request takes an idempotency key; give the call an id"};
+      if (p.message.body.size() > body_size_max) // the router, which refuses the others, does not see this event
+        return error{errc::constraint, "an idempotency key is for one engine: a topic publishes each repetition"};
+      p.message.set_idempotency_key(key->get<std::uint64_t>());
+    }
     return p;
   }
 

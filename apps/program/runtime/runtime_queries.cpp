@@ -211,6 +211,9 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   p.reliable = r.in.flag("reliable");
   if (p.reliable && r.in.flag("unreliable"))
     r.in.problem("unreliable", "a message is reliable or unreliable, not both");
+  const auto idempotency_key = r.in.number("idempotency_key", 1, UINT64_MAX, 0);
+  if (idempotency_key != 0 && !expect_reply)
+    r.in.problem("idempotency_key", "only a request takes an idempotency key; add \"expect_reply\": true");
   HANSE_CHECK(r.check());
   HANSE_TRY(m.destination, resolve(n, to));
   HANSE_TRY(const auto sender, from.empty() ? engine_entry{} : local_engine(*n.node, from));
@@ -219,6 +222,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   HANSE_TRY(auto body, body_in(given));
   m.body = shared_bytes{std::move(body)};
   m.kind = expect_reply ? message_kind::ask : message_kind::tell;
+  if (expect_reply) m.set_idempotency_key(idempotency_key);
   HANSE_CHECK(resolve_scope(n, wishes));
   m.routing = wishes.routing;
   m.transport = wishes.transport;

@@ -248,7 +248,8 @@ class DurableEngine(Engine):
         self._takes_outcomes = False  # a node of 0.5 does not
         threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()
 
-    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
+    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
+               idempotency_key: int | None = None) -> Remote:
         raise Error("permission_denied", "a durable engine sends in its handlers, with context.send()")
 
     def _called(self, session: Session, call: Line) -> None:

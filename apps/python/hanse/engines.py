@@ -52,6 +52,7 @@ class Engine:
         key = {"name": name} if name else {"seed": secrets.token_hex(32)}
         described = (DESCRIPTION_PROTOCOL,) if 0 < len(self.protocols) < PROTOCOLS_MAX else ()
         request = {"command": "host_engine", "protocols": self.protocols + described, "msgpack": True, **key, **options}
+        self._seed = request.get("seed")
         is_successor = bool(earlier and (earlier._is_stopped or earlier._announcement and earlier._failure))
         self._hosting = link.loop.create_task(self._host(request, is_successor))
         self._hosting.add_done_callback(lambda _: self._end())
@@ -75,9 +76,10 @@ class Engine:
         """What other nodes need to call the engine, as one text: "hengine1…". Await the engine first."""
         return str(self._announced().get("address", ""))
 
-    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
+    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
+               idempotency_key: int | None = None) -> Remote:
         """Like `Node.remote`, but this engine is the caller."""
-        return Remote(lambda: self, engine, protocol, timeout, reliable)
+        return Remote(lambda: self, engine, protocol, timeout, reliable, idempotency_key)
 
     def event(self, name: str, /, **fields: object) -> None:
         """Reports an event in the node's log and metrics, and to the checks of a scenario. Raises "link_closed" while the

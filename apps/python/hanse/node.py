@@ -94,8 +94,10 @@ class Node:
 
     def _caller(self) -> Engine:
         client = self._client
-        if client.caller is None or client.caller._failure:
+        if client.caller is None:
             client.caller = self.engine()(object())
+        elif client.caller._failure:  # the next one keeps the identity, because idempotency keys belong to it
+            client.caller = client.add(Engine(client.link, object(), (), "", {"seed": client.caller._seed}, self._named))
         return client.caller
 
     async def status(self) -> dict[str, Any]:
@@ -135,10 +137,14 @@ class Node:
         known = {peer: str(getattr(engine, "identity", engine)) for peer, engine in sorted((peers or {}).items())}
         return lambda make: self._client.add(DurableEngine(self._link, make, protocols, name, options, self._named, known))
 
-    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False) -> Remote:
+    def remote(self, engine: Receiver, protocol: str = "", *, timeout: float = 10.0, reliable: bool = False,
+               idempotency_key: int | None = None) -> Remote:
         """Returns an engine on any node, by identity, name or address. `protocol` is by default the first one that it
-        advertises. With a `Domain` and a protocol, each call goes to one of the engines that serve the domain."""
-        return Remote(self._caller, engine, protocol, timeout, reliable)
+        advertises. With a `Domain` and a protocol, each call goes to one of the engines that serve the domain.
+
+        An engine handles only one of a caller's calls with the same `idempotency_key`, and gives them all the same answer. Each
+        event loop is a caller of its own. To repeat a call after the program's restart, use `remote` of an engine with a name."""
+        return Remote(self._caller, engine, protocol, timeout, reliable, idempotency_key)
 
     async def create_domain(self, name: str, *, psk: str | None = None, remove_silent: float = 0, old_form: bool = False) -> Domain:
         """Creates a domain that this node owns, or returns the one that it has created under this name. With `psk`, a

@@ -13,7 +13,7 @@ from collections.abc import Callable, Coroutine, Generator, Mapping
 from typing import Any, Protocol, TypeAlias
 
 from .connection import RETRY_SECONDS, Line, Link
-from .errors import BadType, BadValue, Error, with_outcome
+from .errors import BadType, BadValue, Error, WrongLoop, with_outcome
 from .session import Session
 from .structs import Interface
 from .values import DESCRIPTION_PROTOCOL, EVENT_BYTES_MAX, MESSAGE_BYTES_MAX, Identity, pack, unpack
@@ -22,6 +22,7 @@ EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one fo
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
+IDEMPOTENCY_KEY_MAX = 2**64 - 1
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
 MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
 DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
@@ -59,7 +60,8 @@ Receiver: TypeAlias = str | Identity | Addressed | type[Any]
 class Remote:
     """An engine to call. `await remote.add(3)` calls its handler `add`, `await remote("text")` the one without a name."""
 
-    def __init__(self, caller: Callable[[], OwnEngine], engine: Receiver, protocol: str, timeout: float, reliable: bool):
+    def __init__(self, caller: Callable[[], OwnEngine], engine: Receiver, protocol: str, timeout: float, reliable: bool,
+                 idempotency_key: int | None = None):
         if isinstance(engine, type) and not hasattr(engine, "protocols") and not hasattr(engine, "identity"):
             raise TypeError(f"{engine.__name__} is a class; a handle needs the identity, name or address of an engine that runs")
         self._caller = caller
@@ -67,6 +69,8 @@ class Remote:
         self._protocol = str(protocol)
         self._timeout = timeout
         self._reliable = reliable
+        self._idempotency_key = idempotency_key
+        self._key_link: Link | None = None  # of the first call with the key
 
     def __getattr__(self, name: str) -> Callable[..., Coroutine[Any, Any, Any]]:
         if name.startswith("_"):
@@ -74,12 +78,17 @@ class Remote:
         return functools.partial(self, name)
 
     def __copy__(self) -> Remote:
-        return Remote(self._caller, self._engine, self._protocol, self._timeout, self._reliable)
+        other = Remote.__new__(Remote)
+        vars(other).update(vars(self))
+        return other
 
     def __reduce__(self) -> tuple[Any, ...]:
         """An engine of this program is pickled as its identity, or as its name while it has none."""
         if not hasattr(self._caller, "__self__"):
             raise BadType("bad_type", "a handle of engine.remote() calls as that engine and cannot be pickled; use node.remote()")
+        if self._idempotency_key is not None:
+            raise BadType("bad_type", "a handle with an idempotency key cannot be pickled, because the key holds for one caller; "
+                                      "repeat the call in this process")
         engine, protocol = self._engine, self._protocol
         if not isinstance(engine, str):
             if not engine._announcement and not engine.name:
@@ -103,13 +112,14 @@ class Remote:
                 raise BadValue("bad_value", f"the timeout is {self._timeout!r}; give a number of seconds")
             caller = self._caller()
             route = await caller._routes.to(self, caller)
+            key = self._key_member(caller, route.session)
         except Error as e:  # other calls may have ended with the same object
             raise with_outcome(copy.copy(e), "unhandled").with_traceback(e.__traceback__) from e.__cause__
         timeout = min(max(self._timeout, 0.001), TIMEOUT_SECONDS_MAX)
         try:
             async with asyncio.timeout(timeout):
                 answer = await route.session.call({"to": route.identity, "protocol": route.protocol, "msgpack": body.hex(),
-                                                   "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable)})
+                                                   "timeout_ms": round(timeout * 1000), "reliable": bool(self._reliable), **key})
         except TimeoutError:
             route.is_doubtful = True
             if self._reliable:
@@ -126,6 +136,21 @@ class Remote:
                             f"the fields of its results within {timeout:g} s; give it a longer timeout")
             results = interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
+
+    def _key_member(self, caller: OwnEngine, session: Session) -> Line:
+        """Returns the idempotency key as a member of a call. Raises `Error` if it would not protect that call."""
+        key = self._idempotency_key
+        if key is None:
+            return {}
+        if not isinstance(key, int) or isinstance(key, bool) or not 1 <= key <= IDEMPOTENCY_KEY_MAX:
+            raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**64 - 1")
+        if not session.announced.result().get("takes_idempotency_keys"):
+            raise Error("unsupported_version", "the node is too old to take an idempotency key from a program; upgrade and restart the node")
+        self._key_link = self._key_link or caller._link
+        if caller._link is not self._key_link:
+            raise WrongLoop("wrong_loop", "an idempotency key holds for one caller, and each event loop and `async with` block of a node "
+                                          "is another caller; repeat the call where it began, or call as an engine with a name")
+        return {"idempotency_key": key}
 
 
 @dataclasses.dataclass

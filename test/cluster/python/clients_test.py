@@ -6,13 +6,16 @@ import gzip
 import io
 import json
 import os
+import pickle
 import resource
 import signal
 import socket
 import subprocess
 import unittest
+import unittest.mock
 
 import hanse
+import hanse.session
 from kit import NodeTest
 
 
@@ -32,6 +35,15 @@ class Worker:
 
     def complain(self, caller):
         raise ValueError("\ud800" + "é" * 1000)
+
+
+class Tickets:
+    def __init__(self):
+        self.sold = 0
+
+    def sell(self, caller, seats):
+        self.sold += seats
+        return self.sold
 
 
 def open_sockets():
@@ -212,6 +224,86 @@ class Clients(NodeTest):
         await self.owner.stop()
         await self.shell("node", "restore", self.folder / "saved", self.folder / "b")
         self.assertEqual((await (await self.start("b")).engine("shop/1.0", name="shop")(Worker())).identity, before)
+
+
+class IdempotencyKeys(NodeTest):
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.node, self.tickets = await self.start(), Tickets()
+        self.engine = await self.node.engine("tickets/1.0", name="tickets")(self.tickets)
+
+    async def refusal_of(self, call):
+        error = await self.error_of(call)
+        self.assertEqual(hanse.outcome_of(error), hanse.Outcome.UNHANDLED)
+        return error.code
+
+    async def test_calls_with_one_key_take_effect_once_and_share_the_answer(self):
+        for sold, key in enumerate([1, 2**53 + 1, 2**64 - 2, 2**64 - 1], 1):
+            once = self.node.remote("tickets", idempotency_key=key)
+            self.assertEqual([*await asyncio.gather(once.sell(1), once.sell(1)), await once.sell(1)], [sold] * 3)
+        self.assertEqual(await self.refusal_of(once.sell(2)), "bad_value")
+
+    async def test_a_key_holds_after_the_program_has_given_its_node_up(self):
+        node = await self.connect(reconnect=0.2)
+        self.assertEqual(await node.remote("tickets", idempotency_key=7).sell(1), 1)
+        await self.node.stop()
+        for _ in range(2):  # the first call may have left before the program saw the end
+            await self.error_of(node.remote("tickets").sell(1))
+        await (await self.start()).engine("tickets/1.0", name="tickets")(self.tickets)
+        self.assertEqual(await node.remote("tickets", idempotency_key=7).sell(1), 1)
+
+    async def test_the_keys_of_an_engine_with_a_name_outlast_its_program(self):
+        for _ in range(2):
+            async with hanse.connect(self.folder / "a/data/client.sock") as node:
+                buyer = await node.engine(name="buyer")(object())
+                self.assertEqual(await buyer.remote("tickets", idempotency_key=7).sell(1), 1)
+
+    async def test_the_shell_repeats_a_request_with_its_key(self):
+        send = "--json", "send", "tickets", "--protocol", "tickets/1.0", "--body", '["sell", 1]'
+        for key, sold in (2**64 - 1, 1), (2**64 - 1, 1), (8, 2):
+            self.assertEqual(json.loads(await self.shell(*send, "--expect-reply", "--idempotency-key", key))["reply"], [sold])
+        self.assertIn("--expect-reply", await self.shell(*send[1:], "--idempotency-key", 9, fails=True))
+        await self.shell(*send, "--expect-reply", "--idempotency-key", 0, fails=True)
+        self.assertEqual(self.tickets.sold, 2)
+
+    async def test_a_domain_and_a_topic_refuse_a_key(self):
+        lab = await self.node.create_domain("lab")
+        await self.node.engine("tickets/1.0", serves=[lab])(self.tickets)
+        news = await lab.topic("news")
+        await news.publish("without a key")
+        self.assertEqual(await self.refusal_of(self.node.remote(lab, "tickets/1.0", idempotency_key=7).sell(1)), "constraint")
+        for size in 1, 2 << 20:
+            self.assertEqual(await self.refusal_of(self.node.remote(news, "event/1.0", idempotency_key=7)(b"x" * size)), "constraint")
+
+    async def test_a_handle_refuses_what_is_no_key(self):
+        for key in 0, -1, 2**64, 1.0, "7", True:
+            self.assertEqual(await self.refusal_of(self.node.remote("tickets", idempotency_key=key).sell(1)), "bad_value")
+
+    async def test_the_node_refuses_what_is_no_key_and_a_key_without_a_request(self):
+        reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
+        writer.write(b'{"command": "host_engine"}\n')
+        await reader.readline()
+        for number, key in (1, 0), (1, -1), (1, 2**64), (1, "7"), (0, 7):
+            call = {"id": number, "to": self.engine.identity, "protocol": "tickets/1.0", "body": ["sell", 1], "idempotency_key": key}
+            writer.write(json.dumps({"calls": [call]}).encode() + b"\n")
+            self.assertEqual(json.loads(await reader.readline())["answers"][0]["error"]["code"], "bad_value")
+        writer.close()
+
+    async def test_a_handle_with_a_key_stays_with_its_caller(self):
+        once = self.node.remote(self.engine.identity, "tickets/1.0", idempotency_key=7)
+        await once.sell(1)
+        self.assertRaisesRegex(hanse.Error, "idempotency key", pickle.dumps, once)
+        self.assertEqual(await self.refusal_of(asyncio.to_thread(asyncio.run, once.sell(1))), "wrong_loop")
+
+    async def test_a_key_is_refused_at_an_older_node_and_other_calls_go_on(self):
+        take = hanse.session.Session._take
+
+        def take_as_from_an_older_node(session, line):
+            take(session, {member: value for member, value in line.items() if member != "takes_idempotency_keys"})
+
+        with unittest.mock.patch.object(hanse.session.Session, "_take", take_as_from_an_older_node):
+            self.assertEqual(await self.refusal_of(self.node.remote("tickets", idempotency_key=7).sell(1)), "unsupported_version")
+            self.assertEqual(await self.node.remote("tickets").sell(1), 1)
 
 
 if __name__ == "__main__":
