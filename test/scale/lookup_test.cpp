@@ -155,6 +155,36 @@ TEST_CASE("an engine that calls many unknown identities leaves the lookups of ot
   }
 }
 
+TEST_CASE("an engine that keeps calling many unknown identities finds those that exist, and its searches are limited") {
+  std::set<std::string> questions;
+  open_network net{1, 1, few_nodes};
+  net.grow(24, 2);
+  const auto alice = net.w.key("alice").identity(), greedy = net.w.key("greedy").identity();
+  net.w.observe([&questions, alice](const test::sighting& s) {
+    const auto body = as_text(s.message.body.view());
+    if (s.message.source == alice && s.message.protocol.name == "hanse.lookup" && body.starts_with("\x94\x03"))
+      questions.emplace(body);
+  });
+  net.start("alice", {"n20"});
+  net.host("alice", "greedy");
+  for (int i = 0; i < 6; ++i) net.host("n" + std::to_string(14 + i), "real " + std::to_string(i));
+  net.w.run_for(10'000);
+  const auto began_ms = net.w.now_ms();
+  for (int i = 0; i < 6; ++i) {
+    for (int k = 0; k < 700; ++k) {
+      const auto nobody = net.w.key("nobody " + std::to_string(k)).identity();
+      net.at("alice").core()->posts->add(note_to(greedy, nobody, {"doubler", 1, 0}, {}, 6000), nullptr);
+    }
+    net.w.run_for(4000);
+    const auto real = net.w.key("real " + std::to_string(i)).identity();
+    const auto handle = net.at("alice").remote<doubler_actor>(real, {.ttl_ms = 5000}, greedy);
+    CHECK(net.w.ask<std::int32_t>(handle, std::int32_t{21}) == 42);
+  }
+  const std::size_t for_known_identities = 30;
+  CHECK(questions.size() >= 300);
+  CHECK(questions.size() <= 300 + 200 * (net.w.now_ms() - began_ms) / 60'000 + for_known_identities);
+}
+
 TEST_CASE("a call right after a contact is added succeeds on paths of 800 ms") {
   for (const auto flooded_nodes : {usual_nodes, few_nodes}) {
     CAPTURE(flooded_nodes);

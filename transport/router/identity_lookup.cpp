@@ -18,6 +18,7 @@ constexpr time_ms usual_dial_ms = 1000;      ///< shorter: more needless searche
 constexpr time_ms first_round_pause_ms = 500; ///< between two rounds of a search; doubles
 constexpr time_ms expected_peer_ms = 20'000;  ///< a dial and a handshake have failed by then
 constexpr time_ms first_survey_pause_ms = 1000, settled_survey_pause_ms = 120'000;
+constexpr unsigned counted_misses_max = 6; ///< larger: new unknown identities delay the old ones for longer
 constexpr std::size_t survey_tries_max = 4;
 constexpr std::size_t record_adverts_max = 2 + advert_addresses_max;
 constexpr std::uint64_t last_search_kind = 4; ///< referrals are for private domains
@@ -63,6 +64,9 @@ bool identity_lookup::seek(const search_request& request) {
       directory_.scope_.drop({errc::table_full, "too many identities are being looked up"});
       return false;
     }
+    if (misses_.size() >= 2 * directory_.scope_.limits.sought_identities.size())
+      std::erase_if(misses_, [this](const auto& entry) { return !sought_.contains(entry.first); });
+    misses_.try_emplace(request.subject, misses{0, now()});
     const auto delay_ms = request.host ? usual_dial_ms : flood.publishes() ? 0 : flood_head_start_ms;
     found = sought_.emplace(request.subject, sought{request, known_version(request.subject)}).first;
     found->second.due_ms = now() + delay_ms;
@@ -105,9 +109,9 @@ void identity_lookup::follow_searches() {
   if (sought_.empty() || (!has_changed && now() < search_ms_)) return;
   std::erase_if(sought_, [this](const auto& entry) {
     const auto& [subject, s] = entry;
-    const bool is_over = known_version(subject) != s.version || directory_.connected(s.request.host) ||
-                         (s.is == sought::stage::has_failed && now() >= s.due_ms);
-    if (!is_over) return false;
+    const bool is_found = known_version(subject) != s.version || directory_.connected(s.request.host);
+    if (!is_found && (s.is != sought::stage::has_failed || now() < s.due_ms)) return false;
+    if (is_found) misses_.erase(subject);
     if (s.is == sought::stage::runs) {
       search_.stop(subject);
       rounds_.give_back(s.request.source);
@@ -116,30 +120,58 @@ void identity_lookup::follow_searches() {
     return true;
   });
   search_ms_ = UINT64_MAX;
-  std::erase_if(paused_, [this](const auto& source) { return source.second <= now(); });
+  std::erase_if(debts_, [this](const auto& debt) { return debt.second <= now(); });
+  std::multimap<std::pair<unsigned, time_ms>, sought*> queue;
   for (auto& [subject, s] : sought_) {
     if (s.is == sought::stage::runs) continue;
-    if (now() >= s.due_ms && paused_.contains(s.request.source)) {
-      s.has_new_contact = false;
-      plan_round(s);
-    }
-    if (now() < s.due_ms) {
+    if (now() < s.due_ms)
       search_ms_ = std::min(search_ms_, s.due_ms);
-    } else if (!search_.is_searching(subject) && rounds_.take(s.request.source)) { // or else a search ends first
-      s.is = sought::stage::runs;
-      s.has_new_contact = false;
-      const auto started = search_.start(subject, s.version, now(), effects_, search_by::alias);
-      assert_that(started.has_value(), "the search has room for all rounds of a node");
-    }
+    else
+      queue.emplace(place_in_queue(subject), &s);
   }
+  for (const auto& [place, s] : queue) begin_round(*s);
+}
+
+/// The identity with the fewest misses comes first, and of those the latest, so that many unknown identities do not
+/// delay a new one. Those with many misses take turns.
+std::pair<unsigned, time_ms> identity_lookup::place_in_queue(const identity& subject) const {
+  const auto& m = misses_.at(subject);
+  return {m.count, m.count < counted_misses_max ? UINT64_MAX - m.last_ms : m.last_ms};
+}
+
+/// Returns when the debts allow `source` another round, even if all rounds under way find nothing.
+time_ms identity_lookup::earliest_round_ms(const identity& source) const {
+  const auto debt = debts_.find(source);
+  const auto source_debt_ms = debt == debts_.end() ? now() : debt->second;
+  const auto end_ms = std::max(std::max(debt_ms_, now()) + (rounds_.used() + 1) * fruitless_round_ms,
+                               source_debt_ms + (rounds_.held(source) + 1) * 2 * fruitless_round_ms);
+  return end_ms - std::min(end_ms, fruitless_debt_max_ms);
+}
+
+/// Begins a round that is due, unless it has to wait. A search gives up when no message waits for it any more.
+void identity_lookup::begin_round(sought& s) {
+  const auto& subject = s.request.subject;
+  if (const auto earliest_ms = earliest_round_ms(s.request.source); now() < earliest_ms) {
+    search_ms_ = std::min(search_ms_, earliest_ms);
+    if (now() < std::max(s.due_ms + route_patience_ms, directory_.flood().publishes() ? s.request.until_ms : 0)) return;
+    directory_.scope_.drop({errc::rate_limited, "too many lookups have found nothing"});
+    s.has_new_contact = false;
+    return plan_round(s);
+  }
+  if (search_.is_searching(subject) || !rounds_.take(s.request.source)) return; // a search ends first
+  s.is = sought::stage::runs;
+  s.has_new_contact = false;
+  const auto started = search_.start(subject, s.version, now(), effects_, search_by::alias);
+  assert_that(started.has_value(), "the search has room for all rounds of a node");
 }
 
 void identity_lookup::end_round(sought& s) {
-  const auto& source = s.request.source;
-  rounds_.give_back(source);
-  if (const auto wait_ms = fruitless_.take(source, now());
-      wait_ms != 0 && paused_.emplace(source, now() + wait_ms).second)
-    directory_.scope_.drop({errc::rate_limited, "too many lookups of one engine have found nothing"});
+  rounds_.give_back(s.request.source);
+  auto& source_debt_ms = debts_[s.request.source];
+  source_debt_ms = std::max(source_debt_ms, now()) + 2 * fruitless_round_ms;
+  debt_ms_ = std::max(debt_ms_, now()) + fruitless_round_ms;
+  auto& m = misses_.at(s.request.subject);
+  m = {std::min(m.count + 1, counted_misses_max), now()};
   plan_round(s);
 }
 

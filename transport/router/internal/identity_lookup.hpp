@@ -26,9 +26,10 @@ inline constexpr std::size_t publications_max = 8;       ///< under way; larger:
 inline constexpr std::uint32_t republish_ms = 3'600'000; ///< shorter: more traffic, and fewer keepers have gone
 inline constexpr std::uint32_t kept_advert_ms = 3 * republish_ms;
 
-/// Limits the rounds that find nothing. If an engine exceeds the limit, its searches pause until the minute ends. With
-/// a larger limit, one engine can use up the questions that peers allow this node, so that other engines find nothing.
-inline constexpr rate_limit fruitless_rounds{400, 900, 60'000};
+/// Each round that finds nothing adds this time to the debt of its node, and twice as much to that of its engine. Debts
+/// pass with time, and no round begins that could take one beyond the maximum. With more rounds, the node can use up
+/// the questions that its peers allow it, so that it finds nothing at all.
+inline constexpr time_ms fruitless_round_ms = 150, fruitless_debt_max_ms = 90'000;
 
 /// Returns until when a message that has had no route since `since_ms` may wait for a lookup. That is a little before
 /// it expires, so that its sender gets `no_route`.
@@ -85,6 +86,11 @@ private:
     time_ms pause_ms = 0;
     bool has_new_contact = false; ///< since the round began
   };
+  /// How often the rounds for an identity have found nothing. It outlasts a search, because senders try again.
+  struct misses {
+    unsigned count = 0;
+    time_ms last_ms = 0; ///< before the first one: when the identity was first sought
+  };
   struct publication {
     bytes wire;
     time_ms due_ms = 0, pause_ms = 0;
@@ -109,6 +115,9 @@ private:
 
   // identity_lookup.cpp: searches
   void follow_searches();
+  std::pair<unsigned, time_ms> place_in_queue(const identity& subject) const;
+  time_ms earliest_round_ms(const identity& source) const;
+  void begin_round(sought& s);
   void end_round(sought& s);
   void plan_round(sought& s);
   void survey();
@@ -132,8 +141,9 @@ private:
 
   std::map<identity, sought> sought_;
   quota<> sources_, rounds_{lookup_rounds_max};
-  rate_limiter fruitless_{fruitless_rounds};
-  std::map<identity, time_ms> paused_;   ///< until when sources with too many fruitless rounds begin no others
+  std::map<identity, misses> misses_;    ///< for all of `sought_`, and for some earlier searches
+  std::map<identity, time_ms> debts_;    ///< when that of a source ends; see fruitless_round_ms
+  time_ms debt_ms_ = 0;                  ///< when that of the node ends
   std::map<identity, time_ms> expected_; ///< until when
   time_ms search_ms_ = UINT64_MAX;       ///< when `follow_searches` has work
   std::uint64_t changes_ = 0;            ///< of the directory, when it last ran
