@@ -36,7 +36,8 @@ public:
   /// and listeners tell when the node is a member. Errors: those of load_psk_file and domain_node::enter.
   expected<unit> enter(enrolment e);
 
-  /// These functions do the same as those of domain_node.
+  /// These functions do the same as those of domain_node. Where that is not ready and says `in_doubt`, all functions
+  /// of this class wait for up to 3 s. If they then fail with `timed_out`, nothing has happened.
   expected<unit> leave(const identity& domain);
   expected<unit> publish(const signed_domain_advert& advert);
   expected<unit> expel(const identity& domain, const identity& member);

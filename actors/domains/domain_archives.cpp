@@ -7,8 +7,8 @@
 
 namespace hanse {
 
-caf::result<void> domain_shell::checkpoint(const identity& domain, const std::vector<bytes>& signed_request,
-                                           std::uint32_t replicas) {
+expected<unit> domain_shell::checkpoint(const identity& domain, const std::vector<bytes>& signed_request,
+                                        std::uint32_t replicas) {
   domain_effects out;
   checkpoint_request request;
   const auto write = [&]() -> expected<unit> {
@@ -19,10 +19,10 @@ caf::result<void> domain_shell::checkpoint(const identity& domain, const std::ve
   };
   const auto written = write();
   perform(std::move(out));
-  if (!written) return to_caf(written.error());
+  if (!written) return written.error();
   if (!request.archive.empty() && replicas > 0)
     spread_archive(domain, *decode_eris_capability(request.archive), replicas);
-  return caf::unit;
+  return ok();
 }
 
 /// Copies the archive to other members. No caller waits for this, because the checkpoint exists already.

@@ -13,8 +13,8 @@ namespace hanse {
 
 namespace {
 
-constexpr time_ms doubt_patience_ms = 3'000; // for a node that has just started or joined
-constexpr std::chrono::milliseconds doubt_pause{50};
+constexpr time_ms unready_patience_ms = 3'000; // for a node that has just started, or is joining
+constexpr std::chrono::milliseconds unready_pause{50};
 
 } // namespace
 
@@ -30,6 +30,53 @@ caf::result<void> domain_shell::act(Act&& act) {
   const expected<unit> done = act(out);
   perform(std::move(out));
   return answer_of(done);
+}
+
+/// Repeats `attempt` while the machine is not ready for it, and passes the last result to `then`. The machine says so
+/// with `in_doubt`, like its refusals of a join. Nothing has happened then, so a caller never gets that code.
+template <class Attempt, class Then>
+void domain_shell::try_until(time_ms deadline, Attempt attempt, Then then) {
+  auto done = attempt();
+  if (done.code() != errc::in_doubt) return then(std::move(done));
+  if (now() >= deadline) return then(error{errc::timed_out, "nothing has happened: " + done.error().detail});
+  self_->run_delayed(unready_pause, [this, deadline, attempt, then] { try_until(deadline, attempt, then); });
+}
+
+/// Answers a request with the result of `attempt`, for which it waits up to unready_patience_ms.
+template <class Result, class Attempt>
+caf::result<Result> domain_shell::when_ready(Attempt attempt) {
+  using outcome = decltype(attempt());
+  if (outcome done = attempt(); done.code() != errc::in_doubt) return answer_of(std::move(done));
+  auto promise = self_->make_response_promise<Result>();
+  try_until(now() + unready_patience_ms, std::move(attempt), [promise](outcome done) mutable {
+    if (!done)
+      promise.deliver(to_caf(done.error()));
+    else if constexpr (std::is_void_v<Result>)
+      promise.deliver();
+    else
+      promise.deliver(*std::move(done));
+  });
+  return promise;
+}
+
+template <class Act>
+caf::result<void> domain_shell::act_when_ready(Act act) {
+  return when_ready<void>([this, act = std::move(act)] {
+    domain_effects out;
+    expected<unit> done = act(out);
+    perform(std::move(out));
+    return done;
+  });
+}
+
+/// A read that has waited for this node's admission also waits for the values, which come a moment later.
+template <class Result, class Read>
+caf::result<Result> domain_shell::read_when_ready(const identity& domain, Read read) {
+  const auto membership = readable(domain);
+  if (membership.code() != errc::in_doubt) return answer_of(read());
+  return when_ready<Result>([this, domain, read = std::move(read), joining = membership.error()] {
+    return node().is_entering(domain) ? expected<Result>{joining} : read();
+  });
 }
 
 domain_actor::behavior_type domain_shell::make_behavior() {
@@ -73,16 +120,16 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         });
       },
       [this](expel_atom, const identity& domain, const identity& member) {
-        return act_when_sure([this, domain, member](auto& out) { return node().expel(domain, member, now(), out); });
+        return act_when_ready([this, domain, member](auto& out) { return node().expel(domain, member, now(), out); });
       },
       [this](promote_atom, const identity& domain, const identity& member, std::uint8_t level) {
-        return act_when_sure(
+        return act_when_ready(
             [this, domain, member, level](auto& out) { return node().promote(domain, member, level, now(), out); });
       },
-      [this](put_atom, const identity& domain, std::string& key, std::vector<bytes>& values) {
-        return act([&](auto& out) -> expected<unit> {
+      [this](put_atom, const identity& domain, const std::string& key, const std::vector<bytes>& values) {
+        return act_when_ready([this, domain, key, values](auto& out) -> expected<unit> {
           if (values.size() != 1) return error{errc::bad_value, "one value"};
-          return node().put(domain, std::move(key), std::move(values.front()), now(), out);
+          return node().put(domain, key, values.front(), now(), out);
         });
       },
       [this](assume_complete_atom, const identity& domain) {
@@ -104,12 +151,14 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](write_value_atom, const identity& domain, value_change& change, std::uint32_t wait_ms) {
         return write_value(node().present_of(domain), std::move(change), wait_ms);
       },
-      [this](get_value_atom, const identity& domain, const std::string& key) {
-        return get_value(node().present_of(domain), key);
+      [this](get_value_atom, const identity& domain, std::string& key) {
+        const auto present = node().present_of(domain);
+        return read_when_ready<std::string>(present,
+                                            [this, present, key = std::move(key)] { return get_value(present, key); });
       },
       [this](list_keys_atom, key_query& query) {
         query.domain = node().present_of(query.domain);
-        return list_keys(query);
+        return read_when_ready<key_page>(query.domain, [this, query] { return list_keys(query); });
       },
       [this](watch_values_atom, change_query& query) {
         query.domain = node().present_of(query.domain);
@@ -132,16 +181,24 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         finds_.erase(i);
         for (auto& p : waiting) p.deliver(to_caf(error{errc::not_found, "no node that was asked knows the domain"}));
       },
-      [this](propose_checkpoint_atom, const identity& domain) { return answer_of(node().propose_checkpoint(domain)); },
+      [this](propose_checkpoint_atom, const identity& domain) {
+        return when_ready<checkpoint_proposal>([this, domain] { return node().propose_checkpoint(domain); });
+      },
       [this](make_checkpoint_atom, const identity& domain, const std::vector<bytes>& signed_request,
-             std::uint32_t replicas) { return checkpoint(domain, signed_request, replicas); },
-      [this](load_atom, const identity& domain) -> caf::result<std::vector<bytes>> {
-        auto holdings = node().holdings(domain);
-        if (!holdings) return to_caf(holdings.error());
-        return std::vector<bytes>{*std::move(holdings)};
+             std::uint32_t replicas) {
+        return when_ready<void>(
+            [this, domain, signed_request, replicas] { return checkpoint(domain, signed_request, replicas); });
+      },
+      [this](load_atom, const identity& domain) {
+        return when_ready<std::vector<bytes>>([this, domain]() -> expected<std::vector<bytes>> {
+          HANSE_TRY(auto holdings, node().holdings(domain));
+          return std::vector<bytes>{std::move(holdings)};
+        });
       },
       [this](load_atom, const identity& domain, const std::vector<bytes>& holdings) {
-        return answer_of(node().news_for(domain, holdings.empty() ? byte_view{} : holdings.front()));
+        return when_ready<std::vector<bytes>>([this, domain, holdings] {
+          return node().news_for(domain, holdings.empty() ? byte_view{} : holdings.front());
+        });
       },
       [this](learn_atom, const identity& domain, const identity& author, const std::vector<bytes>& items) {
         return take_news(domain, author, items);
@@ -160,21 +217,6 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         if (is_first) compat::anon_send(core_->router, set_members_atom_v);
       },
   };
-}
-
-caf::result<void> domain_shell::act_when_sure(const doubtful_act& act) {
-  auto promise = self_->make_response_promise<void>();
-  try_until(now() + doubt_patience_ms, act, promise);
-  return promise;
-}
-
-void domain_shell::try_until(time_ms deadline, const doubtful_act& act, caf::typed_response_promise<void> promise) {
-  domain_effects out;
-  const auto done = act(out);
-  perform(std::move(out));
-  if (done) return promise.deliver();
-  if (done.code() != errc::in_doubt || now() >= deadline) return promise.deliver(to_caf(done.error()));
-  self_->run_delayed(doubt_pause, [this, deadline, act, promise] { try_until(deadline, act, promise); });
 }
 
 void domain_shell::receive(const inbound& in, domain_effects& out) {
@@ -269,15 +311,20 @@ caf::result<std::vector<bytes>> domain_shell::find(const identity& domain) {
 caf::result<std::vector<bytes>> domain_shell::take_news(const identity& domain, const identity& author,
                                                         const std::vector<bytes>& items) {
   if (items.size() != 1) return to_caf(error{errc::bad_value, "one item"});
-  domain_effects out;
-  const auto count = node().take_news(domain, author, items.front(), now(), out);
-  perform(std::move(out));
-  if (!count) return to_caf(count.error());
+  const auto take = [this, domain, author, item = items.front()] {
+    domain_effects out;
+    auto count = node().take_news(domain, author, item, now(), out);
+    perform(std::move(out));
+    return count;
+  };
   auto promise = self_->make_response_promise<std::vector<bytes>>();
-  const std::vector<bytes> answer{internal::encode_array(count->taken, count->left, count->ahead_ms)};
-  compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
-      .then([promise, answer]() mutable { promise.deliver(answer); },
-            [promise](const caf::error& why) mutable { promise.deliver(why); });
+  try_until(now() + unready_patience_ms, take, [this, promise](const expected<news_count>& count) mutable {
+    if (!count) return promise.deliver(to_caf(count.error()));
+    const std::vector<bytes> answer{internal::encode_array(count->taken, count->left, count->ahead_ms)};
+    compat::request(self_, core_->store, caf::infinite, write_atom_v, std::vector<record>{})
+        .then([promise, answer]() mutable { promise.deliver(answer); },
+              [promise](const caf::error& why) mutable { promise.deliver(why); });
+  });
   return promise;
 }
 

@@ -41,9 +41,14 @@ private:
   void tell_topics();
   template <class Act>
   caf::result<void> act(Act&& act);
-  using doubtful_act = std::function<expected<unit>(domain_effects&)>;
-  caf::result<void> act_when_sure(const doubtful_act& act); ///< repeats it for a while if it is `in_doubt`
-  void try_until(time_ms deadline, const doubtful_act& act, caf::typed_response_promise<void> promise);
+  template <class Act>
+  caf::result<void> act_when_ready(Act act);
+  template <class Result, class Read>
+  caf::result<Result> read_when_ready(const identity& domain, Read read);
+  template <class Result, class Attempt>
+  caf::result<Result> when_ready(Attempt attempt);
+  template <class Attempt, class Then>
+  void try_until(time_ms deadline, Attempt attempt, Then then);
   caf::result<std::vector<bytes>> find(const identity& domain);
   caf::result<std::vector<bytes>> take_news(const identity& domain, const identity& author,
                                             const std::vector<bytes>& items);
@@ -75,8 +80,8 @@ private:
   };
   domain_values& values_of(const identity& domain);
   expected<const membership_protocol*> readable(const identity& domain);
-  caf::result<std::string> get_value(const identity& domain, const std::string& key);
-  caf::result<key_page> list_keys(const key_query& query);
+  expected<std::string> get_value(const identity& domain, const std::string& key);
+  expected<key_page> list_keys(const key_query& query);
   caf::result<void> write_value(const identity& domain, value_change change, std::uint32_t wait_ms);
   expected<unit> change_value(const identity& domain, const value_change& change);
   void write_now(const identity& domain, waiting_write w);
@@ -104,8 +109,7 @@ private:
     domain_archive wanted;
     std::uint32_t tries = 0;
   };
-  caf::result<void> checkpoint(const identity& domain, const std::vector<bytes>& signed_request,
-                               std::uint32_t replicas);
+  expected<unit> checkpoint(const identity& domain, const std::vector<bytes>& signed_request, std::uint32_t replicas);
   block_actor blocks() const { return caf::actor_cast<block_actor>(blocks_.lock()); }
   void spread_archive(const identity& domain, const eris_capability& content, std::uint32_t replicas);
   void follow_spread(std::uint64_t token);

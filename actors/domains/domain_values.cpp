@@ -37,15 +37,14 @@ expected<const membership_protocol*> domain_shell::readable(const identity& doma
   return membership;
 }
 
-caf::result<std::string> domain_shell::get_value(const identity& domain, const std::string& key) {
-  const auto membership = readable(domain);
-  if (!membership) return to_caf(membership.error());
-  if (auto value = text_value_of(**membership, key)) return *std::move(value);
-  return to_caf(error{errc::not_found, "the domain has no value for the key \"" + key.substr(0, map_text_max) + "\""});
+expected<std::string> domain_shell::get_value(const identity& domain, const std::string& key) {
+  HANSE_TRY(const auto* const membership, readable(domain));
+  if (auto value = text_value_of(*membership, key)) return *std::move(value);
+  return error{errc::not_found, "the domain has no value for the key \"" + key.substr(0, map_text_max) + "\""};
 }
 
-caf::result<key_page> domain_shell::list_keys(const key_query& query) {
-  if (const auto membership = readable(query.domain); !membership) return to_caf(membership.error());
+expected<key_page> domain_shell::list_keys(const key_query& query) {
+  HANSE_CHECK(readable(query.domain));
   return values_of(query.domain).index.keys(query);
 }
 
@@ -86,10 +85,13 @@ void domain_shell::write_now(const identity& domain, waiting_write w) {
             [promise = w.promise](const caf::error& why) mutable { promise.deliver(why); });
 }
 
+/// A node that is still joining has seen no changes yet.
 expected<change_page> domain_shell::changes(const change_query& query) {
-  HANSE_TRY(const auto* const membership, readable(query.domain));
-  return values_of(query.domain).index.changes(query, [membership](const auto& key) {
-    return text_value_of(*membership, key);
+  const auto membership = readable(query.domain);
+  if (membership.code() == errc::in_doubt) return change_page{{}, query.since};
+  if (!membership) return membership.error();
+  return values_of(query.domain).index.changes(query, [&membership](const auto& key) {
+    return text_value_of(**membership, key);
   });
 }
 

@@ -281,13 +281,44 @@ TEST_CASE("after random crashes and partitions, the overlay is whole and small a
   }
 }
 
+TEST_CASE("a node that is still joining lets its callers wait, and leaves none of them in doubt") {
+  crowd c{2, 5};
+  const auto domain = c.config.domain, member = c.w.key("n1").identity();
+  REQUIRE(c.parts("n1").domains->write(domain, {"key", "value"}, 1000));
+  c.w.run_for(2000);
+  c.start("late");
+  c.w.cut_off("late");
+  c.enter("late");
+  auto& late = *c.parts("late").domains;
+  CHECK(late.get(domain, "key").code() == errc::timed_out);
+  CHECK(late.keys({domain}).code() == errc::timed_out);
+  CHECK(late.put(domain, "other", {}).code() == errc::timed_out);
+  CHECK(late.expel(domain, member).code() == errc::timed_out);
+  const auto nothing = late.changes({domain});
+  REQUIRE(nothing);
+  CHECK(nothing->changes.empty());
+
+  c.w.heal();
+  REQUIRE(late.await_members(domain, 3, 120'000));
+  const auto all = late.changes({domain, {}, nothing->next});
+  REQUIRE(all);
+  REQUIRE(all->changes.size() == 1);
+  CHECK(all->changes.front().key == "key");
+
+  for (const auto* name : {"reader", "writer"}) c.start(name);
+  c.enter("reader");
+  CHECK(c.has("reader", "key"));
+  c.enter("writer");
+  CHECK(c.parts("writer").domains->put(domain, "other", to_bytes("value")));
+}
+
 TEST_CASE("a write right after entering waits until the node is a member, also when it comes back") {
   crowd c{2, 5};
   c.start("late");
   auto& late = *c.parts("late").domains;
   for (const auto* key : {"first time", "second time"}) {
     c.enter("late");
-    CHECK(late.put(c.config.domain, key, {}).code() == errc::in_doubt); // this call does not wait
+    CHECK(late.write(c.config.domain, {key, "early"}, 0).code() == errc::timed_out);
     const auto written = late.write(c.config.domain, {key, "value"}, 20'000);
     CHECK_MESSAGE(written.has_value(), (written ? "" : to_string(written.error())));
     c.w.run_for(2000);
