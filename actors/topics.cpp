@@ -69,6 +69,8 @@ expected<std::unique_ptr<node_topics>> node_topics::start(node& n, node_domains&
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_keeping_table}));
   HANSE_TRY(memory.archives,
             ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_archive_table}));
+  HANSE_TRY(memory.unlogged,
+            ask<std::vector<record>>(*core, core->store, load_atom_v, std::string{topic_unlogged_table}));
   fit_into(options.machine.multicast, core->services->capacity());
   auto machine = std::make_shared<topic_machine>(n.id(), core->services->random(), std::move(options.dissemination),
                                                  options.machine);

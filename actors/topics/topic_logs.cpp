@@ -149,7 +149,9 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   if (shell_.in_.contains(domain)) fulfil_wish(topic);
   unreviewed_.erase(topic);
   internal::log_company company;
+  std::map<identity, time_ms> statements;
   for (const auto& k : machine.keepings(topic)) {
+    if (k.keeps) statements[k.by] = k.at_ms;
     if (k.keeps && k.by == shell_.core_->services->self) company.retention = k.retention;
     if (k.keeps && k.by != shell_.core_->services->self) company.keepers[k.by] = k.has_disk;
     company.gets_files = company.gets_files || k.gets_files;
@@ -158,10 +160,11 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   std::erase(users.subscribers, topic_log_token);
   const bool is_kept = (company.retention || !company.keepers.empty()) && !machine.is_removed(topic);
   const bool is_used = company.retention || users.has_publishers || !users.subscribers.empty();
+  const bool is_offered = offered_to_.contains(topic) && offered_to_.at(topic) == statements;
   const bool opens = !open_.contains(topic);
   if (opens) {
     erase_if_ended(topic);
-    const bool is_due = closed_.contains(topic) && !looked_at_.contains(topic);
+    const bool is_due = (closed_.contains(topic) && !is_offered) || shell_.unlogged_.contains(topic);
     if (!is_kept || (!is_used && !is_due)) return ok();
     HANSE_CHECK(open(topic, domain));
     company.near = machine.company_of(topic).near;
@@ -174,7 +177,12 @@ expected<unit> topic_shell::logs::review(const identity& topic) {
   log.is_used = is_used;
   if (!log.is_kept) return ok();
   company.has_joined = users.has_joined;
+  company.is_unused = !is_used;
   log.machine->set_company(std::move(company), shell_.now());
+  if (!is_offered) {
+    log.machine->offer_to_keepers(shell_.now());
+    offered_to_[topic] = std::move(statements);
+  }
   machine.rely_on_log(topic, [this, topic](const chain_key& chain) {
     const auto* kept = find(topic);
     return kept ? kept->log().stored_top(chain) : 0;
@@ -205,7 +213,6 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); }};
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
-  looked_at_.insert(topic);
   open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now())});
   shell_.archives_->import(topic);
   for (const auto& d : earlier) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
@@ -245,7 +252,7 @@ void topic_shell::logs::close(const identity& topic) {
   const auto log = std::move(open_.extract(topic).mapped());
   timers_.erase({log.due_ms, topic});
   closed_[topic] = log.machine->labels();
-  if (!log.is_kept) looked_at_.erase(topic);
+  if (!log.is_kept) offered_to_.erase(topic);
   return_to_multicast(topic, log.machine->log());
   shell_.run([&](auto& out) { shell_.machine().unsubscribe(topic, topic_log_token, shell_.now(), out); });
   review_later(topic);
@@ -284,7 +291,10 @@ void topic_shell::logs::erase_if_ended(const identity& topic) {
   const auto* advert = shell_.machine().find(topic);
   if (!advert || !shell_.in_.contains(advert->value.domain)) return;
   const bool is_removed = shell_.machine().is_removed(topic);
-  if (is_removed) shell_.archives_->forget(topic);
+  if (is_removed) {
+    shell_.archives_->forget(topic);
+    shell_.unlogged_.forget(topic);
+  }
   const auto labels = closed_.find(topic);
   if (labels == closed_.end()) return;
   if (!is_removed && labels->second.front().domain == advert->value.domain) {
@@ -382,8 +392,11 @@ void topic_shell::logs::flush() {
     if (found == open_.end()) continue;
     auto& log = found->second;
     perform(topic, log);
+    if (log.is_kept && shell_.unlogged_.contains(topic)) take_unlogged(topic, log);
     const auto& rows = log.machine->log();
-    const bool is_needed = log.is_used || rows.unsafe_own_events() != 0 || rows.next_trim_ms() <= shell_.now();
+    const bool awaits_keeper = rows.unsafe_own_events() != 0 || log.machine->is_offering();
+    const bool is_needed =
+        log.is_used || awaits_keeper || shell_.unlogged_.contains(topic) || rows.next_trim_ms() <= shell_.now();
     if ((!log.is_kept || !is_needed) && log.machine->is_idle() && !log.run) close(topic);
   }
 }
@@ -421,6 +434,21 @@ void topic_shell::logs::perform(const identity& topic, open_log& log) {
     for (const auto token : log.machine->subscribers()) shell_.readable_.insert(token);
   shell_.perform(std::move(out));
   for (const auto& [done, outcome] : effects.outcomes) done(outcome);
+}
+
+/// Other nodes may still have events that this one has published outside of a log. The rest of them becomes a gap.
+void topic_shell::logs::take_unlogged(const identity& topic, open_log& log) {
+  auto& kept = *log.machine;
+  if (!log.has_taken_unlogged) {
+    if (!kept.has_caught_up(shell_.now()) || shell_.contents_.waiting(topic) != 0) return;
+    touch(topic);
+    for (const auto& gap : shell_.unlogged_.gaps_of(topic)) kept.append_gap(gap, shell_.now());
+    kept.offer_to_keepers(shell_.now());
+    log.has_taken_unlogged = true;
+  } else if (kept.log().is_committed()) {
+    shell_.unlogged_.forget(topic);
+    log.has_taken_unlogged = false;
+  }
 }
 
 bool topic_shell::logs::hand_over() {

@@ -64,6 +64,7 @@ private:
     time_ms due_ms = UINT64_MAX;
     bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
     bool has_told_heads = false;         ///< to the multicast
+    bool has_taken_unlogged = false;     ///< and the shell forgets them after the commit
   };
 
   internal::log_disk disk() const;
@@ -80,6 +81,7 @@ private:
   internal::live_origin origin_of(const topic_deliver& d) const;
   void end_run(const identity& topic, open_log& log, internal::large_body large = {});
   void perform(const identity& topic, open_log& log);
+  void take_unlogged(const identity& topic, open_log& log);
 
   topic_shell& shell_;
   std::map<identity, open_log> open_;
@@ -87,7 +89,8 @@ private:
   std::map<identity, topic_retention> wishes_; ///< to keep topics whose domain is not known yet
   std::set<identity> unreviewed_, touched_;
   std::map<identity, time_ms> removed_; ///< when; the multicast may still hold older events, which no new log takes
-  std::set<identity> looked_at_;        ///< a log opens once after a start, because it may hold events for a keeper
+  /// The keepers to which each log was offered since the start, with the times of their statements.
+  std::map<identity, std::map<identity, time_ms>> offered_to_;
   std::set<std::pair<time_ms, identity>> timers_;
   /// The receivers of the events that the multicast had before their log was opened.
   const std::shared_ptr<const std::vector<subscriber_token>> of_earlier_ =

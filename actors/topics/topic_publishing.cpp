@@ -94,6 +94,7 @@ void topic_shell::publishing::publish(const identity& topic, publication p) {
     done = add_publisher(key, known->second);
     if (done) return publish(topic, std::move(p));
   }
+  if (done && p.mode != event_mode::unreliable) shell_.unlogged_.note(topic, key.second);
   if (!done || !p.needs_receipt) return finish(p, done);
   receipts_[key].awaited.push_back({std::move(p.done), shell_.now()});
 }

@@ -120,6 +120,7 @@ void topic_shell::start() {
     if (auto done = machine().restore_keeping(r.value); !done) refuse("topic_not_restored", {}, done.error());
   archives_->restore(std::exchange(memory_.archives, {}));
   logs_->restore(std::exchange(memory_.kept, {}));
+  unlogged_.restore(std::exchange(memory_.unlogged, {}));
   std::erase_if(out, [this](const auto& effect) { // these adverts are stored already
     const auto* advert = std::get_if<topic_known>(&effect);
     if (advert) known(advert->advert);
@@ -210,6 +211,7 @@ void topic_shell::flush() {
   flush_sent_ = false;
   publishing_.release_early();
   run([this](auto& out) { machine().flush(now(), out); });
+  if (now() >= unlogged_.next_timer()) unlogged_.save();
   logs_->flush();
   read_logs();
   publishing_.collect_receipts();
@@ -230,7 +232,7 @@ void topic_shell::tick() {
 
 void topic_shell::schedule() {
   auto next = std::min({machine().next_timer().value_or(UINT64_MAX), publishing_.next_timer().value_or(UINT64_MAX),
-                        logs_->next_timer(), archives_->next_timer()});
+                        logs_->next_timer(), archives_->next_timer(), unlogged_.next_timer()});
   timer_.set(self_, core_->services->jumps, next == UINT64_MAX ? std::nullopt : std::optional{next}, now(),
              [this] { tick(); });
 }
@@ -251,6 +253,7 @@ void topic_shell::hand_over(time_ms until) {
     self_->run_delayed(std::chrono::milliseconds{topic_hand_over_again_ms}, [this, until] { hand_over(until); });
     return;
   }
+  unlogged_.save();
   events += logs_->events_only_in_memory();
   if (events > 0)
     core_->services->log(log_level::warning, "events_not_handed_over",

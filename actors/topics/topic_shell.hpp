@@ -18,10 +18,11 @@
 namespace hanse {
 
 inline constexpr std::string_view topic_advert_table = "topic-advert";
-inline constexpr std::string_view topic_ruling_table = "topic-ruling";   ///< by domain and topic
-inline constexpr std::string_view topic_kept_table = "topic-kept";       ///< until the keeping can be signed
-inline constexpr std::string_view topic_keeping_table = "topic-keeping"; ///< by domain, topic and member
-inline constexpr std::string_view topic_archive_table = "topic-archive"; ///< of release 0.5, until it is imported
+inline constexpr std::string_view topic_ruling_table = "topic-ruling";     ///< by domain and topic
+inline constexpr std::string_view topic_kept_table = "topic-kept";         ///< until the keeping can be signed
+inline constexpr std::string_view topic_keeping_table = "topic-keeping";   ///< by domain, topic and member
+inline constexpr std::string_view topic_archive_table = "topic-archive";   ///< of release 0.5, until it is imported
+inline constexpr std::string_view topic_unlogged_table = "topic-unlogged"; ///< by topic and chain
 inline constexpr std::string_view topic_life_table = "topic-life"; ///< one value: the first epoch after the last start
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
@@ -47,6 +48,10 @@ inline constexpr std::uint32_t topic_hand_over_again_ms = 20; ///< between two q
 inline constexpr std::uint32_t topic_receipt_ms = 10'000; ///< how long a reliable event waits until another node has it
 inline constexpr std::uint32_t topic_receipt_again_ms = 50; ///< between two questions for such a receipt
 
+inline constexpr std::uint32_t topic_unlogged_pause_ms = 1000; ///< between two writes of the numbers of unlogged events
+inline constexpr std::uint32_t topic_unlogged_doubt_ms = 60'000; ///< longer than it takes to notice a split
+inline constexpr std::size_t topic_unlogged_chains_max = 64;     ///< in one topic; then an old one is forgotten
+
 /// The machine, and what it needs.
 struct topic_machine {
   topic_machine(const identity& self, random_source& random, dissemination_registry registry,
@@ -62,7 +67,7 @@ struct topic_memory {
   std::uint64_t life = 1;
   std::vector<bytes> adverts;
   std::vector<record> rulings;
-  std::vector<record> kept, keepings;
+  std::vector<record> kept, keepings, unlogged;
   std::vector<record> archives;
   bool outlives_node = false; ///< it is on a disk, and the node is not temporary
 };
@@ -171,6 +176,36 @@ private:
     std::vector<std::pair<identity, publication>> early_; ///< with their topics; see `is_early`
     bool knows_domains_ = false;
     time_ms early_ms_ = 0; ///< when they are tried again
+  };
+
+  /// Remembers how far this node has published outside of a log while a keeper may have been unknown to it. If no node
+  /// has those events when it hears of a keeper, they become a gap. Publishers never wait for this.
+  class unlogged {
+  public:
+    explicit unlogged(topic_shell& shell) : shell_(shell) {}
+    void restore(const std::vector<record>& rows);
+    void note(const identity& topic, const identity& publisher) { unsaved_[{topic, publisher}] = shell_.now(); }
+
+    /// Writes the numbers of recent events if a member is out of touch. Call it after the machine's flush.
+    void save();
+    time_ms next_timer() const noexcept { return unsaved_.empty() ? UINT64_MAX : save_ms_; }
+
+    bool contains(const identity& topic) const { return saved_.contains(topic); }
+    std::vector<internal::entry_ptr> gaps_of(const identity& topic) const; ///< one for each chain, from its beginning
+    void forget(const identity& topic);
+
+  private:
+    struct last_event {
+      std::uint64_t seq = 0;
+      time_ms published_ms = 0;
+    };
+
+    void save_chain(const identity& topic, const chain_key& chain, last_event last);
+
+    topic_shell& shell_;
+    std::map<std::pair<identity, identity>, time_ms> unsaved_;  ///< by topic and publisher, the date of the last event
+    std::map<identity, std::map<chain_key, last_event>> saved_; ///< by topic
+    time_ms save_ms_ = 0;
   };
 
   /// Fetches the bodies of large events, and holds later events back meanwhile.
@@ -299,6 +334,7 @@ private:
   bool look_scheduled_ = false;
 
   publishing publishing_{*this};
+  unlogged unlogged_{*this};
   contents contents_{*this};
   std::unique_ptr<logs> logs_;
   std::unique_ptr<archives> archives_;

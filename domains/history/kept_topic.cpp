@@ -80,6 +80,11 @@ bool kept_topic::has_room() const {
   return !is_paused() && log_->uncommitted_bytes() <= context_.host.limits.uncommitted_bytes.size();
 }
 
+bool kept_topic::has_caught_up(time_ms now) const {
+  return failure_.code == errc::none && is_current() && has_room() && early_.empty() && !fetch_.is_stuck() &&
+         !fetch_.is_busy(now);
+}
+
 void kept_topic::append_gap(const entry_ptr& gap, time_ms now) {
   if (!publishing_.is_open(gap->range.chain)) survives(log_->append(gap, now));
 }

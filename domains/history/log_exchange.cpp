@@ -40,6 +40,7 @@ void kept_topic::set_company(log_company company, time_ms now) {
   if (!met.empty() || c.keepers != before.keepers || c.gets_files != before.gets_files) readers_.wake(met, now);
   if (c.retention != before.retention) log_->trim_soon();
   if (c.keepers != before.keepers || c.has_joined != before.has_joined) poll_soon(met.empty() ? 0 : live_lead_ms, now);
+  if (c.is_unused && !before.is_unused && is_offering()) look(now);
 }
 
 /// A question names all chains, so with many chains it is asked more rarely.
@@ -62,6 +63,21 @@ void kept_topic::note_ahead(const identity& node, const chain_mark& mark, time_m
   ahead_ms_ = std::min(ahead_ms_, now + live_lead_ms);
 }
 
+/// Each question names the tops, so a keeper fetches what it lacks of them.
+void kept_topic::offer_to_keepers(time_ms now) {
+  offered_.clear();
+  if (!context_.company.retention) offered_ = log_->tops().marks;
+  if (is_offering()) look(now);
+}
+
+std::vector<chain_key> kept_topic::wanted_receipts() const {
+  auto chains = publishing_.awaits_receipts(*log_) ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
+  for (auto o = offered_.begin(); o != offered_.end() && chains.size() < log_receipts_max; ++o)
+    if (std::ranges::find(chains, o->first) == chains.end()) chains.push_back(o->first);
+  chains.resize(std::min(chains.size(), log_receipts_max));
+  return chains;
+}
+
 bool kept_topic::hand_over(time_ms now) {
   const auto keeper = context_.any_keeper();
   if (log_->unsafe_own_events() == 0 || std::ranges::find(context_.company.near, keeper) == context_.company.near.end())
@@ -75,8 +91,9 @@ void kept_topic::reconcile(time_ms now) {
   if (now >= poll_ms_) {
     for (const auto& node : context_.partners(1)) fetch_.add(node, now);
     const bool is_crowded = log_->totals().size_bytes > context_.host.limits.kept_event_bytes.size();
-    if (company.has_joined && (log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty())))
-      fetch_.add(context_.any_keeper(), now);
+    const bool needs_keeper = log_->unsafe_own_events() != 0 || (is_crowded && !log_->unsafe_chains(1).empty()) ||
+                              (company.is_unused && is_offering());
+    if (company.has_joined && needs_keeper) fetch_.add(context_.any_keeper(), now);
     may_skip_ = true;
     poll_pause_ms_ = std::clamp(2 * poll_pause_ms_, busy_pause_ms(), poll_pause_max_ms);
     poll_ms_ = (now + poll_pause_ms_ + 999) / 1000 * 1000; // the polls of many topics share a signature
@@ -105,9 +122,7 @@ void kept_topic::reconcile(time_ms now) {
     auto ask = fetch_.ask(next->second, log_->tops());
     if (is_full()) ask.page_bytes = 0;
     ask.may_skip = may_skip_ && !company.retention;
-    ask.receipts =
-        publishing_.awaits_receipts(*log_) ? publishing_.open_chains() : log_->unsafe_chains(log_receipts_max);
-    ask.receipts.resize(std::min(ask.receipts.size(), log_receipts_max));
+    ask.receipts = wanted_receipts();
     context_.send(next->first, ask);
   }
   if (company.has_joined && !readers_.is_current() && !fetch_.is_busy(now)) readers_.set_current();
@@ -160,7 +175,9 @@ void kept_topic::take(const identity& from, log_answer answer, time_ms now) {
   const bool is_keeper = counts_as_keeper(from, answer.medium);
   for (const auto& mark : answer.receipts) {
     if (is_keeper || answer.medium == log_medium::disk) publishing_.note_receipt(mark);
-    if (is_keeper) log_->note_safe(mark.chain, mark.seq);
+    if (!is_keeper) continue;
+    log_->note_safe(mark.chain, mark.seq);
+    if (const auto o = offered_.find(mark.chain); o != offered_.end() && o->second <= mark.seq) offered_.erase(o);
   }
   if (!answer.receipts.empty()) receipt_ms_ = std::min(receipt_ms_, now + receipt_pause_ms);
   if (answer.is_skip) return skip(from, answer.page.obstacles, now);

@@ -161,10 +161,10 @@ expected<topic_cursor> topic_log::stored_between(time_ms since_ms, time_ms at_ms
 /// Without history, the cursor names only the chains that are in use, and its date covers the others.
 expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t history, time_ms at_ms,
                                                                time_ms now) const {
+  const bool is_tail = label_.kind == log_kind::tail;
+  const auto has_dropped_since = [at_ms](const auto& c) { return c.second.floor != 0 && c.second.floor_ms >= at_ms; };
+  if (is_tail && std::ranges::any_of(chains_, has_dropped_since)) return std::optional<topic_cursor>{};
   if (history == 0) {
-    const auto has_dropped_since = [at_ms](const auto& c) { return c.second.floor != 0 && c.second.floor_ms >= at_ms; };
-    if (label_.kind == log_kind::tail && std::ranges::any_of(chains_, has_dropped_since))
-      return std::optional<topic_cursor>{};
     const auto date_ms = std::min(at_ms, now);
     HANSE_TRY(auto cursor, stored_between(date_ms - std::min(date_ms - 1, clock_skew_max_ms), at_ms));
     return std::optional{std::move(cursor)};
@@ -187,7 +187,7 @@ expected<std::optional<topic_cursor>> topic_log::cursor_before(std::uint64_t his
     cursor.pass(key, entry.last == 0 || count >= entry.last - before ? before : entry.last - count);
     old -= std::min(old, cursor.mark_of(key));
   }
-  if (old > history && label_.kind == log_kind::tail) return std::optional<topic_cursor>{}; // it has skipped some
+  if (is_tail && old != history) return std::optional<topic_cursor>{}; // it has skipped or dropped some of them
   return std::optional{std::move(cursor)};
 }
 

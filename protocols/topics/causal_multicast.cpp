@@ -135,7 +135,7 @@ void causal_multicast::impl::note_confirmed(const std::vector<chain_mark>& marks
 publisher_progress causal_multicast::progress_of(const identity& publisher) const {
   const auto p = impl_->publishers_.find(publisher);
   const auto* c = p == impl_->publishers_.end() ? nullptr : impl_->find(p->second.key);
-  return c ? publisher_progress{c->delivered, p->second.confirmed} : publisher_progress{};
+  return c ? publisher_progress{c->delivered, p->second.confirmed, c->key.epoch} : publisher_progress{};
 }
 
 // A digest makes a node fetch what it lacks. Only a join makes it say how far it is.

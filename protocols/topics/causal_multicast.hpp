@@ -101,6 +101,7 @@ struct multicast_forked {
 /// The sequence numbers of a publisher's last event, and of the last one that another node is known to have.
 struct publisher_progress {
   std::uint64_t published = 0, handed_over = 0;
+  std::uint64_t epoch = 0; ///< of their chain
 };
 
 /// This node has joined. Everything that is published from now on is delivered.

@@ -266,6 +266,9 @@ public:
   /// False while the members that can be reached may still tell this node of keepers.
   bool knows_keepers(const identity& domain, time_ms now) const;
 
+  /// Whether a member is out of touch, and so may keep a topic without this node's knowledge.
+  bool may_miss_keepers(const identity& domain) const;
+
   topic_company company_of(const identity& topic) const;
 
   /// Whether a node takes part in the topic with a release that has no logs.

@@ -66,6 +66,16 @@ bool topics::knows_keepers(const identity& domain, time_ms now) const {
   return d == impl_->domains_.end() || impl_->knows_keepers(d->second, now);
 }
 
+bool topics::may_miss_keepers(const identity& domain) const {
+  const auto is_out_of_touch = [](const auto& member) {
+    const auto& m = member.second;
+    return m.is_distant ? m.is_away : !m.has_sent_roster || m.down_ms.has_value();
+  };
+  const auto d = impl_->domains_.find(domain);
+  return d != impl_->domains_.end() &&
+         (d->second.has_other_keepings || std::ranges::any_of(d->second.members, is_out_of_touch));
+}
+
 void topics::impl::review(const instance& i, topics_effects& out) const {
   if (keepings_.contains({i.domain, i.topic})) out.emplace_back(topic_review{i.topic});
 }

@@ -48,6 +48,36 @@ struct topic_world {
   std::optional<async_topic<word_actor>> topic;
 };
 
+/// Nodes in a domain, whose topic has no keeper yet. The first one is the founder.
+struct plain_topic_world {
+  explicit plain_topic_world(const std::vector<std::string>& names) : w{test::seed()} {
+    for (const auto& name : names) w.start(name);
+    const auto ticket = w[names.front()].create_domain("lab")->ticket();
+    for (std::size_t i = 1; i < names.size(); ++i) REQUIRE(w[names[i]].join(ticket));
+    w.run_for(10'000);
+  }
+
+  topic_handle<word_actor> words_at(const std::string& name) {
+    return w[name].domain("lab")->topic<word_actor>("words");
+  }
+
+  void subscribe_at(const std::string& name, std::uint32_t history) {
+    REQUIRE(words_at(name).subscribe([this](const std::string& word) { heard += word; },
+                                     {.history = history, .on_gap = [this](auto count) { missed += count; }}));
+  }
+
+  void restart(const std::string& name) {
+    w.restart(name);
+    REQUIRE(w[name].domain("lab"));
+  }
+
+  bool has_unlogged(const std::string& name) { return !w.disk_of(name).tables["topic-unlogged"].empty(); }
+
+  std::string heard;
+  std::uint64_t missed = 0;
+  world w;
+};
+
 } // namespace
 
 TEST_CASE("a durable subscriber continues after the last event that it committed") {
@@ -122,6 +152,72 @@ TEST_CASE("ending a topic frees its room at all nodes") {
   t.w.restart("a");
   t.w.run_for(10'000);
   CHECK_FALSE(has_log("a"));
+}
+
+TEST_CASE("an event that its node has lost before it heard of the keeper becomes a gap") {
+  plain_topic_world t{{"keeper", "away"}};
+  t.w.cut_off("away");
+  SUBCASE("it has restarted in the split") {
+    t.w.crash("away");
+    t.restart("away");
+  }
+  SUBCASE("it has not noticed the split yet") {}
+  REQUIRE(t.words_at("keeper").keep());
+  t.subscribe_at("keeper", 0);
+  REQUIRE(t.words_at("away").publish("lost"));
+  t.w.run_for(30'000);
+  t.w.crash("away");
+  t.w.heal();
+  t.restart("away");
+  t.w.run_for(60'000);
+  CHECK(t.missed == 1);
+  CHECK(t.heard == "");
+  CHECK_FALSE(t.has_unlogged("away"));
+}
+
+TEST_CASE("an event that its node has lost before it heard of the keeper is no gap if another node has it") {
+  plain_topic_world t{{"keeper", "away", "witness"}};
+  t.subscribe_at("witness", 0);
+  t.w.cut_off("keeper");
+  REQUIRE(t.words_at("keeper").keep());
+  REQUIRE(t.words_at("away").publish("saved"));
+  t.w.run_for(30'000);
+  REQUIRE(t.has_unlogged("away"));
+  t.w.crash("away");
+  t.w.heal();
+  t.restart("away");
+  t.w.run_for(60'000);
+  t.heard.clear();
+  t.subscribe_at("keeper", topic_history_max);
+  t.w.run_for(10'000);
+  CHECK(t.heard == "saved");
+  CHECK(t.missed == 0);
+}
+
+TEST_CASE("a node that is in touch with all members writes nothing for a topic without a keeper") {
+  plain_topic_world t{{"a", "b"}};
+  REQUIRE(t.words_at("a").publish("word"));
+  t.w.run_for(2 * 60'000);
+  t.w.crash("b");
+  t.w.run_for(30'000);
+  CHECK_FALSE(t.has_unlogged("a"));
+}
+
+TEST_CASE("a new keeper gets the events of a node that no longer takes part") {
+  plain_topic_world t{{"publisher", "keeper", "next"}};
+  REQUIRE(t.words_at("keeper").keep());
+  t.w.run_for(3000);
+  REQUIRE(t.words_at("publisher").publish("word"));
+  t.w.run_for(10'000);
+  t.w.crash("publisher");
+  t.restart("publisher");
+  t.w.run_for(30'000);
+  CHECK_FALSE(t.w["publisher"].parts()->topics->report(t.words_at("keeper").id())->info.here);
+  t.w.crash("keeper");
+  REQUIRE(t.words_at("next").keep());
+  t.subscribe_at("next", topic_history_max);
+  t.w.run_for(30'000);
+  CHECK(t.heard == "word");
 }
 
 TEST_CASE("a durable subscriber is told how many events are gone") {

@@ -13,6 +13,8 @@ foreach(seed IN ITEMS
     171 # a keeper gets an event just after it has said that it has no more
     199 # a keeper has an event whose causes have expired
     228 # a restored keeper meets its own statement that it has ended
+    5000026 # a tail has dropped a large event among the last ones
+    9100057 # a restored keeper lacks an event that only a node has which no longer takes part
     3294395926021 # a tail has skipped events among the last ones
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})

@@ -43,6 +43,16 @@ public:
   void set_importing(bool is_importing) { is_importing_ = is_importing; }
   void import(const entry_ptr& entry, time_ms now) { survives(log_->append(entry, now)); }
 
+  /// Whether the log has got all that the multicast and the reachable logs can give it.
+  bool has_caught_up(time_ms now) const;
+
+  /// Takes a gap, unless this node still appends to its chain.
+  void append_gap(const entry_ptr& gap, time_ms now);
+
+  /// Offers the whole log to the keepers, because they may lack what earlier keepers or disks have confirmed.
+  void offer_to_keepers(time_ms now);
+  bool is_offering() const noexcept { return !offered_.empty(); } ///< no keeper has confirmed all of it yet
+
   /// Errors: those of log_publishing::add, and of the disk.
   expected<unit> publish(const std::shared_ptr<event_signer>& signer, log_publication& p);
 
@@ -100,7 +110,6 @@ private:
   bool is_full() const;
   bool has_room() const;
   bool place(const early_entry& e, time_ms now);
-  void append_gap(const entry_ptr& gap, time_ms now);
   void place_early(time_ms now);
   void follow_role();
   void grow(time_ms now);
@@ -110,6 +119,7 @@ private:
   void poll_soon(time_ms delay_ms, time_ms now);
   time_ms busy_pause_ms() const;
   void reconcile(time_ms now);
+  std::vector<chain_key> wanted_receipts() const;
   void note_ahead(const identity& node, const chain_mark& mark, time_ms now);
   bool counts_as_keeper(const identity& node, log_medium medium) const;
   void skip(const identity& from, const std::vector<log_obstacle>& ranges, time_ms now);
@@ -135,6 +145,7 @@ private:
 
   time_ms poll_ms_ = 0, poll_pause_ms_ = 0, receipt_ms_ = 0;
   bool may_skip_ = true;
+  std::map<chain_key, std::uint64_t> offered_;          ///< the tops of `offer_to_keepers` that no keeper has confirmed
   std::map<identity, std::vector<chain_mark>> ahead_;   ///< what other logs have said that they have
   time_ms ahead_ms_ = UINT64_MAX;                       ///< when they are asked, unless the multicast has brought it
   std::optional<std::pair<identity, chain_mark>> news_; ///< the last event that was fetched, and from whom

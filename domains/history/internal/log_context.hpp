@@ -28,6 +28,7 @@ struct log_company {
   std::optional<topic_retention> retention = {}; ///< set if this node keeps the topic
   bool has_joined = false;                       ///< the multicast
   bool gets_files = false;                       ///< a keeper does; see topic_keeping
+  bool is_unused = false;                        ///< this node takes part only until a keeper has its events
 };
 
 using publication_done = std::function<void(const expected<unit>&)>;

@@ -118,6 +118,7 @@ public:
   expected<log_page> read(const topic_cursor& from, std::size_t bytes_max, time_ms free_until_ms) const;
 
   /// Returns the cursor before the last `history` events that were stored before `at_ms`, or none if there are fewer.
+  /// A tail also returns none if it lacks one of those events, or a later one.
   expected<std::optional<topic_cursor>> cursor_before(std::uint64_t history, time_ms at_ms, time_ms now) const;
 
   /// Returns how far the chains that have grown since `since_ms` were stored before `at_ms`, where the log still knows.

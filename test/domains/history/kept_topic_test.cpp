@@ -124,8 +124,17 @@ struct log_fixture {
   }
 
   reading read_all(logger& n, time_ms duration = 3000) {
-    reading got;
     n.log->subscribe(first_reader, topic_cursor{the_topic});
+    return read_on(n, duration);
+  }
+
+  reading read_last(logger& n, std::uint32_t history) {
+    n.log->subscribe(first_reader, history, now, now);
+    return read_on(n, 3000);
+  }
+
+  reading read_on(logger& n, time_ms duration) {
+    reading got;
     run_for(duration, [&] {
       for (auto batch = n.log->read(first_reader, 1 << 20, now); !batch.entries.empty();
            batch = n.log->read(first_reader, 1 << 20, now))
@@ -317,6 +326,36 @@ TEST_CASE_FIXTURE(log_fixture, "a publisher holds events for an absent keeper, a
   CHECK(read_all(keeper).events.size() == confirmed);
   run_for(3000);
   CHECK(publisher.log->log().totals().size_bytes <= 1000);
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a history includes the event that a tail has dropped from among the last ones") {
+  limits.kept_event_bytes = 4000;
+  auto &keeper = add(), &tail = add(std::nullopt);
+  const std::string large(5000, 'x');
+  say(tail, "one");
+  run_for(3000);
+  REQUIRE(publish(keeper, fake_identity(50), {shared_bytes{to_bytes(large)}}));
+  run_for(3000);
+  for (const auto* text : {"two", "three"}) say(keeper, text);
+  run_for(3000);
+  REQUIRE(tail.log->log().totals().events == 3);
+  CHECK((read_last(tail, 3).events == texts{large, "two", "three"}));
+}
+
+TEST_CASE_FIXTURE(log_fixture, "a tail offers its log until a keeper that has lost its disk has it again") {
+  auto &keeper = add(), &tail = add(std::nullopt);
+  say(keeper, "one");
+  run_for(3000);
+  set_away(keeper, true);
+  keeper.rows.clear();
+  restart(keeper);
+  tail.log->offer_to_keepers(now);
+  run_for(3000);
+  CHECK(tail.log->is_offering());
+  set_away(keeper, false);
+  run_for(10'000);
+  CHECK_FALSE(tail.log->is_offering());
+  CHECK(keeper.log->log().totals().events == 1);
 }
 
 TEST_CASE_FIXTURE(log_fixture, "a log forgets the oldest chains of a publisher that has too many, and says so") {
