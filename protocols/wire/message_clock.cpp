@@ -16,6 +16,7 @@ message_clock::message_clock(message_id durable_lease) noexcept
     : last_(durable_lease), durable_(durable_lease), asked_(durable_lease) {}
 
 std::optional<message_id> message_clock::next(time_us now) noexcept {
+  if (floor_ahead_ > last_ && floor_ahead_ <= now + clock_skew_max_ms * 1000) last_ = floor_ahead_;
   const auto least = last_ + 1;
   used_ = true;
   if (least > durable_) return std::nullopt;
@@ -27,6 +28,8 @@ bool message_clock::raise_to(message_id floor, time_us now) noexcept {
   const auto bound = std::min<message_id>(now + clock_skew_max_ms * 1000, wire_number_max);
   used_ = used_ || floor > last_;
   last_ = std::max(last_, std::min(floor, bound));
+  if (floor <= std::min<message_id>(bound + clock_skew_max_ms * 1000, wire_number_max))
+    floor_ahead_ = std::max(floor_ahead_, floor);
   return floor <= bound;
 }
 

@@ -43,7 +43,7 @@ public:
   std::optional<message_id> next(time_us now) noexcept;
 
   /// A peer refuses ids up to `floor`, so ids will be above min(floor, now + clock_skew_max_ms). Returns whether that
-  /// covers the whole floor.
+  /// covers the whole floor. If it does not because the peer's clock is ahead, ids rise again as soon as they may.
   bool raise_to(message_id floor, time_us now) noexcept;
 
   /// The lease to write now, if one is due: half of the last one is used up, and ids were made since it was requested,
@@ -59,7 +59,8 @@ private:
   message_id last_;
   message_id durable_;
   message_id asked_;
-  bool used_ = true; ///< since the last lease was asked for
+  message_id floor_ahead_ = 0; ///< a peer's floor that ids could not reach yet
+  bool used_ = true;           ///< since the last lease was asked for
 };
 
 } // namespace hanse

@@ -92,6 +92,20 @@ TEST_CASE("message clock: a peer can raise the next id, but only within the allo
   CHECK(c.next(start) == start + clock_skew_max_ms * 1000 + 1);
 }
 
+TEST_CASE("message clock: ids rise above the floor of a peer whose clock is ahead as soon as they may") {
+  constexpr time_us ahead = 5'000'000;
+  const auto floor = start + clock_skew_max_ms * 1000 + ahead;
+  auto c = running(start);
+  const auto next_at = [&c](time_us now) {
+    if (const auto id = c.next(now)) return *id;
+    c.persisted(c.lease_to_persist(now).value());
+    return c.next(now).value();
+  };
+  CHECK_FALSE(c.raise_to(floor, start));
+  CHECK(next_at(start + ahead - 1) < floor);
+  CHECK(next_at(start + ahead) == floor + 1);
+}
+
 TEST_CASE("message clock: no id is given out twice, whatever clocks, peers and crashes do") {
   const auto seed = fresh_seed();
   CAPTURE(seed);
