@@ -13,7 +13,6 @@ namespace hanse {
 namespace {
 
 constexpr std::uint64_t role_format = 1;
-constexpr time_ms carry_pause_ms = 1000; // before a write goes on to a successor, so that several go together
 
 std::optional<domain_terms> judge_advert(const identity& domain, byte_view data) {
   const auto advert = decode_domain_advert(data);
@@ -375,6 +374,16 @@ expected<unit> domain_node::leave(const identity& domain, time_ms now, domain_ef
   return ok();
 }
 
+/// A request to join may arrive after its sender has left. The introducer then admits the node, and must undo that.
+void domain_node::decline(const join_accept& late, const identity& from, time_ms now, domain_effects& out) {
+  auto* e = find_entry(late.domain);
+  const auto* advert = adverts_.find(late.domain);
+  if (e == nullptr || advert == nullptr || !introduces(advert->value, from)) return;
+  if (e->role != domain_role::leaving && e->role != domain_role::outside) return;
+  if (const auto asked = ask_in(*e, true, now, out); !asked)
+    out.push_back(domain_event{"domain_refused", late.domain, from, asked.error()});
+}
+
 expected<unit> domain_node::publish(signed_domain_advert advert, time_ms now, domain_effects& out) {
   const auto domain = advert.value.domain;
   auto* e = find_entry(domain);
@@ -426,7 +435,6 @@ expected<unit> domain_node::put(const identity& domain, std::string key, bytes v
   if (value.size() > map_value_max)
     return error{errc::too_long, "a value has at most 16 KiB; this one has " + std::to_string(value.size()) +
                                      " bytes. Store it as content, and set its capability"};
-  e->carries_at = e->carries_at.value_or(now + carry_pause_ms);
   return e->membership->put(std::move(key), std::move(value), now, taking<membership_effects>{*this, now, out, e});
 }
 
@@ -434,7 +442,6 @@ expected<unit> domain_node::erase(const identity& domain, const std::string& key
   HANSE_TRY(auto* e, find_writable(domain));
   HANSE_CHECK(check_value_key(key));
   if (!e->membership->value_of(key)) return ok();
-  e->carries_at = e->carries_at.value_or(now + carry_pause_ms);
   return e->membership->erase(key, now, taking<membership_effects>{*this, now, out, e});
 }
 

@@ -192,6 +192,7 @@ private:
   void reach_introducers(const entry& e, domain_effects& out) const;
   void view(const entry& e, domain_effects& out) const;
   void depart(entry& e, error why, domain_effects& out);
+  void decline(const join_accept& late, const identity& from, time_ms now, domain_effects& out);
   void lose_membership(entry& e, time_ms now, domain_effects& out);
   bool has_only_new_introducers(const entry& e) const;
   void heard(entry& e, time_ms now) const;

@@ -8,6 +8,8 @@ namespace hanse {
 
 namespace {
 
+constexpr time_ms carry_pause_ms = 1000; // before a write goes on to a successor, so that several go together
+
 error forked_error(bool is_own) {
   const std::string who = is_own ? "this node's" : "its";
   return {errc::in_doubt, who + " key writes at two places: a copy of its data directory runs, or an old backup was "
@@ -40,6 +42,7 @@ expected<unit> domain_node::receive(const identity& from, domain_channel which, 
     const bool is_ours = std::holds_alternative<join_request>(decoded) ||
                          std::holds_alternative<join_answer>(decoded) || std::holds_alternative<leave_request>(decoded);
     if (is_ours) return introducer_.receive(from, channel, body, now, taking<introducer_effects>{*this, now, out});
+    if (const auto* yes = std::get_if<join_accept>(&decoded)) decline(*yes, from, now, out);
     return requester_.receive(from, channel, body, now, taking<requester_effects>{*this, now, out});
   }
   HANSE_TRY(const auto decoded, decode_lattice_body(body));
@@ -101,6 +104,7 @@ void domain_node::take(entry& e, membership_effects effects, time_ms now, domain
             [&](peer_message& m) { out.push_back(wrapped(e.domain, std::move(m))); },
             [&](lace_persist& p) {
               e.token = std::max(e.token, p.token); // the rows of values have none
+              e.carries_at = e.carries_at.value_or(now + carry_pause_ms);
               out.push_back(domain_write{lace_table, std::move(p.writes), e.domain, p.token});
             },
             [&](archive_wanted& a) {

@@ -78,7 +78,11 @@ std::string domain_lattice::lacks() const {
   if (!is_known && misses_archive_)
     return "the domain's history, because no member that it can reach has the archive of the last checkpoint; the "
            "owner makes a new one by `hanse domain checkpoint`";
-  if (!is_known) return "the domain's history, which it fetches from any member that it can reach";
+  const bool lacks_registers = !map_.has_entries() && map_.is_member(lace_.self()) && !values_->has_joined();
+  if (!is_known || lacks_registers) return "the domain's history, which it fetches from any member that it can reach";
+  if (!values_->has_joined() && values_->early() > 0)
+    return "values that are dated ahead of its clock; correct that clock, or start an introducer and another member "
+           "that has these values";
   if (map_.has_entries() && !values_->has_joined())
     return "the domain's values, which it fetches from any member that it can reach";
   return {};
@@ -126,12 +130,22 @@ void domain_lattice::perform(time_ms now, membership_effects& out, bool is_own_b
                    [&](auto& other) { effects.emplace_back(std::move(other)); },
                },
                e);
+  begin_values(is_own_block, now);
   if (has_new_blocks) follow_values(effects, is_own_block, now);
   if (map_.has_entries() && values_->has_compared() && lace_.is_confirmed()) confirm_by_ = 0;
   values_->flush(now, out); // first, so that no block is stored or sent without the entries that it has caused
   std::ranges::move(effects, std::back_inserter(out));
   flush(out);
   follow_checkpoint();
+}
+
+/// There are no values to fetch if this node has just founded the domain, or has its whole history in the old form.
+void domain_lattice::begin_values(bool is_own_block, time_ms now) {
+  if (!map_.has_entries()) {
+    if (map_.is_member(lace_.self()) && !sync_.is_amid_history(now)) values_->begin_with_map();
+  } else if (is_own_block && !values_->has_joined() && lace_.graph().creators() == 1) {
+    values_->assume_current();
+  }
 }
 
 /// Tells the values of new blocks, and removes the changes of registers that entries hide.
@@ -209,6 +223,7 @@ void domain_lattice::tick(time_ms now, membership_effects& out) {
 /// not seen that advert. A narrower permission to write is recorded in the same way.
 void domain_lattice::settle_introducers(time_ms now, membership_effects& out) {
   if (map_.level_of(lace_.self()) > level_introducer || !may_write() || !has_current_values()) return;
+  if (sync_.is_amid_history(now)) return; // a demotion would cancel the rest
   if (map_.has_entries() && map_.has_unsettled_permission()) (void)configure(map_.newest_advert(), now, out);
   if (!map_.may(lace_.self(), domain_action::admit)) return;
   for (auto& m : map_.retired_introducers()) (void)admit(m.member, m.level, std::move(m.value), now, out);
@@ -239,6 +254,9 @@ bool domain_lattice::takes_power(const map_op& op) const {
 }
 
 expected<unit> domain_lattice::check_caught_up(time_ms now) const {
+  if (sync_.is_amid_history(now))
+    return error{errc::in_doubt, "this node is still fetching the domain's history, and what that member has decided "
+                                 "would be cancelled; try again"};
   if (!values_->is_catching_up(config_.confirm_ms, now)) return ok();
   return error{errc::in_doubt, "this node is still fetching the domain's values, and those of that member would be "
                                "lost; try again"};
@@ -330,8 +348,9 @@ void domain_lattice::carry_over(const membership_protocol& predecessor, time_ms 
   values_->take_over(*old->values_, true, now);
   const auto& g = old->lace_.graph();
   for (const auto b : old->lace_.accepted()) {
-    if (g[b].bare || g.creator(b) != lace_.self()) continue;
+    if (g[b].bare || !values_->carries_for(g.creator(b))) continue;
     const auto op = decode_map_op(g.payload(b));
+    if (op && g.creator(b) != lace_.self() && op->at_ms > now + internal::value_lead_ms) continue;
     const auto* key = op ? std::get_if<std::string>(&op->key) : nullptr;
     if (key == nullptr || key->empty() || old->values_->decides(*key)) continue;
     const auto written = op->kind == map_op_kind::remove ? std::nullopt : std::optional{op->value};

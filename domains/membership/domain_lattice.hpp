@@ -79,7 +79,8 @@ public:
   expected<unit> inherit(const membership_protocol& predecessor, member_level ordinary,
                          const std::vector<bytes>& adverts, time_ms now, membership_effects& out);
 
-  /// Repeats the values that this node has written in a predecessor, unless they were inherited or replaced.
+  /// Repeats the values that were written in a predecessor, unless they were inherited or replaced. A member repeats
+  /// its own, and an introducer those of all members that may write here.
   void carry_over(const membership_protocol& predecessor, time_ms now, membership_effects& out);
 
   // --- for files that carry news between sites; see lattice_files.cpp ---
@@ -135,6 +136,7 @@ private:
   void perform(time_ms now, membership_effects& out, bool is_own_block = false);
   void follow_values(membership_effects& changes, bool is_own_block, time_ms now);
   expected<unit> write_value(const std::string& key, std::optional<bytes> value, time_ms now, membership_effects& out);
+  void begin_values(bool is_own_block, time_ms now);
   bool takes_power(const map_op& op) const;
   expected<unit> check_caught_up(time_ms now) const;
   bool wants_archive() const;
@@ -158,6 +160,7 @@ private:
     std::size_t at = 0;              ///< bytes that were processed
     std::size_t before = 0;          ///< blocks that were here before
     block_index kept_for = no_block; ///< its checkpoint, if this node has the blocks and only wants to keep it
+    hanse::bytes voucher = {};       ///< the payload of its checkpoint, as the peer has named it
   };
 
   membership_map map_;

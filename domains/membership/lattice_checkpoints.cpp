@@ -126,6 +126,7 @@ bool domain_lattice::wants_archive() const {
 /// work.
 void domain_lattice::consider(const archive_offer& offer, time_ms now, membership_effects& out) {
   arrival_ = arrival{offer.from, now + config_.archive_ms, std::nullopt, 0, lace_.accepted().size()};
+  arrival_->voucher = offer.voucher;
   const auto op = decode_map_op(offer.voucher);
   if (!op || op->archive.empty() || !(map_.is_by_owner(*op) || map_.is_by_owner_0_1(*op)))
     return end_archive(false, now, out);
@@ -162,7 +163,11 @@ void domain_lattice::archive_step(time_ms now, membership_effects& out) {
     a.at = static_cast<std::size_t>(wire.data() + wire.size() - all.data());
     blocks.push_back(shared_bytes::copy_of(wire));
   }
+  const auto known = lace_.accepted().size();
   lace_.accept(a.from, blocks, lace_effects_, true);
+  const auto is_checkpoint = [&](block_index b) { return equal(lace_.graph().payload(b), a.voucher); };
+  if (const auto fresh = std::span{lace_.accepted()}.subspan(known); !fresh.empty())
+    sync_.note_arrival(std::ranges::none_of(fresh, is_checkpoint), now); // the checkpoint comes after its archive
   const bool refused =
       std::ranges::any_of(lace_effects_, [](const auto& e) { return std::holds_alternative<lace_refused>(e); });
   perform(now, out);

@@ -149,7 +149,8 @@ public:
   /// The time of the first operation that admitted `who`, by the clock of its author.
   time_ms admitted_ms(const identity& who) const noexcept;
 
-  /// The time of the earliest Configure, by the clock of its author.
+  /// When the oldest instance was founded, by the clock of its founder. Later Configures do not count, whatever their
+  /// time.
   time_ms founded_ms() const noexcept;
 
   bytes newest_advert() const;

@@ -64,8 +64,11 @@ time_ms membership_map::admitted_ms(const identity& who) const noexcept {
 
 time_ms membership_map::founded_ms() const noexcept {
   time_ms first = wire_number_max;
-  for (const auto& c : configs_)
-    if (records_[c.b].applied) first = std::min(first, records_[c.b].at_ms);
+  for (const auto& c : configs_) {
+    const auto precedes_it = [&](const config_entry& other) { return other.b != c.b && lace_->in_past(other.b, c.b); };
+    if (records_[c.b].applied && std::none_of(configs_.rbegin(), configs_.rend(), precedes_it))
+      first = std::min(first, records_[c.b].at_ms);
+  }
   return first;
 }
 

@@ -10,9 +10,10 @@ namespace hanse::internal {
 namespace {
 
 constexpr time_ms value_day_ms = 86'400'000;
-constexpr time_ms fading_ms = 3'000;       // longer: cancelled values show for longer; shorter: others may flicker
-constexpr time_ms fading_max_ms = 60'000;  // while a pull goes on
-constexpr time_ms checking_pause_ms = 100; // so verifying takes about a fifth of a processor
+constexpr time_ms fading_ms = 3'000;        // longer: cancelled values show for longer; shorter: others may flicker
+constexpr time_ms fading_max_ms = 60'000;   // while a pull goes on
+constexpr time_ms checking_pause_ms = 100;  // so verifying takes about a fifth of a processor
+constexpr time_ms older_values_ms = 10'000; // until the values of an older instance must have begun to arrive
 constexpr std::size_t checked_at_once = 256;
 constexpr std::size_t rows_at_once = 1024;
 
@@ -59,6 +60,17 @@ void shared_values::start(time_ms now) {
   if (stored_state_.second) unchecked_ = restored_;
   for (auto& e : std::exchange(restored_, {})) dormant_[e->author].push_back(std::move(e));
   follow_map(false, now);
+  reach_ms_ = latest_ms();
+  shared_ms_ = latest_ms(own_.identity());
+}
+
+time_ms shared_values::latest_ms(const identity& except) const {
+  value_stamp latest = 0;
+  table_.for_each([&](const value_list& entries) {
+    for (const auto& e : entries)
+      if (e->author != except) latest = std::max(latest, e->stamp);
+  });
+  return latest / stamp_of(1);
 }
 
 void shared_values::flush_rows(membership_effects& out) {
@@ -77,9 +89,7 @@ void shared_values::flush_rows(membership_effects& out) {
 
 void shared_values::flush(time_ms now, membership_effects& out) {
   if (!is_started_) return;
-  if (has_compared() && !pull_)
-    for (const auto& e : std::exchange(refused_, {}))
-      if (is_early(*e, now) && table_.contains(e)) date_anew(e, now);
+  if (has_compared() && !pull_) date_refused_anew(now);
   flush_rows(out);
   send_news(now);
   for (auto& effect : std::exchange(out_, {})) out.push_back(std::move(effect));
@@ -164,20 +174,23 @@ void shared_values::sign_again(std::string_view key, const value_list& entries, 
   sign({.key = key, .value = winner->value, .original = winner->original.value_or(winner->as_seen())}, entries, now);
 }
 
-void shared_values::take_over(const shared_values& predecessor, bool only_own, time_ms now) {
+bool shared_values::carries_for(const identity& author) const {
   const auto& self = own_.identity();
-  if (only_own && !map_.may(self, domain_action::record)) return;
+  return (author == self || map_.level_of(self) <= level_introducer) && map_.may(author, domain_action::record);
+}
+
+void shared_values::take_over(const shared_values& predecessor, bool is_late, time_ms now) {
   predecessor.table_.for_each([&](const value_list& theirs) {
     auto all = entries_of(theirs.front()->key);
     const auto known = all.size();
     for (const auto& e : theirs) {
-      const bool is_wanted = !only_own || (e->author == self && !is_replaced(*e, theirs));
+      const bool is_wanted = !is_late || (carries_for(e->author) && !is_replaced(*e, theirs));
       const auto repeats_it = [&e](const value_ptr& here) { return here->original && here->original == e->original; };
       if (is_wanted && !is_replaced(*e, all) && std::none_of(all.begin(), all.end(), repeats_it)) all.push_back(e);
     }
     if (all.size() > known) sign_again(theirs.front()->key, all, now);
   });
-  if (!only_own)
+  if (!is_late)
     for (const auto& [key, value] : predecessor.map_.registers())
       if (!predecessor.decides(key) && !decides(key)) sign({.key = key, .value = value}, {}, now);
   if (news_bytes_ > 0) sync_.changed(now);
@@ -186,8 +199,7 @@ void shared_values::take_over(const shared_values& predecessor, bool only_own, t
 void shared_values::repeat(const std::string& key, const std::optional<bytes>& value, time_ms written_ms, time_ms now) {
   const auto here = entries_of(key);
   const auto stamp = stamp_of(std::min(written_ms, now));
-  if (!map_.may(own_.identity(), domain_action::record) || value_of(key) == value || latest_stamp(here) >= stamp)
-    return;
+  if (value_of(key) == value || latest_stamp(here) >= stamp) return;
   sign({.key = key, .stamp = stamp, .value = value}, here, now);
   sync_.changed(now);
 }
@@ -206,6 +218,15 @@ void shared_values::date_anew(const value_ptr& own, time_ms now) {
   table_.remove(own);
   table_.add(entry, now);
   add_news(entry, {});
+}
+
+/// An entry that other members may have keeps its date, because it would replace its own new version.
+void shared_values::date_refused_anew(time_ms now) {
+  const auto present = std::max(now, shared_ms_);
+  auto refused = std::exchange(refused_, {});
+  std::erase_if(refused, [&](const value_ptr& e) { return !is_early(*e, present) || !table_.contains(e); });
+  for (const auto& e : refused) date_anew(e, now);
+  if (!refused.empty()) reach_ms_ = std::min(reach_ms_, latest_ms());
 }
 
 // --- authority ---
@@ -235,8 +256,10 @@ void shared_values::end_fading() {
 void shared_values::follow_map(bool is_own_block, time_ms now) {
   if (!is_started_) return;
   const auto& self = own_.identity();
-  const bool has_founded = is_own_block && !has_joined() && map_.member_count() > 0;
-  if (has_founded || (!map_.has_entries() && map_.is_member(self))) since_ms_ = map_.founded_ms();
+  if (const auto founded = map_.founded_ms(); founded < std::exchange(founded_ms_, founded)) {
+    awaits_older_ = true;
+    doubted_ms_ = now;
+  }
   std::set<identity> silenced;
   for (const auto& [author, size] : table_.authors())
     if (!map_.accepts_entries_of(author)) silenced.insert(author);
@@ -281,11 +304,12 @@ void shared_values::check_some(time_ms now) {
 
 void shared_values::tick(time_ms now) {
   if (pull_ && now >= pull_->asks_again_at()) {
-    if (const auto ask = pull_->ask_again(now))
-      out_.emplace_back(peer_message{pull_->peer, encode(*ask)});
+    if (auto ask = pull_->ask_again(now))
+      send_ask(*std::move(ask), now);
     else
       end_pull();
   }
+  awaits_older_ = awaits_older_ && is_catching_up(older_values_ms, now);
   if (!fading_.empty() && now >= fades_at_ + (pull_ ? fading_max_ms : 0)) end_fading();
   if (!unchecked_.empty() && !pull_ && now >= checks_at_) check_some(now);
   if (now >= sweeps_at_) {

@@ -12,8 +12,15 @@ constexpr std::size_t unchecked_max = 2'000'000; // beyond that, entries are ver
 
 } // namespace
 
+/// A node that awaits the values of an older instance claims to have none, so that newcomers wait for them, too.
 void shared_values::send_summary(const identity& to, bool is_reply) {
-  out_.emplace_back(peer_message{to, encode(values_summary{root(), since_ms_, is_reply, !is_current()})});
+  const auto since_ms = awaits_older_ && since_ms_ > founded_ms_ ? no_values : since_ms_;
+  out_.emplace_back(peer_message{to, encode(values_summary{root(), since_ms, is_reply, !is_current()})});
+}
+
+void shared_values::send_ask(values_ask ask, time_ms now) {
+  ask.now = std::max(now, reach_ms_);
+  out_.emplace_back(peer_message{pull_->peer, encode(ask)});
 }
 
 void shared_values::compare(const identity& peer) {
@@ -44,11 +51,9 @@ expected<unit> shared_values::receive(const identity& from, byte_view body, time
   if (const auto* ask = std::get_if<values_ask>(&message)) return on(from, *ask, now);
   const auto* answer = std::get_if<values_answer>(&message);
   const bool is_pulled = answer != nullptr && pull_ && pull_->peer == from;
-  // An introducer can set any value anyway. So a large page counts on its word, and is verified afterwards.
-  const bool trusts =
-      is_pulled && map_.level_of(from) <= level_introducer && answer->entries.size() > value_leaf_entries;
+  const bool is_vouched = is_pulled && map_.level_of(from) <= level_introducer;
   HANSE_TRY(const auto got,
-            take_entries(from, answer ? answer->entries : std::get<values_news>(message).entries, trusts, now));
+            take_entries(from, answer ? answer->entries : std::get<values_news>(message).entries, is_vouched, now));
   if (!got.knows_authors) compare_later(from); // when the next blocks have come
   if (is_pulled && pull_->take(*answer, now)) {
     pull_->is_complete &= got.knows_authors;
@@ -61,6 +66,7 @@ void shared_values::on(const identity& from, const values_summary& summary, time
   const bool is_equal = summary.root == root();
   if (is_equal) {
     early_ = 0;
+    shared_ms_ = std::max(shared_ms_, reach_ms_);
     caught_up(summary.since_ms);
   }
   if (!summary.is_reply && (!is_equal || summary.wants_reply)) send_summary(from, true);
@@ -76,7 +82,9 @@ expected<unit> shared_values::on(const identity& from, const values_ask& ask, ti
   auto& served = served_[from];
   if (served > value_served_bytes_per_s) return error{errc::rate_limited, "it asks for too many values"};
   value_list early;
-  auto body = encode(answer_ask(table_, ask, early));
+  auto wanted = ask;
+  if (map_.level_of(own_.identity()) <= level_introducer) wanted.now = std::max(ask.now, shared_ms_);
+  auto body = encode(answer_ask(table_, wanted, early));
   served += std::max(body.size(), ask.page_bytes);
   out_.emplace_back(peer_message{from, std::move(body)});
   std::erase_if(early, [this](const value_ptr& e) { return e->author != own_.identity(); });
@@ -84,9 +92,11 @@ expected<unit> shared_values::on(const identity& from, const values_ask& ask, ti
   return ok();
 }
 
-/// Without `from`, the entries go on to all members.
+/// Without `from`, the entries go on to all members. `is_vouched`: they are the answer of an introducer, which can set
+/// any value anyway. So their dates count on its word, and a large page is verified afterwards.
 expected<shared_values::intake> shared_values::take_entries(const identity& from, const std::vector<byte_view>& wires,
-                                                            bool trusts, time_ms now) {
+                                                            bool is_vouched, time_ms now) {
+  const bool trusts = is_vouched && wires.size() > value_leaf_entries;
   intake got;
   for (const auto wire : wires) {
     HANSE_TRY(const auto entry, read_entry(domain_, wire));
@@ -98,9 +108,12 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
       continue;
     }
     if (!table_.would_keep(entry, now)) continue;
-    if (is_early(*entry, now) || !fits_share(*entry, now)) {
+    const auto dated_ms = entry->stamp / stamp_of(1);
+    const bool is_ahead = is_early(*entry, std::max(now, reach_ms_));
+    const bool waits = is_ahead && (!is_vouched || dated_ms > now + value_setback_max_ms);
+    if (waits || !fits_share(*entry, now)) {
       ++got.left;
-      if (is_early(*entry, now)) got.ahead_ms = std::max(got.ahead_ms, entry->stamp / stamp_of(1) - now);
+      if (waits) got.ahead_ms = std::max(got.ahead_ms, dated_ms - now);
       continue;
     }
     if (trusts && unchecked_.size() < unchecked_max)
@@ -108,6 +121,7 @@ expected<shared_values::intake> shared_values::take_entries(const identity& from
     else if (!has_good_signature(domain_, *entry))
       return error{errc::bad_signature, "an entry of a value"};
     ++got.taken;
+    if (is_ahead) reach_ms_ = shared_ms_ = dated_ms;
     table_.add(entry, now);
     sync_.changed(now);
     if (!from || !sync_.overlay().neighbours.empty()) add_news(entry, from);
@@ -121,12 +135,9 @@ expected<news_count> shared_values::take_from_file(const std::vector<byte_view>&
 }
 
 void shared_values::go_on_pulling(time_ms now) {
-  if (const auto ask = pull_->next_ask(table_, now)) {
-    out_.emplace_back(peer_message{pull_->peer, encode(*ask)});
-    return;
-  }
+  if (auto ask = pull_->next_ask(table_, now)) return send_ask(*std::move(ask), now);
   const auto peer = pull_->peer;
-  const bool is_complete = pull_->is_complete;
+  const bool is_complete = pull_->is_complete && (has_joined() || pull_->early == 0);
   early_ = pull_->early;
   if (is_complete) caught_up(pull_->since_ms);
   waiting_peers_.erase(peer); // or two members that differ for good would never pause

@@ -23,6 +23,11 @@ constexpr std::uint64_t lace_sync_version = 1;
 constexpr std::size_t bucket_hash_size = 16;
 constexpr std::size_t tips_max = lace_branches_max; ///< tips of one creator in a vector
 constexpr unsigned log2_buckets_max = 10;
+constexpr std::size_t block_framing_bytes = 5;
+/// How long a node waits for the rest of a history. Larger: a slow link gets more time. Smaller: a member that pretends
+/// to have more delays its expulsion less.
+constexpr time_ms rest_of_history_ms = 30'000;
+constexpr time_ms rest_of_history_pause_ms = 570'000; ///< between two such waits
 
 template <class... Values>
 bytes message(kind k, const Values&... values) {
@@ -205,6 +210,7 @@ void lace_sync::send_root(const identity& to, std::vector<peer_message>& send) {
 
 void lace_sync::on_root(const identity& from, msgpack_reader& in, std::vector<peer_message>& send) {
   const auto theirs = internal::read_digest(in);
+  if (in.good() && theirs == root_) is_partial_ = false;
   if (!in.good() || waits_for_archive() || theirs == root_) return;
   const auto log2_count = std::clamp<unsigned>(std::bit_width(vector_.size() / 4), 3, log2_buckets_max);
   bytes hashes;
@@ -322,7 +328,7 @@ void lace_sync::send_blocks(const identity& to, std::vector<block_index> blocks,
     std::size_t bytes = 0;
     while (i < blocks.size() && (i == first || bytes + g[blocks[i]].wire.size() <= config_.message_bytes_max) &&
            sent + bytes < budget)
-      bytes += g[blocks[i++]].wire.size() + 5;
+      bytes += g[blocks[i++]].wire.size() + block_framing_bytes;
     sent += bytes;
     const auto list = [&](msgpack_writer& out) {
       out.array(i - first);
@@ -341,14 +347,27 @@ void lace_sync::on_blocks(const identity& from, msgpack_reader& in, time_ms now,
   std::vector<shared_bytes> blocks;
   for (std::size_t i = 0; i < count && in.good(); ++i) blocks.push_back(shared_bytes::copy_of(in.blob(block_size_max)));
   if (!in.good()) return;
-  const auto earlier = lace_out.size();
+  std::size_t size = 0, largest = 0;
+  for (const auto& wire : blocks) {
+    size += wire.size() + block_framing_bytes;
+    largest = std::max(largest, wire.size());
+  }
+  const bool is_full = size + largest + largest / 8 > config_.message_bytes_max; // only the last message says `more`
+  const auto earlier = lace_out.size(), known = lace_.accepted().size();
   lace_.accept(from, blocks, lace_out);
+  if (lace_.accepted().size() > known) note_arrival(more || is_full, now);
   for (const auto& effect : std::span{lace_out}.subspan(earlier))
     if (const auto* accepted = std::get_if<lace_accepted>(&effect))
       for (const auto& to : overlay_.neighbours)
         if (to != from) std::ranges::copy(accepted->blocks, std::back_inserter(forwards_[to]));
   is_stale_ = true;
   if (more) compare(from, now, send);
+}
+
+void lace_sync::note_arrival(bool is_partial, time_ms now) noexcept {
+  is_partial_ = is_partial;
+  if (is_partial && (rest_due_ms_ == 0 || now >= rest_due_ms_ + rest_of_history_pause_ms))
+    rest_due_ms_ = now + rest_of_history_ms;
 }
 
 void lace_sync::publish(const lace_publish& own, time_ms now, std::vector<peer_message>& send) {

@@ -101,6 +101,13 @@ public:
   void tick(time_ms now, std::vector<peer_message>& send);
   std::optional<time_ms> next_timer() const;
 
+  /// Whether the blocks that have arrived last were only a part of what their sender has for this node. Only a peer's
+  /// word says so. Therefore it holds for at most half a minute in ten minutes.
+  bool is_amid_history(time_ms now) const noexcept { return is_partial_ && now < rest_due_ms_; }
+
+  /// New blocks have arrived. `is_partial`: their sender has more.
+  void note_arrival(bool is_partial, time_ms now) noexcept;
+
   // --- archives ---
 
   /// An archive has everything in the past of the block `covers`; no_block: there is none.
@@ -180,6 +187,8 @@ private:
   time_ms next_compare_ms_ = 0;
   time_ms busy_until_ms_ = 0;
   time_ms next_ask_ms_ = 0;
+  bool is_partial_ = false; ///< see is_amid_history
+  time_ms rest_due_ms_ = 0;
   block_index archive_covers_ = no_block; ///< the archive has the past of this block
   bytes archive_voucher_;
   bool takes_archives_ = false;

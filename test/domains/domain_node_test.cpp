@@ -223,6 +223,21 @@ TEST_CASE("a member that leaves is removed everywhere, and can come back") {
   CHECK(w.members(13).size() == 4);
 }
 
+TEST_CASE("a node that leaves while its request to join is under way does not stay a member") {
+  domain_world w{0, {50, 50}};
+  auto c = two_instances(auth_mechanism::none);
+  c.instances.erase(c.instances.begin());
+  w.add(11);
+  w.add(12);
+  REQUIRE(w.enter(11, c));
+  w.link(11, 12);
+  REQUIRE(w.enter(12, c));
+  REQUIRE(w.with(12, [&](auto& m, auto& out) { return m.leave(id(1), w.now, out); }));
+  w.run(5'000);
+  CHECK(w.machine(11).membership(id(1))->was_member(id(12)));
+  CHECK(w.report(12).role == domain_role::outside);
+}
+
 TEST_CASE("a newer advert reaches every member, and an older one is refused") {
   domain_world w;
   start_two(w);

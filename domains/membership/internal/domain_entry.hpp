@@ -44,7 +44,7 @@ struct domain_node::entry {
   bool is_complete = false;                 ///< at the last view, the membership lacked nothing
   std::vector<bytes> inherited_adverts;     ///< as in the map
   std::vector<identity> predecessors;       ///< what these adverts prove, the latest first
-  std::optional<time_ms> carries_at = 0;    ///< when this node's values next go on to the heir
+  std::optional<time_ms> carries_at = 0;    ///< when its values next go on to the heir
   errc inheritance_refusal = errc::none;    ///< the last one that was logged
 
   /// Null if the domain runs another protocol.

@@ -3,6 +3,8 @@
 //
 // An entry counts while the membership map lets its author write. A member that takes this right away signs the values
 // of its target again, as far as it has seen them. So these stay, and what the target has written meanwhile does not.
+//
+// Dates never go back. So after the clocks were set back, a node goes on from the latest date that it holds.
 #pragma once
 
 #include "hanse/domains/membership/domain_lattice.hpp"
@@ -47,10 +49,14 @@ public:
   /// Sets or erases a key. Errors: `permission_denied`, `table_full` (this node's share).
   expected<unit> write(const std::string& key, const std::optional<bytes>& value, time_ms now);
 
-  /// Signs the values and marks of a predecessor, with their dates. `only_own`: just those that this node has written.
-  void take_over(const shared_values& predecessor, bool only_own, time_ms now);
+  /// Whether this node repeats what `author` still writes in a predecessor. A member repeats its own writes, and an
+  /// introducer those of all members that may write here.
+  bool carries_for(const identity& author) const;
 
-  /// Signs a write that this node has made in a predecessor of the old form, unless the key has a later one.
+  /// Signs the values and marks of a predecessor, with their dates. `is_late`: just those that it `carries_for`.
+  void take_over(const shared_values& predecessor, bool is_late, time_ms now);
+
+  /// Signs a write that was made in a predecessor of the old form, unless the key has a later one.
   void repeat(const std::string& key, const std::optional<bytes>& value, time_ms written_ms, time_ms now);
 
   // --- authority ---
@@ -60,6 +66,9 @@ public:
 
   /// A new advert has arrived, perhaps before the values that were written under it.
   void doubt(time_ms now);
+
+  /// The map's blocks have all values so far, because the domain has the old form.
+  void begin_with_map() { since_ms_ = map_.founded_ms(); }
 
   /// There is nobody who could know more.
   void assume_current();
@@ -111,6 +120,8 @@ private:
   void shrink_replaced(time_ms now);
   void sign_again(std::string_view key, const value_list& entries, time_ms now);
   void date_anew(const value_ptr& own, time_ms now);
+  void date_refused_anew(time_ms now);
+  time_ms latest_ms(const identity& except = {}) const;
   void silence(const std::set<identity>& authors, bool adopts, time_ms now);
   void end_fading();
   void check_some(time_ms now);
@@ -120,7 +131,9 @@ private:
   void send_summary(const identity& to, bool is_reply);
   void on(const identity& from, const values_summary& summary, time_ms now);
   expected<unit> on(const identity& from, const values_ask& ask, time_ms now);
-  expected<intake> take_entries(const identity& from, const std::vector<byte_view>& wires, bool trusts, time_ms now);
+  expected<intake> take_entries(const identity& from, const std::vector<byte_view>& wires, bool is_vouched,
+                                time_ms now);
+  void send_ask(values_ask ask, time_ms now);
   void go_on_pulling(time_ms now);
   void end_pull();
   void caught_up(time_ms peer_since_ms);
@@ -143,6 +156,10 @@ private:
   value_list unchecked_; ///< taken on an introducer's word, until their signatures are verified
   std::map<std::string, std::optional<bytes>, std::less<>> before_; ///< keys that may have changed since `flush`
   time_ms since_ms_ = no_values;
+  time_ms founded_ms_ = no_values; ///< as in the map
+  bool awaits_older_ = false;      ///< the blocks of an older instance have arrived, and its values may follow
+  time_ms reach_ms_ = 0;           ///< the latest date that was here at the start, or came on an introducer's word
+  time_ms shared_ms_ = 0;          ///< the same, as far as another member is known to have it, too
   bool is_in_doubt_ = true;
   std::pair<time_ms, bool> stored_state_{no_values, false};
 

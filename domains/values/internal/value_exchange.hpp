@@ -11,6 +11,9 @@ namespace hanse::internal {
 /// Smaller: a slow clock delays new values sooner.
 inline constexpr time_ms value_lead_ms = 120'000;
 
+/// How far ahead a node takes entries on an introducer's word, which it needs after the clocks were set back.
+inline constexpr time_ms value_setback_max_ms = 3'650 * time_ms{86'400'000};
+
 inline constexpr std::size_t pulled_ranges_max = 32'768; ///< an honest peer leaves about half as many open at worst
 
 inline bool is_early(const value_entry& entry, time_ms now) {

@@ -115,6 +115,20 @@ map_op checkpoint_op(const bytes& archive, std::uint64_t signer = 1'000'000) {
 
 } // namespace
 
+TEST_CASE("archive: a new introducer demotes the old one only when it has the whole history") {
+  world w;
+  REQUIRE(w.old.add(id(4), 10));
+  REQUIRE(w.checkpoint());
+  REQUIRE(w.old.add(id(5), 10));
+  w.old.seen.clear();
+  REQUIRE(w.fresh.write(configure_op(fake_advert(2, {id(3)}), 1)));
+  w.run(40'000);
+  CHECK(w.at_fresh().archives_taken == 1);
+  CHECK(w.fresh.lattice.map().retired_introducers().empty());
+  CHECK(w.fresh.lattice.is_member(id(4)));
+  CHECK(w.fresh.lattice.is_member(id(5)));
+}
+
 TEST_CASE("archive: a newcomer gets what a checkpoint covers from the archive, and the rest from a member") {
   world w{60, 3};
   REQUIRE(w.checkpoint());

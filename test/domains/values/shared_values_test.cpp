@@ -106,6 +106,50 @@ TEST_CASE("a value that is dated far ahead waits, and gets a new date when its a
   CHECK(c.get(12, "k") == "later");
 }
 
+TEST_CASE("after all clocks were set back, members overwrite values, and a newcomer gets them") {
+  club c;
+  const auto ahead = c.now + day_ms;
+  for (const std::uint64_t n : {11U, 12U, 13U}) // each has taken the entry while its clock was a day ahead
+    REQUIRE(c.with(n, [&](domain_node& m, domain_effects& out) {
+      const auto entry = c.entry(12, "k", "before", ahead);
+      const auto body = encode(lattice_body{id(1), encode(internal::values_news{{entry->wire.view()}})});
+      auto taken = m.receive(id(n == 11 ? 12 : 11), domain_channel::domain, {}, body, ahead, out);
+      std::erase_if(out, [](const auto& effect) { return !std::holds_alternative<domain_write>(effect); });
+      return taken;
+    }));
+  for (const std::uint64_t n : {11U, 12U, 13U}) c.boot(c.node(n));
+  c.run(15'000);
+  for (const std::uint64_t writer : {12U, 13U}) {
+    REQUIRE(c.set(writer, "k", std::to_string(writer)));
+    c.run(15'000);
+    for (const std::uint64_t n : {11U, 12U, 13U}) CHECK(c.get(n, "k") == std::to_string(writer));
+  }
+  c.admit(14);
+  c.run(30'000);
+  CHECK(c.report(14).lacks.empty());
+  for (const std::uint64_t n : {11U, 12U, 13U, 14U}) CHECK(c.get(n, "k") == "13");
+}
+
+TEST_CASE("a newcomer has not joined while its introducer still fetches the values that it has lost") {
+  club c{12};
+  REQUIRE(c.set(12, "k", "old"));
+  const auto blocks = *c.machine(12).news_for(id(1), {});
+  c.unlink(c.node(11), c.node(12));
+  c.node(11).disk.clear();
+  c.restart(11);
+  REQUIRE(c.enter(11, c.settings));
+  REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.take_news(id(1), id(12), blocks.front(), c.now, out); }));
+  c.add(13);
+  c.link(11, 13);
+  REQUIRE(c.enter(13, c.settings));
+  c.run(3'000);
+  CHECK(c.machine(13).is_entering(id(1)));
+  c.link(11, 12);
+  c.run(30'000);
+  CHECK_FALSE(c.machine(13).is_entering(id(1)));
+  CHECK(c.get(13, "k") == "old");
+}
+
 TEST_CASE("two members find one difference among many values with few bytes") {
   club c{12};
   for (int i = 0; i < 3000; ++i) REQUIRE(c.set(11, "k" + std::to_string(i), "same"));
@@ -185,6 +229,25 @@ TEST_CASE("a domain inherits nothing from one that it has not named, or that has
   c.run(5'000);
   CHECK(c.report(11, id(2)).predecessors.empty());
   CHECK_FALSE(c.machine(11).membership(id(2))->value_of("k"));
+}
+
+TEST_CASE("what a member writes in a predecessor reaches the successor without it, unless it may not write there") {
+  club c{13};
+  auto last = c.settings, next = c.settings;
+  ++last.version;
+  last.successor = next.domain = id(2);
+  next.stack.membership.parameters[predecessor_parameter] = to_string(id(1));
+  for (const std::uint64_t n : {12U, 13U}) c.unlink(c.node(11), c.node(n));
+  REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.enter({sign(next, key(2))}, c.now, out); }));
+  REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.publish(sign(last, key(1)), c.now, out); }));
+  c.run(15'000);
+  REQUIRE(c.report(11, id(2)).predecessors == std::vector{id(1)});
+  REQUIRE(c.with(11, [&](auto& m, auto& out) { return m.expel(id(2), id(13), c.now, out); }));
+  const auto late = c.entry(12, "late", "yes", c.now), barred = c.entry(13, "barred", "yes", c.now);
+  REQUIRE(c.tell(12, 11, internal::values_news{{late->wire.view(), barred->wire.view()}}));
+  c.run(15'000);
+  CHECK(c.machine(11).membership(id(2))->value_of("late") == to_bytes("yes"));
+  CHECK_FALSE(c.machine(11).membership(id(2))->value_of("barred"));
 }
 
 } // namespace hanse::test::shared_values_test
