@@ -186,6 +186,39 @@ class EngineData(Case):
         self.refused("out of date", b, "engine", "import", self.file)
         self.refused("on this node already", a, "engine", "import", self.file)
 
+    def test_an_encrypted_export_needs_its_passphrase(self):
+        right, wrong = self.folder / "right", self.folder / "wrong"
+        for file in right, wrong:
+            file.write_text(file.name)
+            file.chmod(0o600)
+        a, b = self.node("a"), self.node("b")
+        self.open_account(a)
+        a.ask("spawn_engine", name="sums", type="calculator")
+        for name in "sums", "ann":  # without and with data
+            self.ok(a, "engine", "export", name, "--out", self.file, "--passphrase-file", right)
+            head = json.loads(self.file.read_bytes().splitlines()[0])
+            self.assertNotIn("seed", head)
+            self.assertIn("BEGIN ENCRYPTED PRIVATE KEY", head["key"])
+            self.refused("another passphrase", b, "engine", "import", self.file, "--passphrase-file", wrong)
+            self.ok(b, "engine", "import", self.file, "--passphrase-file", right)
+            self.assertEqual(b.state_of(name), "running")
+        b.ask("export_engine", engine="ann", file=str(self.file), passphrase=b"right".hex())
+        with self.assertRaisesRegex(Refusal, "wrong_passphrase"):
+            a.ask("import_engine", file=str(self.file))
+        a.ask("import_engine", file=str(self.file), passphrase=b"right".hex())
+        self.pay(a)
+
+    def test_a_node_with_a_passphrase_warns_of_an_export_without_one(self):
+        secret = self.folder / "secret"
+        secret.write_text("secret")
+        secret.chmod(0o600)
+        key = self.folder / "locked.key"
+        subprocess.run([PROGRAM, "id", "new", "--out", key, "--passphrase-file", secret], check=True, stdout=subprocess.DEVNULL)
+        a = self.node("a", key_file=str(key), passphrase_file=str(secret))
+        a.ask("spawn_engine", name="sums", type="calculator")
+        self.assertIn("--encrypt", self.shell(a, "engine", "export", "sums", "--out", self.file).stderr)
+        self.ok(a, "engine", "import", self.file)
+
     def test_an_engine_on_its_way_needs_force_to_run_again(self):
         a, b, c = map(self.node, "abc")
         self.open_account(a)

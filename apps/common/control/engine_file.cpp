@@ -1,6 +1,7 @@
 #include "hanse/common/control/engine_file.hpp"
 
 #include "hanse/common/base/text_file.hpp"
+#include "hanse/crypto/keys/internal/key_text.hpp"
 
 #include <fstream>
 
@@ -11,6 +12,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr std::size_t engine_file_size_max = 64 * 1024; ///< bytes without the data; parameters take most of it
+constexpr int encrypted_engine_format = 3;              ///< an earlier release refuses it, and asks for an upgrade
 
 json request_about(const json& engine, const char* command) {
   return {{"command", command}, {"engine", engine}};
@@ -36,6 +38,26 @@ control_result read_engine_head(const fs::path& file, std::istream& in) {
   return error{errc::bad_value, "this is not an exported engine"};
 }
 
+bool has_encrypted_key(const json& head) {
+  return head.contains("hanse-engine") && head.at("hanse-engine") == encrypted_engine_format;
+}
+
+/// Returns the engine in the head of a file, as a node takes it.
+control_result with_plain_key(json head, const passphrase_source& passphrase) {
+  if (!has_encrypted_key(head)) return head;
+  if (!head["key"].is_string() || !head["has_data"].is_boolean())
+    return error{errc::bad_value, "this is not an exported engine"};
+  const auto text = head["key"].get<std::string>();
+  const auto key = internal::parse_key_text(as_byte_view(text), passphrase);
+  if (key.code() == errc::wrong_passphrase && key.error().detail.empty())
+    return error{errc::wrong_passphrase, "the engine was exported with another passphrase"};
+  if (!key) return key.error();
+  head["seed"] = key->with_seed([](auto seed) { return to_hex(seed); });
+  head["hanse-engine"] = head["has_data"].get<bool>() ? 2 : 1;
+  for (const auto* member : {"key", "has_data"}) head.erase(member);
+  return head;
+}
+
 /// Sends a request with one more argument, or without it to a node of an earlier release.
 control_result ask_with(const node_asker& node, const json& request, const char* key, const fs::path& path) {
   auto longer = request;
@@ -46,8 +68,9 @@ control_result ask_with(const node_asker& node, const json& request, const char*
 
 /// Writes the file under a hidden name.
 expected<unit> write_engine_file(const node_asker& node, const json& engine, const fs::path& hidden,
-                                 const fs::path& file) {
-  const auto head = engine.dump(has_data(engine) ? -1 : 2) + '\n';
+                                 const fs::path& file, const std::optional<secret_bytes>& passphrase) {
+  HANSE_TRY(const auto stored, passphrase ? with_encrypted_key(engine, *passphrase) : control_result{engine});
+  const auto head = stored.dump(has_data(stored) ? -1 : 2) + '\n';
   if (head.size() > engine_file_size_max)
     return error{errc::too_long, "the engine's parameters do not fit a file; use `hanse engine move`"};
   HANSE_TRY(const auto out, open_file(hidden, O_WRONLY | O_CREAT | O_EXCL));
@@ -65,12 +88,15 @@ expected<unit> write_engine_file(const node_asker& node, const json& engine, con
 }
 
 /// Returns the engine in a file if the node is still waiting to hear that this export has succeeded.
-control_result unfinished_export(const node_asker& node, const std::string& engine, const fs::path& file) {
+control_result unfinished_export(const node_asker& node, const std::string& engine, const fs::path& file,
+                                 const std::optional<secret_bytes>& passphrase) {
   std::ifstream in{file, std::ios::binary};
   HANSE_TRY(auto head, read_engine_head(file, in));
   if (head["name"] != engine && head["identity"] != engine) return errc::not_found;
-  HANSE_CHECK(node(request_about(head, "export_data")));
-  return head;
+  if (has_encrypted_key(head) != passphrase.has_value()) return errc::not_found;
+  HANSE_TRY(auto exported, with_plain_key(std::move(head), [&passphrase] { return *passphrase; }));
+  HANSE_CHECK(node(request_about(exported, "export_data")));
+  return exported;
 }
 
 error interrupted_export(const error& why) {
@@ -104,23 +130,40 @@ bool is_export_of(const fs::path& file, const identity& engine, std::uint64_t ve
   return head && (*head)["identity"] == to_string(engine) && (*head)["advert_version"] == version;
 }
 
-control_result export_engine_to(const node_asker& node, const std::string& engine, const fs::path& file) {
+control_result with_encrypted_key(json engine, byte_view passphrase) {
+  HANSE_TRY(const auto seed, from_hex(engine.value("seed", "")));
+  if (seed.size() != 32) return error{errc::bad_value, "the node has not given the engine's key"};
+  const auto key = key_pair::from_seed(std::span<const std::byte, 32>{seed});
+  system_random random;
+  HANSE_TRY(const auto text, internal::render_key_text(key, passphrase, internal::key_file_scrypt_log2_n, random));
+  engine.erase("seed");
+  engine["key"] = std::string{as_text(text)};
+  engine["has_data"] = has_data(engine);
+  engine["hanse-engine"] = encrypted_engine_format;
+  return engine;
+}
+
+control_result export_engine_to(const node_asker& node, const std::string& engine, const fs::path& file,
+                                const std::optional<secret_bytes>& passphrase) {
   std::error_code ignored;
   if (fs::exists(fs::symlink_status(file, ignored))) {
     if (fs::is_regular_file(file, ignored))
-      if (const auto written = unfinished_export(node, engine, file)) return finish_export_to(node, *written, file);
+      if (const auto written = unfinished_export(node, engine, file, passphrase))
+        return finish_export_to(node, *written, file);
     return io_failure(file, EEXIST);
   }
   if (::access(file.parent_path().c_str(), W_OK) != 0) return io_failure(file, errno);
   const auto hidden = temporary_name_beside(file);
   const auto left =
       ask_with(node, {{"command", "export_engine"}, {"engine", engine}, {"to", leaving_for_file}}, "temporary", hidden);
+  if (is_unknown_to_node(left) && passphrase)
+    return error{errc::unsupported_version, "this node can only write the key unencrypted; upgrade it"};
   if (is_unknown_to_node(left))
     return node({{"command", "export_engine"}, {"engine", engine}, {"file", file.string()}});
   if (!left)
     return left.error() != errc::in_doubt && may_have_arrived(left.error()) ? interrupted_export(left.error()) : left;
   const auto& exported = left->at("engine");
-  auto written = write_engine_file(node, exported, hidden, file);
+  auto written = write_engine_file(node, exported, hidden, file, passphrase);
   if (written) {
     const auto named = node({{"command", "name_export"}, {"engine", exported}, {"file", file.string()}});
     if (!named && may_have_arrived(named.error())) {
@@ -132,14 +175,20 @@ control_result export_engine_to(const node_asker& node, const std::string& engin
     else
       written = ::rename(hidden.c_str(), file.c_str()) == 0 ? sync_tree(file) : io_failure(file, errno);
   }
-  if (written) return finish_export_to(node, exported, file);
+  if (written) {
+    auto answer = finish_export_to(node, exported, file);
+    if (answer && !passphrase && left->value("has_passphrase", false)) (*answer)["exposes_key"] = true;
+    return answer;
+  }
   if (!fs::remove(hidden, ignored) && fs::exists(file, ignored)) return interrupted_export(written.error());
   return node(request_about(exported, "import_engine")) ? written.error() : interrupted_export(written.error());
 }
 
-control_result import_engine_from(const node_asker& node, const fs::path& file, bool takes_over) {
+control_result import_engine_from(const node_asker& node, const fs::path& file, bool takes_over,
+                                  const passphrase_source& passphrase) {
   std::ifstream in{file, std::ios::binary};
-  HANSE_TRY(const auto engine, read_engine_head(file, in));
+  HANSE_TRY(auto head, read_engine_head(file, in));
+  HANSE_TRY(const auto engine, with_plain_key(std::move(head), passphrase));
   auto request = request_about(engine, "import_engine");
   if (takes_over) request["take_over"] = true;
   if (has_data(engine)) HANSE_CHECK(send_engine_data(node, request, in));

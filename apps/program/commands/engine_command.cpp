@@ -7,6 +7,7 @@
 #include "hanse/common/json/json_field.hpp"
 #include "hanse/program/commands/backup.hpp"
 #include "hanse/program/commands/object_states.hpp"
+#include "hanse/program/commands/passphrase.hpp"
 #include "hanse/program/commands/request_command.hpp"
 #include "hanse/program/commands/spread_command.hpp"
 
@@ -23,6 +24,9 @@ void print_engine_name(command_context& c, const json& answer) {
   c.out << field(answer, "identity") << "  " << field(answer, "name") << '\n';
   if (!answer.value("removed", true))
     c.err << "hanse: the file cannot be removed; remove it yourself, so that the engine is not imported twice\n";
+  if (answer.value("exposes_key", false))
+    c.err << "hanse: the node's keys have a passphrase, but the key in this file has none. Keep the file as safe as a "
+             "key, or import it here and export it with --encrypt\n";
   if (answer.contains("generation"))
     c.err << "hanse: this copy has taken over as generation " << answer.at("generation")
           << ". It goes on from where it parted from other copies. " << what_may_repeat << '\n';
@@ -104,8 +108,8 @@ control_result move_from_here(command_context& c, const std::string& engine, con
 }
 
 struct engine_move_options {
-  std::string engine, to, file;
-  bool takes_over = false;
+  std::string engine, to, file, passphrase_file;
+  bool takes_over = false, encrypts = false;
 };
 
 void print_moved(command_context& c, const char* doing, const control_result& answer) {
@@ -122,21 +126,40 @@ bool is_asked_remotely(const command_context& c) {
   return !split_node_address(c.socket()).second.empty();
 }
 
-void engine_export(command_context& c, const engine_move_options& o) {
+constexpr const char* export_passphrase_prompt = "Passphrase of the exported engine: ";
+
+control_result export_from_here(const command_context& c, const engine_move_options& o) {
   const auto node = asker_of(c.socket());
   const auto file = fs::absolute(o.file);
-  print_moved(c, "export the engine",
-              is_asked_remotely(c) ? node({{"command", "export_engine"}, {"engine", o.engine}, {"file", file.string()}})
-                                   : export_engine_to(node, o.engine, file));
+  std::optional<secret_bytes> passphrase;
+  if (o.encrypts || !o.passphrase_file.empty()) {
+    HANSE_TRY(passphrase, get_passphrase({o.passphrase_file, true, export_passphrase_prompt}));
+  }
+  if (!is_asked_remotely(c)) return export_engine_to(node, o.engine, file, passphrase);
+  json request{{"command", "export_engine"}, {"engine", o.engine}, {"file", file.string()}};
+  if (passphrase) request["passphrase"] = to_hex(*passphrase); // earlier releases refuse this argument
+  return node(request);
+}
+
+void engine_export(command_context& c, const engine_move_options& o) {
+  print_moved(c, "export the engine", export_from_here(c, o));
+}
+
+control_result import_to_here(const command_context& c, const engine_move_options& o) {
+  const auto node = asker_of(c.socket());
+  const auto file = fs::absolute(o.file);
+  const auto ask_passphrase = [&o] { return get_passphrase({o.passphrase_file, false, export_passphrase_prompt}); };
+  if (!is_asked_remotely(c)) return import_engine_from(node, file, o.takes_over, ask_passphrase);
+  json request{{"command", "import_engine"}, {"file", file.string()}};
+  if (o.takes_over) request["take_over"] = true; // earlier releases do not know this argument
+  if (auto answer = node(request); answer.code() != errc::wrong_passphrase) return answer;
+  HANSE_TRY(const auto passphrase, ask_passphrase());
+  request["passphrase"] = to_hex(passphrase);
+  return node(request);
 }
 
 void engine_import(command_context& c, const engine_move_options& o) {
-  const auto node = asker_of(c.socket());
-  const auto file = fs::absolute(o.file);
-  json request{{"command", "import_engine"}, {"file", file.string()}};
-  if (o.takes_over) request["take_over"] = true; // earlier releases do not know this argument
-  print_moved(c, "import the engine",
-              is_asked_remotely(c) ? node(request) : import_engine_from(node, file, o.takes_over));
+  print_moved(c, "import the engine", import_to_here(c, o));
 }
 
 void engine_restore(command_context& c, const engine_move_options& o) {
@@ -287,10 +310,13 @@ void add_engine_commands(CLI::App& program, command_context& context) {
                               "  hanse engine import calculator.engine --socket other/data/control.sock");
   out.add_option("ENGINE", x.engine, engine_help)->required();
   out.add_option("--out", x.file, "The file to write, 0600: it holds the engine's key and data")->required();
+  out.add_flag("--encrypt", x.encrypts, "Encrypt the key in the file with a passphrase, which the import then needs");
+  out.add_option("--passphrase-file", x.passphrase_file, "Encrypt it with the first line of this file");
 
   auto [in, i] = add_command(e, context, "import", "Start an exported engine here and remove the file", engine_import,
                              "Example:\n  hanse engine import calculator.engine");
   in.add_option("FILE", i.file, "What `hanse engine export` wrote")->required();
+  in.add_option("--passphrase-file", i.passphrase_file, passphrase_file_help);
   in.add_flag("--take-over", i.takes_over, "Make this copy the engine, although there is a newer one or a twin");
 
   auto [restore, r] =

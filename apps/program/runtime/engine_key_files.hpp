@@ -22,6 +22,8 @@ public:
   /// The key file of a program's engine. It is apart from the others, so no program can take their identity.
   std::filesystem::path of_program(const std::string& name) const { return directory_ / "clients" / (name + ".key"); }
 
+  const std::optional<secret_bytes>& passphrase() const noexcept { return passphrase_; }
+
   /// Errors: those of load_key_file.
   expected<key_pair> load(const std::filesystem::path& file) const;
 

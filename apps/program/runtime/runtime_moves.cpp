@@ -77,6 +77,15 @@ node_asker own_asker(control_backend& own, const node_life& life) {
   };
 }
 
+/// Reads the passphrase of a `file` that the node opens itself.
+std::optional<secret_bytes> passphrase_of_file(object_reader& in, const std::string& file) {
+  if (!in.has("passphrase")) return std::nullopt;
+  const auto given = from_hex(in.required_text("passphrase"));
+  if (!given) in.problem("passphrase", "expected hexadecimal digits");
+  if (file.empty()) in.problem("passphrase", "only a file has one");
+  return given ? to_secret(as_text(*given)) : secret_bytes{};
+}
+
 // --- from this node ---
 
 expected<exported_engine> prepare_export(engine_host& h, const engine_record& e) {
@@ -149,13 +158,24 @@ control_result stop_for_export(engine_host& h, const std::string& name,
   return answer;
 }
 
-json answer_with_engine(const exported_engine& x, bool is_repeated) {
+json answer_with_engine(engine_host& h, const exported_engine& x, bool is_repeated) {
   return {{"name", x.engine.name},
           {"identity", x.engine.id},
           {"file", ""},
           {"engine", describe_export(x)},
           {"kept", x.engine.place == engine_place::leaving},
+          {"has_passphrase", h.keys().passphrase().has_value()},
           {"repeated", is_repeated}};
+}
+
+/// Writes NAME.exported. Its key is encrypted like the node's other keys.
+expected<unit> keep_exported_copy(engine_host& h, const exported_engine& x) {
+  auto copy = describe_export(x);
+  const auto& passphrase = h.keys().passphrase();
+  if (passphrase) {
+    HANSE_TRY(copy, with_encrypted_key(copy, *passphrase));
+  }
+  return replace_file(exported_file_of(h, x.engine), copy.dump(passphrase ? -1 : 2) + '\n', 0600);
 }
 
 /// Stops an engine, and writes it to a file of mode 0600 or into the answer. In the second case, the node keeps it
@@ -166,15 +186,16 @@ control_result export_engine(guarded_engines& engines, control_backend& own, con
   const auto file = absolute_path(r.in, "file"), temporary = absolute_path(r.in, "temporary");
   if (!temporary.empty() && !fs::path{temporary}.filename().string().starts_with(".hanse-"))
     r.in.problem("temporary", "the node may remove this file, so its name must begin with .hanse-");
+  const auto passphrase = passphrase_of_file(r.in, file);
   HANSE_CHECK(r.check());
-  if (!file.empty()) return export_engine_to(own_asker(own, life), name, file);
+  if (!file.empty()) return export_engine_to(own_asker(own, life), name, file, passphrase);
   const auto h = engines.lock();
   if (auto e = h->records().find(name); e && e->place == engine_place::leaving) {
     if (e->to != to) return cannot_run(*e);
     e->file = e->temporary = fs::path{}; // the earlier attempt may have left a file, so a restart must undo neither
     HANSE_CHECK(h->records().save(*e));
     HANSE_TRY(const auto x, prepare_export(*h, *e));
-    return answer_with_engine(x, true);
+    return answer_with_engine(*h, x, true);
   }
   return stop_for_export(*h, name, [&](exported_engine& x) -> control_result {
     x.engine.place = engine_place::leaving;
@@ -182,12 +203,12 @@ control_result export_engine(guarded_engines& engines, control_backend& own, con
     if (to == leaving_for_file) x.engine.temporary = temporary;
     HANSE_CHECK(h->records().save(x.engine));
     if (to.empty() && !x.has_data) {
-      HANSE_CHECK(replace_file(exported_file_of(*h, x.engine), describe_export(x).dump(2) + '\n', 0600));
+      HANSE_CHECK(keep_exported_copy(*h, x));
       x.engine.place = engine_place::gone;
       HANSE_CHECK(h->records().save(x.engine));
       HANSE_CHECK(complete_move(*h, x.engine.id));
     }
-    return answer_with_engine(x, false);
+    return answer_with_engine(*h, x, false);
   });
 }
 
@@ -411,8 +432,14 @@ control_result import_engine(guarded_engines& engines, control_backend& own, con
   const auto file = r.in.file_name("file"), source = absolute_path(r.in, "source");
   const auto given = r.in.object_text("engine");
   const auto is_from_file = r.in.flag("from_file"), takes_over = r.in.flag("take_over");
+  const auto passphrase = passphrase_of_file(r.in, file);
   HANSE_CHECK(r.check());
-  if (!file.empty()) return import_engine_from(own_asker(own, life), fs::absolute(file), takes_over);
+  const auto source_of_passphrase = [&passphrase]() -> expected<secret_bytes> {
+    if (passphrase) return *passphrase;
+    return error{errc::wrong_passphrase, "the engine was exported with a passphrase"};
+  };
+  if (!file.empty())
+    return import_engine_from(own_asker(own, life), fs::absolute(file), takes_over, source_of_passphrase);
   const auto h = engines.lock();
   HANSE_TRY(const auto x, parse_export(given));
   if (const auto e = leaving_by(*h, x)) return take_back(*h, *e);
