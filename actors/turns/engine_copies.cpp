@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint32_t generations_per_move = 100;
 
 struct copy_row {
-  std::uint32_t generation = generations_per_move;
+  std::uint32_t generation = first_generation;
   bytes restore;        ///< the node's last restore that the generation has counted
   bytes stopped;        ///< the text of the error
   bool is_saved = true; ///< not stored
@@ -62,14 +62,14 @@ expected<copy_row> read_copy_row(const node_core& core, const identity& engine) 
   return row;
 }
 
-/// Returns the generation in the last advert that the node has of an engine, or 0.
+/// Returns the highest generation that the node knows from adverts of an engine, or 0.
 expected<std::uint32_t> advertised_generation(const node_core& core, const identity& engine) {
   HANSE_TRY(const auto stored,
             internal::ask<std::vector<record>>(core, core.store, load_atom_v, std::string{advert_table}));
   advert_store adverts;
   for (const auto& r : stored)
     if (as_text(r.key).ends_with(as_text(engine.wire()))) HANSE_CHECK(adverts.restore(r.key, r.value));
-  const auto* advert = adverts.engine(engine);
+  const auto* advert = adverts.newest_copy(engine);
   return advert ? generation_of(advert->value) : 0;
 }
 
@@ -105,7 +105,7 @@ expected<record> internal::record_of_arrival(const node_core& core, const identi
 expected<record> internal::record_of_restore(const node_core& core, const identity& engine) {
   const auto ours = read_copy_row(core, engine); // it may be the damaged row
   HANSE_TRY(auto restore, last_restore(core));
-  return copy_record(engine, {ours ? ours->generation : generations_per_move, std::move(restore),
+  return copy_record(engine, {ours ? ours->generation : first_generation, std::move(restore),
                               to_bytes("the restore of this engine was interrupted; repeat it")});
 }
 

@@ -53,6 +53,8 @@ struct engine_advert {
   friend bool operator==(const engine_advert&, const engine_advert&) = default;
 };
 
+inline constexpr std::uint32_t first_generation = 100; ///< of data that was never moved or restored
+
 /// The last protocol in the advert of a durable engine. Its version carries the engine's generation, which grows
 /// whenever the engine starts from moved or restored data. Release 0.3 advertises generation 0, which means unknown.
 protocol_id durable_protocol(std::uint32_t generation);

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::byte node_key{'n'};
 constexpr std::byte engine_key{'e'};
+constexpr std::byte former_key{'d'}; // sorts before engine_key, so a restart reads the two adverts as they came
 constexpr std::byte trust_key{'t'};
 
 bytes prefixed(std::byte first, byte_view rest) {
@@ -156,9 +157,9 @@ expected<unit> advert_store::put(signed_engine_advert advert, advert_origin orig
       rank(engine_order_, id, e, false);
       out.push_back(advert_persist{{key_of(engine_key, id), value_of(origin, e.advert.wire)}});
     }
-    const auto order = compare_copies(advert.value, e.advert.value);
-    if (std::is_lt(order)) return errc::stale;
-    if (std::is_eq(order)) HANSE_CHECK(check_version(advert, e.advert));
+    if (winner_against(advert.value)) return errc::stale;
+    if (std::is_eq(compare_copies(advert.value, e.advert.value))) HANSE_CHECK(check_version(advert, e.advert));
+    keep_generation(e, advert.value, out);
     from = e.advert.value.node;
     if (e.origin == advert_origin::own && from != advert.value.node) e.origin = origin; // the engine has left this node
     unhost(id, from);
@@ -182,6 +183,17 @@ expected<unit> advert_store::put(signed_engine_advert advert, advert_origin orig
   out.push_back(advert_persist{{key_of(engine_key, id), value_of(e.origin, e.advert.wire)}});
   if (from != to) out.push_back(engine_moved{id, from, to});
   return ok();
+}
+
+/// Keeps the advert that `next` replaces, if only that has a generation. No copy is older than the first generation.
+void advert_store::keep_generation(engine_entry& e, const engine_advert& next, advert_effects& out) {
+  if (generation_of(next) != 0) {
+    if (e.former) erase_key(former_key, next.engine, &out);
+    e.former.reset();
+  } else if (generation_of(e.advert.value) > first_generation) {
+    e.former = std::make_unique<const signed_engine_advert>(e.advert);
+    out.push_back(advert_persist{{key_of(former_key, next.engine), value_of(advert_origin::learned, e.advert.wire)}});
+  }
 }
 
 /// The adverts of engines that have ended give way to their teller's new ones, oldest first.
@@ -221,6 +233,7 @@ void advert_store::erase_engine(const identity& id, advert_effects* out) {
   ended_.erase({it->second.teller, it->second.advert.value.version, id});
   summary_.toggle(id, it->second.advert.value.version);
   erase_key(engine_key, id, out);
+  if (it->second.former) erase_key(former_key, id, out);
   engine_tellers_.give_back(it->second.teller);
   engines_.erase(it);
 }
@@ -232,6 +245,15 @@ bool advert_store::remove(const identity& subject, advert_effects& out) {
   return known;
 }
 
+void advert_store::disown(const identity& id, advert_effects& out) {
+  const auto it = engines_.find(id);
+  if (it == engines_.end() || !it->second.former) return erase_engine(id, &out);
+  auto& e = it->second;
+  e.origin = advert_origin::learned;
+  rank(engine_order_, id, e, true);
+  out.push_back(advert_persist{{key_of(engine_key, id), value_of(e.origin, e.advert.wire)}});
+}
+
 const signed_node_advert* advert_store::node(const identity& id) const noexcept {
   const auto it = nodes_.find(id);
   return it != nodes_.end() && it->second.advert ? &*it->second.advert : nullptr;
@@ -240,6 +262,22 @@ const signed_node_advert* advert_store::node(const identity& id) const noexcept 
 const signed_engine_advert* advert_store::engine(const identity& id) const noexcept {
   const auto it = engines_.find(id);
   return it != engines_.end() ? &it->second.advert : nullptr;
+}
+
+const signed_engine_advert* advert_store::newest_copy(const identity& id) const noexcept {
+  const auto it = engines_.find(id);
+  if (it == engines_.end()) return nullptr;
+  return it->second.former ? it->second.former.get() : &it->second.advert;
+}
+
+/// A copy that has ended is no twin any more, so it wins only by its generation.
+const signed_engine_advert* advert_store::winner_against(const engine_advert& advert) const {
+  const auto* newest = newest_copy(advert.engine);
+  if (!newest) return nullptr;
+  const auto order = newest == engine(advert.engine)
+                         ? compare_copies(advert, newest->value)
+                         : compare_generations(generation_of(advert), generation_of(newest->value));
+  return std::is_lt(order) ? newest : nullptr;
 }
 
 identity advert_store::node_of(const identity& engine_id) const noexcept {
@@ -381,7 +419,7 @@ expected<unit> advert_store::restore(byte_view key, byte_view value) {
     if (advert.value.node != id) return errc::bad_value;
     return put(std::move(advert), origin, ignored);
   }
-  if (key[0] != engine_key) return errc::bad_value;
+  if (key[0] != engine_key && key[0] != former_key) return errc::bad_value;
   HANSE_TRY(auto advert, decode_engine_advert(value.subspan(1)));
   if (advert.value.engine != id) return errc::bad_value;
   return put(std::move(advert), origin, ignored);

@@ -1,6 +1,9 @@
 // What a node knows about others: adverts of nodes and engines, local trust, reputation and measurements. Adverts must
 // be verified before they are stored (advert.hpp). The highest generation wins, and then the highest version. The
 // store is bounded. Writes and notifications are returned as effects.
+//
+// The advert of an engine that has ended has no generation. So the store also keeps the advert before it, which proves
+// to older copies that they are stale.
 #pragma once
 
 #include "hanse/protocols/routing/advert_summary.hpp"
@@ -122,8 +125,18 @@ public:
   /// Removes the advert of a node or engine, but keeps its trust. Returns false if there was none.
   bool remove(const identity& subject, advert_effects& out);
 
+  /// Removes the advert of an own engine that has ended. If that would lose its generation, it becomes a learned one.
+  void disown(const identity& engine, advert_effects& out);
+
   const signed_node_advert* node(const identity& id) const noexcept;
   const signed_engine_advert* engine(const identity& id) const noexcept;
+
+  /// Returns the advert with the highest generation of an engine, even if the engine has ended since. Null if the
+  /// engine is unknown.
+  const signed_engine_advert* newest_copy(const identity& id) const noexcept;
+
+  /// Returns the advert of a copy that wins against the one in `advert`, or null.
+  const signed_engine_advert* winner_against(const engine_advert& advert) const;
 
   /// The node that hosts `engine`; none if no advert names it.
   identity node_of(const identity& engine) const noexcept;
@@ -171,8 +184,8 @@ public:
   std::size_t node_count() const noexcept { return nodes_.size(); }
   std::size_t engine_count() const noexcept { return engines_.size(); }
 
-  /// Restores one pair of table `advert_table` and verifies its advert again. Errors: `bad_value` (key), those of the
-  /// decoders, `table_full`.
+  /// Restores one pair of table `advert_table` and verifies its advert again. Call it in the order of the keys.
+  /// Errors: `bad_value` (key), those of the decoders, `table_full`.
   expected<unit> restore(byte_view key, byte_view value);
 
 private:
@@ -191,6 +204,7 @@ private:
   };
   struct engine_entry {
     signed_engine_advert advert;
+    std::unique_ptr<const signed_engine_advert> former; ///< the last one with a generation, if `advert` has none
     advert_origin origin = advert_origin::learned;
     usage last;
     identity teller;
@@ -203,6 +217,7 @@ private:
   void erase_node(const identity& id, advert_effects* out);
   void erase_engine(const identity& id, advert_effects* out);
   bool make_room_for(const identity& teller, advert_effects& out);
+  static void keep_generation(engine_entry& e, const engine_advert& next, advert_effects& out);
   void unhost(const identity& engine, const identity& node);
   static void unrank(eviction_order& order, usage& last);
   template <class Entry>

@@ -142,6 +142,43 @@ TEST_CASE("a backup from before a move is stale, although its advert is the late
   }
 }
 
+TEST_CASE("an older copy stays stale after the newest copy has ended") {
+  copies_world t;
+  const auto backup = t.w.disk_of("a").tables;
+  const auto file = t.leave("a");
+  REQUIRE(t.arrive("c", file));
+  REQUIRE(t.arrive("b", t.leave("c")));
+  REQUIRE(t.places() == "b");
+  REQUIRE(t.w["b"].release(t.id, false));
+  REQUIRE(erase_engine_data(t.w["b"], t.id));
+  t.w.run_for(5000);
+  for (const auto* name : {"client", "b", "c"}) reboot(t.w, name);
+
+  SUBCASE("at the node where that has ended, and at a peer") {
+    for (const auto* name : {"b", "c"})
+      CHECK(mentions(t.arrive(name, file).error().detail, "is out of date: generation 300"));
+  }
+  SUBCASE("at a node that has never heard of it, until it takes over") {
+    t.restore(backup);
+    REQUIRE(t.spawn("a"));
+    CHECK(t.places().empty());
+    CHECK(*take_over(t.w["a"], t.id) > 300);
+    REQUIRE(t.spawn("a"));
+    CHECK(t.places() == "a");
+    CHECK(t.note("2") == "12");
+  }
+}
+
+TEST_CASE("an engine that has moved and ended starts again with its data") {
+  copies_world t;
+  REQUIRE(t.arrive("b", t.leave("a")));
+  REQUIRE(t.w["b"].release(t.id, false));
+  REQUIRE(t.places().empty());
+  REQUIRE(t.spawn("b"));
+  CHECK(t.places() == "b");
+  CHECK(t.note("2") == "12");
+}
+
 TEST_CASE("a restored engine that has not moved goes on, and only a restore raises its generation") {
   copies_world t;
   for (const std::uint32_t generation : {101U, 102U}) {

@@ -327,7 +327,7 @@ bool directory::is_known(byte_view advert) const {
   const auto* engine = store_.engine(claim->subject);
   if (!is_there(engine)) return false;
   const engine_advert claimed{claim->subject, claim->node, claim->version, {durable_protocol(claim->generation)}, {}};
-  return std::is_eq(compare_copies(claimed, engine->value));
+  return std::is_eq(compare_copies(claimed, engine->value)) && !store_.winner_against(claimed);
 }
 
 /// Whether this node may have had the advert before, and evicted it. Nodes with full tables would pass such adverts
@@ -462,7 +462,7 @@ void directory::remove_own(const identity& engine) {
   local_.erase(engine);
   hidden_.erase(engine);
   // An engine that has moved away is known here until its next advert comes.
-  if (has_ended(store_, engine)) run([&](auto& fx) { store_.remove(engine, fx); });
+  if (has_ended(store_, engine)) run([&](auto& fx) { store_.disown(engine, fx); });
   change();
 }
 
@@ -490,7 +490,8 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
     version = engine.value.version;
     const auto* known = store_.engine(subject);
     const auto order = known ? compare_copies(engine.value, known->value) : std::strong_ordering::equal;
-    if (std::is_lt(order) && from && from != scope_.self) scope_.out.adverts.push_back({{known->wire}, {}, from});
+    if (const auto* winner = store_.winner_against(engine.value); winner && from && from != scope_.self)
+      scope_.out.adverts.push_back({{winner->wire}, {}, from});
     if (origin != advert_origin::own && local_.contains(subject) && known &&
         (std::is_gt(order) || version > known->value.version || (std::is_lt(order) && version == known->value.version)))
       scope_.rivals.push_back(engine.value);

@@ -22,12 +22,14 @@ error stopped_by(const engine_advert& rival, const engine_entry& e) {
 
 expected<unit> router::check_copy(const engine_entry& e) const {
   if (e.copy.stopped.code != errc::none) return e.copy.stopped;
-  const auto* known = directory_.adverts().engine(e.id);
+  const auto* known = directory_.adverts().newest_copy(e.id);
   if (!known || e.copy.generation == 0) return ok();
   const auto& rival = known->value;
   const auto theirs = generation_of(rival);
   // An engine without data keeps its generation when it moves. It brings the version of its last advert instead.
-  const bool is_twin = theirs == e.copy.generation && rival.node != scope_.self && rival.version > e.advert_version;
+  const bool has_ended = known != directory_.adverts().engine(e.id);
+  const bool is_twin =
+      !has_ended && theirs == e.copy.generation && rival.node != scope_.self && rival.version > e.advert_version;
   if (is_twin || theirs > e.copy.generation) return stopped_by(rival, e);
   return ok();
 }

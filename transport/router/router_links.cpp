@@ -59,7 +59,8 @@ void router::tell_of_successor(const identity& node, const receiver& link) {
   const auto& known = directory_.adverts();
   std::vector<bytes> wires;
   for (const auto& engine : known.engines_of(node))
-    if (const auto* advert = known.engine(engine); generation_of(advert->value) != 0) wires.push_back(advert->wire);
+    if (const auto* advert = known.newest_copy(engine); generation_of(advert->value) != 0)
+      wires.push_back(advert->wire);
   if (!wires.empty()) scope_.out.adverts.push_back({std::move(wires), {}, node, {link}});
 }
 
