@@ -2,6 +2,8 @@
 #include "hanse/protocols/turn/internal/turn_objects.hpp"
 
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
+#include "hanse/protocols/turn/internal/tail_rows.hpp"
+#include "hanse/protocols/turn/internal/turn_outbox.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse::internal {
@@ -39,6 +41,28 @@ std::optional<kept_message> earlier_of(std::optional<kept_message> a, std::optio
   return a && (!b || a->number < b->number) ? std::move(a) : std::move(b);
 }
 
+/// Returns the answer that a deleted engine owes because of this row, if it owes one.
+expected<std::optional<post>> last_answer_in(const turn_rows& rows, const std::string& row, bytes value) {
+  if (row.starts_with(row_key(row_kind::unsent))) {
+    HANSE_TRY(auto head, decode_envelope(shared_bytes{std::move(value)}));
+    if (!is_any_answer(head)) return std::optional<post>{};
+    post unsent;
+    HANSE_TRY(unsent.message, with_tail(std::move(head), rows));
+    return std::optional{std::move(unsent)};
+  }
+  const auto of_object = parse_object_row(row);
+  const auto part = of_object ? of_object->part : object_part::head;
+  const bool is_promised = part == object_part::promise;
+  const bool is_waiting =
+      part == object_part::postponed || part == object_part::in_line || row.starts_with(row_key(row_kind::skipped));
+  if (!is_promised && !is_waiting) return std::optional<post>{};
+  HANSE_TRY(const auto kept, read_kept_message(rows, row, value));
+  if (kept.in.message.kind != message_kind::ask) return std::optional<post>{};
+  const auto why = is_promised ? error{errc::in_doubt, "an operator has deleted the engine before it answered"}
+                               : error{errc::cancelled, "an operator has deleted the engine"};
+  return std::optional{late_answer_to(kept.in.message, {fault_of(why)}, {})};
+}
+
 } // namespace
 
 expected<std::optional<kept_message>> next_waiting_message(const turn_rows& rows, std::string_view key,
@@ -46,6 +70,25 @@ expected<std::optional<kept_message>> next_waiting_message(const turn_rows& rows
   HANSE_TRY(auto postponed, next_kept_message(rows, object_row(key, object_part::postponed), after));
   HANSE_TRY(auto in_line, next_kept_message(rows, object_row(key, object_part::in_line), after));
   return earlier_of(std::move(postponed), std::move(in_line));
+}
+
+expected<unit> for_each_last_answer(const turn_rows& rows, const identity& engine,
+                                    const std::function<expected<unit>(post)>& send) {
+  constexpr std::size_t rows_at_once = 64;
+  for (const auto kind : {row_kind::unsent, row_kind::skipped, row_kind::ordered, row_kind::object})
+    for (std::string from;;) {
+      HANSE_TRY(auto page, rows.scan(row_key(kind), from, rows_at_once));
+      if (page.empty()) break;
+      from = page.back().first + '\0';
+      for (auto& [row, value] : page) {
+        HANSE_TRY(auto last, last_answer_in(rows, row, std::move(value)));
+        if (!last) continue;
+        last->message.source = engine;
+        last->reliable = false;
+        HANSE_CHECK(send(*std::move(last)));
+      }
+    }
+  return ok();
 }
 
 // --- an object's own row ---

@@ -2,6 +2,7 @@
 #include "durable/orders.hpp"
 #include "durable/scripted.hpp"
 
+#include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/engine/internal/description.hpp"
 #include "hanse/actors/given_up.hpp"
 #include "hanse/actors/object_data.hpp"
@@ -631,6 +632,45 @@ TEST_CASE("an operator sees for whom an object waits, and ends the wait or the o
   t.w.run_for(1000);
   CHECK(mentions(t.text_of(postponed), "cancelled"));
   CHECK(t.bytes_at("b") == 0);
+}
+
+TEST_CASE("an engine that is deleted answers the callers that wait for it, whether it runs or is stopped") {
+  for (const bool is_stopped : {false, true}) {
+    CAPTURE(is_stopped);
+    talkers t;
+    t.say("a", "ask b");
+    const auto promised = t.call("b", "hold", "x"), postponed = t.call("b", "when open 1", "y");
+    t.w.run_for(2000);
+    REQUIRE_FALSE(promised->has_value());
+    const auto key = t.w.key("engine b");
+    t.w.work_for("b");
+    if (is_stopped) REQUIRE(t.w["b"].release(key.identity(), true));
+    REQUIRE(internal::end_with_last_answers(t.w["b"], key.identity(), key));
+    REQUIRE(erase_engine_data(t.w["b"], key.identity()));
+    t.w.run_for(2000);
+    CHECK(mentions(t.text_of(promised), "deleted the engine before it answered"));
+    CHECK(mentions(t.text_of(postponed), "cancelled"));
+    CHECK(t.say("a", "") == "<in_doubt>");
+    CHECK(t.w["b"].local_engines()->empty());
+  }
+}
+
+TEST_CASE("a stale copy that is deleted leaves its callers to the newer copy") {
+  talkers t;
+  t.w.start("c");
+  t.say("a", "ask b");
+  const auto key = t.w.key("engine b");
+  const auto released = t.w["b"].release(key.identity(), true);
+  REQUIRE(released);
+  REQUIRE(write_engine_data(t.w["c"], key.identity(), *read_engine_data(t.w["b"], key.identity(), {}, 1 << 20)));
+  t.w.work_for("c");
+  REQUIRE(t.w["c"].spawn_engine<talker_actor, talker>({.key = key, .advert_version = released->advert_version}, &t.b));
+  t.w.run_for(5000);
+  t.w.work_for("b");
+  REQUIRE(internal::end_with_last_answers(t.w["b"], key.identity(), key));
+  t.w.run_for(2000);
+  t.say("b", "release");
+  CHECK(t.say("a", "") == "<released>");
 }
 
 TEST_CASE("keys are spread evenly over engines, and a new engine takes keys only for itself") {

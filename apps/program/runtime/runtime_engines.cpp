@@ -1,4 +1,5 @@
 // The control commands that start, stop, show and delete engines.
+#include "hanse/actors/durable/internal/last_answers.hpp"
 #include "hanse/actors/engine_copies.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/actors/store/internal/disk_reserve.hpp"
@@ -38,15 +39,19 @@ expected<engine_record> record_of(engine_host& h, const std::string& text) {
 }
 
 /// Stops an engine, and deletes its children, data, key and record. After a crash, the engine is gone or complete, and
-/// the caller can repeat this.
-expected<unit> delete_for_good(engine_host& h, engine_record e) {
-  if (h.is_running(e.id)) HANSE_CHECK(h.node().release(e.id, false));
+/// the caller can repeat this. A child has no key file, so its parent gives its `signer`.
+expected<unit> delete_for_good(engine_host& h, engine_record e, std::optional<key_pair> signer = {}) {
+  if (e.place == engine_place::here) { // otherwise its callers wait for the copy that has left
+    if (auto own = h.keys().key_of(e)) signer = *std::move(own);
+    HANSE_CHECK(internal::end_with_last_answers(h.node(), e.id, signer));
+  }
   e.place = engine_place::gone;
   HANSE_CHECK(h.records().save(e));
   const auto children = stored_children(h.node(), e.id); // a damaged list must not keep the engine from going
   for (const auto& child : children ? *children : std::vector<identity>{}) {
     HANSE_TRY(const auto record, record_of(h, to_string(child)));
-    if (record.place == engine_place::here && !record.is_configured) HANSE_CHECK(delete_for_good(h, record));
+    if (record.place == engine_place::here && !record.is_configured)
+      HANSE_CHECK(delete_for_good(h, record, internal::key_of_child(h.node(), e.id, child)));
   }
   HANSE_CHECK(complete_move(h, e.id));
   if (moved_engine_of(e.key_file) == e.id) HANSE_CHECK(remove_file(moved_note_of(e.key_file)));

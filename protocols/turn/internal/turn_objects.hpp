@@ -14,6 +14,11 @@ namespace hanse::internal {
 expected<std::optional<kept_message>> next_waiting_message(const turn_rows& rows, std::string_view key,
                                                            std::uint64_t after);
 
+/// Gives `send` a last answer for each caller that waits for an engine which is deleted. The answers are unreliable,
+/// because nothing will be left to repeat them. It reads the rows of all objects. Errors: those of the disk.
+expected<unit> for_each_last_answer(const turn_rows& rows, const identity& engine,
+                                    const std::function<expected<unit>(post)>& send);
+
 /// All functions write to the open turn, and can fail with the errors of the disk. Not thread-safe.
 class turn_objects {
 public:
