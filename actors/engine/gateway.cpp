@@ -326,6 +326,7 @@ private:
     if (!call && !is_refused && options_.durable) options_.durable->set_unreadable(call.error());
     if (!call) return call.error();
     static_cast<internal::remote_actor*>(to.sender->get())->note_arrival();
+    table_->streams.received(compat::stream_step_of(call->content), to.receiver->id());
     const auto mid = open_request_for(a, *call, question, host);
     auto element = compat::make_element(to.sender, mid, std::move(call->content));
     // A refusal would become the answer to all repetitions of an idempotency key.

@@ -382,6 +382,7 @@ void handle_table::sweep() {
     if (pieces.sweep(now) || !remotes_.empty() || !references_.empty() || !pins_.empty() || !calls_.empty())
       plan_sweep();
   }
+  streams.sweep();
   const auto why = to_caf(error{errc::unreachable, "the actor is not advertised, or its node cannot be reached"});
   for (const auto& handle : unreached) as_remote(handle).lose_touch(why, nullptr); // it may be durable
 }

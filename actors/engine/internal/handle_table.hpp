@@ -11,6 +11,7 @@
 #include "hanse/actors/engine/internal/kept_rules.hpp"
 #include "hanse/actors/engine/internal/outcome_notes.hpp"
 #include "hanse/actors/engine/internal/reference_table.hpp"
+#include "hanse/actors/engine/internal/remote_streams.hpp"
 
 namespace hanse::internal {
 
@@ -106,6 +107,7 @@ public:
   outcome_notes outcomes;
   piece_store pieces;
   kept_rules earlier_rules;
+  remote_streams streams;
 
 private:
   /// Anybody can name an engine as the sender of its message. Such a sender is equal only to itself.
