@@ -75,6 +75,10 @@ expected<unit> node_domains::promote(const identity& domain, const identity& mem
   return ask<unit>(*core_, actor_, promote_atom_v, domain, member, std::uint8_t{level});
 }
 
+expected<unit> node_domains::replace(const identity& domain, const identity& member, const identity& successor) {
+  return ask<unit>(*core_, actor_, expel_atom_v, domain, member, successor);
+}
+
 expected<unit> node_domains::put(const identity& domain, std::string key, bytes value) {
   return ask<unit>(*core_, actor_, put_atom_v, domain, std::move(key), std::vector<bytes>{std::move(value)});
 }

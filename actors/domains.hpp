@@ -42,6 +42,7 @@ public:
   expected<unit> publish(const signed_domain_advert& advert);
   expected<unit> expel(const identity& domain, const identity& member);
   expected<unit> promote(const identity& domain, const identity& member, member_level level);
+  expected<unit> replace(const identity& domain, const identity& member, const identity& successor);
   expected<unit> put(const identity& domain, std::string key, bytes value);
   expected<unit> assume_current(const identity& domain);
 

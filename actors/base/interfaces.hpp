@@ -226,6 +226,7 @@ using domain_actor = caf::typed_actor<
     caf::result<void>(enter_atom, enrolment), caf::result<void>(leave_atom, identity),
     caf::result<void>(publish_atom, std::vector<bytes>),                    // signed DomainAdverts
     caf::result<void>(expel_atom, identity, identity),                      // domain, member
+    caf::result<void>(expel_atom, identity, identity, identity),            // the same, and who replaces it
     caf::result<void>(promote_atom, identity, identity, uint8_t),           //
     caf::result<void>(put_atom, identity, std::string, std::vector<bytes>), // domain, key, one value
     caf::result<void>(assume_complete_atom, identity),                      // all data of this node is here

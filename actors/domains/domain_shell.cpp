@@ -122,6 +122,11 @@ domain_actor::behavior_type domain_shell::make_behavior() {
       [this](expel_atom, const identity& domain, const identity& member) {
         return act_when_ready([this, domain, member](auto& out) { return node().expel(domain, member, now(), out); });
       },
+      [this](expel_atom, const identity& domain, const identity& member, const identity& successor) {
+        return act_when_ready([this, domain, member, successor](auto& out) {
+          return node().replace(domain, member, successor, now(), out);
+        });
+      },
       [this](promote_atom, const identity& domain, const identity& member, std::uint8_t level) {
         return act_when_ready(
             [this, domain, member, level](auto& out) { return node().promote(domain, member, level, now(), out); });

@@ -36,6 +36,17 @@ struct block_fixture : node_fixture {
     return h.blocks->await_members(domain, members).has_value();
   }
 
+  /// How many blocks `h` keeps for a member, after the leases that have ended are gone.
+  static std::size_t blocks_kept(node_with_parts& h, const identity& member) {
+    REQUIRE(h.blocks->collect());
+    const auto all = h.blocks->list({}, 4096);
+    REQUIRE(all);
+    std::size_t count = 0;
+    for (const auto& block : *all)
+      for (const auto& lease : block.leases) count += lease.holder.member == member ? 1 : 0;
+    return count;
+  }
+
   static bytes content_of(std::uint64_t seed, std::size_t size) {
     bytes content(size);
     seeded_random{seed}.fill(content);
@@ -109,6 +120,42 @@ TEST_CASE_FIXTURE(block_fixture, "replicas keep content available after its node
     }
   }
   CHECK(fetched > 90);
+}
+
+TEST_CASE_FIXTURE(block_fixture, "the replicas of a replaced member stay, and those of an expelled member end") {
+  auto a = host(234), replaced = host(235), expelled = host(236);
+  const auto domain = domain_of(273, {a.get(), replaced.get(), expelled.get()});
+  const auto content = content_of(13, 100'000);
+  const auto kept = replaced->blocks->put({.domain = domain, .replicas = 2}, content);
+  REQUIRE(kept);
+  REQUIRE(expelled->blocks->put({.domain = domain, .replicas = 2}, content_of(14, 100'000)));
+  REQUIRE(blocks_kept(*a, expelled->node->id()) == 5);
+  CHECK(a->domains->replace(domain, replaced->node->id(), replaced->node->id()).code() == errc::bad_value);
+  REQUIRE(a->domains->replace(domain, replaced->node->id(), key_of(237).identity()));
+  REQUIRE(a->domains->expel(domain, expelled->node->id()));
+  CHECK(eventually([&] { return blocks_kept(*a, expelled->node->id()) == 0; }));
+  CHECK(blocks_kept(*a, replaced->node->id()) == 5);
+  const auto got = a->blocks->get(domain, kept->content, content.size());
+  REQUIRE(got);
+  CHECK((*got == content));
+}
+
+TEST_CASE_FIXTURE(block_fixture, "removing a download or a replica by force spares the replicas of other members") {
+  auto a = host(238), b = host(239), c = host(240);
+  const auto domain = domain_of(274, {a.get(), b.get(), c.get()});
+  const auto longer = content_of(15, 100'000);
+  REQUIRE(c->blocks->put({.domain = domain, .replicas = 2}, longer));
+  REQUIRE(blocks_kept(*a, c->node->id()) == 5);
+  for (const std::uint32_t replicas : {0u, 2u}) {
+    CAPTURE(replicas);
+    const auto shorter = b->blocks->put({.domain = domain, .replicas = replicas}, byte_view{longer}.first(70'000));
+    REQUIRE(shorter);
+    REQUIRE(a->blocks->get(domain, shorter->content, longer.size()));
+    REQUIRE(a->blocks->remove(domain, shorter->content, true));
+    CHECK(blocks_kept(*a, identity{}) == 0); // its own downloads
+    CHECK(blocks_kept(*a, b->node->id()) == 0);
+    CHECK(blocks_kept(*a, c->node->id()) == 5);
+  }
 }
 
 TEST_CASE_FIXTURE(block_fixture, "waiting for members that exchange blocks reports how many do") {

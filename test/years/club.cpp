@@ -87,6 +87,15 @@ void club::expel(person& p) {
   std::erase_if(files, [&p](const file& f) { return f.owner == &p; });
 }
 
+void club::replace(person& p, person& next) {
+  w.note(next.name + " replaces " + p.name);
+  await("the introducer replaces a member",
+        [&] { return at(*introducer).domains->replace(domain(), p.id, next.id).has_value(); });
+  next.level = p.level;
+  p.is = standing::expelled;
+  std::erase_if(files, [&p](const file& f) { return f.owner == &p; }); // later steps may end their only holder
+}
+
 // --- the owner ---
 
 void club::publish(const person& where) {

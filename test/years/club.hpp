@@ -55,6 +55,7 @@ public:
   void join(const person& p);
   void restart(const person& p);
   void expel(person& p); ///< by the introducer
+  void replace(person& p, person& next);
 
   // --- the owner ---
 

@@ -347,6 +347,22 @@ void removed_file(step& s) {
     c.await("removing a file ends its replicas", [&] { return !c.has_block(*p, gone.capability.root.reference); });
 }
 
+/// A member gets a new key, and the domain may get a new owner afterwards.
+void replacement(step& s) {
+  auto& c = s.c;
+  auto& old = s.any_guest();
+  const auto root = c.put(old, 3'000, 2).capability.root.reference;
+  auto holders = s.others_than(old);
+  std::erase_if(holders, [&](const person* p) { return !c.has_block(*p, root); });
+  auto& next = c.add_member();
+  c.await_agreement();
+  c.replace(old, next);
+  c.await_agreement();
+  if (s.one_in(4)) successor(s);
+  c.w.run_for(30'000);
+  for (const auto* p : holders) c.w.expect(c.has_block(*p, root), "the replicas of a replaced member stay");
+}
+
 void full_quota(step& s) {
   auto& c = s.c;
   const auto& p = s.any_guest();
@@ -494,7 +510,7 @@ struct feature {
   void (*perform)(step&);
 };
 
-constexpr std::array<feature, 21> features{{
+constexpr std::array<feature, 22> features{{
     {"overwrites", 300, overwrites},
     {"large_saves", 15, large_saves},
     {"split", 700, split},
@@ -516,6 +532,7 @@ constexpr std::array<feature, 21> features{{
     {"removed_file", 300, removed_file},
     {"full_quota", 100, full_quota},
     {"voyage", 400, voyage},
+    {"replacement", 200, replacement},
 }};
 
 void judge_newcomer(club& c) {

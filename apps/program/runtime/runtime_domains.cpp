@@ -222,11 +222,7 @@ control_result domain_replace(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto domain, read_domain(n, r));
   HANSE_TRY(const auto member, resolve_member(n, domain, name));
   HANSE_TRY(const auto next, identity::parse(successor));
-  HANSE_TRY(const auto members, n.domains->members(domain));
-  const auto old = std::ranges::find(members, member, [](const auto& m) { return m.view.member; });
-  if (old == members.end()) return error{errc::not_found, "no member: " + to_string(member)};
-  HANSE_CHECK(n.domains->promote(domain, next, std::max(old->view.level, member_level{level_introducer + 1})));
-  HANSE_CHECK(n.domains->expel(domain, member));
+  HANSE_CHECK(n.domains->replace(domain, member, next));
   return domain_done(r, domain);
 }
 
