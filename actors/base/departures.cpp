@@ -7,6 +7,18 @@
 
 namespace hanse::internal {
 
+namespace {
+
+/// The deleter of a body with a report. Its own end frees the body.
+struct reporting_owner {
+  void operator()(const bytes*) const noexcept {}
+
+  std::shared_ptr<bytes> body;
+  std::function<void(const error&)> report;
+};
+
+} // namespace
+
 struct departures::counted_body {
   explicit counted_body(std::shared_ptr<departures> all) : owner(std::move(all)) {
     const std::lock_guard guard{owner->mutex_};
@@ -44,6 +56,15 @@ void departures::when_gone(std::function<void()> then) {
 void departures::end_batches() {
   for (; !batches_.empty() && batches_.front().bodies == 0 && batches_.front().then; batches_.pop_front())
     std::exchange(batches_.front().then, {})();
+}
+
+std::shared_ptr<bytes> with_loss_report(std::shared_ptr<bytes> body, std::function<void(const error&)> report) {
+  auto* data = body.get();
+  return {data, reporting_owner{std::move(body), std::move(report)}};
+}
+
+void report_loss(const shared_bytes& body, const error& why) {
+  if (const auto* owner = body.deleter<reporting_owner>()) owner->report(why);
 }
 
 } // namespace hanse::internal

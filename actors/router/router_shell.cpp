@@ -1,6 +1,7 @@
 #include "hanse/actors/router/router_shell.hpp"
 
 #include "hanse/actors/base/errors.hpp"
+#include "hanse/actors/base/internal/departures.hpp"
 #include "hanse/actors/base/internal/lone_steps.hpp"
 #include "hanse/actors/base/internal/supervision.hpp"
 #include "hanse/actors/base/node_observer.hpp"
@@ -468,6 +469,7 @@ void router_shell::dropped(const envelope* message, const error& why) {
   for (auto* observer : services_->observers()) observer->dropped(message, why);
   services_->counters.drop(why.code);
   if (message && message->trace) services_->trace(*message, "drop", to_string(why));
+  if (message) internal::report_loss(message->body, why);
   if (message && message->kind == message_kind::tell && !message->stream && is_call(*message)) {
     // The handle of a reliable message reports its failure itself.
     const bool is_own =

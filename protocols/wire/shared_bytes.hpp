@@ -37,6 +37,12 @@ public:
   std::size_t size() const noexcept { return view_.size(); }
   bool empty() const noexcept { return view_.empty(); }
 
+  /// Returns the deleter of the buffer that was given to `sharing`, if it has this type. Otherwise returns null.
+  template <class Deleter>
+  const Deleter* deleter() const noexcept {
+    return std::get_deleter<Deleter>(buffer_);
+  }
+
   friend bool operator==(const shared_bytes& a, const shared_bytes& b) { return equal(a.view_, b.view_); }
 
 private:

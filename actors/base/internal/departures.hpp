@@ -1,9 +1,11 @@
-// Tells a sender when its one-way messages have left this node; see hanse::when_sent.
+// Tells a sender when its one-way messages have left this node, or were dropped here; see hanse::when_sent and
+// remote_options::reports_failures.
 //
 // A message may wait in a window, a stream, the pool or a link, and may fail in each. Its body goes with it, and is
 // freed when the node is done with the message. So the end of the body's memory is the news.
 #pragma once
 
+#include "hanse/crypto/error.hpp"
 #include "hanse/protocols/wire/shared_bytes.hpp"
 
 #include <functional>
@@ -34,5 +36,11 @@ private:
   std::mutex mutex_;
   std::list<batch> batches_; ///< the oldest first
 };
+
+/// Returns the same body, which takes `report` along wherever its message waits.
+std::shared_ptr<bytes> with_loss_report(std::shared_ptr<bytes> body, std::function<void(const error&)> report);
+
+/// Calls the report of a body whose message was dropped, if it has one.
+void report_loss(const shared_bytes& body, const error& why);
 
 } // namespace hanse::internal
