@@ -78,6 +78,7 @@ bool remote_actor::enqueue(caf::mailbox_element_ptr what, compat::host_type* hos
     const bool is_from_link = what->sender && compat::has_ended(what->sender) && forget_link(exit.source);
     if (!is_from_link) take_exit(exit, host);
   } else {
+    follow_stream(*what, host);
     const bool is_request = what->mid.is_request();
     outgoing message{.sender = is_request ? what->sender : std::exchange(what->sender, nullptr),
                      .content = std::exchange(what->payload, {})};
@@ -109,6 +110,7 @@ void remote_actor::end(caf::error reason, const caf::error& why, compat::host_ty
     }
   }
   for (auto& message : lost) fail(std::move(message), why, host, request_outcome::in_doubt);
+  if (has_streams_) table_->streams.lose(serial, reason, host);
   cleanup(std::move(reason), host);
 }
 
@@ -132,6 +134,14 @@ bool remote_actor::remove_backlink(caf::abstract_actor* other) {
   if (!linkable::remove_backlink(other)) return false;
   send({.kind = call_kind::unlink, .sender = caf::strong_actor_ptr{other->ctrl()}}, nullptr);
   return true;
+}
+
+void remote_actor::follow_stream(const caf::mailbox_element& what, compat::host_type* host) {
+  const auto step = compat::stream_step_of(what.payload);
+  if (step.what == compat::stream_step::kind::none) return;
+  has_streams_ = true;
+  table_->streams.sent(step, what.sender, serial);
+  if (is_gone()) table_->streams.lose(serial, to_caf(error{errc::engine_down, "the other end has gone"}), host);
 }
 
 void remote_actor::take_exit(const caf::exit_msg& exit, compat::host_type* host) {
@@ -393,7 +403,9 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
                                departures_.get());
   auto p = how.by->pattern;
   p.message.kind = is_tell ? message_kind::tell : message_kind::ask;
-  auto body = is_tell ? departures_->new_body() : std::make_shared<bytes>();
+  auto body = !is_tell                                          ? std::make_shared<bytes>()
+              : options_.reports_failures && !options_.reliable ? reporting_body(message)
+                                                                : departures_->new_body();
   *body = joined(how.encoded_header, arguments);
   p.message.body = shared_bytes::sharing(std::move(body));
   if (message.request) p.message.set_idempotency_key(options_.idempotency_key);
@@ -421,6 +433,20 @@ bool remote_actor::post_whole(outgoing&& message, const plan& how, byte_view arg
   if (table_->posts().add(std::move(p), host)) return true;
   settle(failed(token, fault_of({errc::cancelled, "the node has stopped"})), host);
   return false;
+}
+
+/// The router answers an unreliable one-way message once it has a route, but the node may still drop it on its way to
+/// the wire. So both the answer and the returned body can report a failure, and the sender hears of the first.
+std::shared_ptr<bytes> remote_actor::reporting_body(outgoing& message) {
+  if (!message.sender) return departures_->new_body();
+  const auto has_failed = std::make_shared<std::atomic<bool>>(false);
+  message.done = [this, sender = message.sender, has_failed](const caf::error& why, compat::host_type* host) {
+    if (why && !has_failed->exchange(true)) fail({.sender = sender}, why, host);
+  };
+  auto report = [alive = caf::strong_actor_ptr{ctrl()}, done = message.done](const error& why) {
+    done(to_caf(why), nullptr);
+  };
+  return with_loss_report(departures_->new_body(), std::move(report));
 }
 
 /// Reliable messages keep the order of the whole handle, others only that of their sender.

@@ -1,7 +1,47 @@
 // A message that a handle has accepted arrives, or somebody is told.
 #include "handles/subject.hpp"
 
+#ifdef HANSE_HAS_ANON_MAIL
+#include <caf/flow/multicaster.hpp>
+#include <caf/scheduled_actor/flow.hpp>
+#include <caf/stream.hpp>
+
+using streaming_actor = caf::typed_actor<caf::result<caf::stream>(caf::open_atom), caf::result<bool>(caf::get_atom)>;
+HANSE_PROTOCOL(streaming_actor, "streaming/1.0")
+#endif
+
 namespace handles_test {
+
+#ifdef HANSE_HAS_ANON_MAIL
+TEST_CASE("the source and the reader of a stream are both told when their nodes lose each other") {
+  two_sides s;
+  const streaming_actor source = s.w.actors().spawn([](streaming_actor::pointer self) {
+    const auto numbers = std::make_shared<caf::flow::multicaster<std::int32_t>>(self);
+    return streaming_actor::behavior_type{[numbers](caf::open_atom) {
+                                            return numbers->as_observable().to_stream("numbers",
+                                                                                      std::chrono::seconds{1}, 10);
+                                          },
+                                          [numbers](caf::get_atom) { return numbers->has_observers(); }};
+  });
+  s.spawned.push_back(source.address());
+  const auto has_reader = [&] { return *s.w.ask<bool>(source, caf::get_atom_v); };
+  const auto far = s.w["near"].remote<streaming_actor>(s.w["far"].host(source)->id);
+  const auto numbers = s.w.ask<caf::stream>(far, caf::open_atom_v);
+  REQUIRE(numbers);
+  const auto reader = s.watcher();
+  reader.run([stream = *numbers, seen = reader.seen](caf::event_based_actor* self) {
+    self->observe_as<std::int32_t>(stream, 50, 10)
+        .do_on_error([seen](const caf::error& why) { seen->push_back(text_of(why)); })
+        .for_each([](std::int32_t) {});
+  });
+  s.w.run_for(5000);
+  REQUIRE(has_reader());
+  s.w.cut_off("near");
+  s.w.run_for(300'000);
+  CHECK_FALSE(has_reader());
+  CHECK(reader.saw("unreachable"));
+}
+#endif
 
 TEST_CASE("thousands of reliable messages that are sent at once all arrive in order") {
   two_sides s;
@@ -23,8 +63,32 @@ TEST_CASE("a one-way message that fails is logged, or reported to a sender that 
       sender.run([&](auto* self) { compat::send(self, nobody, std::int32_t{1}); });
       s.w.run_for(40'000);
       CHECK(sender.saw("no_route") == reports);
+      CHECK(sender.seen->size() == (reports ? 1 : 0));
       if (!reports) CHECK(s.warned("message_lost"));
     }
+}
+
+TEST_CASE("a sender that asks for failures hears once of each unreliable message that waits for a link in vain") {
+  two_sides s;
+  const auto far = s.remote({.ttl_ms = 5000, .reports_failures = true});
+  const auto sender = s.watcher();
+  const auto send_three = [&] {
+    sender.run([&](auto* self) {
+      for (std::int32_t i = 0; i < 3; ++i) compat::send(self, far, i);
+    });
+    s.w.run_for(10'000);
+  };
+  const auto errors = [&] {
+    return std::ranges::count_if(*sender.seen, [](const std::string& line) { return line.starts_with("error "); });
+  };
+  send_three();
+  CHECK(s.seen->size() == 3);
+  CHECK(errors() == 0);
+
+  s.w.crash("far");
+  s.w.run_for(1000);
+  send_three();
+  CHECK(errors() == 3);
 }
 
 TEST_CASE("a node that stops first delivers what was sent, even if it has no link yet") {

@@ -108,6 +108,7 @@ private:
   bool is_gone() const noexcept { return has_ended_ && !may_return_; }
   bool add_backlink(caf::abstract_actor* other) override;
   bool remove_backlink(caf::abstract_actor* other) override;
+  void follow_stream(const caf::mailbox_element& what, compat::host_type* host);
   void take_exit(const caf::exit_msg& exit, compat::host_type* host);
 
   bool send(outgoing&& message, compat::host_type* host);
@@ -120,6 +121,7 @@ private:
   void probe_first(outgoing message, compat::host_type* host);
   void send_large(outgoing message, const plan& how, bytes arguments, compat::host_type* host);
   bool post_whole(outgoing&& message, const plan& how, byte_view arguments, compat::host_type* host);
+  std::shared_ptr<bytes> reporting_body(outgoing& message);
   caf::actor_id block_lane(const outgoing& message);
   void resume_lane(caf::actor_id key, compat::host_type* host);
   caf::actor_id lane_of(const outgoing& message) const;
@@ -135,7 +137,7 @@ private:
   const remote_options options_;
   const std::shared_ptr<departures> departures_ = std::make_shared<departures>();
   std::atomic<reader_kind> reader_;
-  std::atomic<bool> has_ended_{false}, may_return_{false}, has_lanes_{false}, is_chosen_{false};
+  std::atomic<bool> has_ended_{false}, may_return_{false}, has_lanes_{false}, is_chosen_{false}, has_streams_{false};
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 
