@@ -50,7 +50,8 @@ public:
   /// Waits until this node knows `count` members, including itself, for its topics and content too. Error: `timed_out`.
   result<unit> await_members(std::size_t count, std::uint32_t timeout_ms = operation_timeout_ms) const;
 
-  /// Leaves the domain, after the events that were published here. Error: `not_found`.
+  /// Leaves the domain, after the events that were published here. The node stops counting as a keeper of topics.
+  /// Error: `not_found`.
   result<unit> leave() const;
 
   // --- values, which all members see ---

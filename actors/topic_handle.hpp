@@ -22,7 +22,8 @@ struct subscribe_options {
   std::optional<bool> checks_callers = {};
   /// Continues after this cursor, instead of `history`. A durable engine that has a cursor of its own ignores it.
   std::optional<topic_cursor> cursor = {};
-  /// Called in the subscriber for each gap, in its place among the events.
+  /// Called in the subscriber for each gap, in its place among the events. Unless the subscriber is durable, an event
+  /// that fits no handler or that its rules refuse is a gap, too.
   std::function<void(const topic_gap&)> on_lost = {};
   /// Called in the subscriber after each event and gap, with the cursor to store. Durable engines need none.
   std::function<void(const topic_cursor&)> on_cursor = {};
@@ -98,7 +99,8 @@ public:
   }
 
   /// Sends the events to `subscriber` until it ends. Returns when it will get all that are published from now on. That
-  /// takes a second if no other node takes part. hanse::caller names an event's publisher.
+  /// takes a second if no other node takes part. hanse::caller names an event's publisher. A durable engine waits
+  /// without a timeout.
   /// Errors: `table_full`, `timed_out`, `bad_value` (`checks_callers` for an actor that is no engine).
   result<subscription> subscribe(const Interface& subscriber, subscribe_options options = {}) const {
     return this->subscribe_actor(caf::actor_cast<caf::strong_actor_ptr>(subscriber), handlers_of<Interface>(),

@@ -115,6 +115,7 @@ struct domain_report : membership_status {
   identity heir = {};                      ///< the latest domain of this node that has inherited from this one
   /// The expelled members that were not replaced. The replicas of their content end.
   std::vector<identity> expelled_outright = {};
+  std::vector<identity> departed_voluntarily = {}; ///< those of `departed` that have withdrawn themselves
 
   /// The domain that the adverts of its topics name.
   const identity& origin() const noexcept { return predecessors.empty() ? domain : predecessors.back(); }

@@ -397,7 +397,10 @@ expected<unit> domain_node::publish(signed_domain_advert advert, time_ms now, do
 
 expected<unit> domain_node::expel(const identity& domain, const identity& member, time_ms now, domain_effects& out) {
   HANSE_TRY(auto* e, find_writable(domain));
-  if (!e->membership->is_member(member)) return error{errc::not_found, "no member: " + to_string(member)};
+  if (!e->membership->is_member(member))
+    return error{errc::not_found,
+                 "no member: " + to_string(member) +
+                     "; to expel a node that has left or was removed for its silence, promote it first"};
   const auto written = e->membership->expel(member, now, taking<membership_effects>{*this, now, out, e});
   // Send the signed operation to the expelled node now instead of waiting for its next message.
   if (written) e->membership->peer_up(member, now, taking<membership_effects>{*this, now, out, e});

@@ -160,6 +160,7 @@ expected<domain_report> domain_node::summary(const identity& domain) const {
   r.expelled = e->membership->expelled();
   r.expelled_outright = e->membership->expelled_outright();
   r.departed = e->membership->departed();
+  r.departed_voluntarily = e->membership->departed_voluntarily();
   if (e->role == domain_role::member) r.lacks = e->membership->lacks();
   r.predecessors = e->predecessors;
   if (const auto* heir = heir_of(domain)) r.heir = heir->domain;

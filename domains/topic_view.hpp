@@ -31,6 +31,7 @@ inline topic_domain topic_view(const domain_report& report, const std::vector<do
   };
   d.publish_level_max = report.allowed.level_max[static_cast<std::size_t>(domain_action::publish)];
   d.remove_level_max = report.allowed.level_max[static_cast<std::size_t>(domain_action::expel)];
+  d.departed_voluntarily = report.departed_voluntarily;
   return d;
 }
 

@@ -108,7 +108,13 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         });
       },
       [this](leave_atom, const identity& domain) {
-        return act([&](auto& out) { return node().leave(domain, now(), out); });
+        // If an introducer has to write the Remove, others cannot tell it from a removal for silence.
+        return act_when_ready([this, domain, until = now() + unready_patience_ms](auto& out) -> expected<unit> {
+          const auto* membership = node().membership(domain);
+          const bool is_unready = membership && membership->is_member(node().self()) && !membership->may_write();
+          if (is_unready && now() < until) return errc::in_doubt;
+          return node().leave(domain, now(), out);
+        });
       },
       [this](publish_atom, const std::vector<bytes>& adverts) {
         return act([&](auto& out) -> expected<unit> {

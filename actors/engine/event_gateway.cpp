@@ -21,16 +21,16 @@ public:
     caf::strong_actor_ptr sender;
     identity publisher;
     for (const auto& e : what->payload.get_as<std::vector<topic_delivery>>(0)) {
-      auto call = e.notice ? errc::bad_type : decode(e);
-      if (call) {
+      if (e.notice) {
+        if (after_each_) after_each_(e);
+      } else if (auto call = decode(e)) {
         if (std::exchange(publisher, e.publisher) != e.publisher)
           sender = table_->sender_of(std::nullopt, {e.publisher, {}}, table_->services().self, nullptr);
         compat::deliver(subscriber_, sender, caf::make_message_id(), std::move(call->content), host);
-      } else if (!e.notice) {
-        table_->services().counters.drop(call.code() == errc::permission_denied ? call.code() : errc::schema_mismatch);
-        table_->warn("event_refused", e.publisher, to_string(call.error()));
+        if (after_each_) after_each_(e);
+      } else if (call.code() != errc::cancelled) { // the node has stopped
+        skip(e, call.error());
       }
-      if (after_each_) after_each_(e);
     }
     if (what->mid.is_request()) answer_after_subscriber(std::move(what), host);
     return true;
@@ -39,6 +39,19 @@ public:
   void kill_proxy(compat::host_type* host, caf::error reason) override { cleanup(std::move(reason), host); }
 
 private:
+  /// The gap does not count as missed, because a subscriber may handle only some of a topic's events on purpose.
+  void skip(topic_delivery e, const error& why) const {
+    const bool is_refused = why.code == errc::permission_denied;
+    table_->services().counters.drop(is_refused ? why.code : errc::schema_mismatch);
+    table_->warn("event_refused", e.publisher, to_string(why));
+    if (!after_each_ || !e.is_causal) return;
+    const topic_gap gap{
+        e.topic, {{e.publisher, e.epoch}, e.seq, e.seq}, is_refused ? gap_reason::refused : gap_reason::no_handler};
+    e.body = {};
+    e.notice = std::make_shared<const topic_notice>(topic_notice{.gap = gap});
+    after_each_(e);
+  }
+
   /// The events of a log come as requests, and the subscription goes on only with the answer.
   void answer_after_subscriber(caf::mailbox_element_ptr what, compat::host_type* host) {
     auto done = [request = std::make_shared<caf::mailbox_element_ptr>(std::move(what)),

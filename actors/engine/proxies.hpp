@@ -28,7 +28,7 @@ caf::strong_actor_ptr make_gateway(const node_core& core, caf::strong_actor_ptr 
 
 /// Makes a topic_listener_actor, which decodes the events of a topic for a subscriber. Events that fit no handler are
 /// counted (`schema_mismatch`) and dropped. With `rules`, so are those that the subscriber's gate refuses.
-/// `after_each` gets all items, also these and notices.
+/// `after_each` gets the other events, the notices, and a gap for each reliable event that is dropped.
 caf::strong_actor_ptr make_event_gateway(const node_core& core, caf::strong_actor_ptr subscriber,
                                          std::span<const handler_types> handlers,
                                          std::shared_ptr<const internal::gate> rules = {},

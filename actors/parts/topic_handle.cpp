@@ -29,6 +29,21 @@ void await_joined(const operation& op, const identity& topic, const std::functio
   });
 }
 
+/// Like `await_joined`, but warns at the timeout and goes on waiting until the subscriber has ended.
+void await_joined_patiently(const operation& op, const identity& topic,
+                            const std::shared_ptr<std::atomic<bool>>& has_ended, const std::function<void()>& then,
+                            bool has_warned = false) {
+  auto attempt = op;
+  attempt.fail = [=](const error& why) {
+    if (why.code != errc::timed_out || *has_ended) return op.fail(why);
+    if (!has_warned)
+      op.core().services->log(log_level::warning, "subscription_waits",
+                              {{"topic", to_short_string(topic)}, {"reason", why.detail}});
+    op.self->run_delayed(std::chrono::seconds{1}, [=] { await_joined_patiently(op, topic, has_ended, then, true); });
+  };
+  await_joined(attempt, topic, then);
+}
+
 /// Continues with the gate that decides about a subscriber's events, or with null. An engine may subscribe in
 /// `make_behavior`, a moment before its node has hosted it.
 void await_gate(const operation& op, const std::shared_ptr<topic_state>& topic, const caf::strong_actor_ptr& subscriber,
@@ -50,24 +65,30 @@ void await_gate(const operation& op, const std::shared_ptr<topic_state>& topic, 
 
 /// Adds the subscriber, and finishes when the node takes part in the topic. `forget` is what a cancellation does, too.
 void add_subscriber(const operation& op, const subscribe_request& request, const caf::strong_actor_ptr& subscriber,
-                    const std::function<void()>& forget, const finish<subscription>& done) {
+                    const std::function<void()>& forget, bool is_patient, const finish<subscription>& done) {
   op.ask<std::uint64_t>(op.actors().topics, std::tuple{add_subscriber_atom_v, request},
-                        [op, subscriber, done, forget, topic = request.topic](auto token) {
+                        [op, subscriber, done, forget, is_patient, topic = request.topic](auto token) {
                           const subscription made{[topics = op.actors().topics, token] {
                             compat::anon_send(topics, remove_subscriber_atom_v, token);
                           }};
-                          compat::on_termination(subscriber, [made](const caf::error&) { made.cancel(); });
+                          const auto has_ended = std::make_shared<std::atomic<bool>>(false);
+                          compat::on_termination(subscriber, [made, has_ended](const caf::error&) {
+                            *has_ended = true;
+                            made.cancel();
+                          });
                           auto joining = op;
                           joining.fail = [op, made](const error& why) {
                             made.cancel();
                             op.fail(why);
                           };
-                          await_joined(joining, topic, [done, made, forget] {
+                          const auto joined = [done, made, forget] {
                             done(!forget ? made : subscription{[made, forget] {
                               made.cancel();
                               forget();
                             }});
-                          });
+                          };
+                          if (is_patient) return await_joined_patiently(joining, topic, has_ended, joined);
+                          await_joined(joining, topic, joined);
                         });
 }
 
@@ -202,6 +223,8 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
     request.takes_notices = true;
     follower = follower_of(subscriber, options.cursor.value_or(first), options);
   }
+  // A durable engine subscribes only when it starts, so a timeout in a split would leave it deaf.
+  const bool is_patient = forget && std::is_same_v<Mode, non_blocking>;
   const auto step = [=, topic = state_, checks = options.checks_callers](const operation& op,
                                                                          const finish<subscription>& done) {
     if (!subscriber) return op.fail({errc::bad_value, "the subscriber is an empty handle"});
@@ -209,7 +232,7 @@ auto untyped_topic<Mode>::subscribe_actor(const caf::strong_actor_ptr& subscribe
       auto complete = request;
       if (!complete.listener)
         complete.listener = make_event_gateway(op.core(), subscriber, handlers, std::move(rules), follower);
-      add_subscriber(op, complete, subscriber, forget, done);
+      add_subscriber(op, complete, subscriber, forget, is_patient, done);
     });
   };
   return perform_on_topic<subscription>(mode_, state_, step);

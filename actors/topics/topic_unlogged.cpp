@@ -49,6 +49,13 @@ void topic_shell::unlogged::save_chain(const identity& topic, const chain_key& c
   auto& chains = saved_[topic];
   if (!chains.contains(chain) && chains.size() >= topic_unlogged_chains_max) {
     const auto oldest = internal::most_crowded(chains).first;
+    shell_.core_->services->log(
+        log_level::warning, "unlogged_events_forgotten",
+        {{"topic", to_short_string(topic)},
+         {"publisher", to_short_string(oldest->first.publisher)},
+         {"events", std::to_string(oldest->second.seq)},
+         {"reason", "this node has published in too many chains while a member was out of touch; "
+                    "if that member keeps the topic, its subscribers get no gap for these events"}});
     shell_.write(topic_unlogged_table, unlogged_key(topic, oldest->first), {});
     chains.erase(oldest);
   }

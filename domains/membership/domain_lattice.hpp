@@ -119,6 +119,7 @@ public:
   std::vector<identity> expelled() const override { return map_.expelled(); }
   std::vector<identity> expelled_outright() const override { return map_.expelled_outright(); }
   std::vector<identity> departed() const override { return map_.departed(); }
+  std::vector<identity> departed_voluntarily() const override { return map_.departed_voluntarily(); }
   std::string lacks() const override;
   lace_drawing drawing(std::size_t blocks_max) const override;
 

@@ -112,6 +112,9 @@ public:
   /// All nodes that have left, or that were removed without being expelled.
   std::vector<identity> departed() const;
 
+  /// The departed nodes that have written their Remove themselves.
+  std::vector<identity> departed_voluntarily() const;
+
   /// The operation that removed `who`, a former member; no_block if there is none.
   block_index removal_of(const identity& who) const noexcept;
 
@@ -218,6 +221,7 @@ private:
     block_index shown_text = no_block; ///< text keys: the state
     bool is_named = false;             ///< member keys: some advert names it as introducer
     bool has_departed = false;         ///< member keys: the change that counts is a Remove
+    bool has_left = false;             ///< member keys: and the member has written it
     bool is_dirty = false;
   };
   struct config_entry {

@@ -202,6 +202,8 @@ public:
   virtual std::vector<identity> expelled_outright() const { return expelled(); }
   /// The nodes that were members and have been withdrawn. Their events stay valid. Optional.
   virtual std::vector<identity> departed() const { return {}; }
+  /// The departed nodes that have withdrawn themselves. They no longer keep topics. Optional.
+  virtual std::vector<identity> departed_voluntarily() const { return {}; }
 
   /// Says which part of the domain's state this node has not got since it joined; empty if it has got all. Optional.
   virtual std::string lacks() const { return {}; }

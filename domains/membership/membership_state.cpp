@@ -111,6 +111,7 @@ void membership_map::report_member(const scope& s, key_entry& k, key_index index
   const auto& now = k.shown;
   const auto last = now.level == level_none ? change_in(s, k) : no_block;
   k.has_departed = last != no_block && records_[last].kind == map_op_kind::remove;
+  k.has_left = k.has_departed && records_[last].author == index;
   if (before.level == now.level && before.value == now.value) return;
   if (now.level == level_none) {
     --member_count_;
@@ -338,6 +339,12 @@ std::vector<identity> membership_map::departed() const {
     if (!who) break;
     if (keys_[k].has_departed && !is_expelled(*who)) out.push_back(*who);
   }
+  return out;
+}
+
+std::vector<identity> membership_map::departed_voluntarily() const {
+  auto out = departed();
+  std::erase_if(out, [this](const identity& who) { return !keys_[find_key(who)].has_left; });
   return out;
 }
 

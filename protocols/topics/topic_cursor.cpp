@@ -100,6 +100,8 @@ std::string_view to_string(gap_reason reason) noexcept {
     return "too_slow";
   case gap_reason::forgotten:
     return "forgotten";
+  case gap_reason::no_handler:
+    return "no_handler";
   case gap_reason::lost:
     break;
   }

@@ -64,12 +64,13 @@ expected<topic_cursor> parse_topic_cursor(std::string_view text);
 
 /// Why a subscriber will never get some events. The numbers are stored and sent.
 enum class gap_reason : std::uint8_t {
-  lost = 0,      ///< no node has them any more
-  expired = 1,   ///< they have exceeded the retention of all keepers
-  not_kept = 2,  ///< they were published while the topic had no keeper
-  refused = 3,   ///< their publisher may not publish, or has contradicted itself
-  too_slow = 4,  ///< the topic has no keeper, and they came faster than the subscriber took them
-  forgotten = 5, ///< they have expired, and so have all earlier chains of their publisher
+  lost = 0,       ///< no node has them any more
+  expired = 1,    ///< they have exceeded the retention of all keepers
+  not_kept = 2,   ///< they were published while the topic had no keeper
+  refused = 3,    ///< their publisher may not publish, has forked, or fails the subscriber's rules
+  too_slow = 4,   ///< the topic has no keeper, and they came faster than the subscriber took them
+  forgotten = 5,  ///< they have expired, and so have all earlier chains of their publisher
+  no_handler = 6, ///< they fit no handler of the subscriber; this number is never stored or sent
 };
 
 std::string_view to_string(gap_reason reason) noexcept;

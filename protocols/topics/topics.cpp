@@ -260,7 +260,7 @@ expected<unit> topics::domain_changed(const identity& domain, topic_domain view,
   return ok();
 }
 
-// Keeps subscribers in case the node comes back. Subscribers by tag have to subscribe again.
+// Keeps subscribers in case the node comes back.
 void topics::domain_left(const identity& domain, time_ms, topics_effects&) {
   for (const auto& [topic, i] : impl_->instances_) {
     if (i->domain != domain) continue;
@@ -270,7 +270,6 @@ void topics::domain_left(const identity& domain, time_ms, topics_effects&) {
       impl_->waiting_[topic].emplace(token, i->wishes.contains(token) ? i->wishes.at(token) : rest);
   }
   for (const auto& topic : topics_of(domain)) impl_->remove(topic);
-  std::erase_if(impl_->tags_, [&](const auto& t) { return t.domain == domain; });
   impl_->domains_.erase(domain);
 }
 

@@ -56,6 +56,7 @@ struct topic_domain {
   std::function<std::uint8_t(const identity& node)> level_of = {}; ///< empty: all have topic_level_lowest
   std::uint8_t publish_level_max = topic_level_lowest;             ///< members up to this level can vouch for a topic
   std::uint8_t remove_level_max = 0;                               ///< members up to this level can also remove one
+  std::vector<identity> departed_voluntarily = {};                 ///< former members whose keepings do not count
 };
 
 /// Identifies a subscriber at this node. The host chooses it (for an actor or a connection).

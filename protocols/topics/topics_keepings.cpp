@@ -35,11 +35,14 @@ bool internal::is_keepings_mark(const identity& listed) {
 // --- what the statements mean ---
 
 // A keeper with a disk still counts after it was removed for its silence, because it may return with its log.
+// A keeper that has left counts again only when it is back.
 bool topics::impl::is_valid(const topic_keeping& k) const {
   const auto d = domains_.find(k.domain);
   if (d == domains_.end()) return false;
   if (k.by == self_ || d->second.members.contains(k.by)) return true;
-  return k.has_disk && d->second.view.level_of && d->second.view.level_of(k.by) != topic_level_none;
+  const auto& view = d->second.view;
+  return k.has_disk && view.level_of && view.level_of(k.by) != topic_level_none &&
+         std::ranges::count(view.departed_voluntarily, k.by) == 0;
 }
 
 std::vector<topic_keeping> topics::keepings(const identity& topic) const {

@@ -2,6 +2,7 @@
 #include "durable/scripted.hpp"
 
 #include "hanse/actors/durable/internal/durable_topics.hpp"
+#include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/lab/world/disk.hpp"
 #include "hanse/lab/world/wiring.hpp"
 
@@ -192,6 +193,94 @@ TEST_CASE("an event that its node has lost before it heard of the keeper is no g
   t.w.run_for(10'000);
   CHECK(t.heard == "saved");
   CHECK(t.missed == 0);
+}
+
+TEST_CASE("a node says when it forgets events that it has published before it could hear of a keeper") {
+  plain_topic_world t{{"founder", "away"}};
+  t.w.cut_off("away");
+  const auto has_warned = [&t] {
+    return std::ranges::any_of(t.w.trace(),
+                               [](const auto& line) { return mentions(line, "unlogged_events_forgotten"); });
+  };
+  for (std::size_t chains = 0; chains <= topic_unlogged_chains_max; ++chains) {
+    REQUIRE_FALSE(has_warned());
+    t.w.crash("away");
+    t.restart("away");
+    REQUIRE(t.words_at("away").publish("word"));
+    t.w.run_for(2 * topic_unlogged_pause_ms);
+  }
+  CHECK(has_warned());
+}
+
+TEST_CASE("an event that fits no handler of a plain subscriber is a gap, but is not missed") {
+  plain_topic_world t{{"a"}};
+  const auto words = t.words_at("a");
+  SUBCASE("kept") {
+    REQUIRE(words.keep());
+  }
+  SUBCASE("without a keeper") {}
+  subscribe_options options;
+  options.on_gap = [&t](std::uint64_t count) { t.missed += count; };
+  options.on_lost = [&t](const topic_gap& gap) { t.heard += to_string(gap.reason); };
+  REQUIRE(words.subscribe([&t](const std::string& word) { t.heard += word; }, options));
+  t.w.run_for(1000);
+  REQUIRE(words.publish("before "));
+  REQUIRE(t.w["a"].parts()->topics->publish(words.id(), shared_bytes{*encode_body(std::int64_t{7})}));
+  REQUIRE(words.publish(" after"));
+  t.w.run_for(3000);
+  CHECK(t.heard == "before no_handler after");
+  CHECK(t.missed == 0);
+}
+
+TEST_CASE("subscribers do not wait for a keeper that has left the domain") {
+  plain_topic_world t{{"founder", "leaver"}};
+  REQUIRE(t.words_at("founder").keep(topic_retention{.age_ms = 30'000}));
+  REQUIRE(t.words_at("leaver").keep());
+  REQUIRE(t.words_at("leaver").publish("expired at the founder"));
+  t.w.run_for(60'000);
+  SUBCASE("just after a restart") {
+    t.w.crash("leaver");
+    t.restart("leaver");
+  }
+  SUBCASE("while it runs") {}
+  REQUIRE(t.w["leaver"].domain("lab")->leave());
+  t.w.run_for(15'000);
+  CHECK(t.w["founder"].parts()->topics->report(t.words_at("founder").id())->keepers.size() == 1);
+  t.subscribe_at("founder", topic_history_max);
+  REQUIRE(t.words_at("founder").publish("new"));
+  t.w.run_for(20'000);
+  CHECK(t.heard == "new");
+}
+
+TEST_CASE("a keeper that has left the domain returns with its log") {
+  plain_topic_world t{{"founder", "leaver"}};
+  REQUIRE(t.words_at("leaver").keep());
+  REQUIRE(t.words_at("leaver").publish("old"));
+  REQUIRE(t.w["leaver"].domain("lab")->leave());
+  t.w.run_for(15'000);
+  REQUIRE(t.w["leaver"].join(t.w["founder"].domain("lab")->ticket()));
+  t.w.run_for(15'000);
+  t.subscribe_at("founder", topic_history_max);
+  t.w.run_for(10'000);
+  CHECK(t.heard == "old");
+}
+
+TEST_CASE("a durable engine that subscribes in a long split gets the events after it") {
+  plain_topic_world t{{"client", "a"}};
+  t.w.cut_off("a");
+  REQUIRE(t.words_at("client").keep());
+  REQUIRE(t.words_at("client").publish("word"));
+  const std::function<void(scripted&)> subscribe = [lab = *t.w["a"].domain("lab"),
+                                                    id = t.words_at("client").id()](scripted& e) {
+    lab.async(e.self).topic<word_actor>(id).subscribe(caf::actor_cast<word_actor>(e.self),
+                                                      {.history = topic_history_max});
+  };
+  t.w.work_for("a");
+  REQUIRE(t.w["a"].spawn_engine<scripted_actor, scripted>({.key = t.w.key("engine a")}, script{only_note}, subscribe));
+  t.w.run_for(2 * operation_timeout_ms);
+  t.w.heal();
+  t.w.run_for(2 * 60'000);
+  CHECK(run(t.w, "a", "") == "word");
 }
 
 TEST_CASE("a node that is in touch with all members writes nothing for a topic without a keeper") {

@@ -140,10 +140,7 @@ private:
       if (!context_.store().get<std::string>("began"))
         context_.store().put("began", label("began", fleet_.past.events.size()));
     };
-    const auto try_again = [this](const hanse::error&) {
-      self_->run_delayed(std::chrono::seconds{1}, [this] { subscribe(); });
-    };
-    news_of(site_, 0, self_).subscribe(caf::actor_cast<news_actor>(self_), options).then(subscribed, try_again);
+    news_of(site_, 0, self_).subscribe(caf::actor_cast<news_actor>(self_), options).then(subscribed);
   }
 
   void take(const item& x) {

@@ -265,6 +265,25 @@ TEST_CASE("topics: a subscriber whose node returns to the domain gets what it ha
   CHECK(c.got[1] == cluster::texts{"1:before", "1:meanwhile", "1:after"});
 }
 
+TEST_CASE("topics: a subscriber by tag gets new topics after its node has returned to the domain") {
+  cluster c{2};
+  c.begin_topic();
+  REQUIRE(c.nodes[1]->subscribe_tag(domain_a, "t51", 3, 0, c.now, c.out[1]));
+  c.run(1000);
+  c.nodes[1]->domain_left(domain_a, c.now, c.out[1]);
+  c.run(3000);
+  topic_domain view;
+  view.members = c.ids;
+  REQUIRE(c.nodes[1]->domain_changed(domain_a, view, c.now, c.out[1]));
+  c.run(10'000);
+  c.advertise(0, advert_of(51), 51);
+  c.run(3000);
+  REQUIRE(c.publishes(0, 51));
+  c.publish(0, 51, "new");
+  c.run(3000);
+  CHECK(c.got[1] == cluster::texts{"3:new"});
+}
+
 namespace {
 
 /// Node 0 may remove topics, nodes 1 and 2 may publish, and node 3 is a guest.
