@@ -331,15 +331,15 @@ TEST_CASE_FIXTURE(log_fixture, "a publisher holds events for an absent keeper, a
 TEST_CASE_FIXTURE(log_fixture, "a history includes the event that a tail has dropped from among the last ones") {
   limits.kept_event_bytes = 4000;
   auto &keeper = add(), &tail = add(std::nullopt);
-  const std::string large(5000, 'x');
+  const std::string large(2800, 'x'), two(600, '2'), three(600, '3');
   say(tail, "one");
   run_for(3000);
   REQUIRE(publish(keeper, fake_identity(50), {shared_bytes{to_bytes(large)}}));
   run_for(3000);
-  for (const auto* text : {"two", "three"}) say(keeper, text);
+  for (const auto& text : {two, three}) say(keeper, text);
   run_for(3000);
   REQUIRE(tail.log->log().totals().events == 3);
-  CHECK((read_last(tail, 3).events == texts{large, "two", "three"}));
+  CHECK((read_last(tail, 3).events == texts{large, two, three}));
 }
 
 TEST_CASE_FIXTURE(log_fixture, "a tail offers its log until a keeper that has lost its disk has it again") {
