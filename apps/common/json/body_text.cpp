@@ -122,11 +122,9 @@ expected<unit> write_spelt_map(msgpack_writer& out, const json& object) {
 }
 
 expected<unit> write_spelt_float(msgpack_writer& out, const json& object) {
-  using limits = std::numeric_limits<double>;
-  const auto& name = object.at("$float");
-  if (object.size() != 1 || (name != "inf" && name != "-inf" && name != "nan"))
-    return misspelt(R"("inf", "-inf" or "nan" in "$float")");
-  out.real(name == "nan" ? limits::quiet_NaN() : name == "inf" ? limits::infinity() : -limits::infinity());
+  const auto number = spelt_float(object);
+  if (!number) return misspelt(R"("inf", "-inf" or "nan" in "$float")");
+  out.real(*number);
   return ok();
 }
 
@@ -212,11 +210,8 @@ json read_spelt(msgpack_reader& in) {
     return in.unsigned_integer();
   case token_kind::negative_integer:
     return in.integer();
-  case token_kind::real: {
-    const auto number = in.real();
-    if (std::isfinite(number)) return number;
-    return json{{"$float", std::isnan(number) ? "nan" : number > 0 ? "inf" : "-inf"}};
-  }
+  case token_kind::real:
+    return float_to_json(in.real());
   case token_kind::text:
     return std::string{in.text(SIZE_MAX)};
   case token_kind::blob:
@@ -247,6 +242,21 @@ void write_json_scalar(msgpack_writer& out, const json& value) {
     out.real(value.get<double>());
   else
     out.nil();
+}
+
+json float_to_json(double number) {
+  if (std::isfinite(number)) return number;
+  return json{{"$float", std::isnan(number) ? "nan" : number > 0 ? "inf" : "-inf"}};
+}
+
+std::optional<double> spelt_float(const json& value) {
+  using limits = std::numeric_limits<double>;
+  if (!value.contains("$float") || value.size() != 1) return std::nullopt;
+  const auto& name = value.at("$float");
+  if (name == "inf") return limits::infinity();
+  if (name == "-inf") return -limits::infinity();
+  if (name == "nan") return limits::quiet_NaN();
+  return std::nullopt;
 }
 
 expected<bytes> body_from_text(std::string_view text, std::string_view handler) {

@@ -7,6 +7,7 @@
 #include "hanse/protocols/wire/codec.hpp"
 
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 
 namespace hanse::app {
 
@@ -20,6 +21,12 @@ expected<nlohmann::json> body_to_json(byte_view body);
 
 /// Writes a value that is neither a list nor an object. Text that is not UTF-8 becomes bytes.
 void write_json_scalar(msgpack_writer& out, const nlohmann::json& value);
+
+/// Returns a float as a number, or as "$float" if it is infinite or NaN.
+nlohmann::json float_to_json(double number);
+
+/// Returns the float that `value` spells with "$float", or nothing if it is any other value.
+std::optional<double> spelt_float(const nlohmann::json& value);
 
 /// Returns the list of arguments of a call or an event, without the name of a handler if it has one.
 byte_view arguments_of(byte_view body);

@@ -2,6 +2,7 @@
 
 #include "hanse/common/base/text_file.hpp"
 #include "hanse/common/base/text_table.hpp"
+#include "hanse/common/json/body_text.hpp"
 #include "hanse/common/json/json_document.hpp"
 #include "hanse/common/json/json_field.hpp"
 #include "hanse/crypto/bytes.hpp"
@@ -17,7 +18,7 @@ namespace {
 /// Returns a value as it comes back from an engine. In the plain JSON of steps, an object travels as a list of pairs,
 /// and "0x…" as bytes (runtime/json_body.hpp).
 nlohmann::json as_returned(nlohmann::json value) {
-  if (value.is_object()) {
+  if (value.is_object() && !spelt_float(value)) {
     auto pairs = nlohmann::json::array();
     for (const auto& [key, item] : value.items()) pairs.push_back(nlohmann::json::array({key, item}));
     value = std::move(pairs);

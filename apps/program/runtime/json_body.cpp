@@ -19,6 +19,10 @@ bool is_hex(std::string_view text) {
 
 /// Returns false if the value is nested deeper than arguments_depth_max, which bounds the recursion.
 bool write(msgpack_writer& out, const json& value, std::size_t depth) {
+  if (const auto number = spelt_float(value)) {
+    out.real(*number);
+    return true;
+  }
   if (value.is_structured() && depth > arguments_depth_max) return false;
   if (value.is_array()) {
     out.array(value.size());
@@ -57,7 +61,7 @@ json read(msgpack_reader& in) {
   case token_kind::negative_integer:
     return in.integer();
   case token_kind::real:
-    return in.real();
+    return float_to_json(in.real());
   case token_kind::text:
     return std::string{in.text(SIZE_MAX)};
   case token_kind::blob: {

@@ -1,6 +1,6 @@
 // The two forms of a body at the node's sockets. "msgpack" is the body itself in hexadecimal, and loses nothing. "body"
-// is plain JSON, for scenarios and clients of version 0.2: identities are their text, other bytes are "0x…", and an
-// object becomes a list of pairs.
+// is plain JSON, for scenarios and clients of version 0.2: identities are their text, other bytes are "0x…",
+// infinity and NaN are spelt with "$float", and any other object becomes a list of pairs.
 #pragma once
 
 #include "hanse/common/json/body_text.hpp"

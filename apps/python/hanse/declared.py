@@ -70,6 +70,7 @@ class ObjectKey(kinds.Alias):
         super().__init__("str", lambda: kinds.SINGLE_VALUES[str])
         self.state = state
         self.make = make
+        self.has_warned = False  # of a stored value of another type
 
     def check(self, method: str) -> None:
         try:

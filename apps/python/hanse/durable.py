@@ -17,7 +17,7 @@ from .domains import Domain
 from .engines import Engine
 from .errors import BadType, BadValue, Error
 from .event_fields import texts_of
-from .handlers import Unhandled, failure_watchers, log, log_failure, outcome_of_raising, pack_answer, why_of
+from .handlers import Unhandled, log, log_failure, outcome_of_raising, pack_answer, report_failure, why_of
 from .objects import ObjectHandlers
 from .remotes import Receiver, Remote
 from .session import Session
@@ -255,9 +255,7 @@ class DurableEngine(Engine):
     def _called(self, session: Session, call: Line) -> None:
         if "refused" in call:  # only a simulated node says so
             if (why := error_in(call)).code in ("bad_value", "bad_type", "too_long"):
-                mistake = BadValue(why.code, f'the node refuses the step "{call["refused"]}" of a turn: {why.detail}')
-                for watch in failure_watchers:
-                    watch(mistake)
+                report_failure(BadValue(why.code, f'the node refuses the step "{call["refused"]}" of a turn: {why.detail}'))
             return
         if "read" in call:
             assert self._open_turn
@@ -299,8 +297,16 @@ class DurableEngine(Engine):
                     turn.add({"do": "commit", **self._why_of(e)})
                 except BaseException as e:  # the node waits for the end of each turn
                     log_failure(e, self.name, message, not message.get("one_way"))
+                    self._report_own_misfit(e, message)
                     turn.add({"do": "abort", **self._why_of(e)})
                     intact_in = turn.session if isinstance(e, Unhandled) else None
+
+    def _report_own_misfit(self, failure: BaseException, message: Line) -> None:
+        """A message that fits no handler is its sender's mistake. For a timer, that is this program."""
+        is_own = message.get("from") == self._context.identity and "to" not in message
+        if is_own and isinstance(failure, Unhandled) and failure.code == "schema_mismatch":
+            body = unpack(bytes.fromhex(message["msgpack"]))
+            report_failure(BadValue(failure.code, f"the engine's own timer or message {body!r:.200} fits no handler: {failure.detail}"))
 
     def _why_of(self, failure: BaseException) -> Line:
         return why_of(failure) | ({"outcome": outcome_of_raising(failure)} if self._takes_outcomes else {})

@@ -114,12 +114,16 @@ def pack_answer(result: Any) -> bytes:
 failure_watchers: list[Callable[[BaseException], None]] = []  # unlike a log, no setting of the program silences them
 
 
+def report_failure(failure: BaseException) -> None:
+    for watch in failure_watchers:
+        watch(failure)
+
+
 def log_failure(failure: BaseException, engine: str, message: Line, is_awaited: bool) -> None:
     """Logs a handler's exception with its traceback. An `Error` is an answer, and matters only if nobody waits for it."""
     level = logging.ERROR if not is_answer(failure) else logging.DEBUG if is_awaited else logging.WARNING
     when = f"on a message of {message['protocol']} from {message['from']}" if "from" in message else "to start"
-    for watch in failure_watchers:
-        watch(failure)
+    report_failure(failure)
     log.log(level, "the engine %s has failed %s", engine, when, exc_info=failure)
 
 

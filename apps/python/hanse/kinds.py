@@ -25,6 +25,7 @@ class StateMemo(Memo):
     def __init__(self, may_upgrade: bool, keeps_misfits: bool = False):
         """With `keeps_misfits`, a field whose value has another type gets that value as it is."""
         self.may_upgrade, self.keeps_misfits = may_upgrade, keeps_misfits
+        self.has_misfit = False  # a value of another type may have been read
 
 
 class Loss(ValueError):
@@ -63,6 +64,7 @@ class Kind:
     def _refuse(self, value: Any, memo: Memo) -> Any:
         """Python lets a handler leave None or any number in a state, and that must not lock its object."""
         if isinstance(memo, StateMemo) and (value is None or isinstance(value, (int, float)) and self._arrives_as in (int, bool)):
+            memo.has_misfit = True
             return value
         raise TypeError(f"expected {self.name}, found {'None' if value is None else type(value).__name__}")
 
@@ -410,11 +412,17 @@ class Dataclass(Record):
 
 
 class UpgradingDataclass(Dataclass):
-    """A dataclass whose `upgrade_stored` gets each stored value that the class cannot read whole."""
+    """A dataclass whose `upgrade_stored` gets each stored value that the class cannot read whole. It keeps no misfits,
+    because the next turn would take them for those of an earlier version."""
 
     can_upgrade = True
 
     def read(self, value: Any, memo: Memo) -> Any:
+        if isinstance(memo, StateMemo) and memo.keeps_misfits and isinstance(value, dict):
+            try:
+                return self.read(value, StateMemo(memo.may_upgrade))
+            except (TypeError, ValueError) as e:
+                raise Loss(str(e)) from None
         try:
             return super().read(value, memo)
         except (TypeError, ValueError):

@@ -29,6 +29,7 @@ DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because
 
 # Only C++ engines accept this protocol, so the question never runs a program's `__call__`.
 _QUESTION = {"protocol": "hanse.actors/1.0", "msgpack": pack((), "?").hex()}
+_GONE = Interface([])  # stands for the handlers of an engine that has ended or is out of reach
 
 
 class Addressed(Protocol):
@@ -71,6 +72,7 @@ class Remote:
         self._reliable = reliable
         self._idempotency_key = idempotency_key
         self._key_link: Link | None = None  # of the first call with the key
+        self._interface = _GONE  # the latest description, for an answer whose engine can no longer be asked
 
     def __getattr__(self, name: str) -> Callable[..., Coroutine[Any, Any, Any]]:
         if name.startswith("_"):
@@ -134,7 +136,9 @@ class Remote:
             if not interface:
                 raise Error("in_doubt" if self._reliable else "timed_out", "the call was handled, but the engine has not described "
                             f"the fields of its results within {timeout:g} s; give it a longer timeout")
-            results = interface.name_fields(results, values, handler)
+            if interface is not _GONE:
+                self._interface = interface
+            results = self._interface.name_fields(results, values, handler)
         return results[0] if len(results) == 1 else tuple(results) or None
 
     def _key_member(self, caller: OwnEngine, session: Session) -> Line:
@@ -187,8 +191,8 @@ class Routes:
         self._interfaces: dict[tuple[str, str], asyncio.Task[Interface | None]] = {}
 
     async def interface_of(self, route: _Route, member: str | None, timeout: float) -> Interface | None:
-        """Returns the handlers of a C++ engine, or None if the engine runs but does not describe them in time. Other engines,
-        and those that have ended, have no handlers. `member` is the node that has answered for a domain."""
+        """Returns the handlers of a C++ engine, or None if the engine runs but does not describe them in time. Other engines
+        have no handlers, and one that has ended has `_GONE`. `member` is the node that has answered for a domain."""
         key, deadline = (member or route.identity, route.protocol), self._link.loop.time() + timeout
         while (left := deadline - self._link.loop.time()) > 0:
             if key not in self._interfaces:
@@ -201,26 +205,28 @@ class Routes:
             await asyncio.sleep(RETRY_SECONDS if asking.done() else 0)
         listed = await self._link.list_all("engines", "engines")
         runs = any(key[0] in (e["identity"], e["node"]) and e["protocols"] and e.get("present", True) for e in listed)
-        return None if runs else Interface([])
+        return None if runs else _GONE
 
     async def _describe(self, route: _Route, member: str | None) -> Interface | None:
         """Returns None if it is worth asking again."""
-        keep_seconds = DESCRIPTION_KEEP_SECONDS
+        keep_seconds, is_gone = DESCRIPTION_KEEP_SECONDS, True
         try:
-            for engine in await self._engines_at(member, route.protocol) if member else [route.identity]:
+            engines = await self._engines_at(member, route.protocol) if member else [route.identity]
+            is_gone = not engines
+            for engine in engines:
                 try:
                     [text] = unpack(bytes.fromhex((await route.session.call({**_QUESTION, "to": engine}))["msgpack"]))
                     return Interface(json.loads(text)["handlers"])
                 except (Error, KeyError, RecursionError, TypeError, ValueError) as e:
                     if isinstance(e, Error) and e.code in (*MAY_BE_GONE, *MAY_BE_BUSY, "link_closed"):
-                        keep_seconds = 0
+                        keep_seconds, is_gone = 0, True
                         if e.code in MAY_BE_BUSY:
                             return None
         except Error:
             keep_seconds = 0
         finally:
             self._link.loop.call_later(keep_seconds, self._interfaces.pop, (member or route.identity, route.protocol))
-        return Interface([])
+        return _GONE if is_gone else Interface([])
 
     async def _engines_at(self, node: str, protocol: str) -> list[str]:
         """Returns the engines of a node that speak a protocol. Their adverts may come later than an answer."""

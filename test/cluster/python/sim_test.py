@@ -181,6 +181,11 @@ class Programs(Test):
         run = sim.run(scenario(call("relay", "durable", "durable/1.0", "misaddress", expect_error="bad_value"), wait(10)), check=False)
         self.assertIn('refuses the step "send" of a turn: the receiver is no identity', run.problem)
 
+    def test_a_timer_that_fits_no_handler_fails_the_run(self):
+        for message in ["sooner", 1], ["later"]:
+            run = sim.run(scenario(call("relay", "durable", "durable/1.0", "remind", *message), wait(1000)), check=False)
+            self.assertIn(f"the engine's own timer or message {message} fits no handler", run.problem)
+
     def test_a_handler_may_refuse_a_value_that_it_cannot_convert(self):
         [refused] = sim.run(scenario(call("take_point", "x", expect_error="schema_mismatch"), call("process"))).calls("take_point")
         self.assertIn("schema_mismatch", str(refused.error))
@@ -397,6 +402,11 @@ class Judges(Test):
 
     def test_a_judge_gets_a_result_that_plain_json_cannot_hold(self):
         self.assertEqual([c.result for c in sim.run(scenario(call("table"))).calls()], [{1: 2}])
+
+    def test_a_scenario_sends_and_expects_infinity(self):
+        infinity = {"$float": "inf"}
+        [made] = sim.run(scenario(call("halve", infinity, expect=[infinity]))).calls()
+        self.assertEqual((made.arguments, made.result), ([float("inf")], float("inf")))
 
     def test_fields_with_the_names_of_the_events_own_arrive_on_both_platforms(self):
         folder = self.folder / "${odd}"

@@ -94,6 +94,9 @@ class Plain:
     def read(self, caller):
         return None
 
+    def halve(self, caller, number: float):
+        return number / 2
+
     def table(self, caller):
         return {1: 2}
 
@@ -245,6 +248,9 @@ class Durable:
 
     def misaddress(self, caller):
         self.context.send("b", "plain/1.0", "process")
+
+    def remind(self, caller, *message):
+        self.context.set_timer("reminder", 0.5, *message)
 
     def have_paid(self, caller, to, how):
         self.context.send(to, "plain/1.0", "pay", how)

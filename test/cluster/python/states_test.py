@@ -162,6 +162,32 @@ class States(NodeTest):
         self.assertIn("has left the object", (await self.error_of(engine.put("k", {"total": 8}))).detail)
         self.assertEqual(await engine.get("k"), {"sum": 7})
 
+    async def test_a_stored_value_of_another_type_reaches_the_handler_with_one_warning(self):
+        for value in ("seven", 2.5, None):
+            await (await self.version(record(sum=object))).put("k", {"sum": value})
+            engine = await self.version(record(sum=int))
+            with self.assertLogs("hanse", "WARNING") as logs:
+                self.assertEqual([await engine.get("k"), await engine.get("k")], [{"sum": value}] * 2)
+            [warning] = logs.output
+            self.assertIn("Record.sum: expected int64", warning)
+
+    async def test_a_class_that_upgrades_neither_gets_nor_stores_a_value_of_another_type(self):
+        @dataclasses.dataclass
+        class Sum:
+            sum: int = 0
+
+            @staticmethod
+            def upgrade_stored(stored):
+                return Sum(int(stored["sum"]))
+
+        older = await self.version(record(main=record(sum=str)))
+        for text in ("7", "seven"):
+            await older.put(text, {"main": {"sum": text}})
+        engine = await self.version(record(main=Sum))
+        self.assertEqual((await self.error_of(engine.get("seven"))).code, "schema_mismatch")
+        self.assertIn("has left the object", (await self.error_of(engine.put("7", {"main": {"sum": "8"}}))).detail)
+        self.assertEqual(await engine.get("7"), {"main": {"sum": 7}})
+
 
 if __name__ == "__main__":
     print("seed", SEED, flush=True)

@@ -210,6 +210,20 @@ class ValuesSurvive(NodeTest):
         hasty = (await self.connect()).remote("cpp", timeout=0.5, reliable=True)
         self.assertEqual((await self.error_of(hasty.reflect(self.values.sample()))).code, "in_doubt")
 
+    async def test_a_handle_keeps_the_names_of_an_engine_that_ends_right_after_its_answer(self):
+        call = hanse.session.Session.call
+
+        async def call_and_stop(session, request):
+            answer = await call(session, request)
+            if request["protocol"] == "mirror/1.0":
+                await self.shell("engine", "stop", "cpp")
+            return answer
+
+        self.enterContext(unittest.mock.patch.object(hanse.remotes, "DESCRIPTION_KEEP_SECONDS", 0))
+        await self.cpp.reflect(self.values.sample())
+        self.enterContext(unittest.mock.patch.object(hanse.session.Session, "call", call_and_stop))
+        self.assertIsInstance(await self.cpp.reflect(self.values.sample()), hanse.Struct)
+
     async def test_asking_for_names_runs_no_handler_of_a_program(self):
         self.assertEqual(await self.python.reflect([1]), [1])
         self.assertEqual(self.mirror.seen, [1])
@@ -306,6 +320,16 @@ class ValuesSurvive(NodeTest):
         writer.write(b'{"command": "host_engine"}\n' + json.dumps({"calls": [call]}).encode() + b"\n")
         await reader.readline()
         self.assertEqual(json.loads(await reader.readline())["answers"], [{"id": 1, "body": [value]}])
+        writer.close()
+
+    async def test_infinity_and_nan_travel_in_plain_json(self):
+        value = [{"$float": name} for name in ("inf", "-inf", "nan")]
+        reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
+        call = {"id": 1, "to": self.engine.identity, "protocol": "mirror/1.0", "body": ["reflect", value]}
+        writer.write(b'{"command": "host_engine"}\n' + json.dumps({"calls": [call]}).encode() + b"\n")
+        await reader.readline()
+        self.assertEqual(json.loads(await reader.readline())["answers"], [{"id": 1, "body": [value]}])
+        self.assert_same(self.mirror.seen, [math.inf, -math.inf, math.nan])
         writer.close()
 
     async def test_clients_with_plain_json_bodies_keep_their_spelling(self):

@@ -99,9 +99,11 @@ def _call_of(line: dict[str, Any]) -> Record:
 
 
 def _value_of(plain: Any) -> Any:
-    """Reads the plain JSON of a scenario's body, which sends "0x…" as bytes."""
+    """Reads the plain JSON of a scenario's body, which sends "0x…" as bytes, and spells infinity and NaN."""
     if isinstance(plain, list):
         return list(map(_value_of, plain))
+    if plain in ({"$float": "inf"}, {"$float": "-inf"}, {"$float": "nan"}):
+        return float(plain["$float"])
     if isinstance(plain, dict):
         return {key: _value_of(item) for key, item in plain.items()}
     return bytes.fromhex(plain[2:]) if isinstance(plain, str) and re.fullmatch("0x([0-9a-fA-F]{2})*", plain) else plain
