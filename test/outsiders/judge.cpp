@@ -47,7 +47,12 @@ verdict judge(const plan& p) {
     if (!found.empty()) v.broken[promise].assign(found.begin(), found.end());
   };
   const auto same = [&](const char* promise, lines record::*part) {
-    none(promise, differences(with.*part, "only with the outsider: ", without.*part, "only without it: "));
+    const auto of = [&](const record& r) {
+      auto all = r.*part;
+      std::erase_if(all, [&](const auto& line) { return with.overflowed.contains(line); });
+      return all;
+    };
+    none(promise, differences(of(with), "only with the outsider: ", of(without), "only without it: "));
   };
   none("honest work succeeds", without.failed_work);
   if (without.failed_work.empty()) { // otherwise, there is nothing to compare with

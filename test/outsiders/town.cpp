@@ -68,6 +68,15 @@ void town::performs(const router&, const router_effects& out) {
   }
 }
 
+/// The engines of one node share its room for one-way messages, also when an open one works for the outsider.
+void town::dropped(const envelope* message, const error& why) {
+  if (!p.has_tiny_limits || why.code != errc::queue_full || !message || message->stream) return;
+  const auto arguments = split_call(message->body.view()).arguments;
+  for (mark m = 1; m <= last_mark_; ++m)
+    if (equal(arguments, arguments_for("note", m, {}, "")))
+      seen.overflowed.insert(name_of(message->destination) + ".note(" + std::to_string(m) + ")");
+}
+
 void town::observe(const test::sighting& s) {
   const auto& m = s.message;
   if (s.what == test::sighting::kind::sent && m.kind == message_kind::ask) last_request = m.id;

@@ -14,6 +14,7 @@ using lines = std::multiset<std::string>;
 /// All that the judges learn of a run.
 struct record {
   lines closed_runs, honest_runs;   ///< of handlers that are closed to the outsider; of the others for honest work
+  lines overflowed;                 ///< honest runs whose unreliable message has found no room at its own node
   lines outcomes, failed_work;      ///< of honest calls and commands
   lines events;                     ///< that the operator and an honest program have fetched
   lines dials;                      ///< by honest nodes, of addresses that no node has
@@ -54,6 +55,7 @@ private:
 
   using node_observer::performs;
   void performs(const hanse::router&, const hanse::router_effects& out) override;
+  void dropped(const hanse::envelope* message, const hanse::error& why) override;
   void observe(const hanse::test::sighting& s);
   bool note_run(const engine_plan& e, const std::string& handler, mark m);
 
