@@ -12,6 +12,7 @@
 
 #include <deque>
 #include <stdexcept>
+#include <typeinfo>
 
 namespace hanse {
 
@@ -48,9 +49,11 @@ public:
   }
 
   /// Sets the value of a key. Throws `table_full` beyond the engine's quota, `too_long`, `bad_value` (the key is not
-  /// UTF-8), and `schema_mismatch` (the type cannot be encoded).
+  /// UTF-8), and `schema_mismatch`. The last means that the type cannot be encoded, or that the engine has read this
+  /// key as a T and skipped fields of a later version. To drop these, erase the key first.
   template <class T>
   void put(std::string_view key, const T& value) const {
+    check_write_back(key, typeid(T));
     if constexpr (std::is_convertible_v<const T&, std::string_view>)
       write(key, encode_body(std::string{std::string_view{value}}));
     else
@@ -70,15 +73,24 @@ private:
   template <class T>
   friend class store_scan;
   using page = std::deque<std::pair<std::string, bytes>>;
+  using loader = std::function<bool(caf::deserializer&, std::size_t&)>;
 
   template <class T>
-  static T decode(std::string_view key, byte_view body) {
-    T value{};
-    const auto load = [&value](caf::deserializer& f, std::size_t&) { return f.apply(value); };
-    if (const auto done = internal::read_body(body, 1, load, true); !done) throw_unreadable(key, done.error());
-    return value;
+  static loader loader_of(T& value) {
+    return [&value](caf::deserializer& f, std::size_t&) { return f.apply(value); };
   }
-  [[noreturn]] static void throw_unreadable(std::string_view key, const error& why);
+
+  template <class T>
+  T decode(std::string_view key, byte_view body) const {
+    if (T whole{}; load_whole(body, loader_of(whole))) return whole;
+    T part{};
+    load_part(key, body, typeid(T), loader_of(part));
+    return part;
+  }
+  static bool load_whole(byte_view body, const loader& load);
+  void load_part(std::string_view key, byte_view body, const std::type_info& type, const loader& load) const;
+  void check_write_back(std::string_view key, const std::type_info& type) const;
+  void replace(std::string_view key, bytes value) const;
   bytes read(std::string_view key) const;
   page read_page(std::string_view prefix, std::string_view from) const;
   void write(std::string_view key, const expected<bytes>& body) const;
@@ -107,7 +119,7 @@ public:
 private:
   std::pair<std::string, T> front() const {
     const auto& [key, body] = page_.front();
-    return {key, engine_store::decode<T>(key, body)};
+    return {key, store_.decode<T>(key, body)};
   }
   void pop_front() {
     if (page_.size() > 1) return page_.pop_front();

@@ -1,6 +1,7 @@
 // See ../durable.hpp.
 #include "hanse/actors/durable.hpp"
 #include "hanse/actors/durable/internal/children.hpp"
+#include "hanse/actors/engine/internal/body_loader.hpp"
 #include "hanse/actors/engine/vote_shares.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 
@@ -51,9 +52,31 @@ std::string numbered_key(std::string_view prefix, std::uint64_t number) {
   return std::string{prefix}.append(20 - digits.size(), '0').append(digits);
 }
 
-void engine_store::throw_unreadable(std::string_view key, const error& why) {
-  throw store_error{{errc::schema_mismatch, "the stored value of \"" + std::string{key} +
-                                                "\" does not fit the type that reads it: " + to_string(why)}};
+bool engine_store::load_whole(byte_view body, const loader& load) {
+  return internal::read_without_loss(body, load).has_value();
+}
+
+void engine_store::load_part(std::string_view key, byte_view body, const std::type_info& type,
+                             const loader& load) const {
+  if (const auto done = internal::read_body(body, 1, load, true); !done)
+    throw store_error{
+        {errc::schema_mismatch, "the stored value of \"" + std::string{key} +
+                                    "\" does not fit the type that reads it: " + to_string(done.error())}};
+  engine_->notes.partly_read.insert_or_assign(std::string{key}, std::type_index{type});
+}
+
+void engine_store::check_write_back(std::string_view key, const std::type_info& type) const {
+  const auto& partly_read = engine_->notes.partly_read;
+  if (const auto known = partly_read.find(key); known != partly_read.end() && known->second == std::type_index{type})
+    throw store_error{{errc::schema_mismatch, "the stored value of \"" + std::string{key} +
+                                                  "\" has more than its type can hold, and writing it back would drop "
+                                                  "that; run the version that has written it, or erase the key first"}};
+}
+
+void engine_store::replace(std::string_view key, bytes value) const {
+  value_or_throw(engine_->put(key, std::move(value)));
+  auto& partly_read = engine_->notes.partly_read;
+  if (const auto known = partly_read.find(key); known != partly_read.end()) partly_read.erase(known);
 }
 
 bytes engine_store::read(std::string_view key) const {
@@ -69,7 +92,7 @@ engine_store::page engine_store::read_page(std::string_view prefix, std::string_
 
 void engine_store::write(std::string_view key, const expected<bytes>& body) const {
   if (!body) throw store_error{{body.code(), "the value of \"" + std::string{key} + "\": " + body.error().detail}};
-  value_or_throw(engine_->put(key, to_bytes(byte_view{*body}.subspan(1))));
+  replace(key, to_bytes(byte_view{*body}.subspan(1)));
 }
 
 /// Writes a value. If it is too large, the collectors in it keep only their members' shares.
@@ -85,7 +108,7 @@ void engine_store::write_fitted(std::string_view key, const std::function<expect
 }
 
 void engine_store::erase(std::string_view key) const {
-  value_or_throw(engine_->put(key, {}));
+  replace(key, {});
 }
 
 durable_context::durable_context(internal::durable_parts parts)
@@ -146,7 +169,8 @@ expected<hosted<caf::strong_actor_ptr>> internal::host_durable(const std::shared
                 make = std::move(make)]() mutable -> caf::strong_actor_ptr {
     const auto alive = weak.lock();
     const auto state = engine->state();
-    if (!alive || state.is_hopeless || state.is_ending || (!state.has_lacked_room && restarts-- == 0)) return nullptr;
+    if (!alive || engine->notes.has_quit || state.is_hopeless || state.is_ending) return nullptr;
+    if (!state.has_lacked_room && restarts-- == 0) return nullptr;
     auto next = spawn_in_turn(alive, options, engine, handlers, make);
     return next ? *std::move(next) : nullptr;
   };

@@ -9,9 +9,26 @@ namespace hanse::internal {
 
 namespace {
 
-constexpr auto topic_gap_fields = [](auto& g, const auto& f) {
-  f(g.lost.chain.publisher, g.lost.chain.epoch, g.lost.first, g.lost.last, field(g.reason, gap_reason::forgotten));
+/// What the message of a gap says.
+struct queued_gap {
+  topic_gap gap;
+  bool is_missed = false;
+  bool is_kept = false;
 };
+
+constexpr auto queued_gap_fields = [](auto& q, const auto& f) {
+  auto& lost = q.gap.lost;
+  f(lost.chain.publisher, lost.chain.epoch, lost.first, lost.last, field(q.gap.reason, gap_reason::forgotten),
+    q.is_missed, q.is_kept);
+};
+
+expected<queued_gap> read_queued_gap(const envelope& message) {
+  queued_gap queued{{message.destination, {}}};
+  msgpack_reader in{message.body.view()};
+  transfer(in, queued, queued_gap_fields);
+  HANSE_CHECK(in.finish());
+  return queued;
+}
 
 expected<unit> with_inputs(durable_engine& engine, const std::function<expected<unit>(turn_inputs&)>& work) {
   return with_machine(engine, [&work](turn_machine& machine) -> expected<unit> {
@@ -30,13 +47,20 @@ void store_start(durable_engine& engine, const topic_cursor& start) {
   static_cast<void>(with_machine(engine, [&store](turn_machine& machine) { return machine.run_between_turns(store); }));
 }
 
+/// Leaves out the part of the gap that an earlier subscription has brought.
 void queue_gap(durable_engine& engine, const topic_delivery& item, time_ms now) {
-  const auto& gap = *item.notice->gap;
-  bytes body;
-  topic_gap_fields(gap, [&body](const auto&... fields) { body = encode_array(fields...); });
-  static_cast<void>(with_machine(engine, [&](turn_machine& machine) {
-    machine.push({gap.topic, gap.lost.chain.publisher, shared_bytes{std::move(body)}, item.is_kept,
-                  gap.lost.chain.epoch, gap.lost.last, now, true, &gap_protocol()});
+  static_cast<void>(with_machine(engine, [&](turn_machine& machine) -> expected<unit> {
+    queued_gap queued{*item.notice->gap, item.notice->is_missed, item.is_kept};
+    auto& lost = queued.gap.lost;
+    if (item.is_kept) {
+      HANSE_TRY(const auto place, machine.place_in(queued.gap.topic));
+      lost.first = std::max(lost.first, place.cursor.mark_of(lost.chain) + 1);
+    }
+    if (lost.first > lost.last) return ok();
+    bytes body;
+    queued_gap_fields(std::as_const(queued), [&body](const auto&... fields) { body = encode_array(fields...); });
+    machine.push({queued.gap.topic, lost.chain.publisher, shared_bytes{std::move(body)}, item.is_kept, lost.chain.epoch,
+                  lost.last, now, true, &gap_protocol()});
     return ok();
   }));
 }
@@ -49,11 +73,21 @@ const protocol_id& gap_protocol() {
 }
 
 expected<topic_gap> read_gap(const envelope& message) {
-  topic_gap gap{message.destination, {}};
-  msgpack_reader in{message.body.view()};
-  transfer(in, gap, topic_gap_fields);
-  HANSE_CHECK(in.finish());
-  return gap;
+  HANSE_TRY(const auto queued, read_queued_gap(message));
+  return queued.gap;
+}
+
+std::function<void()> handler_of_gap(durable_engine& turn, const envelope& message) {
+  const auto queued = read_queued_gap(message);
+  const auto& handlers = turn.notes.gap_handlers;
+  if (const auto known = handlers.find(message.destination); queued && known != handlers.end())
+    return [on_gap = known->second, notice = topic_notice{{}, queued->gap, queued->is_missed}] { on_gap(notice); };
+  if (!queued || !queued->is_kept) return [] {};
+  static_cast<void>(with_machine(turn, [](turn_machine& machine) {
+    machine.put_off_event();
+    return ok();
+  }));
+  return {};
 }
 
 expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request) {
@@ -76,8 +110,7 @@ expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, sub
 }
 
 caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped,
-                                      std::function<void(const topic_delivery&)> on_gap) {
+                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped) {
   const auto warn = [name, services = core.services](std::uint64_t count) {
     services->log(log_level::warning, "events_missed", {{"engine", name}, {"count", std::to_string(count)}});
   };
@@ -98,7 +131,7 @@ caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_p
       const auto& [start, gap, is_missed] = *item.notice;
       if (start) store_start(*engine, *start);
       if (is_missed) warn(gap->lost.last - gap->lost.first + 1);
-      if (gap) on_gap ? on_gap(item) : queue_gap(*engine, item, services->now_ms());
+      if (gap) queue_gap(*engine, item, services->now_ms());
     }
     push(events);
   };
@@ -111,24 +144,18 @@ std::function<void()> subscribe_in_turn(durable_engine& turn, const node_core& c
   if (turn.actor != subscriber->get()) return {};
   const auto engine = turn.share();
   if (const auto done = subscribe_engine(turn, core, request); !done) turn.spoil(done.error());
-  const auto take_gap = [subscriber, engine, on_gap = std::move(on_gap)](const topic_delivery& item) {
-    run_in(subscriber, [engine, on_gap, item] {
-      auto notice = *item.notice;
-      auto& lost = notice.gap->lost;
-      const auto pass = [&](turn_inputs& inputs) -> expected<unit> {
-        HANSE_TRY(const auto mark, inputs.pass(item.topic, {lost.chain, lost.last}));
-        lost.first = std::max(lost.first, mark + 1);
-        return ok();
-      };
-      if (const auto passed = item.is_kept ? with_inputs(*engine, pass) : ok(); !passed) engine->spoil(passed.error());
-      if (lost.first <= lost.last) on_gap(notice);
-    });
-  };
+  turn.notes.gap_handlers[request.topic] = std::move(on_gap);
+  // Each try of a waiting event may construct the engine again. Its subscriptions must not read further and further.
+  static_cast<void>(with_machine(turn, [&request](turn_machine& machine) {
+    request.is_busy = machine.replace_waiting_subscription(request.topic);
+    return ok();
+  }));
   request.listener = make_event_sink(core, engine, to_short_string(caller_of(subscriber, subscriber).id),
-                                     std::exchange(request.on_gap, {}), take_gap);
+                                     std::exchange(request.on_gap, {}));
   return [engine = std::weak_ptr{engine}, topic = request.topic] {
     const auto alive = engine.lock();
     if (!alive || alive.get() != durable_engine::current()) return;
+    alive->notes.gap_handlers.erase(topic);
     if (const auto done = alive->unsubscribe(topic); !done) alive->spoil(done.error());
   };
 }

@@ -1,6 +1,7 @@
 // See turn_actor.hpp.
 #include "hanse/actors/caf_private/held_host.hpp"
 #include "hanse/actors/durable.hpp"
+#include "hanse/actors/durable/internal/durable_topics.hpp"
 #include "hanse/actors/engine/internal/local_engines.hpp"
 #include "hanse/actors/engine/proxies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
@@ -16,6 +17,7 @@ public:
   explicit turn_loop(actor_driver driver)
       : driver_(std::move(driver)), actor_(driver_.actor()), engine_(durable_engine::current()->share()) {
     engine_->actor = &actor_;
+    engine_->notes = {};
   }
 
   bool push(caf::mailbox_element_ptr& what, compat::host_type* host) override {
@@ -36,9 +38,12 @@ public:
     return true;
   }
 
+  /// CAF tells an actor nothing when a handler stashes a message, so this is the first chance to warn.
   void push_front(caf::mailbox_element_ptr what) override {
-    const std::lock_guard guard{mutex_};
-    letters_.push_front({std::move(what), 0});
+    if (!std::exchange(has_unstashed_, true))
+      engine_->warn("stash_not_durable", "a stashed message counts as handled, so a crash loses it; "
+                                         "use caf::skip, or let an object postpone the message");
+    put_first(std::move(what));
   }
 
   caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) override {
@@ -80,6 +85,11 @@ private:
     std::uint64_t arrival = 0; ///< 0: it comes first
   };
 
+  void put_first(caf::mailbox_element_ptr what) {
+    const std::lock_guard guard{mutex_};
+    letters_.push_front({std::move(what), 0});
+  }
+
   void wake(compat::host_type* host) {
     {
       const std::lock_guard guard{mutex_};
@@ -101,7 +111,10 @@ private:
     const auto before = letters_.empty() ? UINT64_MAX : letters_.front().arrival;
     guard.unlock();
     if (auto in = driver_.awaits_response() ? std::nullopt : engine_->begin_next(before)) {
-      run_turn([&] { is_object_message(in->message) ? take_from_object(*in) : take_from_gateway(std::move(*in)); });
+      if (!in->peer && in->message.protocol == gap_protocol())
+        take_gap(in->message);
+      else
+        run_turn([&] { is_object_message(in->message) ? take_from_object(*in) : take_from_gateway(std::move(*in)); });
       return true;
     }
     if (before == UINT64_MAX || !engine_->begin()) return false;
@@ -138,6 +151,9 @@ private:
     if (failure.code != errc::none) undo(failure, may_retry);
     request_ = {};
     has_skipped_ = is_request_kept_ = false;
+    // CAF also quits on an error that no handler takes, such as the exception of an engine that this one has called.
+    if (driver_.has_quit() && !is_ending_)
+      engine_->notes.has_quit = !current_ || !current_->payload.match_elements<caf::error>();
     current_ = nullptr;
     driver_.set_current(nullptr);
     is_ending_ |= driver_.has_quit();
@@ -159,11 +175,24 @@ private:
     if (!is_of_object) end(reason);
   }
 
-  /// A timer or a continuation has no sender, but a handler may ask CAF for one.
-  void take_from_object(const inbound& in) {
+  /// A timer, a continuation or a gap has no sender, but a handler may ask CAF for one.
+  void set_no_sender() {
     current_ = compat::make_element(nullptr, caf::make_message_id(), {});
     driver_.set_current(current_.get());
+  }
+
+  void take_from_object(const inbound& in) {
+    set_no_sender();
     run_object_message(object_handlers, in.message.body.view());
+  }
+
+  void take_gap(const envelope& message) {
+    const auto handler = handler_of_gap(*engine_, message);
+    if (!handler) return;
+    run_turn([&] {
+      set_no_sender();
+      handler();
+    });
   }
 
   /// Lets the gateway decode a message, and handles what it delivers.
@@ -205,7 +234,7 @@ private:
   }
 
   void unskip() {
-    for (; !skipped_.empty(); skipped_.pop_back()) push_front(std::move(skipped_.back()));
+    for (; !skipped_.empty(); skipped_.pop_back()) put_first(std::move(skipped_.back()));
   }
 
   void end(caf::error reason) {
@@ -216,7 +245,8 @@ private:
   caf::resumable::resume_result finalize(compat::host_type* host) {
     if (!actor_.getf(caf::abstract_actor::is_terminated_flag)) {
       if (const auto state = engine_->state(); state.is_closed && !state.has_delivered) reason_ = closed_reason();
-      driver_.finalize(reason_); // it may have quit with another reason in the turn that was undone
+      engine_->notes.gap_handlers.clear(); // they may hold the engine
+      driver_.finalize(reason_);           // it may have quit with another reason in the turn that was undone
     }
     object_handlers.clear();
     std::unique_lock guard{mutex_};
@@ -236,6 +266,7 @@ private:
   caf::message_id request_; ///< that the gateway has opened for this turn
   caf::error reason_;       ///< if the actor has not quit by itself
   bool is_launched_ = false, is_initialized_ = false, is_ending_ = false, is_taking_from_gateway_ = false;
+  bool has_unstashed_ = false;
   bool has_skipped_ = false, is_request_kept_ = false, is_refused_ = false; ///< in this turn
 
   std::mutex mutex_; ///< guards the members below

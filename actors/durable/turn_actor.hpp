@@ -17,7 +17,7 @@ public:
 
   /// Takes `what`, unless the actor has ended. Thread-safe.
   virtual bool push(caf::mailbox_element_ptr& what, compat::host_type* host) = 0;
-  virtual void push_front(caf::mailbox_element_ptr what) = 0;
+  virtual void push_front(caf::mailbox_element_ptr what) = 0; ///< a message that a handler has stashed
   virtual caf::resumable::resume_result run(compat::host_type* host, std::size_t turns_max) = 0;
 
   /// The mailbox whose turn this thread runs, or null.

@@ -39,6 +39,10 @@ expected<std::uint64_t> topic_shell::subscribe(subscribe_request wish) {
     stream.has_start = wish.cursor.has_value();
     if (wish.cursor) stream.cursor = *std::exchange(s.request.cursor, std::nullopt);
   }
+  if (wish.is_busy && s.listener) {
+    enqueue(token, s, delivery_of_notice(wish.topic, {}, true));
+    send_events();
+  }
   const auto wanted = is_resumed ? topic_history_max : std::min(wish.history, topic_history_max);
   const bool is_logged = logs_->find(wish.topic) && machine().company_of(wish.topic).has_joined;
   const auto at_hand = static_cast<std::uint32_t>(is_logged ? 0 : std::min<std::size_t>(wanted, join_history_max));

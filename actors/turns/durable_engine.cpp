@@ -69,6 +69,9 @@ public:
   }
   void push(std::vector<inbound> messages) override { step(*this)->push(std::move(messages)); }
   void after_queued(turn_action action) override { step(*this)->after_queued(std::move(action)); }
+  void after_events(const identity& topic, turn_action action) override {
+    step(*this)->after_queued(std::move(action), topic);
+  }
   std::optional<inbound> begin_next(std::uint64_t before) override { return step(*this)->begin_next(before); }
   bool begin() override { return step(*this)->begin(); }
   expected<unit> commit() override { return step(*this)->commit(); }

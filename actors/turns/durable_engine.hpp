@@ -16,6 +16,9 @@
 #include "hanse/protocols/turn/given_up_message.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
 
+#include <map>
+#include <typeindex>
+
 namespace hanse {
 
 /// A program may implement this itself, for example to test an engine's handlers. Such a class need not override the
@@ -92,7 +95,8 @@ public:
   /// Sets the error that the sender of the turn's message gets, if that is a reliable one-way message.
   virtual void set_result(const stream_ref& message, errc result) = 0;
 
-  /// The turn's message fits no handler. It is set aside if it is a timer, or comes from a durable engine.
+  /// The turn's message fits no handler. It is set aside if it is a timer or a reliable event, or comes from a
+  /// durable engine.
   virtual void set_unreadable(const error& /* why */) {}
 
   /// As those of durable_context. The `body` is a message of the engine to itself.
@@ -131,6 +135,9 @@ public:
   /// Calls `action`, from any thread, when nothing that is queued now waits for its turn any more.
   virtual void after_queued(turn_action action) { action(); }
 
+  /// Like `after_queued`, but also waits for the events of a topic that have lacked room.
+  virtual void after_events(const identity& /* topic */, turn_action action) { after_queued(std::move(action)); }
+
   virtual std::uint64_t next_arrival() = 0; ///< a number that orders the caller's own messages among the queued ones
   virtual void flush() = 0;                 ///< begins a commit now, although more messages are queued
   virtual receiver gateway() = 0;
@@ -139,13 +146,21 @@ public:
   /// The actor that runs the turns, from its constructor on. Only the thread of the open turn may use it.
   const caf::abstract_actor* actor = nullptr;
 
+  /// What belongs to that actor, and begins anew with the next one. The same thread may use it.
+  struct actor_notes {
+    std::map<identity, std::function<void(const topic_notice&)>> gap_handlers; ///< by topic
+    std::map<std::string, std::type_index, std::less<>> partly_read; ///< keys, and the type that has skipped fields
+    bool has_quit = false; ///< it has ended on purpose, whatever its exit reason says
+  };
+  actor_notes notes;
+
   struct status {
     bool may_begin = false; ///< it is started, and the disk keeps up
     bool is_idle = false;   ///< all finished turns are durable, and their messages have left
     bool is_closed = false;
     bool is_hopeless = false;     ///< it keeps failing without a message that could be set aside
     error failure = {};           ///< why it was halted
-    bool has_lacked_room = false; ///< the last undone turn failed only because too much waits for a receiver
+    bool has_lacked_room = false; ///< the last undone turn has only lacked room, for example at a receiver
     bool is_ending = false;       ///< it takes no more messages, and closes when it has delivered its own
     bool has_delivered = false;   ///< it has closed for that reason
   };

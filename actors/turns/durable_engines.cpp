@@ -26,15 +26,20 @@ public:
       compat::respond(std::move(what), caf::strong_actor_ptr{ctrl()}, {}, host);
       return true;
     }
-    what->payload = {};
-    engine_->after_queued(
-        [request = std::make_shared<caf::mailbox_element_ptr>(std::move(what)), self = caf::strong_actor_ptr{ctrl()}] {
-          compat::respond(std::move(*request), self, {}, nullptr);
-        });
+    const auto topic = topic_of(std::exchange(what->payload, {}));
+    engine_->after_events(
+        topic, [request = std::make_shared<caf::mailbox_element_ptr>(std::move(what)),
+                self = caf::strong_actor_ptr{ctrl()}] { compat::respond(std::move(*request), self, {}, nullptr); });
     return true;
   }
 
 private:
+  static identity topic_of(const caf::message& batch) {
+    if (!batch.match_elements<std::vector<topic_delivery>>()) return {};
+    const auto& items = batch.get_as<std::vector<topic_delivery>>(0);
+    return items.empty() ? identity{} : items.front().topic;
+  }
+
   const std::function<void(caf::message&)> take_;
   const std::shared_ptr<durable_engine> engine_;
 };

@@ -5,6 +5,8 @@
 #include "hanse/protocols/turn/internal/kept_messages.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+#include <algorithm>
+
 namespace hanse::internal {
 namespace {
 
@@ -91,14 +93,16 @@ void turn_inputs::add_first(std::string due_row) {
 
 expected<unit> turn_inputs::add_skipped() {
   if (!has_skipped_ || !skipped_cursor_ || (!queue_.empty() && !queue_.front().skipped.empty())) return ok();
-  HANSE_TRY(auto kept, next_kept_message(rows_, row_key(row_kind::skipped), *skipped_cursor_));
-  if (!kept) {
-    has_skipped_ = *skipped_cursor_ != 0;
-    skipped_cursor_.reset();
+  while (true) {
+    HANSE_TRY(auto kept, next_kept_message(rows_, row_key(row_kind::skipped), *skipped_cursor_));
+    if (!kept) break;
+    skipped_cursor_ = kept->number;
+    if (is_waiting(kept->in.message.destination)) continue;
+    queue_.push_front({.in = {}, .name = kept->row, .made_ms = kept->number / 1000, .skipped = kept->row});
     return ok();
   }
-  skipped_cursor_ = kept->number;
-  queue_.push_front({.in = {}, .name = kept->row, .made_ms = kept->number / 1000, .skipped = kept->row});
+  has_skipped_ = *skipped_cursor_ != 0;
+  skipped_cursor_.reset();
   return ok();
 }
 
@@ -190,6 +194,7 @@ expected<unit> turn_inputs::unsubscribe(const identity& topic) {
   for (const auto& [key, value] : cursors) rows_.turn[key] = {};
   rows_.turn[row_key(row_kind::subscription, as_text(topic.wire()))] = {};
   subscriptions_.erase(topic);
+  drop_waiting(topic);
   std::erase_if(queue_, [&](const turn_input& input) {
     if (!input.cursor.starts_with(prefix)) return false;
     event_bytes_ -= input.event_bytes;
@@ -221,11 +226,52 @@ expected<std::uint64_t> turn_inputs::add(const turn_event& event, const inbound&
     input.name = input.cursor + sortable(event.seq);
     input.made_ms = event.published_ms;
   }
-  if (!event.is_paced && event_bytes_max_.is_reached_by(event_bytes_)) return std::uint64_t{1};
+  const auto waiting = waiting_topics_.find(event.topic);
+  const bool waits = waiting != waiting_topics_.end();
+  // Topics that wait leave half of the room to the others.
+  if (!event.is_paced && event_bytes_max_.is_reached_by(waits ? 2 * event_bytes_ : event_bytes_))
+    return std::uint64_t{1};
   input.event_bytes = 1024 + event.body.size();
   event_bytes_ += input.event_bytes;
-  queue_.push_back(std::move(input));
+  (waits ? waiting->second.events : queue_).push_back(std::move(input));
   return std::uint64_t{0};
+}
+
+void turn_inputs::put_off(turn_input event, time_ms retry_ms) {
+  const auto topic = event.in.message.destination;
+  auto& waiting = waiting_topics_[topic];
+  waiting.retry_ms = retry_ms;
+  event_bytes_ += event.event_bytes;
+  if (event.skipped.empty()) waiting.events.push_back(std::move(event));
+  for (auto& input : std::exchange(queue_, {})) {
+    const bool is_of_topic = input.event_bytes != 0 && input.in.message.destination == topic;
+    (is_of_topic ? waiting.events : queue_).push_back(std::move(input));
+  }
+}
+
+time_ms turn_inputs::next_retry_ms() const {
+  time_ms next = UINT64_MAX;
+  for (const auto& [topic, waiting] : waiting_topics_) next = std::min(next, waiting.retry_ms);
+  return next;
+}
+
+void turn_inputs::add_due_events(time_ms now) {
+  if (now < next_retry_ms()) return;
+  for (auto& [topic, waiting] : waiting_topics_)
+    if (waiting.retry_ms <= now) std::ranges::move(waiting.events, std::back_inserter(queue_));
+  std::erase_if(waiting_topics_, [now](const auto& entry) { return entry.second.retry_ms <= now; });
+  std::ranges::stable_sort(queue_, {}, &turn_input::arrival);
+  unskip();
+}
+
+void turn_inputs::drop_waiting(const identity& topic) {
+  if (const auto waiting = waiting_topics_.extract(topic))
+    for (const auto& event : waiting.mapped().events) event_bytes_ -= event.event_bytes;
+}
+
+void turn_inputs::forget_events() {
+  while (!waiting_topics_.empty()) drop_waiting(identity{waiting_topics_.begin()->first});
+  for (auto& [topic, last_queued] : subscriptions_) last_queued.clear();
 }
 
 turn_input turn_inputs::pop() {
@@ -263,12 +309,16 @@ void turn_inputs::forget_tries(const std::string& name) {
 }
 
 void turn_inputs::audit() const {
-  if (!is_audit_due(queue_.size())) return;
+  auto size = queue_.size();
+  for (const auto& [topic, waiting] : waiting_topics_) size += waiting.events.size();
+  if (!is_audit_due(size)) return;
   std::size_t timers = 0, event_bytes = 0;
   for (const auto& input : queue_) {
     if (input.is_scanned) ++timers;
     event_bytes += input.event_bytes;
   }
+  for (const auto& [topic, waiting] : waiting_topics_)
+    for (const auto& event : waiting.events) event_bytes += event.event_bytes;
   assert_that(timers == queued_timers_, "an engine counts the timers that wait for a turn");
   assert_that(event_bytes == event_bytes_, "an engine counts the events that wait for a turn");
 }

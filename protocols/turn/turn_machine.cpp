@@ -124,6 +124,7 @@ void turn_machine::finish(turn_action done) {
   life_ = life::ending;
   is_started_ = true;
   while (inputs_.front()) refuse_at_end(inputs_.pop());
+  inputs_.forget_events();
   tick();
 }
 
@@ -152,6 +153,7 @@ void turn_machine::shut() {
   life_ = life::closed;
   chores_.clear();
   inputs_.all().clear();
+  inputs_.forget_events();
   for (const auto& p : outbox_.clear()) forget(p);
   for (auto& item : commits_.clear())
     if (auto* effect = std::get_if<turn_effect>(&item)) ready_.discarded.push_back(std::move(*effect));
@@ -199,8 +201,20 @@ std::uint64_t turn_machine::push(const turn_event& event) {
   return missed ? *missed : 0;
 }
 
-void turn_machine::after_queued(turn_action action) {
-  followers_.emplace_back(inputs_.next_arrival(), std::move(action));
+void turn_machine::after_queued(turn_action action, const identity& topic) {
+  followers_.push_back({inputs_.next_arrival(), topic, std::move(action)});
+}
+
+void turn_machine::release_followers() {
+  const auto* next = inputs_.front();
+  for (auto i = followers_.begin(); i != followers_.end() && (!next || i->arrival < next->arrival);) {
+    if (inputs_.is_waiting(i->topic)) {
+      ++i;
+    } else {
+      ready_.effects.emplace_back(std::move(i->action));
+      i = followers_.erase(i);
+    }
+  }
 }
 
 void turn_machine::settle(std::vector<answer> outcomes) {
@@ -248,9 +262,7 @@ turn_ready turn_machine::take_ready() {
     if (has_delivered_) shut();
     if (!has_delivered_) submit();
   }
-  const auto* next = inputs_.front();
-  for (; !followers_.empty() && (!next || followers_.front().first < next->arrival); followers_.pop_front())
-    ready_.effects.emplace_back(std::move(followers_.front().second));
+  release_followers();
   audit();
   return {std::move(ready_.effects), std::move(ready_.discarded), std::exchange(ready_.wakes, false)};
 }
@@ -270,7 +282,7 @@ time_ms turn_machine::next_timer() const {
   if (life_ == life::open)
     due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms(), moves_.next_sweep_ms(), notices_ms_});
   if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
-  for (const auto at : {inputs_.next_due_ms(), suspect_ms_})
+  for (const auto at : {inputs_.next_due_ms(), inputs_.next_retry_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
   return due;
 }
@@ -313,6 +325,7 @@ std::optional<inbound> turn_machine::begin_next(std::uint64_t before) {
   while (!turn_ && may_begin() && survives(inputs_.add_due_timers(own_message_, now()))) {
     if (notice_ && std::exchange(may_have_news_, false))
       survives(inputs_.add_notice(own_message_, *notice_, header_.last_number));
+    inputs_.add_due_events(now());
     survives(inputs_.add_skipped());
     auto* input = inputs_.front();
     if (!input || input->arrival >= before || (lacks_members() && is_stored_message(*input)) || !is_cleared(*input))
@@ -629,6 +642,17 @@ expected<turn_inputs*> turn_machine::inputs() {
   return &inputs_;
 }
 
+bool turn_machine::replace_waiting_subscription(const identity& topic) {
+  if (!inputs_.is_waiting(topic)) return false;
+  for (auto& earlier : followers_)
+    if (earlier.topic == topic) earlier.topic = {};
+  return true;
+}
+
+void turn_machine::put_off_event() {
+  if (check_turn() && turn_->input) inputs_.put_off(undo_without_handler(), now() + outbox_retry_max_ms);
+}
+
 expected<unit> turn_machine::put_child(const identity& child, const child_row& row) {
   HANSE_CHECK(check_turn());
   rows_.turn[child_key(child)] = encode(row);
@@ -685,7 +709,8 @@ void turn_machine::set_result(const stream_ref& message, errc result) {
 void turn_machine::set_unreadable(const error& why) {
   if (!check_turn() || !turn_->input) return;
   // Nobody else would learn of these for certain.
-  if (const auto& input = *turn_->input; !input.timer.empty() || input.in.was_kept || input.position.number != 0)
+  const auto& input = *turn_->input;
+  if (!input.timer.empty() || input.in.was_kept || input.position.number != 0 || is_reliable_event(input))
     keep_input(why);
 }
 
@@ -926,7 +951,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
   const bool is_routine = why.code == errc::unsupported_protocol && !is_actor_ && undone.input &&
                           undone.input->name.empty() && undone.input->in.message.kind == message_kind::ask;
   if (!is_routine) ready_.effects.emplace_back(turn_report{"turn_undone", why});
-  has_lacked_room_ = undone.lacks_room;
+  const bool is_waiting_event = undone.input && may_wait_for_room(*undone.input, why);
+  has_lacked_room_ = undone.lacks_room || is_waiting_event;
   if (undone.has_new_key) keys_.undo(undone.input->in.message);
   if (restarts) {
     if (is_actor_ && !is_ending()) is_started_ = false; // until its next actor is hosted
@@ -938,6 +964,8 @@ void turn_machine::abort(const error& why, bool may_retry) {
     failures_ += restarts ? 1 : 0;
   else if (undone.lacks_room && !undone.is_asker_full && !undone.input->timer.empty())
     postpone(*undone.input);
+  else if (is_waiting_event)
+    wait_for_room(*std::move(undone.input));
   else if (key && !undone.input->name.empty())
     hold(*std::move(undone.input), *key, why);
   else
@@ -970,10 +998,42 @@ void turn_machine::postpone(const turn_input& timer) {
   if (survives(stored ? timers_.set(name, outbox_retry_max_ms, stored->body.view()) : stored.error())) end_turn();
 }
 
-/// Lets an object try its failed turn again later. Without room for that, the input is set aside.
+bool turn_machine::is_reliable_event(const turn_input& input) const {
+  return !input.name.empty() && !input.in.peer && input.in.message.destination != config_.engine;
+}
+
+/// Nobody repeats an event, so the engine has the patience for it that a durable sender has for a message. An event
+/// that an object has postponed comes by a timer, and no longer belongs to its topic's order.
+bool turn_machine::may_wait_for_room(const turn_input& input, const error& why) const {
+  if (why.code != errc::table_full || !is_reliable_event(input) || !input.timer.empty()) return false;
+  const auto since_ms = input.skipped.empty() ? input.put_off_ms : input.made_ms;
+  return since_ms == 0 || now() < since_ms + outbox_patience_ms;
+}
+
+/// The cursor stays before the event, so the event also comes again after a crash.
+void turn_machine::wait_for_room(turn_input event) {
+  inputs_.forget_tries(event.name);
+  event.is_counted = false;
+  if (event.put_off_ms == 0) event.put_off_ms = now();
+  inputs_.put_off(std::move(event), now() + outbox_retry_max_ms);
+}
+
+/// Returns the input of the open turn.
+turn_input turn_machine::undo_without_handler() {
+  auto undone = *std::exchange(turn_, std::nullopt);
+  undo_writes();
+  discard(std::move(undone.outputs));
+  return *std::move(undone.input);
+}
+
+/// Lets an object try its failed turn again later. Without room for that, an event waits, and any other input is set
+/// aside.
 void turn_machine::hold(turn_input input, const std::string& key, const error& why) {
   if (!open_with(std::move(input)) || !is_first_with_its_key()) return;
-  if (!objects_.hold(key, why)) return end_without_handler(why);
+  if (const auto held = objects_.hold(key, why); !held) {
+    if (may_wait_for_room(*turn_->input, held.error())) return wait_for_room(undo_without_handler());
+    return end_without_handler(why);
+  }
   if (survives(finish_handling())) end_turn();
 }
 

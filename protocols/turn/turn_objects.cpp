@@ -366,7 +366,8 @@ expected<unit> turn_objects::erase_expired(open_object& object) {
 /// so that a durable sender repeats the message and keeps its order. Otherwise it is `rate_limited`, because the
 /// sender's next message may be the one that the object waits for.
 ///
-/// Nobody repeats an event. So a held key takes events beyond its limit, until half of the engine's quota is used.
+/// An event without room holds up its whole topic. So a held key takes events beyond its limit, until half of the
+/// engine's quota is used.
 expected<unit> turn_objects::make_room(open_object& object, const inbound& in) {
   const bool is_established = !in.sender_node.node || in.sender_node.established;
   const auto fits = [&](std::uint32_t held) {

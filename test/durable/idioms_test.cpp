@@ -4,6 +4,10 @@
 
 #include "hanse/actors/given_up.hpp"
 
+#ifdef HANSE_HAS_ANON_MAIL
+#include <caf/mail_cache.hpp>
+#endif
+
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations" // CAF 1.x has other ways to skip and to delegate
 
@@ -181,6 +185,22 @@ TEST_CASE("skip, become, delegate, promises, children, quit and monitors work as
     }
   }
 }
+
+#ifdef HANSE_HAS_ANON_MAIL
+TEST_CASE("the node warns that a stash is not durable") {
+  world w{test::seed()};
+  w.start("client");
+  host_script(w, "a", [](scripted& e, const std::string& word) -> caf::result<std::string> {
+    if (word != "stash") return word;
+    caf::mail_cache cache{e.self, 1};
+    cache.stash(caf::make_message(run_atom_v, std::string{"unstashed"}));
+    cache.unstash();
+    return caf::delegated<std::string>{};
+  });
+  CHECK(run(w, "a", "stash") == "unstashed");
+  CHECK(std::ranges::any_of(w.trace(), [](const auto& line) { return mentions(line, "stash_not_durable"); }));
+}
+#endif
 
 TEST_CASE("a child that still runs is not spawned twice when its parent is constructed again") {
   family f;

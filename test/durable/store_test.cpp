@@ -92,6 +92,24 @@ TEST_CASE("a stored struct may gain fields with a fallback, which older versions
   CHECK(run(w, "a", "") == "40");
 }
 
+TEST_CASE("an older version cannot write a value back without the fields that it has skipped, unless it erases it") {
+  world w{test::seed()};
+  w.start("client");
+  host_script(w, "a", [](scripted& e, const std::string& word) -> std::string {
+    if (word == "18" || word == "40") e.store.put("ann", new_person{"Ann", std::stoi(word)});
+    const auto ann = *e.store.get<old_person>("ann");
+    if (word == "replace") e.store.erase("ann");
+    if (word == "write back" || word == "replace") e.store.put("ann", ann);
+    return std::to_string(e.store.get<new_person>("ann")->age);
+  });
+  CHECK(run(w, "a", "18") == "18");
+  CHECK(run(w, "a", "write back") == "18"); // the field equals its fallback
+  CHECK(run(w, "a", "40") == "40");
+  CHECK(mentions(run(w, "a", "write back"), "schema_mismatch"));
+  CHECK(run(w, "a", "") == "40");
+  CHECK(run(w, "a", "replace") == "18");
+}
+
 TEST_CASE("a write beyond the quota or a limit undoes its turn, and erasing makes room") {
   world w{test::seed()};
   w.start("client");

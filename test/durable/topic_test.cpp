@@ -19,11 +19,17 @@ struct topic_world {
     const std::function<void(scripted&)> subscribe = [this](scripted& e) {
       e.context.join(e.self, ticket).then([this, &e](const async_domain& lab) {
         topic = lab.topic<word_actor>("words");
-        topic->subscribe(caf::actor_cast<word_actor>(e.self), {.on_gap = [this](auto count) { missed += count; }})
-            .then([this](const subscription&) { is_subscribed = true; });
+        const auto on_gap = [this](std::uint64_t count) {
+          if (is_full) throw store_error{errc::table_full};
+          missed += count;
+        };
+        topic->subscribe(caf::actor_cast<word_actor>(e.self), {.on_gap = on_gap}).then([this](const subscription&) {
+          is_subscribed = true;
+        });
       });
     };
     const script handle = [this](scripted& e, const std::string& word) {
+      if (is_full && word == "large ") throw store_error{errc::table_full};
       if (!word.starts_with("say ")) return e.note(word);
       topic->publish(word.substr(4));
       if (word == "say !") throw std::runtime_error{"undone"};
@@ -45,6 +51,7 @@ struct topic_world {
   std::string ticket;
   std::uint64_t missed = 0;
   bool is_subscribed = false;
+  bool is_full = false; ///< the engine has no room for the word "large ", nor for a gap
   world w;
   std::optional<async_topic<word_actor>> topic;
 };
@@ -323,6 +330,52 @@ TEST_CASE("a durable subscriber is told how many events are gone") {
   const auto seen = run(t.w, "a", "");
   CHECK(t.missed > 0);
   CHECK(seen == "first " + std::string(count - t.missed, 'x'));
+}
+
+TEST_CASE("an event that lacks room waits with the later ones of its topic, and messages go on meanwhile") {
+  topic_world t{test::seed()};
+  t.is_full = true;
+  REQUIRE(t.words().publish("large "));
+  for (int i = 0; i < 5; ++i) REQUIRE(t.words().publish("x"));
+  t.w.run_for(20'000);
+  CHECK(run(t.w, "a", "message ", reliably) == "message ");
+  SUBCASE("its node restarts") {
+    reboot(t.w, "a");
+  }
+  SUBCASE("its node goes on") {}
+  t.is_full = false;
+  REQUIRE(t.words().publish("!"));
+  t.w.run_for(30'000);
+  CHECK(run(t.w, "a", "") == "message large xxxxx!");
+  CHECK(set_aside_messages(t.w["a"], id_of(t.w, "a"))->empty());
+}
+
+TEST_CASE("a gap that lacks room waits in its place among the events") {
+  topic_world t{test::seed()};
+  REQUIRE(t.words().keep(topic_retention{.age_ms = 60'000}));
+  REQUIRE(t.words().publish("first "));
+  t.w.run_for(1000);
+  t.w.crash("a");
+  REQUIRE(t.words().publish("expired "));
+  t.w.run_for(5 * 60'000);
+  REQUIRE(t.words().publish("last"));
+  t.is_full = true;
+  t.w.restart("a");
+  t.w.run_for(20'000);
+  CHECK(run(t.w, "a", "") == "first ");
+  t.is_full = false;
+  t.w.run_for(20'000);
+  CHECK(t.missed == 1);
+  CHECK(run(t.w, "a", "") == "first last");
+}
+
+TEST_CASE("an event that fits no handler of a durable subscriber is set aside") {
+  topic_world t{test::seed()};
+  REQUIRE(t.w["client"].parts()->topics->publish(t.words().id(), shared_bytes{*encode_body(std::int64_t{7})}));
+  REQUIRE(t.words().publish("next"));
+  t.w.run_for(3000);
+  CHECK(run(t.w, "a", "") == "next");
+  CHECK(set_aside_messages(t.w["a"], id_of(t.w, "a"))->size() == 1);
 }
 
 TEST_CASE("an event is published by the commit of its turn") {

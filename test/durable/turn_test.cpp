@@ -1,6 +1,10 @@
 // Turns of durable engines: what a crash, an exception or a move leaves of them.
 #include "durable/scripted.hpp"
 
+#include "hanse/actors/engine/internal/sender_numbers.hpp"
+
+#include <cstring>
+
 namespace durable_test {
 namespace {
 
@@ -255,6 +259,42 @@ TEST_CASE("an engine that cannot start ends, and one that quits answers first") 
   CHECK(run(w, "a", "last", reliably) == "last");
   w.run_for(1000);
   CHECK(w["a"].local_engines()->empty());
+}
+
+TEST_CASE("quit and an exit message end an engine with the reason of an exception, too") {
+  world w{test::seed()};
+  w.start("client");
+  host_script(w, "a", [](scripted& e, const std::string& word) {
+    const auto reason = caf::make_error(caf::sec::runtime_error);
+    if (word == "quit") e.self->quit(reason);
+    if (word == "exit") e.self->send_exit(caf::actor_cast<caf::actor>(e.self), reason);
+    return word;
+  });
+  SUBCASE("quit") {
+    CHECK(run(w, "a", "quit", reliably) == "quit");
+  }
+  SUBCASE("an exit message") {
+    CHECK(run(w, "a", "exit", reliably) == "exit");
+  }
+  w.run_for(3000);
+  CHECK(w["a"].local_engines()->empty());
+}
+
+TEST_CASE("an engine that is not durable forgets the durable sender that has been silent for the longest time") {
+  internal::sender_numbers numbers;
+  const auto is_repetition = [&numbers](std::uint64_t sender) {
+    std::array<std::byte, 32> key{};
+    std::memcpy(key.data(), &sender, sizeof sender);
+    inbound in;
+    in.message.source = identity::trusted(identity_kind::individual, key);
+    in.delivery = stream_ref{};
+    return numbers.screen(in, {1}).has_value();
+  };
+  for (std::uint64_t sender = 0; sender < internal::numbered_senders_max; ++sender) is_repetition(sender);
+  CHECK(is_repetition(0));
+  CHECK_FALSE(is_repetition(internal::numbered_senders_max));
+  CHECK(is_repetition(0));
+  CHECK_FALSE(is_repetition(1));
 }
 
 TEST_CASE("an answer may take several turns, and is in doubt if the engine restarts between them") {

@@ -11,16 +11,19 @@ namespace hanse::internal {
 expected<bool> subscribe_engine(durable_engine& turn, const node_core& core, subscribe_request& request);
 
 /// Returns the topic_listener_actor of a durable engine. It logs the events that the engine misses under its `name`,
-/// and lets a log wait for the engine. `on_dropped` gets the number of events that have found no room. Without
-/// `on_gap`, a gap gets a turn, as a message of `gap_protocol`.
+/// and lets a log wait for the engine. `on_dropped` gets the number of events that have found no room. A gap gets a
+/// turn in its place among the events, as a message of `gap_protocol`.
 caf::strong_actor_ptr make_event_sink(const node_core& core, const std::shared_ptr<durable_engine>& engine,
-                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped = {},
-                                      std::function<void(const topic_delivery&)> on_gap = {});
+                                      const std::string& name, std::function<void(std::uint64_t)> on_dropped = {});
 
 const protocol_id& gap_protocol();
 
 /// Errors: those of msgpack_reader.
 expected<topic_gap> read_gap(const envelope& message);
+
+/// Returns the handler of the open turn, whose message is a gap. If the gap must wait until the engine's actor has
+/// subscribed again, undoes the turn and returns nothing.
+std::function<void()> handler_of_gap(durable_engine& turn, const envelope& message);
 
 /// If `subscriber` is the engine of the turn, prepares `request` for it. `on_gap` then runs in the turn that moves the
 /// engine's cursor past the gap. Returns the function by which a later turn ends the subscription.

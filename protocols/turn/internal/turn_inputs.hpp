@@ -40,6 +40,7 @@ struct turn_input {
   std::string cursor = {};  ///< its row of row_kind::cursor or row_kind::told, which gets `seq`
   std::uint64_t seq = 0;
   std::size_t event_bytes = 0; ///< that it counts for queued_event_bytes_max
+  time_ms put_off_ms = 0;      ///< when this event has first lacked room
   bool is_counted = false;     ///< its next turn is among its stored tries
   bool is_scanned = false;     ///< a timer that `add_due_timers` has found
   bool lacks_pieces = false;   ///< a large message of a durable engine, whose pieces were lost in a restart
@@ -76,7 +77,8 @@ public:
   /// Adds a timer that is due, before all other inputs.
   void add_first(std::string due_row);
 
-  /// Adds the next message that was skipped and has not come again since `unskip`, before all other inputs.
+  /// Adds the next message that was skipped and has not come again since `unskip`, before all other inputs. It leaves
+  /// out the events of topics that wait.
   expected<unit> add_skipped();
   void unskip() noexcept { skipped_cursor_ = 0; }
   void note_skipped(std::uint64_t number) noexcept; ///< 0: it comes again at once
@@ -92,7 +94,18 @@ public:
   expected<unit> unsubscribe(const identity& topic);
   expected<std::uint64_t> add(const turn_event& event, const inbound& pattern);
 
-  /// The place is after the queued events. Error: `not_found` if the engine is no subscriber.
+  /// Lets an event wait until `retry_ms`, and all later events of its topic behind it. Other inputs go on.
+  void put_off(turn_input event, time_ms retry_ms);
+  bool is_waiting(const identity& topic) const { return waiting_topics_.contains(topic); }
+  time_ms next_retry_ms() const;
+
+  /// Queues the waiting events again whose time has come.
+  void add_due_events(time_ms now);
+
+  /// Drops the waiting events, so that subscriptions continue after the committed ones. Precondition: none is queued.
+  void forget_events();
+
+  /// The place is after the queued and the waiting events. Error: `not_found` if the engine is no subscriber.
   expected<topic_place> place_in(const identity& topic) const;
 
   /// These move the engine's cursor forward, in the open turn. `pass` returns the chain's earlier mark.
@@ -115,10 +128,18 @@ public:
   void audit() const; ///< see crypto/internal/assertions.hpp
 
 private:
+  struct waiting_topic {
+    std::deque<turn_input> events; ///< without skipped ones, which wait in their rows
+    time_ms retry_ms = 0;
+  };
+
+  void drop_waiting(const identity& topic);
+
   turn_rows& rows_;
   const time_ms started_ms_;
   const limit event_bytes_max_;
   std::deque<turn_input> queue_;
+  std::map<identity, waiting_topic> waiting_topics_;
   std::uint64_t arrivals_ = 0;
   time_ms next_due_ms_ = 0;
   std::optional<std::uint64_t> skipped_cursor_ = 0; ///< none: all skipped messages have come again

@@ -66,7 +66,7 @@ public:
   void set_disk_behind(bool is_behind) noexcept { is_disk_behind_ = is_behind; } ///< then no turn begins
   void push(std::vector<inbound> messages);
   std::uint64_t push(const turn_event& event);
-  void after_queued(turn_action action);
+  void after_queued(turn_action action, const identity& topic = {}); ///< also after the waiting events of `topic`
   void settle(std::vector<answer> outcomes);
   void committed(bool is_durable);
   void tick();
@@ -92,6 +92,14 @@ public:
   expected<bool> subscribe(const identity& topic, time_ms since_ms);
   expected<unit> unsubscribe(const identity& topic);
   expected<turn_inputs*> inputs(); ///< for the engine's places in topics
+
+  /// Returns whether the events of a topic wait. If so, what `after_queued` has got for them until now waits no longer,
+  /// because a new subscription takes the place of the earlier ones.
+  bool replace_waiting_subscription(const identity& topic);
+
+  /// Undoes the turn of a reliable event before its handler has run. The event waits as if it had lacked room.
+  void put_off_event();
+
   expected<unit> put_child(const identity& child, const child_row& row);
   expected<std::optional<child_row>> child(const identity& child) const;
   expected<turn_objects*> objects();
@@ -127,6 +135,7 @@ public:
   expected<unit> run_between_turns(std::function<expected<unit>(turn_machine&)> chore);
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
+  expected<topic_place> place_in(const identity& topic) const { return inputs_.place_in(topic); }
   const turn_outbox& outbox() const noexcept { return outbox_; }
   bool may_work() const; ///< a turn may begin, or that of an actor's constructor may go on
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
@@ -158,6 +167,13 @@ private:
     bool is_skipped = false;
   };
 
+  /// An action that waits for the inputs that have arrived before it.
+  struct follower {
+    std::uint64_t arrival = 0;
+    identity topic;
+    turn_action action;
+  };
+
   struct stored_given_up {
     post message;  ///< as a new one
     identity node; ///< of its sender, if the engine had put it aside
@@ -175,6 +191,7 @@ private:
   void refuse_at_end(turn_input input);
   void turn_away(const inbound& in);
   void do_chores();
+  void release_followers();
   void reopen_keys();
 
   bool lacks_members() const;
@@ -202,6 +219,10 @@ private:
   void undo_writes();
   void fail(turn_input input, const error& why, bool may_retry);
   void postpone(const turn_input& timer);
+  bool is_reliable_event(const turn_input& input) const;
+  bool may_wait_for_room(const turn_input& input, const error& why) const;
+  void wait_for_room(turn_input event);
+  turn_input undo_without_handler();
   void hold(turn_input input, const std::string& key, const error& why);
   void set_aside(turn_input input, const error& why);
   void end_without_handler(const error& why);
@@ -265,7 +286,7 @@ private:
   idempotency_table keys_{config_.limits};
   commit_queue commits_{config_.limits.uncommitted_bytes};
   turn_ready ready_;
-  std::deque<std::pair<std::uint64_t, turn_action>> followers_; ///< of the inputs that have arrived before the number
+  std::deque<follower> followers_;
   std::deque<std::function<expected<unit>(turn_machine&)>> chores_;
   std::vector<turn_action> at_end_;
   std::map<identity, std::size_t> given_up_for_; ///< bytes of the calls that each node has caused, since one was taken

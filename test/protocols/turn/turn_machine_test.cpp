@@ -50,6 +50,7 @@ struct rig {
         if (auto* commit = std::get_if<turn_commit>(&effect)) write(*commit);
         if (auto* p = std::get_if<post>(&effect)) sent.push_back(std::move(*p));
         if (auto* h = std::get_if<handled>(&effect)) results.push_back(h->result);
+        if (auto* action = std::get_if<turn_action>(&effect)) (*action)();
         if (auto* halt = std::get_if<turn_halt>(&effect)) halted = halt->why;
       }
   }
@@ -200,6 +201,66 @@ TEST_CASE("turns: a timer whose message does not fit into the outbox fires again
   a.send(away.id, 1);
   CHECK(a.end_turn());
   CHECK(a.count(row_kind::timer) + a.count(row_kind::set_aside) == 0);
+}
+
+TEST_CASE("turns: an event whose messages do not fit waits with its topic, and other topics go on meanwhile") {
+  rig a{1}, away{2}, orders{3}, news{4};
+  a.limits.unsent_reserve_bytes = 4096;
+  a.boot();
+  a.fill(away.id);
+  REQUIRE(a.machine->begin());
+  REQUIRE(a.machine->subscribe(orders.id, 0));
+  REQUIRE(a.machine->subscribe(news.id, 0));
+  REQUIRE(a.end_turn());
+  std::uint64_t seq = 0;
+  bool reads_on = false;
+  const auto publish = [&](const rig& topic, std::size_t size) {
+    a.machine->push({topic.id, away.id, shared_bytes{bytes(size)}, true, 1, ++seq, a.now_ms, true});
+  };
+  publish(orders, 1);
+  SUBCASE("it comes from the topic") {}
+  SUBCASE("it was skipped") {
+    REQUIRE(a.next());
+    REQUIRE(a.machine->skip());
+    REQUIRE(a.end_turn());
+    REQUIRE(a.machine->begin());
+    REQUIRE(a.end_turn());
+  }
+  publish(orders, 2);
+  a.machine->after_queued([&reads_on] { reads_on = true; }, orders.id);
+  for (std::uint32_t i = 0; i < 2 * turn_tries_max; ++i) {
+    REQUIRE(a.next().value().message.body.size() == 1);
+    a.send(away.id, 10'000);
+    REQUIRE_FALSE(a.end_turn());
+    publish(news, 3);
+    REQUIRE(a.next().value().message.destination == news.id);
+    REQUIRE(a.end_turn());
+    CHECK_FALSE(a.next());
+    a.pass(outbox_retry_max_ms);
+  }
+  CHECK_FALSE(reads_on);
+  a.settle_all(errc::none);
+  for (const std::size_t size : {1, 2}) {
+    REQUIRE(a.next().value().message.body.size() == size);
+    a.send(away.id, 10'000);
+    REQUIRE(a.end_turn());
+  }
+  CHECK(reads_on);
+  CHECK(a.count(row_kind::set_aside) == 0);
+}
+
+TEST_CASE("turns: an event that has lacked room for seven days is set aside") {
+  rig a{1}, topic{2};
+  REQUIRE(a.machine->begin());
+  REQUIRE(a.machine->subscribe(topic.id, 0));
+  REQUIRE(a.end_turn());
+  a.machine->push({topic.id, topic.id, shared_bytes{bytes(1)}, true, 1, 1, a.now_ms, true});
+  for (const std::size_t set_aside : {0, 0, 1}) {
+    REQUIRE(a.next());
+    a.machine->abort({errc::table_full, "the quota"}, false);
+    a.pass(4 * day_ms);
+    CHECK(a.count(row_kind::set_aside) == set_aside);
+  }
 }
 
 TEST_CASE("turns: after a failure, one message at a time tries a receiver, and the rest follow its success") {
