@@ -146,6 +146,10 @@ expected<std::vector<domain_member>> node_domains::members(const identity& domai
   return ask<std::vector<domain_member>>(*core_, actor_, list_members_atom_v, domain);
 }
 
+expected<identity> node_domains::present_of(const identity& domain) {
+  return ask<identity>(*core_, actor_, resolve_atom_v, domain);
+}
+
 expected<lace_drawing> node_domains::drawing(const identity& domain, std::size_t blocks_max) {
   return ask<lace_drawing>(*core_, actor_, draw_lace_atom_v, domain, static_cast<std::uint64_t>(blocks_max));
 }

@@ -70,6 +70,7 @@ public:
   expected<std::vector<domain_report>> summaries();       ///< see domain_node::summaries
   expected<domain_report> report(const identity& domain); ///< Errors: `not_found`
   expected<std::vector<domain_member>> members(const identity& domain);
+  expected<identity> present_of(const identity& domain); ///< the successor that has inherited it, or else itself
   expected<lace_drawing> drawing(const identity& domain, std::size_t blocks_max);
 
   /// Waits until this node is a member and sees `members` members, including itself. Errors: `not_found`; the reason

@@ -42,10 +42,19 @@ expected<std::vector<set_aside_message>> set_aside_messages(node& n, const ident
 /// Returns the durable engines that an engine has spawned in its turns, and that have data on this node.
 expected<std::vector<identity>> stored_children(node& n, const identity& engine);
 
+/// Returns the idempotency keys that the node remembers for a plain engine, as opaque rows. Call it after
+/// node::release to move the engine. The keys of a durable engine are among its data.
+expected<std::vector<key_value_write>> read_idempotency_keys(node& n, const identity& engine);
+
+/// Stores such rows at the engine's next node, and returns when they are durable. Call it before the engine starts
+/// there. Errors: `bad_value`.
+expected<unit> write_idempotency_keys(node& n, const identity& engine, std::vector<key_value_write> rows);
+
 // The functions below fail with `permission_denied` while the engine runs here. node::release stops it.
 
 /// Returns about `bytes_max` of the rows after the key `after`, which is empty at first. Returns none at the end. The
-/// rows are opaque, and hold everything: values, timers, marks, subscriptions and unsent messages.
+/// rows are opaque, and hold everything: values, timers, marks, subscriptions and unsent messages. Writes to a domain
+/// that this node has performed are left out, so that the engine's next node does not repeat them.
 expected<std::vector<key_value_write>> read_engine_data(node& n, const identity& engine, byte_view after,
                                                         std::size_t bytes_max);
 

@@ -190,6 +190,8 @@ private:
   void configure(entry& e, time_ms now, domain_effects& out);
   void new_advert(const identity& domain, time_ms now, domain_effects& out);
   void reach_introducers(const entry& e, domain_effects& out) const;
+  domain_members own_view(const entry& e) const;
+  domain_members with_heir(domain_members own) const;
   void view(const entry& e, domain_effects& out) const;
   void depart(entry& e, error why, domain_effects& out);
   void decline(const join_accept& late, const identity& from, time_ms now, domain_effects& out);

@@ -13,7 +13,7 @@ std::string_view to_string(domain_role r) noexcept {
 }
 
 /// For the router: the members if this node is one, otherwise the introducers.
-void domain_node::view(const entry& e, domain_effects& out) const {
+domain_members domain_node::own_view(const entry& e) const {
   domain_members m;
   m.domain = e.domain;
   if (const auto* a = adverts_.find(e.domain))
@@ -31,7 +31,7 @@ void domain_node::view(const entry& e, domain_effects& out) const {
     std::ranges::sort(m.members);
     m.members.erase(std::unique(m.members.begin(), m.members.end()), m.members.end());
   }
-  out.push_back(domain_view{std::move(m)});
+  return m;
 }
 
 std::vector<bytes> domain_node::adverts_of(const entry& e) const {

@@ -69,6 +69,32 @@ identity domain_node::present_of(const identity& domain) const {
   return heir != nullptr && heir->is_complete ? heir->domain : domain;
 }
 
+/// Calls to a domain that has an heir also go to the heir's members. The domain's own members stay in the view, because
+/// some of them may not have followed yet.
+domain_members domain_node::with_heir(domain_members own) const {
+  const auto present = present_of(own.domain);
+  if (present == own.domain) return own;
+  const auto heir = own_view(*find_entry(present));
+  const auto add = [known = own.members](std::vector<identity>& to, const std::vector<identity>& more) {
+    std::ranges::set_difference(more, known, std::back_inserter(to));
+    std::ranges::sort(to);
+  };
+  add(own.members, heir.members);
+  add(own.distant, heir.distant);
+  add(own.distant_online, heir.distant_online);
+  own.heir = present;
+  return own;
+}
+
+/// Tells the router of a domain, and of its predecessors, whose views depend on it.
+void domain_node::view(const entry& e, domain_effects& out) const {
+  out.push_back(domain_view{with_heir(own_view(e))});
+  for (const auto& domain : e.predecessors) {
+    const auto* old = find_entry(domain);
+    out.push_back(domain_view{with_heir(old != nullptr ? own_view(*old) : domain_members{domain, {}, {}})});
+  }
+}
+
 void domain_node::inherit(entry& e, time_ms now, domain_effects& out) {
   auto* lattice = e.lattice();
   if (lattice == nullptr || !lattice->map().has_entries() || !e.is_complete || !lattice->may_write()) return;

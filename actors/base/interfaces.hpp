@@ -205,6 +205,8 @@ using router_actor = caf::typed_actor<
     caf::result<route>(resolve_atom, route_request), caf::result<route_explanation>(explain_atom, route_request),
     caf::result<std::vector<peer_info>>(list_peers_atom),
     caf::result<void>(remove_atom, identity),                           // the idempotency keys of that node
+    caf::result<std::vector<record>>(load_atom, identity),              // those of that engine
+    caf::result<void>(write_atom, identity, std::vector<record>),       // the same, from the engine's last node
     caf::result<std::vector<engine_info>>(list_engines_atom, identity), // with a known domain: at its members
     caf::result<std::vector<weighted_address>, bool>(get_addresses_atom,
                                                      identity), // a node's addresses; true: by the operator
@@ -236,6 +238,9 @@ using domain_actor = caf::typed_actor<
     caf::result<std::vector<domain_member>>(list_members_atom, identity),   //
     caf::result<std::vector<domain_report>>(list_summaries_atom),           // domain_node::summaries
     caf::result<std::vector<bytes>>(get_advert_atom, identity),             // its advert, if it is here
+    caf::result<identity>(resolve_atom, identity),                          // domain_node::present_of
+    // domain, durable engine: the number of its last write that this node has performed there, or 0
+    caf::result<uint64_t>(load_atom, identity, identity),
     // values; a write waits that many ms until the node may write, and is durable when answered
     caf::result<void>(write_value_atom, identity, value_change, uint32_t),
     caf::result<std::string>(get_value_atom, identity, std::string), caf::result<key_page>(list_keys_atom, key_query),

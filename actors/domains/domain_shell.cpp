@@ -159,6 +159,10 @@ domain_actor::behavior_type domain_shell::make_behavior() {
         const auto* advert = node().advert(domain);
         return advert ? std::vector<bytes>{advert->wire} : std::vector<bytes>{};
       },
+      [this](resolve_atom, const identity& domain) { return node().present_of(domain); },
+      [this](load_atom, const identity& domain, const identity& engine) {
+        return when_ready<std::uint64_t>([this, domain, engine] { return last_turn_write(domain, engine); });
+      },
       [this](write_value_atom, const identity& domain, value_change& change, std::uint32_t wait_ms) {
         return write_value(node().present_of(domain), std::move(change), wait_ms);
       },

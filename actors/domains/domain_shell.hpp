@@ -100,6 +100,7 @@ private:
   };
   void take_turn_write(const inbound& in);
   expected<std::vector<record>> apply_turn_write(const inbound& in);
+  expected<std::uint64_t> last_turn_write(const identity& domain, const identity& engine);
   void load_turn_writers();
   void forget_idle_turn_writers();
 

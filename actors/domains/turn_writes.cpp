@@ -2,7 +2,7 @@
 //
 // No write waits here. One that is not possible yet is refused with `queue_full`, and its engine repeats it. The store
 // has the number of each engine's last write in each domain, so the writes keep their order, and a repetition has no
-// effect.
+// effect. When an engine moves, `read_engine_data` leaves out its writes up to that number.
 #include "hanse/actors/base/errors.hpp"
 #include "hanse/actors/domains/domain_shell.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
@@ -18,6 +18,12 @@ constexpr time_ms turn_writers_sweep_ms = 3'600'000;
 
 /// How long a write is repeated at a node that is not in its domain. An engine that has moved may be about to join.
 constexpr time_ms turn_write_grace_ms = 30'000;
+
+bytes turn_writer_name(const identity& domain, const identity& engine) {
+  auto name = to_bytes(domain.wire());
+  append(name, engine.wire());
+  return name;
+}
 
 } // namespace
 
@@ -39,13 +45,12 @@ void domain_shell::take_turn_write(const inbound& in) {
 /// Returns the records that remember the write. A refused write is not remembered, so its repetition is refused again.
 expected<std::vector<record>> domain_shell::apply_turn_write(const inbound& in) {
   HANSE_TRY(const auto wanted, internal::decode_value_write(in.message.body.view()));
-  const auto& domain = wanted.domain;
+  const auto domain = node().present_of(wanted.domain);
   load_turn_writers();
   if (!knows_turn_writers_ || !started_) return error{errc::queue_full, "the node is starting"};
   forget_idle_turn_writers();
 
-  auto name = to_bytes(domain.wire());
-  append(name, in.message.source.wire());
+  const auto name = turn_writer_name(wanted.domain, in.message.source);
   auto& writer = turn_writers_[name];
   writer.seen_ms = now();
   const auto screened = screen_number(message_kind::ask, in.position, writer.last_number);
@@ -65,6 +70,14 @@ expected<std::vector<record>> domain_shell::apply_turn_write(const inbound& in) 
   if (!done) return done.error();
   writer.last_number = in.position.number;
   return std::vector<record>{record{std::string{turn_writers_table}, name, internal::encode_array(writer.last_number)}};
+}
+
+/// Error: `in_doubt` until the numbers are loaded.
+expected<std::uint64_t> domain_shell::last_turn_write(const identity& domain, const identity& engine) {
+  load_turn_writers();
+  if (!knows_turn_writers_) return error{errc::in_doubt, "the node is still reading its disk; try again"};
+  const auto writer = turn_writers_.find(turn_writer_name(domain, engine));
+  return writer == turn_writers_.end() ? std::uint64_t{0} : writer->second.last_number;
 }
 
 /// Most nodes have no such writers, so the first write begins to load them.

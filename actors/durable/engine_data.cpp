@@ -1,10 +1,14 @@
 // See ../engine_data.hpp, and restore_engine_data in ../engine_copies.hpp.
 #include "hanse/actors/engine_data.hpp"
 
+#include "hanse/actors/base/internal/ask.hpp"
 #include "hanse/actors/engine_copies.hpp"
+#include "hanse/actors/node_parts.hpp"
 #include "hanse/actors/turns/internal/copies.hpp"
 #include "hanse/actors/turns/internal/durable_engines.hpp"
 #include "hanse/actors/turns/internal/engine_rows.hpp"
+#include "hanse/protocols/routing/idempotency_table.hpp"
+#include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
 namespace hanse {
@@ -49,6 +53,40 @@ expected<unit> erase_rows(node& n, const identity& engine, const bytes& kept) {
     HANSE_CHECK(n.core()->durable->write_and_wait(*n.core(), std::move(found)));
   }
 }
+
+/// Recognises the writes to a domain's values that this node has performed, but whose engine has stopped before it
+/// learned of that.
+class performed_writes {
+public:
+  performed_writes(node& n, const identity& engine) : node_(n), engine_(engine) {}
+
+  expected<bool> has(std::string_view key, const bytes& row) {
+    if (!key.starts_with(internal::row_key(row_kind::unsent))) return false;
+    const auto message = decode_envelope(shared_bytes::copy_of(row));
+    if (!message || message->protocol != internal::value_write_protocol()) return false;
+    const auto& domain = message->destination;
+    if (!last_numbers_.contains(domain)) {
+      HANSE_TRY(last_numbers_[domain], last_number_in(domain));
+    }
+    return message->id <= last_numbers_[domain];
+  }
+
+private:
+  expected<std::uint64_t> last_number_in(const identity& domain) {
+    const auto parts = node_.parts();
+    if (parts.code() == errc::already_exists) return std::uint64_t{0}; // the program runs the node's domains itself
+    if (!parts) return parts.error();
+    const auto& core = *node_.core();
+    HANSE_TRY(const auto last,
+              internal::ask<std::uint64_t>(core, parts->domains->handle(), load_atom_v, domain, engine_));
+    HANSE_CHECK(core.durable->write_and_wait(core, {})); // or else a crash could lose a write that was left out
+    return last;
+  }
+
+  node& node_;
+  identity engine_;
+  std::map<identity, std::uint64_t> last_numbers_; ///< by domain
+};
 
 } // namespace
 
@@ -109,15 +147,40 @@ expected<std::vector<identity>> stored_children(node& n, const identity& engine)
   return children;
 }
 
+/// The rows have the form of a durable engine's keys, which is what earlier releases accept.
+expected<std::vector<key_value_write>> read_idempotency_keys(node& n, const identity& engine) {
+  const auto& core = *n.core();
+  HANSE_TRY(auto records, internal::ask<std::vector<record>>(core, core.router, load_atom_v, engine));
+  std::vector<key_value_write> rows;
+  for (auto& r : records)
+    rows.push_back({to_bytes(internal::row_key(row_kind::idempotency, as_text(r.key))), std::move(r.value)});
+  return rows;
+}
+
+expected<unit> write_idempotency_keys(node& n, const identity& engine, std::vector<key_value_write> rows) {
+  std::vector<record> records;
+  for (auto& [key, value] : rows) {
+    if (!value || !as_text(key).starts_with(internal::row_key(row_kind::idempotency)))
+      return error{errc::bad_value, "a row is not one that read_idempotency_keys has returned"};
+    records.push_back({std::string{idempotency_records}, to_bytes(as_text(key).substr(1)), *std::move(value)});
+  }
+  const auto& core = *n.core();
+  HANSE_CHECK(internal::ask<unit>(core, core.router, write_atom_v, engine, std::move(records)));
+  return internal::ask<unit>(core, core.store, write_atom_v, std::vector<record>{}); // after the router's records
+}
+
 expected<std::vector<key_value_write>> read_engine_data(node& n, const identity& engine, byte_view after,
                                                         std::size_t bytes_max) {
   HANSE_TRY(const auto rows, resting_rows(n, engine));
   std::vector<key_value_write> page;
   std::size_t size = 0;
+  performed_writes performed{n, engine};
   for (auto from = std::string{as_text(after)} + '\0';;) {
     HANSE_TRY(auto found, rows.scan({}, from, rows_per_export_read));
     if (found.empty()) return page;
     for (auto& [key, value] : found) {
+      HANSE_TRY(const auto is_performed, performed.has(key, value));
+      if (is_performed) continue;
       size += key.size() + value.size();
       if (size > bytes_max && !page.empty()) return page;
       page.push_back({to_bytes(key), std::move(value)});

@@ -157,7 +157,8 @@ bool handle_table::make_room(const identity& peer, handles& dropped) {
 caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const remote_options& options,
                                         const identity& peer, caf::actor_id same_as) {
   const auto make = [&](caf::actor_id id, const actor_address& address) {
-    return compat::make_proxy<remote_actor>(system_, id, shared_from_this(), address, use.first, options, use.second);
+    return compat::make_proxy<remote_actor>(system_, id, shared_from_this(), address, use.first, options, use.second,
+                                            options.reliable ? course_between(use.first, address) : nullptr);
   };
   if (is_closed_) return make(system_.next_actor_id(), k.address);
   if (!remote_shares_.take(peer)) return make(system_.next_actor_id(), {});
@@ -170,6 +171,15 @@ caf::strong_actor_ptr handle_table::add(const key& k, const usage& use, const re
   (options == remote_options{} ? e.shared : e.with_options).emplace(use, handle);
   plan_sweep();
   return handle;
+}
+
+std::shared_ptr<remote_actor::course> handle_table::course_between(const identity& source,
+                                                                   const actor_address& receiver) {
+  auto& known = courses_[{source, receiver}];
+  auto course = known.lock();
+  if (!course) course = std::make_shared<remote_actor::course>();
+  known = course;
+  return course;
 }
 
 void handle_table::begin_holding(const actor_address& address, entry& e, references_by_node& holds) {
@@ -378,6 +388,7 @@ void handle_table::sweep() {
     sweep_entries(now, dropped, unreached);
     references_.sweep(now, dropped);
     sweep_pins(now, dropped);
+    std::erase_if(courses_, [](const auto& course) { return course.second.expired(); });
     std::erase_if(calls_, [now](const auto& call) { return call.second <= now; });
     if (pieces.sweep(now) || !remotes_.empty() || !references_.empty() || !pins_.empty() || !calls_.empty())
       plan_sweep();

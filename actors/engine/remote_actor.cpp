@@ -57,10 +57,13 @@ bytes joined(byte_view header, byte_view arguments) {
 } // namespace
 
 remote_actor::remote_actor(caf::actor_config& config, std::shared_ptr<handle_table> table, const actor_address& address,
-                           const identity& source, const remote_options& options, lineage named)
+                           const identity& source, const remote_options& options, lineage named,
+                           std::shared_ptr<course> shared)
     : compat::proxy(config), where(address), named(std::move(named)), serial(table->system().next_actor_id()),
       table_(std::move(table)), source_(source), options_(options),
-      reader_(address.ref ? reader_kind::with_headers : reader_kind::unknown) {}
+      course_(shared ? std::move(shared) : std::make_shared<course>()) {
+  if (address.ref) course_->reader = reader_kind::with_headers;
+}
 
 remote_actor* remote_actor::of(const caf::strong_actor_ptr& handle) noexcept {
   auto* actor = handle ? handle->get() : nullptr;
@@ -179,7 +182,7 @@ bool remote_actor::speak_for(const caller_info& who, const caf::weak_actor_ptr& 
   if (!who_) {
     who_ = who;
     gateway_ = gateway;
-    if (where.at) reader_ = reader_kind::with_headers;
+    if (where.at) course_->reader = reader_kind::with_headers;
   }
   return who_->id == who.id && who_->node == who.node && gateway_ == gateway;
 }
@@ -230,11 +233,11 @@ bool remote_actor::send(outgoing&& message, compat::host_type* host) {
            host);
     return false;
   }
-  if (has_lanes_) {
-    std::unique_lock guard{mutex_};
-    if (const auto blocked = lanes_.find(lane_of(message)); blocked != lanes_.end()) {
+  if (course_->has_lanes) {
+    std::unique_lock guard{course_->mutex};
+    if (const auto blocked = course_->lanes.find(lane_of(message)); blocked != course_->lanes.end()) {
       if (blocked->second.waiting.size() < proxy_pending_max) {
-        blocked->second.waiting.push_back(std::move(message));
+        blocked->second.waiting.push_back({caf::strong_actor_ptr{ctrl()}, std::move(message)});
         return true;
       }
       guard.unlock();
@@ -271,7 +274,7 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   }
   if (is_gone() && (where.ref || message.kind != call_kind::call)) return false; // only an engine can come back
   handle_scope scope{*table_, source_};
-  scope.knows_references = reader_ != reader_kind::without_headers;
+  scope.knows_references = course_->reader != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
   thread_local bytes buffer;
   expected<bytes> arguments = bytes{};
@@ -281,7 +284,7 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
     fail(std::move(message), to_caf(arguments.error()), host);
     return false;
   }
-  if (scope.wrote_reference && reader_ == reader_kind::unknown) {
+  if (scope.wrote_reference && course_->reader == reader_kind::unknown) {
     probe_first(std::move(message), host);
     return true;
   }
@@ -360,7 +363,7 @@ void remote_actor::probe_first(outgoing message, compat::host_type* host) {
   auto held = std::make_shared<outgoing>(std::move(message));
   const auto proceed = [this, key, held](const caf::error& why, compat::host_type* later) {
     if (!why || why == errc::unsupported_version || why == errc::unsupported_protocol) {
-      reader_ = why ? reader_kind::without_headers : reader_kind::with_headers;
+      course_->reader = why ? reader_kind::without_headers : reader_kind::with_headers;
       transmit(std::move(*held), later);
     } else {
       fail(std::move(*held), why, later);
@@ -449,34 +452,34 @@ std::shared_ptr<bytes> remote_actor::reporting_body(outgoing& message) {
   return with_loss_report(departures_->new_body(), std::move(report));
 }
 
-/// Reliable messages keep the order of the whole handle, others only that of their sender.
+/// Reliable messages keep the order of the whole course, others only that of their sender.
 caf::actor_id remote_actor::lane_of(const outgoing& message) const {
   return options_.reliable || !message.sender ? 0 : message.sender->id();
 }
 
 caf::actor_id remote_actor::block_lane(const outgoing& message) {
-  const std::lock_guard guard{mutex_};
-  has_lanes_ = true;
+  const std::lock_guard guard{course_->mutex};
+  course_->has_lanes = true;
   const auto key = lane_of(message);
-  ++lanes_[key].blockers;
+  ++course_->lanes[key].blockers;
   return key;
 }
 
 /// Sends the messages of a lane until one of them blocks it again.
 void remote_actor::resume_lane(caf::actor_id key, compat::host_type* host) {
   while (true) {
-    std::unique_lock guard{mutex_};
-    auto& blocked = lanes_.at(key);
+    std::unique_lock guard{course_->mutex};
+    auto& blocked = course_->lanes.at(key);
     if (blocked.blockers > 1) return void(--blocked.blockers);
     if (blocked.waiting.empty()) {
-      lanes_.erase(key);
-      has_lanes_ = !lanes_.empty();
+      course_->lanes.erase(key);
+      course_->has_lanes = !course_->lanes.empty();
       return;
     }
     auto next = std::move(blocked.waiting.front());
     blocked.waiting.pop_front();
     guard.unlock();
-    transmit(std::move(next), host);
+    of(next.handle)->transmit(std::move(next.message), host);
   }
 }
 

@@ -33,6 +33,14 @@ auto write_domain_value(const Mode& mode, const internal::domain_state& state, v
                        });
 }
 
+/// Continues with the domain in which a handle goes on: the successor that has inherited, or else its own.
+void in_present_domain(const operation& op, const identity& domain, const finish<identity>& then) {
+  op.ask<identity>(op.actors().domains, std::tuple{resolve_atom_v, domain}, [=](const identity& present) {
+    if (present == domain) return then(domain);
+    internal::await_members(op, present, 1, operation_timeout_ms, [then, present] { then(present); });
+  });
+}
+
 /// Returns an operation that calls `again` for up to `timeout_ms` instead of failing with `not_found`.
 operation unless_missing(const operation& op, std::uint32_t timeout_ms, errc at_last, std::function<void()> again) {
   auto patient = op;
@@ -109,26 +117,32 @@ void fetch_whole(const operation& op, const get_request& request, const finish<b
   });
 }
 
+template <class T>
+using block_work = std::function<expected<T>(node_blocks&, const identity& present_domain)>;
+
 /// Lets `work` wait for the disk and the blocks: in the caller's thread, or for an actor in a new one.
 template <class T>
-expected<T> with_blocks(const blocking&, const std::shared_ptr<internal::part_owner>& parts,
-                        const std::function<expected<T>(node_blocks&)>& work) {
-  HANSE_CHECK(parts->run());
+expected<T> with_blocks(const blocking& mode, const std::shared_ptr<internal::part_owner>& parts,
+                        const identity& domain, const block_work<T>& work) {
+  const auto find_present = [domain](const operation& op, const finish<identity>& done) {
+    in_present_domain(op, domain, done);
+  };
+  HANSE_TRY(const auto present, perform<identity>(mode, parts, find_present));
   const auto blocks = parts->blocks();
-  auto result = blocks ? work(*blocks) : errc::cancelled;
+  auto result = blocks ? work(*blocks, present) : errc::cancelled;
   if (!result && parts->has_stopped()) return error{errc::cancelled, "the node has stopped"};
   return result;
 }
 
 template <class T>
 pending<T> with_blocks(const non_blocking& mode, const std::shared_ptr<internal::part_owner>& parts,
-                       const std::function<expected<T>(node_blocks&)>& work) {
-  return perform<T>(mode, parts, [work](const operation& op, const finish<T>& done) {
+                       const identity& domain, const block_work<T>& work) {
+  return perform<T>(mode, parts, [domain, work](const operation& op, const finish<T>& done) {
     if (op.core().services->run_actors([] { return true; }))
       return op.fail(
           {errc::permission_denied, "files need a thread, which the test kit does not have; use put and get"});
-    internal::run_in_background(op.core().system, [op, work, done] {
-      auto result = with_blocks<T>(blocking{}, op.parts, work);
+    internal::run_in_background(op.core().system, [op, domain, work, done] {
+      auto result = with_blocks<T>(blocking{}, op.parts, domain, work);
       if (!result) return op.fail(result.error());
       done(*std::move(result));
     });
@@ -169,14 +183,19 @@ template <class Mode>
 auto basic_domain<Mode>::members() const -> result<std::vector<domain_member>> {
   using list = std::vector<domain_member>;
   return perform<list>(mode_, state_->parts, [domain = id()](const operation& op, const finish<list>& done) {
-    op.ask<list>(op.actors().domains, std::tuple{list_members_atom_v, domain}, done);
+    in_present_domain(op, domain, [op, done](const identity& present) {
+      op.ask<list>(op.actors().domains, std::tuple{list_members_atom_v, present}, done);
+    });
   });
 }
 
 template <class Mode>
 auto basic_domain<Mode>::await_members(std::size_t count, std::uint32_t timeout_ms) const -> result<unit> {
   return perform<unit>(mode_, state_->parts, [=, domain = id()](const operation& op, const finish<unit>& done) {
-    internal::await_members(op, domain, count, timeout_ms, [done] { done({}); });
+    op.ask<identity>(op.actors().domains, std::tuple{resolve_atom_v, domain},
+                     [op, count, timeout_ms, done](const identity& present) {
+                       internal::await_members(op, present, count, timeout_ms, [done] { done({}); });
+                     });
   });
 }
 
@@ -260,29 +279,33 @@ auto basic_domain<Mode>::put(bytes content, const put_options& options) const ->
       mode_, state_->parts, [=, domain = id()](const operation& op, const finish<eris_capability>& done) {
         if (whole->front().size() > content_whole_max)
           return op.fail({errc::too_long, "put takes 16 MiB; use put_file"});
-        op.ask<content_kept>(op.actors().blocks, std::tuple{put_atom_v, request_of(domain, options), std::move(*whole)},
-                             [op, options, done](const content_kept& kept) {
-                               const auto capability = with_all_replicas(kept, options);
-                               if (!capability) return op.fail(capability.error());
-                               done(*capability);
-                             });
+        in_present_domain(op, domain, [op, options, whole, done](const identity& present) {
+          op.ask<content_kept>(op.actors().blocks,
+                               std::tuple{put_atom_v, request_of(present, options), std::move(*whole)},
+                               [op, options, done](const content_kept& kept) {
+                                 const auto capability = with_all_replicas(kept, options);
+                                 if (!capability) return op.fail(capability.error());
+                                 done(*capability);
+                               });
+        });
       });
 }
 
 template <class Mode>
 auto basic_domain<Mode>::get(const eris_capability& content) const -> result<bytes> {
-  return perform<bytes>(mode_, state_->parts,
-                        [request = get_request{id(), content}](const operation& op, const finish<bytes>& done) {
-                          fetch_whole(op, request, done);
-                        });
+  return perform<bytes>(mode_, state_->parts, [domain = id(), content](const operation& op, const finish<bytes>& done) {
+    in_present_domain(op, domain, [op, content, done](const identity& present) {
+      fetch_whole(op, get_request{present, content}, done);
+    });
+  });
 }
 
 template <class Mode>
 auto basic_domain<Mode>::put_file(std::filesystem::path file, const put_options& options) const
     -> result<eris_capability> {
   return with_blocks<eris_capability>(
-      mode_, state_->parts,
-      [domain = id(), file = std::move(file), options](node_blocks& blocks) -> expected<eris_capability> {
+      mode_, state_->parts, id(),
+      [file = std::move(file), options](node_blocks& blocks, const identity& domain) -> expected<eris_capability> {
         HANSE_TRY(const auto kept, internal::put_file(blocks, request_of(domain, options), file));
         return with_all_replicas(kept, options);
       });
@@ -291,8 +314,9 @@ auto basic_domain<Mode>::put_file(std::filesystem::path file, const put_options&
 template <class Mode>
 auto basic_domain<Mode>::get_file(const eris_capability& content, std::filesystem::path file) const -> result<unit> {
   return with_blocks<unit>(
-      mode_, state_->parts,
-      [parts = state_->parts, request = get_request{id(), content}, file = std::move(file)](node_blocks& blocks) {
+      mode_, state_->parts, id(),
+      [parts = state_->parts, content, file = std::move(file)](node_blocks& blocks, const identity& domain) {
+        const get_request request{domain, content};
         auto& services = *parts->core().services;
         const auto until = services.now_ms() + newcomer_ms;
         for (;;) {

@@ -213,6 +213,10 @@ router_actor::behavior_type router_shell::make_behavior() {
       },
       [this](list_peers_atom) { return router_.peers_with_backlogs(); },
       [this](remove_atom, const identity& node) { run([&] { router_.drop_idempotency_keys(node); }); },
+      [this](load_atom, const identity& engine) { return router_.idempotency_keys_of(engine); },
+      [this](write_atom, const identity& engine, std::vector<record>& keys) {
+        return answer_of(run([&] { return router_.adopt_idempotency_keys(engine, std::move(keys)); }));
+      },
       [&known](list_engines_atom, const identity& domain) {
         auto engines = known.engines();
         if (const auto* d = known.domain(domain)) std::erase_if(engines, [d](auto& e) { return !d->contains(e.node); });
@@ -239,7 +243,7 @@ router_actor::behavior_type router_shell::make_behavior() {
         run([&] { router_.known().set_carrier(scheme, there); });
       },
       [this](set_members_atom, domain_members& d) {
-        return answer_of(run([&] { return router_.known().set_domain(std::move(d)); }));
+        return answer_of(run([&] { return router_.set_domain(std::move(d)); }));
       },
       [this](set_members_atom) {
         services_->are_domains_loading = false;

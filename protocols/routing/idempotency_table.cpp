@@ -36,7 +36,7 @@ record idempotency_table::record_of(const key& k, const entry* e) {
   return r;
 }
 
-expected<unit> idempotency_table::restore(const record& r) {
+expected<idempotency_table::key> idempotency_table::key_in(const record& r) {
   constexpr auto size = identity::size_bytes;
   const byte_view stored{r.key};
   if (stored.size() != 2 * size + 8) return errc::bad_value;
@@ -44,6 +44,11 @@ expected<unit> idempotency_table::restore(const record& r) {
   HANSE_TRY(const auto engine, identity::decode_unchecked(stored.subspan(size, size)));
   std::uint64_t number = 0;
   for (const auto b : stored.last(8)) number = number << 8 | std::to_integer<std::uint64_t>(b);
+  return key{caller, engine, number};
+}
+
+expected<unit> idempotency_table::restore(const record& r) {
+  HANSE_TRY(const auto k, key_in(r));
   msgpack_reader in{r.value};
   entry e;
   internal::read_head(in, 5, idempotency_version);
@@ -52,10 +57,25 @@ expected<unit> idempotency_table::restore(const record& r) {
   HANSE_CHECK(in.finish());
   if (e.end.kind == message_kind::ask)
     e.end = {message_kind::fault, doubt("its node stopped while the engine handled it")};
-  if (!entries_.insert_or_assign(key{caller, engine, number}, std::move(e)).second) return ok();
-  ++per_caller_[caller];
+  if (!entries_.insert_or_assign(k, std::move(e)).second) return ok();
+  ++per_caller_[std::get<0>(k)];
   key_shares_.restore({});
   return ok();
+}
+
+std::vector<record> idempotency_table::records_of(const identity& engine) const {
+  std::vector<record> all;
+  for (const auto& [k, e] : entries_)
+    if (std::get<1>(k) == engine) all.push_back(record_of(k, &e));
+  return all;
+}
+
+expected<bool> idempotency_table::adopt(const identity& engine, const record& r) {
+  HANSE_TRY(const auto k, key_in(r));
+  if (std::get<1>(k) != engine) return error{errc::bad_value, "an idempotency key belongs to another engine"};
+  if (entries_.contains(k)) return false;
+  HANSE_CHECK(restore(r));
+  return true;
 }
 
 expected<idempotency_table::verdict> idempotency_table::take(const envelope& request, time_ms now,

@@ -39,6 +39,13 @@ public:
   /// msgpack_reader, `bad_version`.
   expected<unit> restore(const record& r);
 
+  /// Returns the records of an engine's keys, for the node that it moves to.
+  std::vector<record> records_of(const identity& engine) const;
+
+  /// Restores such a record, and returns false if its key is known already. Errors: those of `restore`, `bad_value`
+  /// (the record is of another engine).
+  expected<bool> adopt(const identity& engine, const record& r);
+
   /// Adds a request with a key, and charges `from` for it. Errors: `bad_value` (the key belongs to another request),
   /// `queue_full`.
   expected<verdict> take(const envelope& request, time_ms now, const account& from = {});
@@ -80,6 +87,7 @@ private:
   using table = std::map<key, entry>;
 
   static record record_of(const key& k, const entry* e); ///< null: erases it
+  static expected<key> key_in(const record& r);
   table::iterator erase(table::iterator gone);
 
   internal::limit per_caller_max_;

@@ -118,6 +118,34 @@ TEST_CASE_FIXTURE(small_lab, "one node: joining needs the right key, and creatin
   CHECK(c.get("colour").code() == errc::not_found);
 }
 
+TEST_CASE_FIXTURE(small_lab, "one node: engines and handles go on in the successor when the old domain is empty") {
+  must(w["b"].spawn_engine<calculator_actor, calculator_engine>({.serves = {a->id()}}));
+  auto last = must(parse_domain_ticket(a->ticket())).value;
+  auto next = last;
+  const auto owner = w.key("next owner");
+  last.successor = next.domain = owner.identity();
+  ++last.version;
+  next.stack.membership.parameters["predecessor"] = to_string(last.domain);
+  const auto ticket = to_ticket(sign(next, owner));
+  must(w["a"].join(ticket, {.psk = secret}));
+  must(must(w["a"].parts()).domains->publish(sign(last, w["a"].owner_key("lab"))));
+  w.run_for(60'000);
+  must(b->leave());
+  must(a->leave());
+  const auto c = must(w["c"].join(ticket, {.psk = secret}));
+  w.run_for(10'000);
+
+  for (const auto* caller : {"a", "b", "c"})
+    for (const auto& domain : {last.domain, next.domain}) {
+      const auto sum = w.ask<std::int32_t>(w[caller].remote<calculator_actor>(domain), calc::add_atom_v, 1, 2);
+      CHECK_MESSAGE(sum, caller, ": ", (sum ? "" : to_string(sum.error())));
+    }
+  must(a->await_members(3));
+  CHECK(must(a->members()).size() == 3);
+  CHECK(must(c.get(must(a->put(to_bytes("a film"))))) == to_bytes("a film"));
+  CHECK(must(b->get(must(c.put(to_bytes("a song"))))) == to_bytes("a song"));
+}
+
 TEST_CASE_FIXTURE(small_lab, "one node: a value survives a crash right after it was set") {
   w.set_commit_time("a", 300, 300);
   must(a->set("colour", "red"));

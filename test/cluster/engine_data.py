@@ -259,6 +259,35 @@ class EngineData(Case):
             a.ask("import_engine", engine=a.ask("export_engine", engine="sums", to=b.identity)["engine"])
         self.assertEqual(a.ask("send", destination="sums", protocol="calculator/1.0", body=["add", 3, 4], expect_reply=True)["reply"], [7])
 
+    def test_a_plain_engine_takes_its_idempotency_keys_along(self):
+        a, b, c = map(self.node, "abc")
+        for other in b, c:
+            a.ask("add", ticket=other.ticket)
+        sums = a.ask("spawn_engine", name="sums", type="calculator")["identity"]
+
+        def add(key, *numbers):
+            return a.ask("send", destination=sums, protocol="calculator/1.0", body=["add", *numbers], expect_reply=True,
+                         idempotency_key=key)["reply"]
+
+        def assert_remembers(*keys):
+            for key in keys:
+                self.assertRaisesRegex(Refusal, "used for another request", add, key, 0, 0)
+                self.assertEqual(add(key, 3, 4), [7])
+
+        add(1, 3, 4)
+        self.ok(a, "engine", "move", "sums", "--to", b.socket)
+        until(lambda: any(e["identity"] == sums and e["node"] == b.identity for e in a.ask("engines")["engines"]))
+        assert_remembers(1)
+        add(2, 3, 4)
+        self.ok(b, "engine", "export", "sums", "--out", self.file)
+        self.ok(c, "engine", "import", self.file)
+        until(lambda: any(e["identity"] == sums and e["node"] == c.identity for e in a.ask("engines")["engines"]))
+        assert_remembers(1, 2)
+        add(3, 3, 4)
+        self.ok(c, "engine", "move", "sums", "--to", a.socket)
+        self.restart(a)
+        assert_remembers(1, 2, 3)
+
     def test_raft_as_a_plug_in_keeps_a_value_when_all_its_nodes_are_killed(self):
         nodes = [self.node(name, plugins=[str(PLUGIN.with_name("raft.so"))]) for name in "abc"]
         for one, other in itertools.combinations(nodes, 2):

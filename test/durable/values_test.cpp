@@ -2,6 +2,7 @@
 #include "durable/scripted.hpp"
 
 #include "hanse/actors/given_up.hpp"
+#include "hanse/actors/node_parts.hpp"
 
 #include <sstream>
 
@@ -158,6 +159,41 @@ TEST_CASE("a write that has not been performed moves with its engine, to a node 
   CHECK(t.turn("count", "b") == "3");
   t.w.run_for(3000);
   CHECK(t.shown("count") == "3");
+}
+
+TEST_CASE("a write that the old node has performed is not repeated after a move") {
+  values_world t{test::seed()};
+  t.w.start("b");
+  t.w.set_commit_time("a", 300, 300); // so the engine leaves before it hears that the write is done
+  t.turn("colour=red");
+  REQUIRE(t.w["a"].domain("lab")->await_value("colour"));
+  const auto moved = move_data(t.w, t.w.key("engine a"), "a", "b");
+  REQUIRE(t.w["client"].domain("lab")->await_value("colour"));
+  REQUIRE(t.w["client"].domain("lab")->set("colour", "green"));
+  t.spawn(t.w["b"], moved);
+  t.await_engine();
+  t.turn("size=9", "b");
+  t.w.run_for(30'000);
+  CHECK(t.shown("colour") == "green");
+  CHECK(t.shown("size") == "9");
+}
+
+TEST_CASE("the writes of a turn go to the successor when the node has left the domain of the engine's handle") {
+  values_world t{test::seed()};
+  auto last = parse_domain_ticket(t.ticket)->value;
+  auto next = last;
+  const auto owner = t.w.key("next owner");
+  last.successor = next.domain = owner.identity();
+  ++last.version;
+  next.stack.membership.parameters["predecessor"] = to_string(last.domain);
+  REQUIRE(t.w["client"].join(to_ticket(sign(next, owner))));
+  REQUIRE(t.w["client"].parts()->domains->publish(sign(last, t.w["client"].owner_key("lab"))));
+  t.w.run_for(60'000);
+  REQUIRE(t.w["a"].parts()->domains->leave(last.domain));
+  t.w.run_for(10'000);
+  t.turn("colour=red");
+  t.w.run_for(3000);
+  CHECK(t.shown("colour") == "red");
 }
 
 TEST_CASE("a write that the domain refuses is given up, and later writes go on") {

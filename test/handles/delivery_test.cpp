@@ -196,6 +196,26 @@ TEST_CASE("large arguments and answers travel in pieces, and keep the order of t
   }
 }
 
+TEST_CASE("reliable messages keep their order through two handles while the first one sends pieces or probes") {
+  for (const bool is_large : {true, false}) {
+    CAPTURE(is_large);
+    two_sides s;
+    const auto engine = s.host();
+    const auto first = s.w["near"].remote<subject_actor>(engine, {.reliable = true});
+    const auto second = s.w["near"].remote<subject_actor>(engine, {.reliable = true, .ttl_ms = 60'000});
+    const auto sender = s.watcher();
+    sender.run([&](auto* self) {
+      if (is_large)
+        compat::send(self, first, std::string(3'000'000, 'x'));
+      else
+        compat::send(self, first, shop::echo_atom_v, caf::make_message(sender.handle));
+      compat::send(self, second, std::int32_t{1});
+    });
+    REQUIRE(s.w.run_until([&] { return s.seen->size() == 2; }));
+    CHECK(s.seen->back() == text_of(caf::make_message(std::int32_t{1})));
+  }
+}
+
 TEST_CASE("large messages that do not fit their receiver's share together arrive one after the other") {
   two_sides s;
   const auto far = s.remote();

@@ -32,7 +32,7 @@ std::vector<engine_entry> engine_table::all() const {
 
 expected<identity> engine_table::serving(const identity& domain, const protocol_id& protocol,
                                          const std::function<expected<unit>(const engine_entry&)>& admits) const {
-  const auto i = serving_.find(domain);
+  const auto i = serving_.find(present_of(domain));
   if (i == serving_.end()) return error{errc::engine_down, "no engine of this node serves the domain"};
   error first, refusal;
   for (const auto& engine : i->second) {
@@ -49,19 +49,33 @@ expected<identity> engine_table::serving(const identity& domain, const protocol_
 
 std::vector<actor_address> engine_table::all_serving(const identity& domain) const {
   std::vector<actor_address> all;
-  if (const auto found = serving_.find(domain); found != serving_.end())
+  if (const auto found = serving_.find(present_of(domain)); found != serving_.end())
     for (const auto& engine : found->second) all.push_back({engine});
   std::ranges::sort(all);
   return all;
 }
 
 void engine_table::next_turn(const identity& domain) {
-  auto& all = serving_.at(domain);
+  auto& all = serving_.at(present_of(domain));
   std::rotate(all.begin(), all.begin() + 1, all.end());
 }
 
+void engine_table::set_heir(const identity& domain, const identity& heir) {
+  if (present_of(domain) == (heir ? heir : domain)) return;
+  heirs_.erase(domain);
+  if (heir) heirs_.emplace(domain, heir);
+  serving_.clear();
+  for (const auto& e : all()) set_serving(e, true);
+}
+
+identity engine_table::present_of(const identity& domain) const {
+  const auto found = heirs_.find(domain);
+  return found == heirs_.end() ? domain : found->second;
+}
+
 void engine_table::set_serving(const engine_entry& e, bool serving) {
-  for (const auto& domain : e.serves) {
+  for (const auto& served : e.serves) {
+    const auto domain = present_of(served);
     auto& engines = serving_[domain];
     std::erase(engines, e.id);
     if (serving) engines.push_back(e.id);

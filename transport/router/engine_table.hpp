@@ -22,15 +22,20 @@ public:
   /// it), `unsupported_protocol`, `unsupported_version`, and the error of `admits` if that refuses all of them.
   expected<identity> serving(const identity& domain, const protocol_id& protocol,
                              const std::function<expected<unit>(const engine_entry&)>& admits = {}) const;
-  bool serves(const identity& domain) const { return serving_.contains(domain); }
+  bool serves(const identity& domain) const { return serving_.contains(present_of(domain)); }
   std::vector<actor_address> all_serving(const identity& domain) const;
   void next_turn(const identity& domain); ///< precondition: `serves(domain)`
 
+  /// Lets the engines that serve `domain` or its `heir` serve both. No heir ends that.
+  void set_heir(const identity& domain, const identity& heir);
+
 private:
+  identity present_of(const identity& domain) const;
   void set_serving(const engine_entry& e, bool serving);
 
   std::unordered_map<identity, engine_entry> engines_;
   std::map<identity, std::vector<identity>> serving_; ///< domain -> engines, the next one first
+  std::map<identity, identity> heirs_;                ///< `serving_` has a domain under its heir
 };
 
 } // namespace hanse

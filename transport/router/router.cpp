@@ -260,6 +260,14 @@ void router::drop_idempotency_keys(const identity& node) {
   for (auto& gone : idempotent_.drop(node)) scope_.write(std::move(gone));
 }
 
+expected<unit> router::adopt_idempotency_keys(const identity& engine, std::vector<record> keys) {
+  for (auto& r : keys) {
+    HANSE_TRY(const auto is_new, idempotent_.adopt(engine, r));
+    if (is_new) scope_.write(std::move(r));
+  }
+  return ok();
+}
+
 void router::save(std::vector<record> records, std::function<void()> then) {
   after_write_.emplace(++last_write_, std::move(then));
   scope_.out.writes.push_back({last_write_, std::move(records)});
@@ -430,6 +438,11 @@ expected<engine_entry> router::remove_engine(const identity& engine, const error
   directory_.remove_own(engine);
   scope_.out.released.push_back(entry->gateway);
   return std::move(*entry);
+}
+
+expected<unit> router::set_domain(domain_members d) {
+  engines_.set_heir(d.domain, d.heir);
+  return directory_.set_domain(std::move(d));
 }
 
 expected<unit> router::serve(const std::string& protocol, const receiver& service) {

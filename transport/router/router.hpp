@@ -145,9 +145,12 @@ public:
   const directory& known() const noexcept { return directory_; }
   service_table& services() noexcept { return services_; }
   const engine_table& engines() const noexcept { return engines_; }
+  expected<unit> set_domain(domain_members d); ///< for the directory and the engines
   std::vector<engine_entry> engines_with_backlogs() const;
   std::vector<peer_info> peers_with_backlogs() const;
   void drop_idempotency_keys(const identity& node); ///< of its requests that have their answers
+  std::vector<record> idempotency_keys_of(const identity& engine) const { return idempotent_.records_of(engine); }
+  expected<unit> adopt_idempotency_keys(const identity& engine, std::vector<record> keys); ///< from its last node
   const internal::capacity& limits() const noexcept { return scope_.limits; }
   const pool& connections() const noexcept { return pool_; }
   const request_table& requests() const noexcept { return requests_; }

@@ -11,6 +11,7 @@
 #include "hanse/actors/engine/internal/kept_rules.hpp"
 #include "hanse/actors/engine/internal/outcome_notes.hpp"
 #include "hanse/actors/engine/internal/reference_table.hpp"
+#include "hanse/actors/engine/internal/remote_actor.hpp"
 #include "hanse/actors/engine/internal/remote_streams.hpp"
 
 namespace hanse::internal {
@@ -137,6 +138,7 @@ private:
   bool make_room(const identity& peer, handles& dropped);
   caf::strong_actor_ptr add(const key& k, const usage& use, const remote_options& options, const identity& peer,
                             caf::actor_id same_as = 0);
+  std::shared_ptr<remote_actor::course> course_between(const identity& source, const actor_address& receiver);
   void begin_holding(const actor_address& address, entry& e, references_by_node& holds);
   bool drop_unused(entry& e, handles& dropped);
   void sweep_entries(time_ms now, handles& dropped, handles& unreached);
@@ -163,6 +165,7 @@ private:
   reference_table references_{services_->capacity().held_references};
   std::unordered_map<caf::actor_id, time_ms> pins_;             ///< key in CAF's registry -> when it is removed
   std::map<std::pair<actor_address, identity>, time_ms> calls_; ///< of `note_call` -> when it is forgotten
+  std::map<std::pair<identity, actor_address>, std::weak_ptr<remote_actor::course>> courses_; ///< of reliable handles
   time_ms renewed_ms_;
   std::size_t wishes_for_room_ = 0; ///< since `make_room` has searched
   bool is_sweep_planned_ = false;

@@ -14,9 +14,13 @@ class outcome_notes;
 
 class remote_actor final : public compat::proxy {
 public:
+  struct course;
+
   /// An empty `address` stands for a caller that cannot be sent messages: the shell, Python, or a node of Hanse 0.2.
+  /// Handles with one `shared` course keep one order.
   remote_actor(caf::actor_config& config, std::shared_ptr<handle_table> table, const actor_address& address,
-               const identity& source, const remote_options& options, lineage named = {});
+               const identity& source, const remote_options& options, lineage named = {},
+               std::shared_ptr<course> shared = {});
 
   /// Null if `handle` is another kind of actor.
   static remote_actor* of(const caf::strong_actor_ptr& handle) noexcept;
@@ -98,9 +102,13 @@ private:
     const binding* by = nullptr;
     const handler_types* handler = nullptr;
   };
+  struct held_message {
+    caf::strong_actor_ptr handle; ///< through which it was sent
+    outgoing message;
+  };
   /// Messages that wait behind one that cannot leave yet, so that their order holds.
   struct lane {
-    std::deque<outgoing> waiting;
+    std::deque<held_message> waiting;
     std::size_t blockers = 0;
   };
   enum class reader_kind : std::uint8_t { unknown, with_headers, without_headers };
@@ -136,18 +144,26 @@ private:
   const identity source_;
   const remote_options options_;
   const std::shared_ptr<departures> departures_ = std::make_shared<departures>();
-  std::atomic<reader_kind> reader_;
-  std::atomic<bool> has_ended_{false}, may_return_{false}, has_lanes_{false}, is_chosen_{false}, has_streams_{false};
+  const std::shared_ptr<course> course_;
+  std::atomic<bool> has_ended_{false}, may_return_{false}, is_chosen_{false}, has_streams_{false};
   std::atomic<std::size_t> binding_count_{0};
   std::atomic<std::int64_t> surplus_{0}; ///< its uses, less its arrivals
 
   std::mutex mutex_; ///< guards the members below
   std::list<binding> bindings_;
   std::unordered_map<std::uint64_t, pending> pending_;
-  std::map<caf::actor_id, lane> lanes_;
   std::uint64_t last_token_ = 0;
   std::optional<caller_info> who_;
   caf::weak_actor_ptr gateway_;
+};
+
+/// What messages to one receiver wait for. All reliable handles from one source to that receiver share it, as they
+/// share a stream. Any other handle has its own.
+struct remote_actor::course {
+  std::atomic<reader_kind> reader{reader_kind::unknown};
+  std::atomic<bool> has_lanes{false};
+  std::mutex mutex; ///< guards `lanes`
+  std::map<caf::actor_id, lane> lanes;
 };
 
 } // namespace hanse::internal

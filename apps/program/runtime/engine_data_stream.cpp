@@ -7,6 +7,7 @@ namespace {
 constexpr std::size_t data_page_bytes = 512 * 1024;   ///< a page ends after this size; each costs its writer a commit
 constexpr std::size_t data_page_bytes_max = 64 << 20; ///< more than a page with the largest row
 constexpr std::size_t data_page_prefix_bytes = 4;
+constexpr std::size_t keys_per_data_page = 128; ///< each may have an answer of 4 KiB
 
 digest first_page_hash(const identity& engine, std::uint64_t version) {
   return blake2b_256({engine.wire(), as_byte_view(std::to_string(version))});
@@ -18,8 +19,8 @@ error damaged_engine_data() {
 
 } // namespace
 
-engine_data_reader::engine_data_reader(node& host, const identity& engine, std::uint64_t version)
-    : host_(&host), engine_(engine), hash_(first_page_hash(engine, version)) {}
+engine_data_reader::engine_data_reader(node& host, const identity& engine, std::uint64_t version, streamed_rows kind)
+    : host_(&host), engine_(engine), kind_(kind), hash_(first_page_hash(engine, version)) {}
 
 expected<bytes> engine_data_reader::next(std::size_t size_max) {
   while (unsent_.size() < size_max && !has_ended_) HANSE_CHECK(read_page());
@@ -29,8 +30,19 @@ expected<bytes> engine_data_reader::next(std::size_t size_max) {
   return part;
 }
 
+expected<std::vector<key_value_write>> engine_data_reader::next_rows() {
+  if (kind_ == streamed_rows::data) return read_engine_data(*host_, engine_, last_, data_page_bytes);
+  if (!unread_keys_) {
+    HANSE_TRY(unread_keys_, read_idempotency_keys(*host_, engine_));
+  }
+  std::vector<key_value_write> rows;
+  for (; rows.size() < keys_per_data_page && !unread_keys_->empty(); unread_keys_->pop_back())
+    rows.push_back(std::move(unread_keys_->back()));
+  return rows;
+}
+
 expected<unit> engine_data_reader::read_page() {
-  HANSE_TRY(auto rows, read_engine_data(*host_, engine_, last_, data_page_bytes));
+  HANSE_TRY(auto rows, next_rows());
   msgpack_writer page;
   page.array(rows.size());
   for (const auto& r : rows) {
@@ -47,8 +59,8 @@ expected<unit> engine_data_reader::read_page() {
   return ok();
 }
 
-engine_data_writer::engine_data_writer(node& host, const identity& engine, std::uint64_t version)
-    : host_(&host), engine_(engine), hash_(first_page_hash(engine, version)) {}
+engine_data_writer::engine_data_writer(node& host, const identity& engine, std::uint64_t version, streamed_rows kind)
+    : host_(&host), engine_(engine), kind_(kind), hash_(first_page_hash(engine, version)) {}
 
 expected<unit> engine_data_writer::add(byte_view part) {
   append(unwritten_, part);
@@ -79,7 +91,9 @@ expected<unit> engine_data_writer::write_page(byte_view page, byte_view hash) {
   }
   if (!in.finish()) return damaged_engine_data();
   has_ended_ = rows.empty();
-  return has_ended_ ? ok() : write_engine_data(*host_, engine_, std::move(rows));
+  if (has_ended_) return ok();
+  if (kind_ == streamed_rows::data) return write_engine_data(*host_, engine_, std::move(rows));
+  return write_idempotency_keys(*host_, engine_, std::move(rows));
 }
 
 expected<unit> engine_data_writer::finish() const {

@@ -8,20 +8,26 @@
 
 namespace hanse::app {
 
+/// What the rows of a stream are.
+enum class streamed_rows : std::uint8_t { data, idempotency_keys };
+
 /// Reads the data of an engine that does not run.
 class engine_data_reader {
 public:
   /// `version` identifies the move. Only a writer with the same engine and version accepts the stream.
-  engine_data_reader(node& host, const identity& engine, std::uint64_t version);
+  engine_data_reader(node& host, const identity& engine, std::uint64_t version, streamed_rows kind);
 
   /// Returns the next bytes, at most `size_max`; none at the end. Error: `io_error`.
   expected<bytes> next(std::size_t size_max);
 
 private:
+  expected<std::vector<key_value_write>> next_rows();
   expected<unit> read_page();
 
   node* host_;
   identity engine_;
+  streamed_rows kind_;
+  std::optional<std::vector<key_value_write>> unread_keys_;
   digest hash_;
   bytes last_;
   bytes unsent_;
@@ -31,7 +37,7 @@ private:
 /// Stores such a stream for an engine that does not run.
 class engine_data_writer {
 public:
-  engine_data_writer(node& host, const identity& engine, std::uint64_t version);
+  engine_data_writer(node& host, const identity& engine, std::uint64_t version, streamed_rows kind);
 
   /// Takes the next bytes, and stores the pages that they complete. Errors: `bad_checksum`, `io_error`.
   expected<unit> add(byte_view part);
@@ -44,6 +50,7 @@ private:
 
   node* host_;
   identity engine_;
+  streamed_rows kind_;
   digest hash_;
   bytes unwritten_;
   bool has_ended_ = false;

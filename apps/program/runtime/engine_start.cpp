@@ -12,8 +12,12 @@ expected<identity> own_domain_called(node& n, const std::string& name, const std
   HANSE_TRY(const auto parts, n.parts());
   HANSE_TRY(const auto all, parts.domains->summaries());
   std::vector<std::pair<std::string, identity>> known;
-  for (const auto& d : all)
-    if (d.role != domain_role::outside) known.emplace_back(d.name, d.domain);
+  for (const auto& d : all) { // the name of a predecessor means its heir
+    HANSE_TRY(const auto present, d.name == name ? parts.domains->present_of(d.domain) : expected<identity>{d.domain});
+    const std::pair named{d.name, present};
+    if ((d.role != domain_role::outside || present != d.domain) && std::ranges::find(known, named) == known.end())
+      known.push_back(named);
+  }
   auto found = find_by_name(name, known, "domain", "hanse domain status");
   if (!found) return error{errc::bad_config, setting + ": " + found.error().detail};
   return found;

@@ -11,8 +11,8 @@ template <class Stream>
 class engine_transfers {
 public:
   /// Returns the stream of a move. Part 0 begins it anew. Error: `stale` if this is not the next part of that move.
-  expected<Stream*> stream_for_part(node& host, const engine_record& e, std::uint64_t part) {
-    if (part == 0) transfers_.insert_or_assign(e.id, transfer{{host, e.id, e.version}, e.version});
+  expected<Stream*> stream_for_part(node& host, const engine_record& e, streamed_rows kind, std::uint64_t part) {
+    if (part == 0) transfers_.insert_or_assign(e.id, transfer{{host, e.id, e.version, kind}, e.version});
     const auto found = transfers_.find(e.id);
     if (found == transfers_.end() || found->second.version != e.version || found->second.next_part != part)
       return error{errc::stale, "the move of " + e.name + " was interrupted; move it again"};

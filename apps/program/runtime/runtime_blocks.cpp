@@ -84,9 +84,13 @@ json until_json(std::uint64_t ms) {
   return ms == lease_forever ? json{} : json(ms);
 }
 
-/// The domain that `text` names. If `text` is empty, the only domain that this node is in.
+/// The domain that `text` names, or the successor that has inherited it. If `text` is empty, the only domain that this
+/// node is in.
 expected<identity> own_domain(const node_parts& n, const std::string& text) {
-  if (!text.empty()) return resolve_domain(n, text);
+  if (!text.empty()) {
+    HANSE_TRY(const auto named, resolve_domain(n, text));
+    return n.domains->present_of(named);
+  }
   HANSE_TRY(const auto all, n.domains->reports());
   std::vector<const domain_report*> in;
   for (const auto& r : all)

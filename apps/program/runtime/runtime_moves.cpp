@@ -25,16 +25,20 @@ struct exported_engine {
   engine_record engine;
   key_pair key;
   bool has_data = false;
+  bool has_only_keys = false; ///< it has no data, and its idempotency keys travel in the data's place
+
+  streamed_rows rows() const { return has_only_keys ? streamed_rows::idempotency_keys : streamed_rows::data; }
 };
 
 /// Release 0.2 reads format 1, so an engine without data can still move to such a node.
 json describe_export(const exported_engine& x) {
   auto j = settings_of(x.engine);
-  j.update({{"hanse-engine", x.has_data ? 2 : 1},
+  j.update({{"hanse-engine", x.has_data || x.has_only_keys ? 2 : 1},
             {"identity", x.engine.id},
             {"advert_version", x.engine.version},
             {"seed", x.key.with_seed([](auto view) { return to_hex(view); })}});
   if (!x.engine.secret_hash.empty()) j["secret_hash"] = x.engine.secret_hash;
+  if (x.has_only_keys) j["only_idempotency_keys"] = true;
   return j;
 }
 
@@ -45,7 +49,9 @@ expected<exported_engine> parse_export(const std::string& text) try {
   if (format > 2) return error{errc::bad_version, "a later release has exported this engine; upgrade this node"};
   HANSE_TRY(const auto seed, from_hex(j.at("seed").get<std::string>()));
   if (seed.size() != 32) return error{errc::bad_value, "the seed has 32 bytes"};
-  exported_engine x{{}, key_pair::from_seed(std::span<const std::byte, 32>{seed}), format == 2};
+  const bool has_only_keys = j.value("only_idempotency_keys", false);
+  exported_engine x{
+      {}, key_pair::from_seed(std::span<const std::byte, 32>{seed}), format == 2 && !has_only_keys, has_only_keys};
   auto& e = x.engine;
   e.id = x.key.identity();
   if (to_string(e.id) != j.at("identity").get<std::string>())
@@ -91,7 +97,9 @@ std::optional<secret_bytes> passphrase_of_file(object_reader& in, const std::str
 expected<exported_engine> prepare_export(engine_host& h, const engine_record& e) {
   HANSE_TRY(auto key, h.keys().key_of(e));
   HANSE_TRY(const auto has_data, has_engine_data(h.node(), e.id));
-  return exported_engine{e, std::move(key), has_data};
+  if (has_data) return exported_engine{e, std::move(key), true};
+  HANSE_TRY(const auto keys, read_idempotency_keys(h.node(), e.id));
+  return exported_engine{e, std::move(key), false, !keys.empty()};
 }
 
 /// Returns the record of an engine that can leave, by its name or identity.
@@ -203,6 +211,7 @@ control_result export_engine(guarded_engines& engines, control_backend& own, con
     if (to == leaving_for_file) x.engine.temporary = temporary;
     HANSE_CHECK(h->records().save(x.engine));
     if (to.empty() && !x.has_data) {
+      x.has_only_keys = false; // such a caller reads no stream
       HANSE_CHECK(keep_exported_copy(*h, x));
       x.engine.place = engine_place::gone;
       HANSE_CHECK(h->records().save(x.engine));
@@ -230,7 +239,7 @@ control_result export_data(guarded_engines& engines, control_request& r) {
   HANSE_TRY(const auto x, parse_export(given));
   const auto h = engines.lock();
   if (!leaving_by(*h, x)) return not_leaving(x);
-  HANSE_TRY(auto* stream, h->exports().stream_for_part(h->node(), x.engine, part));
+  HANSE_TRY(auto* stream, h->exports().stream_for_part(h->node(), x.engine, x.rows(), part));
   HANSE_TRY(const auto data, stream->next(move_part_bytes));
   return json{{"data", to_hex(data)}};
 }
@@ -417,9 +426,14 @@ control_result import_data(guarded_engines& engines, control_request& r) {
   HANSE_TRY(const auto x, parse_export(given));
   const auto h = engines.lock();
   if (leaving_by(*h, x)) return json::object(); // its data is still here, and `import_engine` takes it back
+  if (x.has_only_keys) {                        // they do no harm if the engine never arrives, so they need no record
+    HANSE_TRY(auto* keys, h->imports().stream_for_part(h->node(), x.engine, x.rows(), part));
+    HANSE_CHECK(keys->add(*data));
+    return json::object();
+  }
   HANSE_TRY(const auto e, record_for_arrival(*h, x, false, takes_over));
   if (part == 0) HANSE_CHECK(begin_arrival(*h, e, x.key));
-  HANSE_TRY(auto* stream, h->imports().stream_for_part(h->node(), e, part));
+  HANSE_TRY(auto* stream, h->imports().stream_for_part(h->node(), e, x.rows(), part));
   const auto added = stream->add(*data);
   if (!added) HANSE_CHECK(complete_move(*h, e.id));
   HANSE_CHECK(added);
@@ -445,11 +459,14 @@ control_result import_engine(guarded_engines& engines, control_backend& own, con
   if (const auto e = leaving_by(*h, x)) return take_back(*h, *e);
   if (const auto e = h->records().find(x.engine.id); e && e->place == engine_place::here && !x.has_data)
     return take_back(*h, *e);
-  HANSE_TRY(auto e, record_for_arrival(*h, x, is_from_file, takes_over));
+  const bool is_file =
+      is_from_file || (x.has_only_keys && !source.empty()); // clients take such a file for one with data
+  HANSE_TRY(auto e, record_for_arrival(*h, x, is_file, takes_over));
   e.file = source;
   const auto* stream = h->imports().find(e);
   if (x.has_data && stream == nullptr)
     return error{errc::truncated, "the data of " + e.name + " is incomplete; move it, or import a whole file"};
+  if (x.has_only_keys && stream != nullptr) HANSE_CHECK(stream->finish());
   const auto stored = x.has_data ? stream->finish() : begin_arrival(*h, e, x.key);
   auto answer = stored ? end_arrival(*h, e, takes_over) : stored.error();
   HANSE_CHECK(complete_move(*h, e.id));

@@ -29,8 +29,11 @@ class Domain:
         return Topic(self._node, made["topic"], name)
 
     async def members(self) -> list[dict[str, Any]]:
-        """Returns identity, name, level and presence of each member."""
-        return list((await self._node._link.look("domain_members", domain=self.identity))["members"])
+        """Returns identity, name, level and presence of each member, in the successor if one has inherited."""
+        known = (await self._node._link.look("domain_status"))["domains"]
+        heirs = [d for d in known if d["role"] == "member" and self.identity in d.get("predecessors", ())]
+        present = max(heirs, key=lambda d: len(d["predecessors"]))["domain"] if heirs else self.identity
+        return list((await self._node._link.look("domain_members", domain=present))["members"])
 
     async def set(self, key: str, value: str | bytes) -> None:
         """Sets a value that all members see. Values are bytes, as in C++; text is stored as UTF-8."""
