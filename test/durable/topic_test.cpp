@@ -358,6 +358,7 @@ TEST_CASE("a gap that lacks room waits in its place among the events") {
   t.w.crash("a");
   REQUIRE(t.words().publish("expired "));
   t.w.run_for(5 * 60'000);
+  reboot(t.w, "client"); // it would pass the event on from its memory
   REQUIRE(t.words().publish("last"));
   t.is_full = true;
   t.w.restart("a");
