@@ -98,6 +98,7 @@ expected<unit> check(const stream_position& stream) {
 
 expected<unit> check(const envelope& e) {
   const bool answers = e.kind == message_kind::reply || e.kind == message_kind::fault;
+  if (e.idempotency_key() > wire_number_max) return error{errc::bad_value, "an idempotency key is below 2^63"};
   if (e.id == 0 || e.id > wire_number_max || e.in_reply_to > wire_number_max)
     return error{errc::bad_value, "message id"};
   if (e.kind != message_kind::ask && answers != (e.in_reply_to != 0))

@@ -216,8 +216,8 @@ private:
       p.reply_to = caf::actor_cast<caf::strong_actor_ptr>(actor_);
     }
     if (const auto key = item.find("idempotency_key"); key != item.end()) {
-      if (!key->is_number_unsigned() || key->get<std::uint64_t>() == 0)
-        return error{errc::bad_value, "an idempotency key is a whole number from 1 to 2^64 - 1"};
+      if (!key->is_number_unsigned() || *key == 0 || key->get<std::uint64_t>() > wire_number_max)
+        return error{errc::bad_value, "an idempotency key is a whole number from 1 to 2^63 - 1"};
       if (id == 0) return error{errc::bad_value, "only a request takes an idempotency key; give the call an id"};
       if (p.message.body.size() > body_size_max) // the router, which refuses the others, does not see this event
         return error{errc::constraint, "an idempotency key is for one engine: a topic publishes each repetition"};

@@ -211,7 +211,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   p.reliable = r.in.flag("reliable");
   if (p.reliable && r.in.flag("unreliable"))
     r.in.problem("unreliable", "a message is reliable or unreliable, not both");
-  const auto idempotency_key = r.in.number("idempotency_key", 1, UINT64_MAX, 0);
+  const auto idempotency_key = r.in.number("idempotency_key", 1, wire_number_max, 0);
   if (idempotency_key != 0 && !expect_reply)
     r.in.problem("idempotency_key", "only a request takes an idempotency key; add \"expect_reply\": true");
   HANSE_CHECK(r.check());

@@ -22,7 +22,7 @@ EVENT_PROTOCOL = "event/1.0"  # topics accept any protocol, but only this one fo
 ADVERT_SECONDS = 2.0  # how long to wait for the advert of a new engine
 FLOOD_SECONDS = 0.25  # after that, the node is made to look an unknown identity up
 TIMEOUT_SECONDS_MAX = 3600.0  # the longest life of a message
-IDEMPOTENCY_KEY_MAX = 2**64 - 1
+IDEMPOTENCY_KEY_MAX = 2**63 - 1
 MAY_BE_GONE = ("engine_down", "no_route", "timed_out", "unreachable", "not_found")  # a name is looked up again after these
 MAY_BE_BUSY = ("expired", "queue_full", "rate_limited", "timed_out")  # a description is asked for again after these
 DESCRIPTION_KEEP_SECONDS = 60.0  # after that, an engine is asked again, because it may have been upgraded
@@ -147,7 +147,7 @@ class Remote:
         if key is None:
             return {}
         if not isinstance(key, int) or isinstance(key, bool) or not 1 <= key <= IDEMPOTENCY_KEY_MAX:
-            raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**64 - 1")
+            raise BadValue("bad_value", f"the idempotency key is {key!r}; give a whole number from 1 to 2**63 - 1")
         if not session.announced.result().get("takes_idempotency_keys"):
             raise Error("unsupported_version", "the node is too old to take an idempotency key from a program; upgrade and restart the node")
         self._key_link = self._key_link or caller._link

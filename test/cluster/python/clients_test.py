@@ -238,7 +238,7 @@ class IdempotencyKeys(NodeTest):
         return error.code
 
     async def test_calls_with_one_key_take_effect_once_and_share_the_answer(self):
-        for sold, key in enumerate([1, 2**53 + 1, 2**64 - 2, 2**64 - 1], 1):
+        for sold, key in enumerate([1, 2**53 + 1, 2**63 - 2, 2**63 - 1], 1):
             once = self.node.remote("tickets", idempotency_key=key)
             self.assertEqual([*await asyncio.gather(once.sell(1), once.sell(1)), await once.sell(1)], [sold] * 3)
         self.assertEqual(await self.refusal_of(once.sell(2)), "bad_value")
@@ -260,7 +260,7 @@ class IdempotencyKeys(NodeTest):
 
     async def test_the_shell_repeats_a_request_with_its_key(self):
         send = "--json", "send", "tickets", "--protocol", "tickets/1.0", "--body", '["sell", 1]'
-        for key, sold in (2**64 - 1, 1), (2**64 - 1, 1), (8, 2):
+        for key, sold in (2**63 - 1, 1), (2**63 - 1, 1), (8, 2):
             self.assertEqual(json.loads(await self.shell(*send, "--expect-reply", "--idempotency-key", key))["reply"], [sold])
         self.assertIn("--expect-reply", await self.shell(*send[1:], "--idempotency-key", 9, fails=True))
         await self.shell(*send, "--expect-reply", "--idempotency-key", 0, fails=True)
@@ -276,14 +276,14 @@ class IdempotencyKeys(NodeTest):
             self.assertEqual(await self.refusal_of(self.node.remote(news, "event/1.0", idempotency_key=7)(b"x" * size)), "constraint")
 
     async def test_a_handle_refuses_what_is_no_key(self):
-        for key in 0, -1, 2**64, 1.0, "7", True:
+        for key in 0, -1, 2**63, 1.0, "7", True:
             self.assertEqual(await self.refusal_of(self.node.remote("tickets", idempotency_key=key).sell(1)), "bad_value")
 
     async def test_the_node_refuses_what_is_no_key_and_a_key_without_a_request(self):
         reader, writer = await asyncio.open_unix_connection(self.folder / "a/data/client.sock")
         writer.write(b'{"command": "host_engine"}\n')
         await reader.readline()
-        for number, key in (1, 0), (1, -1), (1, 2**64), (1, "7"), (0, 7):
+        for number, key in (1, 0), (1, -1), (1, 2**63), (1, 2**64), (1, "7"), (0, 7):
             call = {"id": number, "to": self.engine.identity, "protocol": "tickets/1.0", "body": ["sell", 1], "idempotency_key": key}
             writer.write(json.dumps({"calls": [call]}).encode() + b"\n")
             self.assertEqual(json.loads(await reader.readline())["answers"][0]["error"]["code"], "bad_value")
