@@ -100,6 +100,16 @@ TEST_CASE("test kit: a crashed node handles nothing, and restarts with its ident
   CHECK(w.ask<calculator_stats>(calculator(w, "b", "a"), calc::stats_atom_v)->additions == 1); // of this life
 }
 
+TEST_CASE("test kit: a question to a paused node times out in virtual time") {
+  world w{2};
+  w.start("a");
+  w.pause("a", true);
+  const auto began = std::chrono::steady_clock::now();
+  CHECK(w["a"].engines().code() == errc::timed_out);
+  CHECK(std::chrono::steady_clock::now() - began < std::chrono::seconds{29}); // its timeout is 30 s
+  w.pause("a", false);
+}
+
 TEST_CASE("an actor whose handle was sent lives for as long as another node holds the handle") {
   world w{5};
   const auto keeper = w.key("keeper").identity();

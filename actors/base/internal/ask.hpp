@@ -30,7 +30,9 @@ template <class Result, class Response>
 expected<Result> receive(const node_core& core, caf::scoped_actor& self, Response response) {
   expected<Result> result = errc::internal;
   auto on_error = [&result](const caf::error& why) { result = to_hanse(why); };
-  core.services->run_actors([&self] { return self->has_next_message(); });
+  const auto is_answered = [&self] { return self->has_next_message(); };
+  if (core.services->run_actors(is_answered) && !is_answered()) // CAF 1.1 would wait for the timeout in real time
+    return error{errc::timed_out, "the simulated node did not answer"};
   if constexpr (std::is_same_v<Result, unit>)
     std::move(response).receive([&result] { result = unit{}; }, on_error);
   else
