@@ -29,7 +29,9 @@ inline expected<unit> check_may_wait() {
 template <class Result, class Response>
 expected<Result> receive(const node_core& core, caf::scoped_actor& self, Response response) {
   expected<Result> result = errc::internal;
-  auto on_error = [&result](const caf::error& why) { result = to_hanse(why); };
+  auto on_error = [&result](const caf::error& why) {
+    result = why == caf::sec::request_timeout ? error{errc::timed_out, "the node did not answer"} : to_hanse(why);
+  };
   const auto is_answered = [&self] { return self->has_next_message(); };
   if (core.services->run_actors(is_answered) && !is_answered()) // CAF 1.1 would wait for the timeout in real time
     return error{errc::timed_out, "the simulated node did not answer"};
