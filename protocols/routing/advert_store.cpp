@@ -185,7 +185,7 @@ expected<unit> advert_store::put(signed_engine_advert advert, advert_origin orig
   return ok();
 }
 
-/// Keeps the advert that `next` replaces, if only that has a generation. No copy is older than the first generation.
+/// If `next` has no generation, keeps the advert that it replaces. The first generation has no older copies to stop.
 void advert_store::keep_generation(engine_entry& e, const engine_advert& next, advert_effects& out) {
   if (generation_of(next) != 0) {
     if (e.former) erase_key(former_key, next.engine, &out);

@@ -139,7 +139,7 @@ std::pair<unsigned, time_ms> identity_lookup::place_in_queue(const identity& sub
   return {m.count, m.count < counted_misses_max ? UINT64_MAX - m.last_ms : m.last_ms};
 }
 
-/// Returns when the debts allow `source` another round, even if all rounds under way find nothing.
+/// Returns the earliest time for another round of `source`. It assumes that all rounds under way find nothing.
 time_ms identity_lookup::earliest_round_ms(const identity& source) const {
   const auto debt = debts_.find(source);
   const auto source_debt_ms = debt == debts_.end() ? now() : debt->second;
