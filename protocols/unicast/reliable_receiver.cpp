@@ -39,8 +39,29 @@ in_stream* reliable_receiver::find(const stream_key& key) {
   return it != streams_.end() ? &it->second : nullptr;
 }
 
+/// A stream that holds up other nodes may exceed its node's share, until only the reserve is left. Otherwise, a node
+/// that has used up its share would stop the messages of all nodes that depend on its own.
 in_stream* reliable_receiver::open(const stream_key& key, std::uint64_t epoch, const account& from) {
-  return places_.has_room(from.node, 1, from.established) ? insert(key, epoch, from) : nullptr;
+  const bool has_room =
+      places_.has_room(from.node, 1, from.established) ||
+      (fits_share(config_.streams_max, places_.used(), 0, 1, false) && holds_up_others(key, from.node));
+  return has_room ? insert(key, epoch, from) : nullptr;
+}
+
+/// Whether a message of another node waits for a stream of `node`, directly or behind further streams of `node`. It
+/// looks at no more streams than a message can depend on.
+bool reliable_receiver::holds_up_others(const stream_key& key, const identity& node) const {
+  std::vector<stream_key> awaited{key};
+  for (std::size_t i = 0; i < awaited.size(); ++i) {
+    const auto found = waiters_.find(awaited[i]);
+    if (found == waiters_.end()) continue;
+    for (const auto& waiter : found->second) {
+      if (streams_.at(waiter).sender != node) return true;
+      if (awaited.size() > causal_deps_max) return false;
+      awaited.push_back(waiter);
+    }
+  }
+  return false;
 }
 
 in_stream* reliable_receiver::insert(const stream_key& key, std::uint64_t epoch, const account& from) {

@@ -65,6 +65,7 @@ private:
 
   in_stream* find(const stream_key& key);
   in_stream* open(const stream_key& key, std::uint64_t epoch, const account& from);
+  bool holds_up_others(const stream_key& key, const identity& node) const;
   in_stream* insert(const stream_key& key, std::uint64_t epoch, const account& from);
   void forget(in_stream& s, time_ms now);
   void make_room_for_streams(time_ms now);

@@ -17,6 +17,31 @@ reliable_config narrow(std::size_t queue, std::size_t queue_bytes = 1'000'000) {
   return c;
 }
 
+/// A receiver with room for 16 streams, of which the node 'G' has taken its share of eight.
+struct crowded_receiver {
+  explicit crowded_receiver(char after = 0) {
+    for (const char source : std::string_view{"12345678"}) REQUIRE(receive('G', source, after) == errc::none);
+    delivered();
+  }
+
+  /// Receives the first message from `source` to 'b'. It depends on the first one from `after` to 'b'.
+  errc receive(char node, char source, char after = 0) {
+    auto m = script_node{}.sent(source, 'b', 1, t0);
+    if (after != 0) m.stream->deps.push_back({engine(after), engine('b'), m.stream->epoch, 1, m.expires_ms()});
+    return b.machine.receive(std::move(m), t0, b.out, {engine(node), true}).code();
+  }
+
+  /// Returns the sources of the messages that were delivered since the last call.
+  std::string delivered() {
+    b.commit(t0);
+    std::string sources;
+    for (const auto& d : b.take_all<unicast_deliver>()) sources += letter_of(d.message.source);
+    return sources;
+  }
+
+  script_node b{reliable_config{.streams_max = 16}};
+};
+
 } // namespace
 
 TEST_CASE("reliable unicast: the window limits how many messages are in flight and how many are accepted") {
@@ -69,6 +94,32 @@ TEST_CASE("reliable unicast: a message is refused if a queue or table is full") 
   script_node r{c};
   CHECK(r.receive(a.sent('a', 'd', 7, t0), t0) == errc::none);
   CHECK(r.receive(a.sent('a', 'e', 8, t0), t0) == errc::table_full);
+}
+
+TEST_CASE("reliable unicast: a node that has used up its share of streams does not hold up those that depend on it") {
+  crowded_receiver r;
+  REQUIRE(r.receive('G', 'x', 'y') == errc::table_full);
+  REQUIRE(r.receive('H', 'h', 'x') == errc::none);
+  CHECK(r.receive('G', 'x', 'y') == errc::none);
+  CHECK(r.receive('G', 'z') == errc::table_full); // nobody waits for it
+  CHECK(r.delivered().empty());
+  CHECK(r.receive('G', 'y') == errc::none);
+  CHECK(r.delivered() == "yxh");
+}
+
+TEST_CASE("reliable unicast: a node gets no further stream by waiting for it itself") {
+  crowded_receiver r{'x'};
+  CHECK(r.receive('G', 'x') == errc::table_full);
+}
+
+TEST_CASE("reliable unicast: a stream beyond its node's share leaves the reserve free") {
+  crowded_receiver r;
+  REQUIRE(r.receive('H', 'h', 'x') == errc::none);
+  REQUIRE(r.receive('H', 'i', 'y') == errc::none);
+  REQUIRE(r.receive('H', 'j', 'z') == errc::none);
+  CHECK(r.receive('G', 'x') == errc::none);
+  CHECK(r.receive('G', 'y') == errc::table_full);
+  CHECK(r.receive('H', 'k') == errc::none);
 }
 
 TEST_CASE("reliable unicast: the number of waiting messages is limited, but the next one in order always fits") {
