@@ -159,6 +159,13 @@ void impl::accept(topic_event&& e, slot&& where, const identity& from, bool is_r
     return;
   }
   if (is_repair) ++stats_.repaired;
+  if (c->outline && c->outline->event.seq == e.seq) {
+    if (c->outline->id == where.id()) { // dependencies may have been given up since it came last
+      e.deps = std::move(c->outline->event.deps);
+      e.seen = std::move(c->outline->event.seen);
+    }
+    c->outline.reset();
+  }
   if (joined_ && e.seq == c->delivered + 1) {
     if (!follows(*c, e)) return refuse_event(*c, where, out);
     if (deps_satisfied(e, from, now, now)) {
@@ -189,19 +196,32 @@ std::size_t impl::weight_of(const slot& s) const {
   return std::max(s.size(), config_.pending_bytes_max / config_.pending_max);
 }
 
-/// A chain holds one event beyond its share, because only a later event lets it skip one that no node has any more.
+// Keeps an event until its turn. A chain holds one event beyond its share, because other nodes may soon forget it.
+// Without room, a chain still keeps the outline of its earliest event: the held events may wait for this very one.
 void impl::hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now) {
   const auto seq = e.seq;
+  note_exists(c, seq, from, now);
   const bool is_needed = c.pending.empty() && held_.used() <= config_.pending_bytes_max;
   if (!held_.has_room(c.key.publisher, weight_of(where), true) && !is_needed) {
-    ++stats_.dropped; // it is known to exist, so it will be asked for again
+    ++stats_.dropped;                          // it is known to exist, so it will be asked for again
+    if (seq == c.delivered + 1) c.since = now; // a node still has it, so it must not be given up
+    if (const auto* first = first_waiting(c); !first || seq < first->seq) {
+      e.body = {};
+      c.outline = event_outline{std::move(e), where.id()};
+    }
   } else {
     held_.restore(c.key.publisher, weight_of(where));
     ++stats_.pending;
     c.pending.emplace(seq, held_event{std::move(e), std::move(where), from, now});
     waiting_.insert(c.key);
   }
-  note_exists(c, seq, from, now);
+}
+
+// Returns the earliest undelivered event of `c` that is held or known by its outline, or null.
+const topic_event* impl::first_waiting(const chain& c) {
+  const auto* held = c.pending.empty() ? nullptr : &c.pending.begin()->second.event;
+  if (!c.outline || c.outline->event.seq <= c.delivered) return held;
+  return held && held->seq < c.outline->event.seq ? held : &c.outline->event;
 }
 
 // Whether `e` is the next event of its chain, and continues the last one that was delivered.
@@ -218,11 +238,10 @@ bool impl::deps_satisfied(const topic_event& e, const identity& from, time_ms ar
     auto* c = find(key);
     if ((c && c->delivered >= seq) || forked_.contains(key.publisher) || is_over(key) || logged(key) >= seq) return;
     if (c && is_impossible(seq - c->delivered, c->published_ms, arrived_ms)) return; // it is invented
-    if (c && key != e.chain && !c->pending.empty() && c->pending.begin()->first <= seq) {
+    if (const auto* other = c && key != e.chain ? first_waiting(*c) : nullptr; other && other->seq <= seq) {
       // Two events wait for each other only if one of them lies. Then either may come first.
-      const auto& other = c->pending.begin()->second.event;
       const auto is_this = [&](const auto& mark) { return mark.chain == e.chain && mark.seq >= e.seq; };
-      if (std::ranges::any_of(other.deps, is_this) || std::ranges::any_of(other.seen, is_this)) return;
+      if (std::ranges::any_of(other->deps, is_this) || std::ranges::any_of(other->seen, is_this)) return;
     }
     if (!may_publish(key.publisher)) {
       if (is_awaited(key.publisher, now)) all = false;
@@ -365,6 +384,7 @@ void impl::drain_all(time_ms now, multicast_effects& out, bool history_only) {
 }
 
 void impl::forget_pending(chain& c, std::uint64_t up_to) {
+  if (c.outline && c.outline->event.seq <= up_to) c.outline.reset();
   while (!c.pending.empty() && c.pending.begin()->first <= up_to) {
     held_.give_back(c.key.publisher, weight_of(c.pending.begin()->second.where));
     --stats_.pending;

@@ -131,14 +131,14 @@ void impl::send_wants(time_ms now, multicast_effects& out) {
   }
 }
 
-// Gives up on the next missing event, which no node has. If a later event of the same publisher proves that it existed,
-// it is skipped. If only other publishers refer to it, their events stop waiting for it, and the chain stays where it
-// is: an invented dependency must not silence its publisher.
+// Gives up on the next missing event, which no node has. If its outline or a later event of the same publisher proves
+// that it existed, it is skipped. If only other publishers refer to it, their events stop waiting for it, and the chain
+// stays where it is: an invented dependency must not silence its publisher.
 void impl::give_up(chain& c, time_ms now, multicast_effects& out) {
   c.want_at = 0;
   needy_.erase(c.key);
-  if (!c.pending.empty() && c.pending.begin()->first > c.delivered + 1) {
-    const auto last = c.pending.begin()->first - 1;
+  if (const auto* first = first_waiting(c); first && !c.pending.contains(c.delivered + 1)) {
+    const auto last = std::max(first->seq - 1, c.delivered + 1);
     ++stats_.gaps;
     out.emplace_back(multicast_gap{{c.key, c.delivered + 1, last}});
     skip_to(c, last);
@@ -160,11 +160,14 @@ void impl::give_up(chain& c, time_ms now, multicast_effects& out) {
 
 void impl::drop_dependencies_on(const chain& c) {
   const auto is_missing = [&](const auto& mark) { return mark.chain == c.key && mark.seq > c.known; };
-  for (const auto& key : waiting_)
-    for (auto& [seq, held] : chains_.at(key).pending) {
-      std::erase_if(held.event.deps, is_missing);
-      std::erase_if(held.event.seen, is_missing);
-    }
+  const auto drop_from = [&](topic_event& e) {
+    std::erase_if(e.deps, is_missing);
+    std::erase_if(e.seen, is_missing);
+  };
+  for (auto& [key, other] : chains_) {
+    for (auto& [seq, held] : other.pending) drop_from(held.event);
+    if (other.outline) drop_from(other.outline->event);
+  }
 }
 
 // Something was delivered, or a member arrived: send digests for a while.

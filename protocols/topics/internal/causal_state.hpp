@@ -34,6 +34,12 @@ public:
     time_ms arrived_ms = 0;
   };
 
+  /// An event without its body. It proves that the events before it exist, and says which others it still waits for.
+  struct event_outline {
+    topic_event event;
+    digest id;
+  };
+
   struct chain {
     chain_key key;
     bool verified = false;       ///< an event of it was verified
@@ -48,6 +54,7 @@ public:
     bool is_passed_over = false; ///< event `delivered` was skipped, because its publisher was unauthorised
     std::deque<slot> stored;     ///< the last delivered events, without gaps
     std::map<std::uint64_t, held_event> pending;
+    std::optional<event_outline> outline; ///< of the earliest event that waits, if there was no room to hold it
     time_ms changed_ms = 0;
     time_ms published_ms = 0; ///< of the last delivered event
     // repair
@@ -94,6 +101,7 @@ public:
   void accept_loose(chain& c, topic_event&& e, const digest& id, multicast_effects& out);
   std::size_t weight_of(const slot& s) const;
   void hold(chain& c, topic_event&& e, slot&& where, const identity& from, time_ms now);
+  static const topic_event* first_waiting(const chain& c);
   void deliver(chain& c, topic_event&& e, slot&& where, time_ms now, multicast_effects& out);
   void advance(chain& c, slot&& where, time_ms published_ms, time_ms now);
   std::uint64_t logged(const chain_key& key) const { return log_top_ ? log_top_(key) : 0; }

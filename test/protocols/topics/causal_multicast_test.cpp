@@ -83,6 +83,21 @@ shared_bytes alone(const shared_bytes& parcel, std::size_t index) {
   return shared_bytes{parcel_alone(*read_parcel(parcel), index)};
 }
 
+/// Lets `ms` pass at node 0. Node 1 answers its wants from the store of `source`, and all other nodes lack everything.
+void repair(peer& asker, peer& source, time_ms ms) {
+  peer empty{1};
+  for (const auto end = asker.now + ms; asker.now < end;) {
+    asker.advance(100);
+    for (const auto& m : asker.take<peer_message>()) {
+      if (!std::holds_alternative<multicast_want>(*decode_multicast_control(m.body))) continue;
+      auto& asked = m.to == node(1) ? source : empty;
+      REQUIRE(asked.multicast.receive(node(0), m.body, asker.now, asked.out));
+      for (const auto& answer : asked.take<peer_message>())
+        REQUIRE(asker.multicast.receive(m.to, answer.body, asker.now, asker.out));
+    }
+  }
+}
+
 } // namespace
 
 TEST_CASE("causal multicast: a burst of events travels with one signature and arrives in order") {
@@ -470,6 +485,46 @@ TEST_CASE("causal multicast: a gap is skipped only if other nodes say that they 
   REQUIRE(gaps.size() == 1);
   CHECK(gaps[0].lost == chain_range{{publisher(0), 1}, 1, 2});
   CHECK(b.delivered() == order{{publisher(0), 3}});
+}
+
+TEST_CASE("causal multicast: a lost event is given up even if there is no room for the event that waits for it") {
+  multicast_config tight, forgetful;
+  tight.pending_bytes_max = 1; // the first event that waits takes all the room
+  forgetful.store_events_max = 2;
+  peer late{0, tight}, source{1, forgetful};
+  for (const int p : {0, 1, 2}) source.publishes(p);
+  int middle = 0;
+  SUBCASE("that event follows the lost one in its chain") {}
+  SUBCASE("that event depends on the lost one") {
+    middle = 1;
+  }
+  source.publish(0); // the store drops it
+  const auto waiting = source.publish(middle);
+  late.offer(source.publish(2), 1);
+  late.offer(waiting, 1);
+  REQUIRE(late.multicast.stats().dropped == 1);
+  repair(late, source, 2 * tight.give_up_ms);
+  const auto gaps = late.take<multicast_gap>();
+  REQUIRE(gaps.size() == 1);
+  CHECK(gaps[0].lost == chain_range{{publisher(0), 1}, 1, 1});
+  CHECK(late.delivered() == order{{publisher(middle), middle == 0 ? 2 : 1}, {publisher(2), 1}});
+}
+
+TEST_CASE("causal multicast: an event that found no room becomes a gap if no node has it any more") {
+  multicast_config tight;
+  tight.pending_bytes_max = 1;
+  peer late{0, tight}, empty{1}, a{2};
+  a.publishes(0);
+  a.publishes(1);
+  const auto lost = a.publish(0, 2);
+  late.offer(a.publish(1));
+  late.offer(alone(lost, 1));
+  repair(late, empty, 3 * tight.give_up_ms);
+  const auto gaps = late.take<multicast_gap>();
+  REQUIRE(gaps.size() == 2);
+  CHECK(gaps[0].lost == chain_range{{publisher(0), 1}, 1, 1});
+  CHECK(gaps[1].lost == chain_range{{publisher(0), 1}, 2, 2});
+  CHECK(late.delivered() == order{{publisher(1), 1}});
 }
 
 TEST_CASE("causal multicast: an event stops waiting for a publisher that was expelled") {
