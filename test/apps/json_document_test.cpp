@@ -84,6 +84,26 @@ TEST_CASE("deep nesting and large files are refused") {
   CHECK(has(refusal(std::string(json_file_size_max + 1, ' ')), "larger than"));
 }
 
+TEST_CASE("a value that is handed over is read as its text would be") {
+  const auto document = json_document::of({{"count", std::int64_t{3}}, {"less", -3}, {"cuont", 1}});
+  REQUIRE(document);
+  problem_list problems{*document};
+  object_reader in{problems, document->root(), ""};
+  CHECK(in.count("count", 0, 9, 0) == 3);
+  CHECK(problems.empty());
+  CHECK(in.count("less", 0, 9, 0) == 0);
+  in.finish();
+  CHECK(has(problems.to_error().detail, "less: expected a whole number"));
+  CHECK(has(problems.to_error().detail, "cuont: unknown key; did you mean \"count\"?"));
+
+  auto nested = nlohmann::json::array();
+  for (std::size_t depth = 1; depth <= json_depth_max + 1; ++depth) {
+    CHECK(json_document::of(nested).code() == json_document::parse(to_line(nested), "").code());
+    nested = nlohmann::json::array({nested});
+  }
+  CHECK(json_document::of(nested).code() == errc::bad_config);
+}
+
 TEST_CASE("a truncated document is refused") {
   const std::string text = "{\"a\": [1, \"x\", {\"b\": null}], \"c\": -2.5e3}";
   for (std::size_t n = 0; n < text.size(); ++n) CHECK(!json_document::parse(text.substr(0, n), "f"));

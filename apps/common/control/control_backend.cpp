@@ -14,7 +14,13 @@ expected<unit> control_request::check() {
 
 control_result control_backend::answer(std::string_view line, int file, std::function<bool(nlohmann::json)> progress,
                                        bool is_program, request_input input) {
-  const auto document = json_document::parse(line, "", control_line_max);
+  return answer(json_document::parse(line, "", control_line_max), file, std::move(progress), is_program,
+                std::move(input));
+}
+
+control_result control_backend::answer(const expected<json_document>& document, int file,
+                                       std::function<bool(nlohmann::json)> progress, bool is_program,
+                                       request_input input) {
   if (!document) return error{errc::bad_value, document.error().detail};
   problem_list problems{*document};
   object_reader in{problems, document->root(), ""};
@@ -36,7 +42,10 @@ control_result control_backend::answer(std::string_view line, int file, std::fun
   if (is_program && !found->second.for_programs)
     return error{errc::permission_denied, "\"" + name + "\" is for the node's owner, at its control socket"};
   control_request request{in, file};
-  if (progress) request.progress = [name, progress](const json& line) { return progress(with_old_keys(name, line)); };
+  if (progress)
+    request.progress = [name, progress = std::move(progress)](const json& line) {
+      return progress(with_old_keys(name, line));
+    };
   request.input = std::move(input);
   request.is_program = is_program;
   try {

@@ -62,6 +62,10 @@ public:
   control_result answer(std::string_view line, int file = -1, std::function<bool(nlohmann::json)> progress = {},
                         bool is_program = false, request_input input = {});
 
+  /// The same for a request that is a value already, as in a simulation.
+  control_result answer(const expected<json_document>& document, int file, std::function<bool(nlohmann::json)> progress,
+                        bool is_program = false, request_input input = {});
+
   /// Lets the engines of programs finish their reliable calls. Call it before their sockets close, and then `stop`.
   virtual void wind_down() {}
 

@@ -208,6 +208,17 @@ bool nests_deeper_than(std::string_view text, std::size_t depth_max) {
   return false;
 }
 
+/// Makes integers from 0 up unsigned, as the parser does. Returns false if `value` has more than `depth_max` levels.
+bool make_as_parsed(json& value, std::size_t depth_max) {
+  if (value.type() == json::value_t::number_integer && value.get<std::int64_t>() >= 0)
+    value = value.get<std::uint64_t>();
+  if (!value.is_structured()) return true;
+  if (depth_max == 0) return false;
+  for (auto& item : value)
+    if (!make_as_parsed(item, depth_max - 1)) return false;
+  return true;
+}
+
 /// Returns the size of the comment at the beginning of `text`: 0 if there is none, and npos if it has no end.
 std::size_t comment_size(std::string_view text) {
   if (text.starts_with("//")) return std::min(text.find_first_of("\r\n"), text.size());
@@ -256,6 +267,14 @@ expected<json_document> json_document::parse(std::string_view text, const std::f
   return document;
 }
 
+expected<json_document> json_document::of(json root) {
+  if (!make_as_parsed(root, json_depth_max))
+    return error{errc::bad_config, "nested deeper than " + std::to_string(json_depth_max)};
+  json_document document;
+  document.root_ = std::make_shared<const json>(std::move(root));
+  return document;
+}
+
 json_document json_document::with_root(json root) const {
   auto copy = *this;
   copy.root_ = std::make_shared<const json>(std::move(root));
@@ -265,6 +284,7 @@ json_document json_document::with_root(json root) const {
 std::size_t json_document::line_of(std::string_view path) const {
   while (true) {
     if (auto i = lines_.find(path); i != lines_.end()) return i->second;
+    if (path.empty()) return 0;
     auto cut = path.find_last_of(".[");
     path = cut == std::string_view::npos ? std::string_view{} : path.substr(0, cut);
   }
@@ -341,9 +361,10 @@ std::string plain_json(std::string_view text) {
 
 bool has_only_utf8(const json& value) {
   if (value.is_string()) return is_utf8(value.get_ref<const std::string&>());
-  if (!value.is_structured()) return true;
-  for (auto i = value.begin(); i != value.end(); ++i)
-    if ((value.is_object() && !is_utf8(i.key())) || !has_only_utf8(*i)) return false;
+  if (value.is_array()) return std::ranges::all_of(value.get_ref<const json::array_t&>(), has_only_utf8);
+  if (!value.is_object()) return true;
+  for (const auto& [key, item] : value.get_ref<const json::object_t&>())
+    if (!is_utf8(key) || !has_only_utf8(item)) return false;
   return true;
 }
 

@@ -25,10 +25,14 @@ public:
   static expected<json_document> parse(std::string_view text, const std::filesystem::path& file,
                                        std::size_t size_max = json_file_size_max);
 
+  /// Returns the values that `parse` would find in `to_line(root)`. They have no lines. Errors: `bad_config` for too
+  /// deep nesting.
+  static expected<json_document> of(nlohmann::json root);
+
   const nlohmann::json& root() const noexcept { return *root_; }
   const std::filesystem::path& file() const noexcept { return file_; }
 
-  /// The line of the value at `path`, or of the closest value around it.
+  /// The line of the value at `path`, or of the closest value around it; 0 if the document has no lines.
   std::size_t line_of(std::string_view path) const;
 
   /// A copy with other content, such as a scenario with its variables filled in. Keeps the lines of the original text.

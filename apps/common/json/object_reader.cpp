@@ -18,12 +18,13 @@ std::string join(const std::vector<std::string>& words) {
   return text;
 }
 
-/// Adds `key` to sorted keys. A search from the beginning would take quadratic time for an object with many keys.
-void note_known(std::vector<std::string>& known, const std::string& key) {
-  const auto place = std::ranges::lower_bound(known, key);
-  if (place == known.end() || *place != key) known.insert(place, key);
+std::vector<std::string> sorted_without_repeats(std::vector<std::string> words) {
+  std::ranges::sort(words);
+  words.erase(std::unique(words.begin(), words.end()), words.end());
+  return words;
 }
 
+constexpr std::size_t usual_lookups = 24;        ///< in one object; with more, the reader's lists grow
 constexpr std::size_t shown_key_width_max = 200; ///< a longer key is cut in paths, which every value below it repeats
 constexpr std::size_t unknown_keys_max = 101;    ///< of one object; a problem_list shows no more
 constexpr const char* variable_pattern = R"(^\$\{.+\}$)";
@@ -37,6 +38,8 @@ object_reader::object_reader(problem_list& problems, const json& value, std::str
     problems_.add(path_, "expected an object, found " + describe(value));
     object_ = nullptr;
   }
+  known_.reserve(usual_lookups);
+  read_.reserve(usual_lookups);
 }
 
 json object_reader::schema_of(const std::function<void(object_reader&)>& use, const std::string& path,
@@ -96,30 +99,33 @@ void object_reader::problem(const std::string& key, std::string what) {
 }
 
 const json* object_reader::find(const std::string& key) {
-  note_known(known_, key);
+  known_.push_back(key);
   if (schema_) note_schema(key, json::object());
   if (!object_) return nullptr;
-  auto i = object_->find(key);
-  if (i == object_->end()) return nullptr;
-  if (has_only_utf8(*i)) return &*i;
-  problem(key, "expected text in UTF-8, found " + describe(*i));
+  const auto& members = object_->get_ref<const json::object_t&>();
+  const auto member = members.find(key);
+  if (member == members.end()) return nullptr;
+  const auto& value = member->second;
+  read_.push_back(&value);
+  if (has_only_utf8(value)) return &value;
+  problem(key, "expected text in UTF-8, found " + describe(value));
   return nullptr;
 }
 
-const json* object_reader::require(const std::string& key, const std::string& expected) {
+const json* object_reader::require(const std::string& key, std::string_view expected) {
   auto* value = find(key);
   if (schema_) required_.push_back(key);
   if (!value && object_ && !object_->contains(key))
-    problems_.add(path_, "the key \"" + key + "\" is missing; expected " + expected);
+    problems_.add(path_, "the key \"" + key + "\" is missing; expected " + std::string{expected});
   return value;
 }
 
-const json* object_reader::take(const std::string& key, const char* type, const std::string& expected,
+const json* object_reader::take(const std::string& key, const char* type, std::string_view expected,
                                 const std::function<bool(const json&)>& fits) {
   auto* value = find(key);
   if (schema_) note_schema(key, {{"type", type}});
   if (!value || fits(*value)) return value;
-  problem(key, "expected " + expected + ", found " + describe(*value));
+  problem(key, "expected " + std::string{expected} + ", found " + describe(*value));
   return nullptr;
 }
 
@@ -131,14 +137,18 @@ std::string object_reader::text(const std::string& key, std::string fallback) {
 
 std::string object_reader::required_text(const std::string& key) {
   const auto* value = require(key, "a string");
-  if (value && *value == "") problem(key, "expected a string, found an empty one");
+  if (value && value->is_string() && value->get_ref<const std::string&>().empty())
+    problem(key, "expected a string, found an empty one");
   return text(key);
 }
 
 std::string object_reader::file_name(const std::string& key, bool required) {
   const bool has_other_bytes =
       object_ && object_->contains(key) && object_->at(key).is_string() && !has_only_utf8(object_->at(key));
-  if (has_other_bytes) note_known(known_, key);
+  if (has_other_bytes) {
+    known_.push_back(key);
+    read_.push_back(&object_->at(key));
+  }
   auto name = has_other_bytes ? object_->at(key).get<std::string>() : required ? required_text(key) : text(key);
   if (name.find('\0') != name.npos) problem(key, "a path cannot contain a zero byte");
   return name;
@@ -289,10 +299,12 @@ std::vector<std::string> object_reader::keys() const {
 
 void object_reader::finish() {
   if (!object_) return;
+  std::ranges::sort(read_);
   std::size_t unknown = 0;
   for (const auto& [key, value] : object_->get_ref<const json::object_t&>()) {
-    if (std::ranges::binary_search(known_, key)) continue;
+    if (std::ranges::binary_search(read_, &value)) continue;
     if (++unknown > unknown_keys_max) return;
+    if (unknown == 1) known_ = sorted_without_repeats(std::move(known_));
     const auto close = suggestion(key, known_);
     problem(key, "unknown key" + (close.empty() ? "; known here: " + join(known_) : close));
   }

@@ -30,7 +30,7 @@ public:
 
   /// The raw value, or nullptr. A value with text that is not UTF-8 is a problem.
   const nlohmann::json* find(const std::string& key);
-  const nlohmann::json* require(const std::string& key, const std::string& expected);
+  const nlohmann::json* require(const std::string& key, std::string_view expected);
 
   std::string text(const std::string& key, std::string fallback = {});
   std::string required_text(const std::string& key);
@@ -75,16 +75,17 @@ public:
 
 private:
   /// The value at `key`, if there is one and it `fits`. Adds a problem if it does not. `type` is for the schema.
-  const nlohmann::json* take(const std::string& key, const char* type, const std::string& expected,
+  const nlohmann::json* take(const std::string& key, const char* type, std::string_view expected,
                              const std::function<bool(const nlohmann::json&)>& fits);
 
   problem_list& problems_;
   const nlohmann::json* object_;
   std::string path_;
-  std::vector<std::string> known_;
-  nlohmann::json* schema_ = nullptr;  ///< of the keys that were looked for; null unless schema_of reads
-  std::vector<std::string> required_; ///< by schema_of
-  bool has_all_ = false;              ///< every key seems to be there
+  std::vector<std::string> known_;          ///< the keys that getters have looked for
+  std::vector<const nlohmann::json*> read_; ///< the values that they have found
+  nlohmann::json* schema_ = nullptr;        ///< of the keys that were looked for; null unless schema_of reads
+  std::vector<std::string> required_;       ///< by schema_of
+  bool has_all_ = false;                    ///< every key seems to be there
 };
 
 } // namespace hanse::app

@@ -18,9 +18,16 @@ constexpr std::array<std::string_view, 28> kind_names{
     "handled", "confirm", "fail",      "drop",   "commit", "disk_error", "advert",    "heal", "converged", "violation",
     "role",    "written", "published", "joined", "event",  "gap",        "proof",     "note"};
 
-template <class T>
-void put(bytes& out, T value) {
-  for (std::size_t i = 0; i < sizeof value; ++i) out.push_back(static_cast<std::byte>(value >> (8 * i) & 0xff));
+/// Appends the numbers in little-endian order.
+template <class... T>
+void put(bytes& out, T... values) {
+  std::array<std::byte, (sizeof(T) + ...)> all{};
+  std::size_t at = 0;
+  const auto put_one = [&](auto value) {
+    for (std::size_t i = 0; i < sizeof value; ++i) all[at++] = static_cast<std::byte>(value >> (8 * i) & 0xff);
+  };
+  (put_one(values), ...);
+  out.insert(out.end(), all.begin(), all.end());
 }
 
 void write_seconds(std::ostream& out, time_ms at) {
@@ -127,11 +134,7 @@ void trace_log::write_chrome(std::ostream& out, const std::vector<std::string>& 
 }
 
 void trace_hash::add(const trace_record& r) {
-  put(block_, r.at);
-  put(block_, static_cast<std::uint8_t>(r.what));
-  put(block_, r.node);
-  put(block_, r.x);
-  put(block_, r.y);
+  put(block_, r.at, static_cast<std::uint8_t>(r.what), r.node, r.x, r.y);
   ++records_;
   if (block_.size() >= block_size) chain();
 }

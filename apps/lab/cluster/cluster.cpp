@@ -227,7 +227,7 @@ expected<program_launch> cluster::launch_of(const node& n, const engine_program&
 expected<unit> cluster::end(const std::string& name, int signal, step_scope& scope) {
   scope.involve(name);
   if (signal != 0) {
-    if (const auto now = platform().state_of(name); !now.running && !now.will_restart)
+    if (const auto now = state_of(name); !now.running && !now.will_restart)
       return error{errc::not_found, name + " is not running"};
     journal.fault_ends("pause", name);
     journal.fault_begins(signal == SIGKILL ? "crash" : "stop", name);
@@ -238,7 +238,7 @@ expected<unit> cluster::end(const std::string& name, int signal, step_scope& sco
 
 expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& scope) {
   scope.involve(name);
-  const auto before = platform().state_of(name);
+  const auto before = state_of(name);
   if (!before.running && !before.will_restart) return error{errc::not_found, name + " is not running"};
   platform().pause(name, paused);
   if (paused && !before.paused) journal.fault_begins("pause", name);
@@ -246,14 +246,14 @@ expected<unit> cluster::pause(const std::string& name, bool paused, step_scope& 
   return ok();
 }
 
-control_result cluster::ask(const std::string& name, const json& request, step_scope& scope, int file) {
+control_result cluster::ask(const std::string& name, json request, step_scope& scope, int file) {
   scope.involve(name);
   auto limit = scope.left();
   if (request.contains("timeout_ms"))
     limit += answer_grace;
   else if (file < 0)
     limit = std::min<milliseconds>(limit, request_max);
-  auto answer = platform().ask(name, request, limit, file, scope);
+  auto answer = platform().ask(name, std::move(request), limit, file, scope);
   if (answer || answer.error() == errc::cancelled) return answer;
   return error{answer.error().code, name + ": " + answer.error().detail};
 }
@@ -274,7 +274,7 @@ std::vector<node_summary> cluster::nodes() const {
 
 node_summary cluster::summary_of(const std::string& name) const {
   const auto identity = identities_.get(name);
-  return {platform().state_of(name), name, identity ? *identity : "", directory() / name};
+  return {state_of(name), name, identity ? *identity : "", directory() / name, platform().socket_of(name)};
 }
 
 expected<std::string> cluster::identity_of(const endpoint& e, step_scope& scope) {

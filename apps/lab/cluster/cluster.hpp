@@ -56,6 +56,7 @@ struct node_summary : node_state {
   std::string name;
   std::string identity;
   std::filesystem::path directory;
+  std::filesystem::path socket;
 };
 
 /// Things that steps have created, by name. Thread-safe.
@@ -132,7 +133,7 @@ public:
   expected<unit> pause(const std::string& node, bool paused, step_scope& scope);
 
   /// Sends a request to a node's control socket, with an open `file` if any. Waits at most until the step's deadline.
-  control_result ask(const std::string& node, const nlohmann::json& request, step_scope& scope, int file = -1);
+  control_result ask(const std::string& node, nlohmann::json request, step_scope& scope, int file = -1);
 
   /// Returns the source of keys, which follows from the seed in a simulation.
   random_source& random() { return options_.simulation ? options_.simulation->random() : random_; }
@@ -166,6 +167,7 @@ public:
 
   std::vector<node_summary> nodes() const;
   node_summary summary_of(const std::string& node) const;
+  node_state state_of(const std::string& node) const { return platform().state_of(node); }
   const scenario_file& plan() const noexcept { return plan_; }
   const std::filesystem::path& directory() const noexcept { return options_.directory; }
 

@@ -50,7 +50,7 @@ expected<unit> overlapping_faults::end_outage(outage_kind kind, const std::strin
   std::lock_guard lock{nodes_.at(node).changing};
   auto& all = nodes_.at(node).of(kind);
   if (--all.count > 0 || !std::exchange(all.has_begun, false)) return ok();
-  const auto runs = cluster_.summary_of(node).running; // a crash may have ended a pause, and a step a crash
+  const auto runs = cluster_.state_of(node).running; // a crash may have ended a pause, and a step a crash
   const bool is_pause = kind == outage_kind::pause;
   if (runs != is_pause) return ok();
   HANSE_CHECK(is_pause ? cluster_.pause(node, false, scope) : cluster_.start(node, scope));

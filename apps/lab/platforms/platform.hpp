@@ -34,7 +34,6 @@ struct program_launch {
 };
 
 struct node_state {
-  std::filesystem::path socket;
   pid_t pid = 0;
   std::uint32_t starts = 0;
   bool running = false;
@@ -58,9 +57,12 @@ public:
   /// See the functions of `cluster` with these names.
   virtual expected<unit> end(const std::string& node, int signal, step_scope& scope) = 0;
   virtual void pause(const std::string& node, bool paused) = 0;
-  virtual control_result ask(const std::string& node, const nlohmann::json& request, milliseconds timeout, int file,
+  virtual control_result ask(const std::string& node, nlohmann::json request, milliseconds timeout, int file,
                              step_scope& scope) = 0;
   virtual node_state state_of(const std::string& node) = 0;
+
+  /// Returns the path at which this machine reaches the control socket of a node.
+  virtual std::filesystem::path socket_of(const std::string& node) const = 0;
 
   /// Returns whether `block` may be called. If not, the note in `network` says why.
   virtual bool controls_network() const = 0;

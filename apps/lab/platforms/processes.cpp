@@ -262,7 +262,7 @@ void local_processes::pause(const std::string& name, bool paused) {
   if (!told) n.untold = told.error();
 }
 
-control_result local_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
+control_result local_processes::ask(const std::string& name, json request, milliseconds timeout, int file,
                                     step_scope& scope) {
   return ask_node(socket_of(name), request, timeout, &scope.abort, file);
 }
@@ -270,7 +270,7 @@ control_result local_processes::ask(const std::string& name, const json& request
 node_state local_processes::state_of(const std::string& name) {
   auto& n = nodes_.at(name);
   std::lock_guard lock{n.mutex};
-  return {socket_of(name), n.process ? n.process->pid() : 0, n.starts, n.process && !n.process->ended(), n.paused};
+  return {n.process ? n.process->pid() : 0, n.starts, n.process && !n.process->ended(), n.paused};
 }
 
 expected<unit> local_processes::shape(const std::string& name, const sim_path& path) {
@@ -494,13 +494,11 @@ expected<unit> remote_processes::prepare(node_configs configs, step_scope& scope
   return hosts_->copy_cluster(program_, starter_, scope.limit());
 }
 
-control_result remote_processes::ask(const std::string& name, const json& request, milliseconds timeout, int file,
+control_result remote_processes::ask(const std::string& name, json request, milliseconds timeout, int file,
                                      step_scope& scope) {
   if (file >= 0) return hosts_->ask(name, request, file, scope.limit());
-  if (!request.contains("parameters")) return local_processes::ask(name, request, timeout, file, scope);
-  auto there = request;
-  there["parameters"] = translated(request["parameters"], name);
-  return local_processes::ask(name, there, timeout, file, scope);
+  if (request.contains("parameters")) request["parameters"] = translated(request["parameters"], name);
+  return local_processes::ask(name, std::move(request), timeout, file, scope);
 }
 
 /// The sessions of nodes also end if their host is lost, so the hosts are asked before a node is blamed.

@@ -19,9 +19,10 @@ public:
                        step_scope& scope) override;
   expected<unit> end(const std::string& name, int signal, step_scope& scope) override;
   void pause(const std::string& name, bool paused) override;
-  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
+  control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
                      step_scope& scope) override;
   node_state state_of(const std::string& name) override;
+  std::filesystem::path socket_of(const std::string& name) const override;
   bool controls_network() const override { return namespaces_ || links_; }
   expected<unit> shape(const std::string& name, const sim_path& path) override;
   expected<unit> undo_shapes() override;
@@ -47,7 +48,6 @@ protected:
     return current;
   }
 
-  virtual std::filesystem::path socket_of(const std::string& name) const;
   virtual process_spec node_command(const std::string& name, const std::string& option) const;
   virtual process_spec program_command(const std::string& name, const std::vector<std::string>& words) const;
   virtual std::vector<std::string> own_program() const { return {program_.string()}; }
@@ -103,7 +103,7 @@ public:
                    host_options hosts, bool allows_incomplete);
 
   expected<unit> prepare(node_configs configs, step_scope& scope) override;
-  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
+  control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
                      step_scope& scope) override;
   expected<std::filesystem::path> send_file(const std::filesystem::path& file, const std::string& name,
                                             step_scope& scope) override {

@@ -61,31 +61,43 @@ bool is_wrong(const control_result& reply, const json& expect) {
 
 /// One attempt of a call.
 struct call_attempt {
-  control_result reply;
-  json line; ///< for the file of a history
+  std::int64_t due_us = 0, at_us = 0, took_us = 0;
+  endpoint from;
+  std::string to;
+  control_result reply = json{}; ///< null while the call is under way
+  const char* outcome = "unknown";
+
+  /// Returns the attempt as a line of a history.
+  json line(const json& body) const {
+    json j;
+    j["due_us"] = due_us;
+    j["at_us"] = at_us;
+    j["took_us"] = took_us;
+    j["from"] = from.text();
+    j["to"] = to;
+    j["body"] = body;
+    j["reply"] = reply ? *reply : json{};
+    j["error"] = reply ? std::string{} : to_string(reply.error());
+    j["outcome"] = outcome;
+    return j;
+  }
 };
 
 /// Makes one attempt, and keeps it in the journal if a step will check it. The caller and the receiver are chosen now.
 call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const json& body, const json& expect,
                           steady_time due, step_work& w) {
   auto& journal = w.nodes.journal;
-  json line{{"due_us", journal.micros_at(due)},
-            {"at_us", journal.stamp_call()},
-            {"took_us", 0},
-            {"from", caller.text()},
-            {"to", plan.to.text()},
-            {"body", body},
-            {"reply", nullptr},
-            {"error", ""},
-            {"outcome", "unknown"}};
+  call_attempt made{
+      .due_us = journal.micros_at(due), .at_us = journal.stamp_call(), .from = caller, .to = plan.to.text()};
   bool is_sent = false, is_at_faulty = false;
   std::optional<std::size_t> number, line_number; // in the journal
   const bool keeps_line = journal.keeps_calls || plan.checked_protocols->contains(judged_in_python);
   std::string exact_reply;
   const auto keep_line = [&] {
     if (!keeps_line) return;
-    auto kept = line;
-    kept.update({{"protocol", plan.protocol}, {"exact_reply", exact_reply}});
+    auto kept = made.line(body);
+    kept["protocol"] = plan.protocol;
+    kept["exact_reply"] = exact_reply;
     line_number = journal.keep_call_line(to_line(kept), line_number);
   };
   const auto draw = [&](const char* what, const std::string& node, std::string text) {
@@ -96,12 +108,14 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     HANSE_TRY(const auto from, w.nodes.choose(caller, w.scope));
     HANSE_TRY(const auto to, plan.to.choose(from, w));
     HANSE_TRY(const auto identity, to.identity(w));
-    line.update({{"from", from.text()}, {"to", to.text()}, {"at_us", journal.stamp_call()}});
+    made.from = from;
+    made.to = to.text();
+    made.at_us = journal.stamp_call();
     w.scope.involve(from.node);
-    if (!w.nodes.summary_of(from.node).running) return error{errc::unreachable, from.node + " is not running"};
+    if (!w.nodes.state_of(from.node).running) return error{errc::unreachable, from.node + " is not running"};
     is_at_faulty = is_faulty(from.node, w) || is_faulty(to.to.node, w);
     if (plan.checked_protocols->contains(plan.protocol)) {
-      HANSE_TRY(auto begun, call_of_line(line));
+      HANSE_TRY(auto begun, call_of_line(made.line(body)));
       begun.is_at_faulty = is_at_faulty;
       number = journal.call_begins(plan.protocol, std::move(begun));
     }
@@ -111,28 +125,24 @@ call_attempt attempt_call(const call_plan& plan, const endpoint& caller, const j
     return call(w, from, identity, plan.protocol, body, plan.reliable, plan.any_security,
                 keeps_line ? &exact_reply : nullptr);
   };
-  auto reply = send();
+  made.reply = send();
+  auto& reply = made.reply;
   const bool has_lost_its_node = !reply && (reply.error() == errc::link_closed || reply.error() == errc::cancelled);
   if (has_lost_its_node && is_sent && plan.reliable && !w.scope.abort.is_set())
     reply = error{errc::in_doubt, to_string(reply.error()) + "; it may have been handled"};
-  line["took_us"] = journal.stamp_outcome() - line["at_us"].get<std::int64_t>();
-  if (reply)
-    line.update({{"reply", *reply}, {"outcome", "ok"}});
-  else
-    line.update({{"error", to_string(reply.error())},
-                 {"outcome", !is_sent || plan.had_no_effect(reply.error()) ? "failed" : "unknown"}});
+  made.took_us = journal.stamp_outcome() - made.at_us;
+  made.outcome = reply ? "ok" : !is_sent || plan.had_no_effect(reply.error()) ? "failed" : "unknown";
   if (journal.is_traced && is_sent)
-    draw("answer", endpoint::parse(line["from"]).node,
-         to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error())));
+    draw("answer", made.from.node, to_line(body) + " = " + (reply ? to_line(*reply) : to_string(reply.error())));
   if (!is_at_faulty) { // otherwise, its outcome stays unknown
     if (number) {
-      auto ended = *call_of_line(line);
+      auto ended = *call_of_line(made.line(body));
       ended.is_wrong = is_wrong(reply, expect);
       journal.call_ends(plan.protocol, *number, std::move(ended));
     }
     keep_line();
   }
-  return {std::move(reply), std::move(line)};
+  return made;
 }
 
 /// Returns null if any reply is right.
@@ -160,8 +170,9 @@ step_action call_step(step_reader& r) {
     HANSE_TRY(const auto filled_expect, w.nodes.fill(expect, w.scope));
     std::string what;
     for (std::uint32_t i = 0; i < count; ++i) {
-      const auto [reply, line] = attempt_call(plan, from, filled_body, filled_expect, steady_now(), w);
-      what = line["from"].get<std::string>() + " -> " + line["to"].get<std::string>() + ": ";
+      const auto made = attempt_call(plan, from, filled_body, filled_expect, steady_now(), w);
+      const auto& reply = made.reply;
+      what = made.from.text() + " -> " + made.to + ": ";
       if (!expect_error.empty()) {
         if (reply) return error{errc::bad_value, "expected the error " + expect_error + ", got an answer"};
         if (to_string(reply.code()) != expect_error) return reply.error();
@@ -223,7 +234,7 @@ control_result attempt_in_load(const load_plan& plan, const endpoint& from, cons
   step_work alone{w.nodes, scope};
   auto made = attempt_call(plan, from, filled, expect, due, alone);
   for (const auto& node : scope.involved()) w.scope.involve(node);
-  if (history) HANSE_CHECK(write_all(history.get(), as_byte_view(to_line(made.line) + "\n"), plan.history));
+  if (history) HANSE_CHECK(write_all(history.get(), as_byte_view(to_line(made.line(filled)) + "\n"), plan.history));
   return std::move(made.reply);
 }
 

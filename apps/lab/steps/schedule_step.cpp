@@ -95,7 +95,7 @@ private:
   /// Tells agents the time of the schedule, until each has answered once. Goes on asking those that may want a restart.
   void tend_agents() {
     std::erase_if(tended_, [this](const std::string& node) {
-      if (w_.nodes.summary_of(node).paused) return false;
+      if (w_.nodes.state_of(node).paused) return false;
       step_scope briefly{steady_now() + rule_answer_max, w_.scope.abort};
       const auto answer = w_.nodes.ask(node, {{"command", "agent"}, {"elapsed_ms", elapsed_ms()}}, briefly);
       if (answer && answer->value("restart", false))
@@ -185,7 +185,7 @@ private:
     const auto& node = names_[a.a];
     const auto set_clock = [&](std::int64_t ahead_ms) {
       w.nodes.platform().set_clock(node, ahead_ms);
-      return w.nodes.summary_of(node).running ? outage_for(reboot_time, outage_kind::reboot, {node}, w) : ok();
+      return w.nodes.state_of(node).running ? outage_for(reboot_time, outage_kind::reboot, {node}, w) : ok();
     };
     w.nodes.journal.fault_begins("clock_jump", node);
     HANSE_CHECK(set_clock((a.flag ? -1 : 1) * static_cast<std::int64_t>(a.x)));

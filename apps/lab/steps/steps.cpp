@@ -267,8 +267,13 @@ std::string compact(const json& value) {
 
 control_result call(step_work& w, const endpoint& from, const std::string& to, const std::string& protocol,
                     const json& body, bool reliable, bool any_security, std::string* exact_reply) {
-  json request{{"command", "send"},    {"destination", to},    {"protocol", protocol},
-               {"reliable", reliable}, {"expect_reply", true}, {"timeout_ms", w.scope.left().count()}};
+  json request; // a list in braces would build and destroy an array for each key
+  request["command"] = "send";
+  request["destination"] = to;
+  request["protocol"] = protocol;
+  request["expect_reply"] = true;
+  request["timeout_ms"] = w.scope.left().count();
+  if (reliable) request["reliable"] = true;
   if (any_security) request["any_security"] = true;
   if (exact_reply) request["exact_reply"] = true;
   if (!from.engine.empty()) request["from"] = from.engine;
@@ -278,14 +283,14 @@ control_result call(step_work& w, const endpoint& from, const std::string& to, c
   } else {
     request["body"] = body;
   }
-  auto asked = w.nodes.ask(from.node, request, w.scope);
+  auto asked = w.nodes.ask(from.node, std::move(request), w.scope);
   if (!asked && asked.code() == errc::schema_mismatch && std::ranges::any_of(body, &json::is_object))
     return error{asked.code(),
                  asked.error().detail + "; in a scenario, write a struct of C++ as the list of its fields"};
   HANSE_TRY(auto answer, std::move(asked));
   if (exact_reply) *exact_reply = answer.at("exact_reply");
   spell_out_body(answer, "reply");
-  return answer.at("reply");
+  return std::move(answer.at("reply"));
 }
 
 expected<unit> wait_until(step_work& w, const std::function<expected<std::string>()>& look) {

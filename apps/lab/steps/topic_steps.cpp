@@ -104,7 +104,7 @@ sim::chain_name chain_named_in(const json& item) {
 expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) {
   auto& p = t.nodes.at(node);
   std::lock_guard guard{p.mutex};
-  renew(t, p, w.nodes.summary_of(node).starts);
+  renew(t, p, w.nodes.state_of(node).starts);
   if (p.subscription == 0) {
     const json request{{"command", "topic_subscribe"}, {"topic", t.identity}, {"history", join_history_max}};
     HANSE_TRY(const auto opened, w.nodes.ask(node, request, w.scope));
@@ -115,9 +115,12 @@ expected<unit> collect(checked_topic& t, const std::string& node, step_work& w) 
     t.events.joined(p.index, 0);
   }
   while (true) {
-    const auto fetched = w.nodes.ask(node, {{"command", "topic_events"}, {"subscription", p.subscription}}, w.scope);
+    json request;
+    request["command"] = "topic_events";
+    request["subscription"] = p.subscription;
+    auto fetched = w.nodes.ask(node, std::move(request), w.scope);
     if (!fetched && fetched.code() == errc::not_found) renew(t, p, 0); // the node has dropped an idle subscription
-    HANSE_TRY(const auto answer, fetched);
+    HANSE_TRY(const auto answer, std::move(fetched));
     if (answer.at("missed") != 0) return error{errc::queue_full, node + " delivered more than was fetched"};
     std::lock_guard judging{t.mutex};
     for (const auto& e : answer.at("events")) {
@@ -164,7 +167,7 @@ expected<unit> publish(checked_topic& t, const std::string& node, std::size_t by
     HANSE_CHECK(collect(t, node, w));
   } else {
     std::lock_guard guard{p.mutex};
-    renew(t, p, w.nodes.summary_of(node).starts);
+    renew(t, p, w.nodes.state_of(node).starts);
   }
   std::unique_lock judging{t.mutex};
   const auto number = t.events.next();
@@ -172,8 +175,11 @@ expected<unit> publish(checked_topic& t, const std::string& node, std::size_t by
   std::optional<sim::confirmed_event> kept;
   if (t.is_kept) kept = sim::confirmed_event{node, p.places};
   judging.unlock();
-  const auto body = json::array({node, number, std::string(bytes, 'x')});
-  const auto done = w.nodes.ask(node, {{"command", "topic_publish"}, {"topic", t.identity}, {"body", body}}, w.scope);
+  json request;
+  request["command"] = "topic_publish";
+  request["topic"] = t.identity;
+  request["body"] = json::array({node, number, std::string(bytes, 'x')});
+  const auto done = w.nodes.ask(node, std::move(request), w.scope);
   judging.lock();
   if (done && kept) t.confirmed.emplace(number, *std::move(kept));
   if (done) return ok();
@@ -189,13 +195,13 @@ step_action topic_publish(step_reader& r) {
     HANSE_TRY(const auto t, w.nodes.topics.get(topic));
     if (!t->awaited.empty()) // those that are down subscribe when they are checked
       for (const auto& subscriber : std::exchange(t->awaited, {}))
-        if (!w.nodes.summary_of(subscriber).paused) (void)collect(*t, subscriber, w);
+        if (!w.nodes.state_of(subscriber).paused) (void)collect(*t, subscriber, w);
     auto next = steady_now();
     for (std::uint32_t i = 0; i < count; ++i) {
       HANSE_CHECK(publish(*t, node, bytes, w));
       // Takes turns, because nodes keep a limited number of events. A node that is down has none.
       const auto other = std::next(t->nodes.begin(), static_cast<std::ptrdiff_t>(t->turn++ % t->nodes.size()));
-      if (other->second.follows && !w.nodes.summary_of(other->first).paused)
+      if (other->second.follows && !w.nodes.state_of(other->first).paused)
         if (const auto seen = collect(*t, other->first, w); !seen && seen.code() == errc::bad_value)
           return seen.error();
       next += milliseconds{every_ms};
@@ -213,7 +219,7 @@ step_action topic_check(step_reader& r) {
     HANSE_TRY(const auto t, w.nodes.topics.get(topic));
     HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
       for (auto& [name, p] : t->nodes) {
-        const auto now = w.nodes.summary_of(name);
+        const auto now = w.nodes.state_of(name);
         std::lock_guard guard{p.mutex};
         renew(*t, p, now.running ? now.starts : 0);
       }
@@ -241,7 +247,7 @@ step_action topic_check(step_reader& r) {
 
 /// Returns what keeps a running member of the topic's domain from storing its events, or an empty text.
 std::string unaware_of_keepers(const checked_topic& t, const std::string& node, const json& domain, step_work& w) {
-  if (const auto now = w.nodes.summary_of(node); !now.running || now.paused) return {};
+  if (const auto now = w.nodes.state_of(node); !now.running || now.paused) return {};
   const auto status = w.nodes.ask(node, {{"command", "domain_status"}, {"domain", domain}}, w.scope);
   if (!status || status->at("domains").at(0).at("role") != "member") return {};
   const auto shown = w.nodes.ask(node, {{"command", "topic_show"}, {"topic", t.identity}}, w.scope);
@@ -309,7 +315,7 @@ expected<std::size_t> read_kept_history(const checked_topic& t, const std::strin
   json subscription;
   std::uint32_t life = 0;
   HANSE_CHECK(wait_until(w, [&]() -> expected<std::string> {
-    if (const auto starts = w.nodes.summary_of(node).starts; subscription.is_null() || life != starts) {
+    if (const auto starts = w.nodes.state_of(node).starts; subscription.is_null() || life != starts) {
       const json request{
           {"command", "topic_subscribe"}, {"topic", t.identity}, {"notices", true}, {"cursor", t.identity + ";0"}};
       const auto opened = w.nodes.ask(node, request, w.scope);

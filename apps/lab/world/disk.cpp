@@ -9,11 +9,13 @@ expected<unit> disk::write(const std::vector<record>& records) {
   const auto fate = on_commit ? on_commit(records.size()) : commit_fate::written;
   if (fate == commit_fate::failed) return error{errc::io_error, "the simulated disk has failed"};
   if (fate == commit_fate::lost) return ok();
+  auto table = tables.end();
   for (const auto& r : records) {
+    if (table == tables.end() || table->first != r.table) table = tables.try_emplace(r.table).first;
     if (r.value.empty())
-      tables[r.table].erase(r.key);
+      table->second.erase(r.key);
     else
-      tables[r.table][r.key] = r.value;
+      table->second.insert_or_assign(r.key, r.value);
   }
   if (on_written) on_written(records);
   return ok();

@@ -207,6 +207,7 @@ void wiring::write(endpoint_id endpoint, byte_view data) {
   std::copy_n(data.data(), data.size(), end.output.prepare(data.size()).data());
   end.output.commit(data.size());
   bytes out;
+  out.reserve(data.size());
   for (auto next = end.output.next(); next && *next; next = end.output.next()) {
     const auto [kind, payload] = **next;
     if (kind == frame_kind::hello) open_.emplace(end.here, end.there, endpoint);

@@ -116,8 +116,12 @@ expected<bytes> body_in(const json& item, std::size_t size_max) {
 }
 
 json read_body_keys(object_reader& in) {
-  if (in.has("msgpack")) return json{{"msgpack", in.text("msgpack")}};
-  return json{{"body", in.required_list("body")}};
+  json given;
+  if (in.has("msgpack"))
+    given["msgpack"] = in.text("msgpack");
+  else
+    given["body"] = in.required_list("body");
+  return given;
 }
 
 expected<unit> add_body(json& item, const char* key, byte_view body, bool as_msgpack) {

@@ -113,7 +113,8 @@ public:
       if (journal_) journal_->may_have_lost_events(names_[node]);
     };
     driver_.report = [this, judges = driver_.report](sim::trace_kind what, std::uint32_t node, std::uint64_t records) {
-      if (what == sim::trace_kind::commit) note("commit", names_[node], "commit of " + std::to_string(records));
+      if (what == sim::trace_kind::commit && journal_ && journal_->is_traced)
+        note("commit", names_[node], "commit of " + std::to_string(records));
       judges(what, node, records);
     };
   }
@@ -172,8 +173,11 @@ public:
   node_state state_of(const std::string& name) override {
     const auto& h = hosts_.at(name);
     const auto is_running = h.is_wanted && h.backend && world_.has_power(name);
-    return {control_socket_of(directory_, name), 0, h.starts, is_running, world_.is_paused(name),
-            h.is_wanted && !is_running};
+    return {0, h.starts, is_running, world_.is_paused(name), h.is_wanted && !is_running};
+  }
+
+  std::filesystem::path socket_of(const std::string& name) const override {
+    return control_socket_of(directory_, name);
   }
 
   expected<unit> check_alive(milliseconds, step_scope&) override {
@@ -183,18 +187,22 @@ public:
 
   const std::optional<check_verdict>& engine_verdict() const override { return engine_verdict_; }
 
-  control_result ask(const std::string& name, const nlohmann::json& request, milliseconds timeout, int file,
+  control_result ask(const std::string& name, nlohmann::json request, milliseconds timeout, int file,
                      step_scope&) override {
     const auto deadline = now() + timeout;
-    const error late{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
-    if (!wait([&] { return !world_.is_paused(name); }, deadline)) return late;
+    const auto late = [timeout] {
+      return error{errc::timed_out, "the node did not answer within " + std::to_string(timeout.count()) + " ms"};
+    };
+    if (!wait([&] { return !world_.is_paused(name); }, deadline)) return late();
     const auto backend = hosts_.at(name).backend;
     if (!backend) return error{errc::unreachable, "the node is not running"};
     world_.work_for(name);
-    auto answer = backend->answer(to_line(request), file, [&](const auto&) { return now() <= deadline; });
+    auto answer =
+        backend->answer(json_document::of(std::move(request)), file, [&](const auto&) { return now() <= deadline; });
     if (backend->life().is_ending() || !world_.has_power(name))
       return error{errc::link_closed, "the node ended before it answered"};
-    return now() > deadline ? late : answer;
+    if (now() > deadline) return late();
+    return answer;
   }
 
   expected<unit> shape(const std::string& name, const sim_path& path) override {

@@ -234,7 +234,10 @@ control_result topic_publish(const node_parts& n, control_request& r) {
   HANSE_TRY(const auto source, read_event_source(n, from));
   const shared_bytes event{std::move(body)};
   HANSE_CHECK(publish_as_member(n, topic, [&] { return n.topics->publish(topic, event, source, mode); }));
-  return json{{"topic", topic}, {"done", "publish"}};
+  json answer;
+  answer["topic"] = topic;
+  answer["done"] = "publish";
+  return answer;
 }
 
 expected<topic_cursor> cursor_in_topic(const std::string& text, const identity& topic) {
@@ -284,7 +287,8 @@ control_result topic_events(const node_parts& n, program_subscriptions& of_progr
   HANSE_TRY(const auto fetched, n.topics->fetch(subscription, count, wait_ms));
   fetched_items items{as_msgpack};
   for (const auto& e : fetched.events) items.add(e);
-  json answer{{"missed", fetched.missed}};
+  json answer;
+  answer["missed"] = fetched.missed;
   answer["events"] = items.take();
   return answer;
 }
