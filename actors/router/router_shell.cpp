@@ -314,7 +314,7 @@ void router_shell::finish() {
   for (const auto& [engine, backlog] : out.backlogs) report(engine, backlog);
   for (const auto& change : out.peers) tell_services(change);
   for (auto& round : out.earlier) deliver(std::move(round));
-  deliver({std::move(out.deliveries), std::move(out.answers)});
+  if (!out.deliveries.empty() || !out.answers.empty()) deliver({std::move(out.deliveries), std::move(out.answers)});
   for (auto& end : out.gone)
     tell_handles(engine_ended_atom_v, end.engine, std::move(end.why), std::vector<bytes>{std::move(end.exit_reason)},
                  end.may_return);
@@ -334,7 +334,7 @@ void router_shell::finish() {
 }
 
 /// An idle router signs and writes a lone message itself.
-void router_shell::send_to_link(link_batch batch, bool is_only_batch) {
+void router_shell::send_to_link(link_batch&& batch, bool is_only_batch) {
   const auto count = count_messages(batch.messages);
   services_->counters.sent.inc(count);
   const auto link = actor_of<link_actor>(batch.link);
@@ -359,7 +359,7 @@ void router_shell::send_adverts(const std::vector<advert_news>& all) {
 }
 
 /// Wakes the receivers only at the end, so that they find the whole batch and what they send shares a signature.
-void router_shell::deliver(delivery_round round) {
+void router_shell::deliver(delivery_round&& round) {
   held_host host{self_->home_system(), self_->context()};
   const auto send = [&](const receiver& to, auto& batch) {
     compat::deliver(to.as<caf::strong_actor_ptr>(), caf::strong_actor_ptr{self_->ctrl()}, caf::make_message_id(),

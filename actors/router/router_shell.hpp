@@ -45,9 +45,9 @@ private:
   void tell_services(const peer_change& change);
   template <class... Ts>
   void tell_handles(Ts&&... xs);
-  void send_to_link(link_batch batch, bool is_only_batch);
+  void send_to_link(link_batch&& batch, bool is_only_batch);
   void send_adverts(const std::vector<advert_news>& all);
-  void deliver(delivery_round round);
+  void deliver(delivery_round&& round);
   void ask_to_dial_later(const identity& member, const std::string& protocol);
   void report(const identity& engine, const engine_backlog& backlog);
   void stop();

@@ -84,7 +84,7 @@ link_actor::behavior_type link_shell::make_behavior() {
       },
       [this](credit_atom) { resume_if_due(); },
       [this](start_link_atom, const caf::strong_actor_ptr& far) {
-        far_ = far;
+        set_far(far);
         run([this](auto& fx) { link_.start(services_->now_ms(), fx); });
         wait_for_socket();
       },
@@ -164,14 +164,14 @@ void link_shell::give_back_unsent() {
                  error{errc::link_closed, "the link has closed"});
 }
 
-internal::buffered_wire* link_shell::simulated_wire() const {
-  return far_ ? dynamic_cast<internal::buffered_wire*>(far_->get()) : nullptr;
+void link_shell::set_far(caf::strong_actor_ptr far) {
+  far_ = std::move(far);
+  simulated_wire_ = far_ ? dynamic_cast<internal::buffered_wire*>(far_->get()) : nullptr;
 }
 
 bool link_shell::is_output_full() {
   if (socket_) return socket_->pending() > 0;
-  auto* wire = simulated_wire();
-  return wire && wire->is_full();
+  return simulated_wire_ && simulated_wire_->is_full();
 }
 
 void link_shell::ask_receipt_if_due(link_effects& effects) {
@@ -393,7 +393,7 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
     adjust_times(m.message, measured.clock_ahead_ms.value_or(0), measured.clock_error_ms);
   }
   was_lone_ =
-      services_->machine().steps_lone_messages && (socket_ || simulated_wire()) && internal::is_lone(count, size);
+      services_->machine().steps_lone_messages && (socket_ || simulated_wire_) && internal::is_lone(count, size);
   if (holds_messages()) // their credit makes reading pause
     std::ranges::move(messages, std::back_inserter(held_));
   else if (was_lone_ && compat::mailbox_is_empty(self_))
@@ -426,7 +426,7 @@ void link_shell::pause_if_due() {
   const auto now = services_->now_ms();
   debt_.add(under_way_->cost_ms.exchange(0), now);
   const bool is_due = under_way_->bytes > link_under_way_max || debt_pause_ms() > 0;
-  if (!is_due || (!socket_ && !simulated_wire()) || ended_ || under_way_->paused) return;
+  if (!is_due || (!socket_ && !simulated_wire_) || ended_ || under_way_->paused) return;
   if (const auto pause_ms = debt_pause_ms())
     services_->log(log_level::info, "link_throttled",
                    {{"peer", to_short_string(peer_)},
@@ -578,7 +578,7 @@ void link_shell::end(const error& why) {
   pass_on_waiting();
   if (socket_ && socket_->is_drained()) socket_.reset();
   if (far_) compat::send(self_, caf::actor_cast<link_actor>(far_), closed_atom_v, std::string{});
-  far_ = nullptr;
+  set_far(nullptr);
   const bool is_grave = why == errc::wrong_peer || why == errc::already_exists; // two nodes run with the same key
   services_->log(is_grave ? log_level::error : log_level::info, "link_closed",
                  {{"peer", to_short_string(peer_)}, {"reason", to_string(why)}});

@@ -20,7 +20,7 @@
 #include <atomic>
 #include <deque>
 #include <mutex>
-#include <set>
+#include <unordered_set>
 
 namespace hanse {
 
@@ -67,10 +67,10 @@ private:
     credit_ptr charged; ///< for their whole frame
   };
 
+  void set_far(caf::strong_actor_ptr far);
   void take(std::vector<outbound> messages);
   void send_later();
   void give_back_unsent();
-  internal::buffered_wire* simulated_wire() const;
   bool is_output_full();
   void send_waiting(bool at_any_rate = false);
   void ask_receipt_if_due(link_effects& effects);
@@ -114,8 +114,9 @@ private:
   hanse::link link_;
   identity peer_;
   std::optional<stream_socket> socket_;
-  caf::strong_actor_ptr far_;           ///< mem://: the peer's link
-  std::deque<caf::byte_buffer> unread_; ///< what `far_` has written; it waits only while reading pauses
+  caf::strong_actor_ptr far_;                         ///< mem://: the peer's link
+  internal::buffered_wire* simulated_wire_ = nullptr; ///< `far_`, if it is one
+  std::deque<caf::byte_buffer> unread_;               ///< from `far_`; it waits only while reading pauses
 
   std::deque<advert_slice> unlearned_; ///< not yet given to the router
   bool is_router_learning_ = false;    ///< it has a full slice
@@ -138,7 +139,7 @@ private:
   bool has_warned_ = false; ///< about different clocks
   link_debt debt_{services_->now_ms()};
   const std::size_t recent_max_;
-  std::set<digest> recent_;
+  std::unordered_set<digest> recent_;
   std::deque<digest> recent_order_;
   tick_timer timer_;
   time_ms measured_ms_ = 0;

@@ -134,7 +134,7 @@ expected<in_stream*> reliable_receiver::stream_of(const envelope& m, time_ms now
   return s;
 }
 
-expected<unit> reliable_receiver::receive(envelope m, time_ms now, unicast_effects& out, const account& from) {
+expected<unit> reliable_receiver::receive(envelope&& m, time_ms now, unicast_effects& out, const account& from) {
   ++stats_.received;
   HANSE_TRY(auto* s, stream_of(m, now, out, from));
   s->sender = from.node;
@@ -176,7 +176,7 @@ void reliable_receiver::skip_head(in_stream& s, errc why, time_ms now, unicast_e
   queue_ack(s, true);
 }
 
-expected<unit> reliable_receiver::arrive(in_stream& s, envelope m, time_ms now, unicast_effects& out) {
+expected<unit> reliable_receiver::arrive(in_stream& s, envelope&& m, time_ms now, unicast_effects& out) {
   const auto seq = m.stream->seq;
   if (s.state(seq) != in_state::none) {
     ++stats_.duplicates;
@@ -207,7 +207,7 @@ expected<unit> reliable_receiver::arrive(in_stream& s, envelope m, time_ms now, 
 
 /// Keeps a message for later. Messages that are released at once need no room, so that a full node still makes
 /// progress.
-expected<unit> reliable_receiver::hold(in_stream& s, envelope m, time_ms) {
+expected<unit> reliable_receiver::hold(in_stream& s, envelope&& m, time_ms) {
   const auto size = m.body.size();
   if (!held_.take(s.from.node, held_cost(config_, size), s.from.established))
     return error{errc::queue_full, "too much is held back"};
@@ -306,7 +306,7 @@ bool reliable_receiver::may_precede_mark(const in_stream& s, const envelope& m) 
   });
 }
 
-void reliable_receiver::release(in_stream& s, envelope m, time_ms now, unicast_effects& out) {
+void reliable_receiver::release(in_stream& s, envelope&& m, time_ms now, unicast_effects& out) {
   assert_that(m.stream->epoch == s.epoch && m.stream->seq == s.next, "a stream releases its messages in order");
   assert_that(s.in_window(s.next), "a stream releases only what fits its window");
   pasts_.absorb(m.destination, m.stream->deps, now);
@@ -319,7 +319,8 @@ void reliable_receiver::release(in_stream& s, envelope m, time_ms now, unicast_e
   if (!waits) {
     if (!s.has_durable_engine) write_at_ = now; // its ack waits for the mark
     ++stats_.delivered;
-    return out.push_back(unicast_deliver{std::move(m), s.sender});
+    out.emplace_back(unicast_deliver{std::move(m), s.sender});
+    return;
   }
   s.needed_next = s.next;
   releasing_.push_back(std::move(m));

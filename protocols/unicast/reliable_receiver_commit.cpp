@@ -34,6 +34,7 @@ void reliable_receiver::close_commit(unicast_effects& out) {
   unicast_persist effect;
   commit c;
   effect.writes.reserve(dirty_.size() + erased_.size());
+  c.marks.reserve(dirty_.size());
   // Erasures first, because the record of a stream that has come back must be written after them.
   for (const auto& key : erased_) effect.writes.push_back({encode_record_key(key), std::nullopt});
   for (const auto& key : dirty_) {
@@ -50,7 +51,7 @@ void reliable_receiver::close_commit(unicast_effects& out) {
   effect.token = c.token = ++tokens_;
   c.messages = std::exchange(releasing_, {});
   committing_.push_back(std::move(c));
-  out.push_back(std::move(effect));
+  out.emplace_back(std::move(effect));
 }
 
 void reliable_receiver::persisted(std::uint64_t token, time_ms now, unicast_effects& out) {
@@ -73,7 +74,7 @@ void reliable_receiver::persisted(std::uint64_t token, time_ms now, unicast_effe
       if (!wanted) continue; // its engine was removed meanwhile
       if (epoch == s->epoch) s->set_state(seq, in_state::delivered);
       ++stats_.delivered;
-      out.push_back(unicast_deliver{std::move(m), s->sender});
+      out.emplace_back(unicast_deliver{std::move(m), s->sender});
     }
   }
   for (const auto& [message, result] : std::exchange(unmarked_, {})) handled(message, result, now, out);
@@ -193,12 +194,12 @@ void reliable_receiver::send_ack(in_stream& s, unicast_effects& out) {
   s.ack_now = false;
   s.ack_at = 0;
   ++stats_.acks_sent;
-  out.push_back(unicast_transmit_control{s.key.destination, s.key.source, encode(s.make_ack())});
+  out.emplace_back(unicast_transmit_control{s.key.destination, s.key.source, encode(s.make_ack())});
 }
 
 void reliable_receiver::flush(time_ms now, unicast_effects& out) {
   if (!releasing_.empty() || (write_at_ != 0 && (write_at_ <= now || winds_down_))) close_commit(out);
-  for (const auto& key : std::exchange(to_ack_, {})) {
+  for (const auto& key : to_ack_) {
     auto* s = find(key);
     if (!s) continue;
     s->ack_queued = false;
@@ -209,6 +210,7 @@ void reliable_receiver::flush(time_ms now, unicast_effects& out) {
     }
     schedule(*s, now);
   }
+  to_ack_.clear();
 }
 
 void reliable_receiver::schedule(in_stream& s, time_ms now) {

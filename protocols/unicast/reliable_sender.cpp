@@ -100,7 +100,7 @@ std::uint32_t reliable_sender::ttl_for(out_stream* s, const envelope& message, t
   return std::max(message.ttl_ms, static_cast<std::uint32_t>(std::min<time_ms>(needed_ms, raised_ttl_max_ms)));
 }
 
-expected<unit> reliable_sender::send(envelope message, time_ms now, unicast_effects& out, const account& to,
+expected<unit> reliable_sender::send(envelope&& message, time_ms now, unicast_effects& out, const account& to,
                                      bool is_answer) {
   if (message.expires_ms() <= now) return errc::expired;
   const stream_key key{message.source, message.destination};
@@ -232,7 +232,7 @@ void reliable_sender::transmit(out_stream&, out_message& m, time_ms now, unicast
   m.sent_ms = now;
   m.link_ms = m.size < large_message_bytes ? now : 0; // it may have to wait for a route, or change its link
   m.was_on_link = false;
-  out.push_back(unicast_transmit{m.message, again});
+  out.emplace_back(unicast_transmit{m.message, again});
 }
 
 void reliable_sender::send_skip(out_stream& s, time_ms now, unicast_effects& out) {

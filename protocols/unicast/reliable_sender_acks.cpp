@@ -53,7 +53,7 @@ void reliable_sender::finish(out_stream& s, out_message& m, out_state state, con
   m.past = nullptr;
   if (why.code == errc::none) {
     ++stats_.confirmed;
-    out.push_back(unicast_confirmed{s.key.source, s.key.destination, id});
+    out.emplace_back(unicast_confirmed{s.key.source, s.key.destination, id});
   } else {
     ++stats_.failed;
     out.push_back(unicast_failed{s.key.source, s.key.destination, id, why});
@@ -165,18 +165,16 @@ void reliable_sender::renew(out_stream& s, std::uint64_t epoch, time_ms now, uni
   schedule(s, now);
 }
 
-void reliable_sender::receive_ack(const stream_key& key, const unicast_ack& received, time_ms now,
-                                  unicast_effects& out) {
+void reliable_sender::receive_ack(const stream_key& key, unicast_ack&& ack, time_ms now, unicast_effects& out) {
   const auto it = streams_.find(key);
   if (it == streams_.end()) return;
   auto& s = it->second;
-  if (received.epoch > s.epoch) return renew(s, std::min(received.epoch + 1, wire_number_max), now, out);
-  if (received.epoch != s.epoch) return;
+  if (ack.epoch > s.epoch) return renew(s, std::min(ack.epoch + 1, wire_number_max), now, out);
+  if (ack.epoch != s.epoch) return;
   s.is_accepted = true;
   s.is_silent = false;
   s.heard_ms = now;
   ++stats_.acks_received;
-  auto ack = received;
   if (ack.settled >= s.next_tx) ack = unicast_ack{ack.epoch, s.next_tx - 1, {}, {}, std::move(ack.errors), false};
 
   const auto live_before = s.live, bytes_before = s.flight_bytes;

@@ -91,10 +91,10 @@ void reliable_unicast::handled(const stream_ref& message, errc result, time_ms n
 
 expected<unit> reliable_unicast::receive_control(const identity& source, const identity& destination, byte_view body,
                                                  time_ms now, unicast_effects& out, const account& from) {
-  HANSE_TRY(const auto control, decode_unicast_control(body));
+  HANSE_TRY(auto control, decode_unicast_control(body));
   auto& m = *impl_;
-  if (const auto* ack = std::get_if<unicast_ack>(&control)) {
-    m.sender.receive_ack({destination, source}, *ack, now, out);
+  if (auto* ack = std::get_if<unicast_ack>(&control)) {
+    m.sender.receive_ack({destination, source}, std::move(*ack), now, out);
   } else if (const auto* skip = std::get_if<unicast_skip>(&control)) {
     m.receiver.receive_skip({source, destination}, *skip, now, out, from);
   } else if (const auto* probe = std::get_if<unicast_probe>(&control)) {

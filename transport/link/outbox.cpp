@@ -80,20 +80,21 @@ expected<std::size_t> outbox::send_next(std::size_t room, time_us now, const sen
   room = std::min(room, payload_size_max);
   if (room < queue_cost(first) + payload_overhead_max) return std::size_t{0};
   std::vector<message_burst> messages;
-  std::vector<identity> sources; // ascending
+  std::vector<identity> others; // the sources besides that of `first`, ascending
   std::size_t count = 0;
   auto used = payload_overhead_max;
   auto skip = from.gone;
   const auto add = [&](outbound& m) {
-    const auto known = std::ranges::lower_bound(sources, m.message.source);
-    const bool is_new = known == sources.end() || *known != m.message.source;
-    const auto source_count = sources.size() + (is_new ? 1 : 0);
+    const auto& source = m.message.source;
+    const auto known = std::ranges::lower_bound(others, source);
+    const bool is_new = source != first.message.source && (known == others.end() || *known != source);
+    const auto source_count = 1 + others.size() + (is_new ? 1 : 0);
     const auto with_it = used + queue_cost(m) + payload_overhead_per_message_max;
     const auto delegations = source_count > 1 ? source_count * delegation_size_max : 0;
     const bool fits = count + m.count <= batch_size_max && source_count <= sources_max_ &&
                       with_it + delegations <= std::min(room, payload_target_for(m.message, payload_target_));
     if (!messages.empty() && !fits) return false;
-    if (is_new) sources.insert(known, m.message.source);
+    if (is_new) others.insert(known, source);
     if (m.is_patient && !m.message.stream && m.message.expires_ms() <= now / 1000) m.message.sent_ms = now / 1000;
     used = with_it;
     messages.push_back({&m.message, m.count, &*m.signer});

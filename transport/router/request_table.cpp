@@ -6,7 +6,7 @@
 
 namespace hanse {
 
-void request_table::add(message_id id, pending_request r) {
+void request_table::add(message_id id, pending_request&& r) {
   const auto [added, is_new] = requests_.emplace(id, std::move(r));
   if (is_new && added->second.charged) shares_.restore(added->second.charged);
   if (const auto& request = added->second; is_new && request.answered_by)

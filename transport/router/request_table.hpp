@@ -41,7 +41,7 @@ public:
   bool is_full() const { return requests_max_.is_reached_by(requests_.size()); }
   bool has_share(const account& charged) const { return shares_.has_room(charged.node, 1, charged.established); }
   std::size_t size() const noexcept { return requests_.size(); }
-  void add(message_id id, pending_request r);
+  void add(message_id id, pending_request&& r);
   pending_request* find(message_id id);
   std::optional<pending_request> take(message_id id);
 

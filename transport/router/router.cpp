@@ -146,11 +146,11 @@ void router::follow_directory() {
 }
 
 std::optional<time_ms> router::next_timer() const {
-  auto due = unicast_.next_timer();
+  auto due = pool_.next_timer();
   const auto by = [&due](std::optional<time_ms> at) {
-    if (at) due = due ? std::min(*due, *at) : *at;
+    if (at) due = std::min(due, *at);
   };
-  if (const auto at = pool_.next_timer(); at != UINT64_MAX) by(at);
+  by(unicast_.next_timer());
   by(directory_.next_timer());
   by(groups_.next_timer());
   by(requests_.next_retry());
@@ -165,7 +165,7 @@ std::optional<time_ms> router::next_timer() const {
   if (last_.wound_down_ms != 0 && backlogs_.owes_outcomes()) by(scope_.now() + internal::backlog_poll_ms);
   if (watches_.is_watching()) by(last_.renewed_ms + watch_renewal_ms);
   if (replay_.size() > 0 || !idempotent_.empty()) by(last_.swept_ms + replay_sweep_ms);
-  return due;
+  return due == UINT64_MAX ? std::nullopt : std::optional{due};
 }
 
 void router::tick() {
@@ -299,7 +299,7 @@ void router::persist_ids() {
 
 // --- streams ---
 
-void router::perform(unicast_effects effects) {
+void router::perform(unicast_effects&& effects) {
   for (auto& effect : effects) {
     if (auto* transmit = std::get_if<unicast_transmit>(&effect)) {
       const auto& m = *transmit->message;
@@ -312,6 +312,7 @@ void router::perform(unicast_effects effects) {
       send_control(control->source, control->destination, unicast_protocol(), std::move(control->body), wanted);
     } else if (auto* write = std::get_if<unicast_persist>(&effect)) {
       std::vector<record> records;
+      records.reserve(write->writes.size());
       for (auto& w : write->writes)
         records.push_back({std::string{unicast_table}, std::move(w.key), std::move(w.value).value_or(bytes{})});
       save(std::move(records), [this, token = write->token] {

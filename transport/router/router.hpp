@@ -199,15 +199,16 @@ private:
   void resolve(envelope&& e, time_ms since_ms);
   void resolve_again(unrouted_message held);
   void forward(envelope&& e, const route& r);
-  void send_to_node(const identity& node, envelope e, bool dials);
+  void send_to_node(const identity& node, envelope&& e, bool dials);
   void hand_over(envelope&& e, const route& r);
   void hand_to_link(const identity& node, envelope&& e, bool dials = true, std::size_t count = 1);
-  std::optional<outbound> make_outbound(const identity& node, envelope&& e, bool leaves);
+  const key_pair* prepare_to_send(const identity& node, envelope& e, bool leaves);
+  link_batch& batch_for(const identity& node, const envelope& e);
   void refuse(const envelope& e, const error& why);
   bool waits_for_return(const envelope& e, const error& why);
   void give_up(message_id id, const error& why);
   void refused_there(message_id id, const fault_body& fault);
-  void settle(message_id id, answer a);
+  void settle(message_id id, answer&& a);
   void settle_unheard(message_id id, error why);
   void send_control(const identity& source, const identity& destination, const protocol_id& protocol, bytes body,
                     const transport_preferences& transport = {});
@@ -231,8 +232,8 @@ private:
   void to_engine(inbound&& in);
   void to_engine_once(inbound in, const internal::admission& pass);
   void note_answer(const post& p);
-  void to_service(const receiver& service, inbound in);
-  void to_node(inbound in);
+  void to_service(const receiver& service, inbound&& in);
+  void to_node(inbound&& in);
   void take_answer(const inbound& in);
   void take_monitor(const inbound& in);
   void reject(const inbound& in, const error& why);
@@ -289,7 +290,7 @@ private:
   void renew_ids();
   bool renew_id(outbound& out, message_id floor);
   void address_adverts();
-  void perform(pool_effects fx);
+  void perform(pool_effects&& fx);
 
   // router_lookup.cpp
   bool follow_lookups();
@@ -313,7 +314,7 @@ private:
   identity reporter_of(const identity& watched) const;
   void watch_at(const identity& engine, const identity& node);
   void engine_is_down(const identity& engine, const error& why, bytes exit_reason = {});
-  void perform(unicast_effects effects);
+  void perform(unicast_effects&& effects);
   void persist_ids();
   void save(std::vector<record> records, std::function<void()> then);
   void note_stream(const identity& here, const envelope& e);

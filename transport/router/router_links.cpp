@@ -311,7 +311,7 @@ void router::address_adverts() {
           news.links.push_back(link.handle);
 }
 
-void router::perform(pool_effects fx) {
+void router::perform(pool_effects&& fx) {
   auto& out = scope_.out;
   for (auto& t : fx.transmit) { // first, because these messages have waited longer
     const auto peer = pool_.peer_of(t.link).value_or(identity{});

@@ -265,7 +265,7 @@ void router::note_answer(const post& p) {
 }
 
 /// For a service, a reliable message counts as handled when it has been delivered.
-void router::to_service(const receiver& service, inbound in) {
+void router::to_service(const receiver& service, inbound&& in) {
   const bool is_for_actors =
       in.message.destination == scope_.self && in.message.protocol.name == actors_protocol().name;
   const auto call = internal::read_call(in.message.body.view());
@@ -287,7 +287,7 @@ void router::to_service(const receiver& service, inbound in) {
 }
 
 /// Handles messages to the node itself: pings, watches, and the protocols of its services.
-void router::to_node(inbound in) {
+void router::to_node(inbound&& in) {
   const auto& m = in.message;
   if (const auto* service = services_.of_protocol(m.protocol.name)) return to_service(*service, std::move(in));
   if (m.protocol.name == monitor_protocol().name) return take_monitor(in);

@@ -162,7 +162,7 @@ struct router_scope {
     add_to_batch(out.deliveries, to, std::move(in));
   }
 
-  void answer_to(const receiver& who, answer a) {
+  void answer_to(const receiver& who, answer&& a) {
     if (who.id() == this) return own_answers.push_back(std::move(a));
     if (who) add_to_batch(out.answers, who, std::move(a));
   }

@@ -37,6 +37,15 @@ account account_of_receiver(const directory& known, const identity& self, const 
   return host == self ? account{destination, true} : known.account_of(host);
 }
 
+outbound& add_outbound(std::vector<outbound>& batch, envelope&& e, const key_pair& signer, time_ms now) {
+  auto& out = batch.emplace_back();
+  out.signer = signer;
+  out.posted_ms = now;
+  out.is_patient = std::exchange(e.transport.patient, false);
+  out.message = std::move(e);
+  return out;
+}
+
 } // namespace
 
 /// The key of the node, or of an engine that is here or has just ended; null for any other source.
@@ -368,7 +377,7 @@ void router::forward(envelope&& e, const route& r) {
 }
 
 /// Sends a copy that only `node` may get, over its link or by another way that the message allows.
-void router::send_to_node(const identity& node, envelope e, bool dials) {
+void router::send_to_node(const identity& node, envelope&& e, bool dials) {
   if (!e.transport.datagrams && (e.transport.security == security_kind::encrypted || links_.contains(node)))
     return hand_to_link(node, std::move(e), dials);
   const auto decided = directory_.decide({node, e.routing, e.transport, e.id, 0, e.ttl_ms, e.body.size()});
@@ -385,42 +394,50 @@ void router::hand_over(envelope&& e, const route& r) {
   if (e.stream && directory_.traits_of(scheme)->delay_ms > 0) // retransmissions would pile up on a slow way
     return refuse(e, {errc::constraint, "reliable delivery does not wait for a courier"});
   scope_.trace(e, "send", [&] { return to_short_string(r.next_hop) + " by " + to_string(r.by); });
-  auto out = make_outbound(r.next_hop, std::move(e), true);
-  if (!out) return;
+  const auto* key = prepare_to_send(r.next_hop, e, true);
+  if (!key) return;
   auto& batches = scope_.out.to_carriers;
-  for (auto& batch : batches)
-    if (batch.node == r.next_hop && batch.by == r.by) return batch.messages.push_back(std::move(*out));
-  batches.push_back({*carrier, r.next_hop, r.by, {}});
-  batches.back().messages.push_back(std::move(*out));
+  auto batch = std::ranges::find_if(batches, [&r](const auto& b) { return b.node == r.next_hop && b.by == r.by; });
+  if (batch == batches.end()) batch = batches.insert(batch, carrier_batch{*carrier, r.next_hop, r.by, {}});
+  add_outbound(batch->messages, std::move(e), *key, scope_.now());
 }
 
 void router::hand_to_link(const identity& node, envelope&& e, bool dials, std::size_t count) {
   scope_.trace(e, "send", [&] { return to_short_string(node); });
-  auto out = make_outbound(node, std::move(e), links_.contains(node));
-  if (!out) return;
-  out->count = count;
-  out->dials = dials;
-  if (!dials) out->node = node;
-  auto& batches = scope_.out.to_links;
-  for (auto& batch : batches)
-    if (batch.node == node) return batch.messages.push_back(std::move(*out));
-  const auto link = links_.find(node);
-  if (link != links_.end()) note_use(node, link->second, out->message);
-  batches.push_back({node, link == links_.end() ? receiver{} : link->second.handle, {}});
-  batches.back().messages.push_back(std::move(*out));
+  const auto* key = prepare_to_send(node, e, links_.contains(node));
+  if (!key) return;
+  auto& batch = batch_for(node, e);
+  auto& out = add_outbound(batch.messages, std::move(e), *key, scope_.now());
+  out.count = count;
+  out.dials = dials;
+  if (!dials) out.node = node;
 }
 
-/// Returns nothing if the message was refused because its engine has gone. `leaves`: false if it waits for a link.
-std::optional<outbound> router::make_outbound(const identity& node, envelope&& e, bool leaves) {
+/// Returns this input's batch for a node. If `e` is its first message, that counts as a use of the link.
+link_batch& router::batch_for(const identity& node, const envelope& e) {
+  auto& batches = scope_.out.to_links;
+  for (auto& batch : batches)
+    if (batch.node == node) return batch;
+  const auto link = links_.find(node);
+  if (link != links_.end()) note_use(node, link->second, e);
+  auto& batch = batches.emplace_back();
+  batch.node = node;
+  if (link != links_.end()) batch.link = link->second.handle;
+  return batch;
+}
+
+/// Puts a message into the form that `node` reads, and counts the copy. Returns the key that signs it, or null if the
+/// message was refused. `leaves`: false if it waits for a link.
+const key_pair* router::prepare_to_send(const identity& node, envelope& e, bool leaves) {
   const auto* key = key_of(e.source);
   if (!key) {
     refuse(e, {errc::engine_down, "the sending engine is not on this node"});
-    return std::nullopt;
+    return nullptr;
   }
   if (e.kind != message_kind::reply && has_call_header(e) && !reads_call_headers(node)) {
     if (const auto removed = remove_call_header(e); !removed) {
       refuse(e, removed.error());
-      return std::nullopt;
+      return nullptr;
     }
   }
   if (e.kind == message_kind::fault && !reads_outcomes(node))
@@ -430,14 +447,9 @@ std::optional<outbound> router::make_outbound(const identity& node, envelope&& e
     r->may_be_handled |= leaves;
     ++r->copies;
     if (r->group && !links_.contains(node)) groups_.unlinked(r->group, r->member);
+    if (e.kind == message_kind::tell && !e.stream) settle(e.id, answer{}); // its sender will not learn more
   }
-  if (e.kind == message_kind::tell && !e.stream) settle(e.id, answer{}); // its sender will not learn more
-  outbound out;
-  out.signer = *key;
-  out.posted_ms = scope_.now();
-  out.is_patient = std::exchange(e.transport.patient, false);
-  out.message = std::move(e);
-  return out;
+  return key;
 }
 
 /// Handles a message of this node that cannot be sent: counts it and tells its sender. A reliable one is sent again by
@@ -488,7 +500,7 @@ void router::settle_unheard(message_id id, error why) {
   settle(id, failed(0, std::move(fault)));
 }
 
-void router::settle(message_id id, answer a) {
+void router::settle(message_id id, answer&& a) {
   const auto r = requests_.take(id);
   if (!r) return;
   a.token = r->token;

@@ -27,6 +27,11 @@ constexpr std::size_t record_overhead = 5 + 1 + 16; // header, content type, tag
 
 const std::string stream_alpn{"\x07hanse/1"};
 
+/// SSL_get_error needs an empty queue of errors. Looking at the queue costs much less than clearing it.
+void clear_earlier_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
 class tls_session final : public secure_session {
 public:
   tls_session(std::shared_ptr<const tls_context::impl> shared, link_role role, const std::optional<identity>& expected)
@@ -199,7 +204,9 @@ expected<std::size_t> tls_session::read(std::span<std::byte> plaintext) {
 expected<std::size_t> tls_session::receive(byte_view& input, std::span<std::byte> plaintext, bytes& output) {
   if (state_ == session_state::closed) return failed_;
   if (!ssl_) return error{errc::internal, "not started"};
-  ERR_clear_error();
+  // OpenSSL would allocate the buffer for a record only to find that there is none.
+  if (state_ == session_state::established && input.empty() && SSL_has_pending(ssl_.get()) == 0) return std::size_t{0};
+  clear_earlier_errors();
   output_ = &output;
   expected<std::size_t> result{std::size_t{0}};
   if (state_ == session_state::handshaking) {
@@ -234,7 +241,7 @@ expected<unit> tls_session::send(byte_view plaintext, bytes& output) {
   if (state_ == session_state::handshaking) return errc::unauthenticated;
   if (state_ == session_state::closed) return errc::link_closed;
   if (plaintext.empty()) return ok();
-  ERR_clear_error();
+  clear_earlier_errors();
   const auto need = output.size() + plaintext.size() + (plaintext.size() / tls_record_size + 2) * record_overhead;
   if (output.capacity() < need) output.reserve(std::max(need, 2 * output.size()));
   output_ = &output;

@@ -26,7 +26,7 @@ public:
 
   expected<unit> restore(byte_view key, byte_view value);
 
-  expected<unit> receive(envelope message, time_ms now, unicast_effects& out, const account& from);
+  expected<unit> receive(envelope&& message, time_ms now, unicast_effects& out, const account& from);
   expected<unit> refuse(const envelope& message, errc why, time_ms now, unicast_effects& out, const account& from);
   void receive_skip(const stream_key& key, const unicast_skip& skip, time_ms now, unicast_effects& out,
                     const account& from);
@@ -76,8 +76,8 @@ private:
   expected<unit> check(const envelope& m, time_ms now) const;
   expected<in_stream*> stream_of(const envelope& m, time_ms now, unicast_effects& out, const account& from);
   void skip_head(in_stream& s, errc why, time_ms now, unicast_effects& out);
-  expected<unit> arrive(in_stream& s, envelope m, time_ms now, unicast_effects& out);
-  expected<unit> hold(in_stream& s, envelope m, time_ms now);
+  expected<unit> arrive(in_stream& s, envelope&& m, time_ms now, unicast_effects& out);
+  expected<unit> hold(in_stream& s, envelope&& m, time_ms now);
   void unhold(const in_stream& s, std::size_t size);
   void close(const in_stream& s, std::uint8_t cost);
   bool may_release(in_stream& s) const;
@@ -85,7 +85,7 @@ private:
   bool released_here(const causal_dep& dep, time_ms now);
   bool step(in_stream& s, envelope& m, time_ms now, unicast_effects& out);
   bool may_precede_mark(const in_stream& s, const envelope& m);
-  void release(in_stream& s, envelope m, time_ms now, unicast_effects& out);
+  void release(in_stream& s, envelope&& m, time_ms now, unicast_effects& out);
   void advance(in_stream& s, time_ms now, unicast_effects& out);
   void wait_on(in_stream& s, const stream_key& key);
   void stop_waiting(in_stream& s);

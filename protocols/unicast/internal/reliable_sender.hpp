@@ -26,9 +26,9 @@ public:
         places_(config.books.answer_streams.resized(config.streams_max)),
         answer_bytes_(config.books.sent_stream_bytes.resized(config.node_bytes_max)), call_bytes_(answer_bytes_) {}
 
-  expected<unit> send(envelope message, time_ms now, unicast_effects& out, const account& to, bool is_answer);
+  expected<unit> send(envelope&& message, time_ms now, unicast_effects& out, const account& to, bool is_answer);
   std::uint32_t ttl_for(const envelope& message, time_ms now);
-  void receive_ack(const stream_key& key, const unicast_ack& ack, time_ms now, unicast_effects& out);
+  void receive_ack(const stream_key& key, unicast_ack&& ack, time_ms now, unicast_effects& out);
 
   void reachable(const identity& destination, time_ms now, unicast_effects& out, bool repeats_all = false);
   void moved(const identity& destination, time_ms now, unicast_effects& out);
