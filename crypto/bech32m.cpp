@@ -99,12 +99,12 @@ std::string encode_bech32m(std::string_view prefix, std::span<const std::uint8_t
   for (std::size_t i = 0; i < checksum_length; ++i) remainder = polymod_step(remainder, 0);
   remainder ^= bech32m_constant;
 
-  std::string text{prefix};
-  text.reserve(prefix.size() + 1 + groups.size() + checksum_length);
-  text.push_back('1');
-  for (auto group : groups) text.push_back(alphabet[group & 31U]);
+  std::string text(prefix.size() + 1 + groups.size() + checksum_length, '\0');
+  auto* next = std::ranges::copy(prefix, text.data()).out;
+  *next++ = '1';
+  for (auto group : groups) *next++ = alphabet[group & 31U];
   for (std::size_t i = 0; i < checksum_length; ++i)
-    text.push_back(alphabet[remainder >> (5 * (checksum_length - 1 - i)) & 31]);
+    *next++ = alphabet[remainder >> (5 * (checksum_length - 1 - i)) & 31];
   return text;
 }
 
@@ -122,11 +122,12 @@ expected<bech32m_text> decode_bech32m(std::string_view text, std::size_t length_
 
   bech32m_text out;
   for (auto c : text.substr(0, separator)) out.prefix.push_back(to_lower(c));
-  out.groups.reserve(text.size() - separator - 1);
+  out.groups.resize(text.size() - separator - 1);
+  auto* next = out.groups.data();
   for (auto i = separator + 1; i < text.size(); ++i) {
     const auto group = group_values[static_cast<std::size_t>(to_lower(text[i]))];
     if (group < 0) return error{errc::bad_value, stray_character(text, i)};
-    out.groups.push_back(static_cast<std::uint8_t>(group));
+    *next++ = static_cast<std::uint8_t>(group);
   }
   if (polymod(out.prefix, out.groups) != bech32m_constant) {
     const auto stray = out.prefix.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789"); // BIP-173 allows it
@@ -137,21 +138,21 @@ expected<bech32m_text> decode_bech32m(std::string_view text, std::size_t length_
 }
 
 std::vector<std::uint8_t> to_groups(byte_view data) {
-  std::vector<std::uint8_t> groups;
-  groups.reserve((data.size() * 8 + 4) / 5);
+  std::vector<std::uint8_t> groups((data.size() * 8 + 4) / 5);
+  auto* next = groups.data();
   std::uint32_t pending = 0;
   unsigned bits = 0;
   for (auto byte : data) {
     pending = (pending << 8 | std::to_integer<std::uint32_t>(byte)) & 0xfff;
-    for (bits += 8; bits >= 5; bits -= 5) groups.push_back(pending >> (bits - 5) & 31);
+    for (bits += 8; bits >= 5; bits -= 5) *next++ = pending >> (bits - 5) & 31;
   }
-  if (bits > 0) groups.push_back(pending << (5 - bits) & 31);
+  if (bits > 0) *next = pending << (5 - bits) & 31;
   return groups;
 }
 
 expected<bytes> from_groups(std::span<const std::uint8_t> groups) {
-  bytes out;
-  out.reserve(groups.size() * 5 / 8);
+  bytes out(groups.size() * 5 / 8);
+  auto* next = out.data();
   std::uint32_t pending = 0;
   unsigned bits = 0;
   for (auto group : groups) {
@@ -160,7 +161,7 @@ expected<bytes> from_groups(std::span<const std::uint8_t> groups) {
     bits += 5;
     if (bits >= 8) {
       bits -= 8;
-      out.push_back(static_cast<std::byte>(pending >> bits & 0xff));
+      *next++ = static_cast<std::byte>(pending >> bits & 0xff);
     }
   }
   if (bits >= 5 || (pending & ((1U << bits) - 1)) != 0) return errc::not_canonical;

@@ -15,6 +15,11 @@ int digit_value(char c) noexcept {
 
 } // namespace
 
+// Where this is inlined, GCC warns of overflows that are not there.
+[[gnu::noinline]] void append(bytes& out, byte_view more) {
+  out.insert(out.end(), more.data(), more.data() + more.size());
+}
+
 std::string to_hex(byte_view view) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string text(view.size() * 2, '0');

@@ -51,14 +51,7 @@ inline bytes to_bytes(std::string_view text) {
 }
 
 /// Appends a copy of `more`, which is not a part of `out`.
-inline void append(bytes& out, byte_view more) {
-  const auto size = out.size(); // not insert(): GCC 12 warns of overflows that are not there
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Warray-bounds" // GCC 16 warns of a branch that a full vector of one byte cannot take
-  out.resize(size + more.size());
-#pragma GCC diagnostic pop
-  if (!more.empty()) std::memcpy(out.data() + size, more.data(), more.size());
-}
+void append(bytes& out, byte_view more);
 
 inline bool equal(byte_view a, byte_view b) noexcept {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);

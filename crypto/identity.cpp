@@ -47,9 +47,7 @@ expected<identity> identity::parse(std::string_view text) {
     if (decoded.prefix != prefix_of(kind)) continue;
     HANSE_TRY(const auto data, from_groups(decoded.groups));
     if (data.size() != 32) return error{errc::bad_value, "an identity has 32 bytes"};
-    hanse::bytes wire{static_cast<std::byte>(kind)};
-    append(wire, data);
-    return decode(wire);
+    return decode(trusted(kind, byte_view{data}.first<32>()).wire());
   }
   return error{errc::bad_value, "an identity begins with hk1 or hg1"};
 }

@@ -1,6 +1,7 @@
 // Random sources by libsodium: the system's, and ChaCha20 (original, 64-bit nonce) as a seeded stream.
 #include "hanse/crypto/random.hpp"
 
+#include "hanse/crypto/internal/big_endian.hpp"
 #include "hanse/crypto/internal/sodium.hpp"
 
 #include <algorithm>
@@ -10,9 +11,7 @@ namespace hanse {
 std::uint64_t random_source::next_u64() {
   std::array<std::byte, 8> data{};
   fill(data);
-  std::uint64_t value = 0;
-  for (auto byte : data) value = value << 8 | std::to_integer<std::uint64_t>(byte);
-  return value;
+  return internal::big_endian<8>(data.data());
 }
 
 std::uint64_t random_source::below(std::uint64_t bound) {
@@ -38,9 +37,9 @@ seeded_random::seeded_random(std::uint64_t seed) noexcept {
 }
 
 void seeded_random::fill(std::span<std::byte> out) {
-  internal::ensure_sodium();
   while (!out.empty()) {
     if (used_ == buffer_.size()) {
+      internal::ensure_sodium();
       std::array<std::uint8_t, crypto_stream_chacha20_NONCEBYTES> nonce{};
       for (std::size_t i = 0; i < nonce.size(); ++i) nonce[i] = static_cast<std::uint8_t>(block_ >> (8 * i));
       crypto_stream_chacha20(buffer_.data(), buffer_.size(), nonce.data(), key_.data());

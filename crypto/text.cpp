@@ -124,11 +124,15 @@ std::string without_spaces(std::string_view text) {
                                                    "\xc2\xa0", "\xc2\xad", "\xe2\x80\x8b", utf8_order_mark};
   std::string result;
   while (!text.empty()) {
-    const bool is_visible = text.front() > ' ' && text.front() <= '~';
-    const auto* space =
-        is_visible ? spaces.end() : std::ranges::find_if(spaces, [&](auto s) { return text.starts_with(s); });
-    if (space == spaces.end()) result += text.front();
-    text.remove_prefix(space == spaces.end() ? 1 : space->size());
+    const auto* space = std::ranges::find_if(spaces, [&](auto s) { return text.starts_with(s); });
+    if (space != spaces.end()) {
+      text.remove_prefix(space->size());
+      continue;
+    }
+    const auto end = std::find_if(text.begin() + 1, text.end(), [](char c) { return c <= ' ' || c > '~'; });
+    const auto kept = text.substr(0, static_cast<std::size_t>(end - text.begin()));
+    result += kept;
+    text.remove_prefix(kept.size());
   }
   return result;
 }

@@ -11,6 +11,7 @@ namespace {
 constexpr std::array call_magic{std::byte{0xc1}, std::byte{'h'}, std::byte{'c'}, std::byte{1}}; // msgpack reserves 0xc1
 constexpr std::size_t call_prefix_size = call_magic.size() + 2;                                 // with the length
 constexpr std::size_t call_field_count = 7;
+constexpr std::size_t call_header_room = 128; ///< bytes; enough for a header without lineages and type names
 constexpr std::size_t deadline_field = 13;
 constexpr std::size_t call_field_count_max = 15; ///< later versions may add fields
 
@@ -59,7 +60,8 @@ internal::lineage read_lineage(msgpack_reader& in) {
     in.array_exactly(2);
     named.add(internal::party{read_optional_identity(in), read_optional_identity(in)});
   }
-  return named ? named : internal::lineage{};
+  if (!named) named.hops = 0;
+  return named;
 }
 
 void write_lineages(msgpack_writer& out, const call_header& h) {
@@ -81,12 +83,46 @@ void read_lineages(msgpack_reader& in, call_header& h) {
   }
 }
 
+/// Precondition: `h` is the default header.
+expected<unit> read_call_header(byte_view header, call_header& h) {
+  msgpack_reader in{header};
+  const auto count = in.array(call_field_count_max);
+  h.kind = static_cast<call_kind>(in.unsigned_integer(static_cast<std::uint8_t>(call_kind::sibling)));
+  h.target = read_reference(in);
+  if (in.peek() == token_kind::blob) {
+    HANSE_TRY(const auto at, identity::decode_unchecked(in.blob_exactly(identity::size_bytes)));
+    h.sender = actor_address{at};
+  } else if (in.boolean()) {
+    h.sender = actor_address{};
+  }
+  const auto sender = read_reference(in);
+  if (h.sender) h.sender->ref = sender;
+  h.handler = in.unsigned_integer();
+  if (!in.nil()) h.types = std::string{in.text(call_types_size_max)};
+  h.transfer = read_reference(in);
+  const bool has_position = count >= call_field_count + 2;
+  if (has_position) h.position = {in.unsigned_integer(wire_number_max), in.unsigned_integer(wire_number_max)};
+  const bool has_lineages = count >= call_field_count + 4;
+  if (has_lineages) read_lineages(in, h);
+  const bool has_question = count >= call_field_count + 6;
+  if (has_question)
+    h.question = {in.unsigned_integer(wire_number_max), static_cast<std::uint32_t>(in.unsigned_integer(UINT32_MAX))};
+  const auto known = call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_question ? 2 : 0);
+  for (auto i = known; i < count; ++i) {
+    if (i == deadline_field && in.peek() == token_kind::boolean)
+      h.has_deadline = in.boolean();
+    else
+      (void)in.raw();
+  }
+  return in.finish();
+}
+
 } // namespace
 
 bytes encode(const call_header& h) {
-  bytes prefix(call_prefix_size);
-  std::ranges::copy(call_magic, prefix.begin());
-  auto out = msgpack_writer::appending_to(std::move(prefix));
+  auto out = msgpack_writer::with_capacity(call_header_room);
+  out.raw(call_magic);
+  out.raw(std::array<std::byte, 2>{}); // the length is filled in last
   const bool has_question = h.question || h.has_deadline;
   const bool has_lineages = has_question || h.named || !h.passed.empty();
   const bool has_position = has_lineages || h.position.number != 0;
@@ -123,37 +159,8 @@ bytes encode(const call_header& h) {
 }
 
 expected<call_header> decode_call_header(byte_view header) {
-  msgpack_reader in{header};
   call_header h;
-  const auto count = in.array(call_field_count_max);
-  h.kind = static_cast<call_kind>(in.unsigned_integer(static_cast<std::uint8_t>(call_kind::sibling)));
-  h.target = read_reference(in);
-  if (in.peek() == token_kind::blob) {
-    HANSE_TRY(const auto at, identity::decode_unchecked(in.blob_exactly(identity::size_bytes)));
-    h.sender = actor_address{at};
-  } else if (in.boolean()) {
-    h.sender = actor_address{};
-  }
-  const auto sender = read_reference(in);
-  if (h.sender) h.sender->ref = sender;
-  h.handler = in.unsigned_integer();
-  if (!in.nil()) h.types = std::string{in.text(call_types_size_max)};
-  h.transfer = read_reference(in);
-  const bool has_position = count >= call_field_count + 2;
-  if (has_position) h.position = {in.unsigned_integer(wire_number_max), in.unsigned_integer(wire_number_max)};
-  const bool has_lineages = count >= call_field_count + 4;
-  if (has_lineages) read_lineages(in, h);
-  const bool has_question = count >= call_field_count + 6;
-  if (has_question)
-    h.question = {in.unsigned_integer(wire_number_max), static_cast<std::uint32_t>(in.unsigned_integer(UINT32_MAX))};
-  const auto known = call_field_count + (has_position ? 2 : 0) + (has_lineages ? 2 : 0) + (has_question ? 2 : 0);
-  for (auto i = known; i < count; ++i) {
-    if (i == deadline_field && in.peek() == token_kind::boolean)
-      h.has_deadline = in.boolean();
-    else
-      (void)in.raw();
-  }
-  HANSE_CHECK(in.finish());
+  HANSE_CHECK(read_call_header(header, h));
   return h;
 }
 
@@ -175,12 +182,12 @@ call_parts split_call(byte_view body) {
 
 expected<internal::checked_call> internal::read_call(byte_view body) {
   const auto [encoded, arguments] = split_call(body);
-  if (encoded.empty()) return checked_call{{}, arguments};
-  auto header = decode_call_header(encoded);
-  if (!header) return header.error();
-  if (header->kind == call_kind::call && !split_call(arguments).header.empty())
+  checked_call call{{}, arguments, !encoded.empty()};
+  if (!call.has_header) return call;
+  HANSE_CHECK(read_call_header(encoded, call.header));
+  if (call.header.kind == call_kind::call && !split_call(arguments).header.empty())
     return error{errc::bad_value, "a call has at most one header"};
-  return checked_call{std::move(*header), arguments, true};
+  return call;
 }
 
 bool has_call_header(const envelope& e, std::size_t count) {

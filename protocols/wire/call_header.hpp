@@ -29,7 +29,7 @@ inline const protocol_id& outcomes_protocol() {
 struct reference {
   std::array<std::byte, 16> bytes{};
   friend auto operator<=>(const reference&, const reference&) = default;
-  explicit operator bool() const noexcept { return *this != reference{}; }
+  explicit operator bool() const noexcept { return !equal(bytes, reference{}.bytes); }
 };
 
 /// Where an actor is reached. With a reference, `at` is its node. Without one, `at` is the engine itself.

@@ -2,6 +2,8 @@
 // github.com/msgpack/msgpack/blob/master/spec.md.
 #include "hanse/protocols/wire/codec.hpp"
 
+#include "hanse/crypto/internal/big_endian.hpp"
+
 #include <algorithm>
 #include <bit>
 #include <cmath>
@@ -16,13 +18,23 @@ namespace {
 constexpr std::uint64_t canonical_nan = 0x7ff8'0000'0000'0000;
 constexpr std::size_t first_capacity = 64; ///< saves a small value from growing its buffer several times
 
-/// What msgpack::packer writes into: the head of one value.
-struct head_buffer {
-  std::array<std::byte, 9> data;
-  std::size_t size = 0;
+/// The rare part of `push_byte`. It stays out of line, so that the usual part needs no stack frame.
+[[gnu::noinline]] void grow_and_push(bytes& out, std::byte byte) {
+  out.reserve(std::max(first_capacity, 2 * out.size()));
+  out.push_back(byte);
+}
+
+inline void push_byte(bytes& out, std::uint64_t byte) {
+  if (out.size() == out.capacity()) return grow_and_push(out, static_cast<std::byte>(byte));
+  out.push_back(static_cast<std::byte>(byte));
+}
+
+/// What msgpack::packer writes the head of a value into.
+struct head_sink {
+  bytes& out;
   void write(const char* from, std::size_t count) {
-    std::memcpy(data.data() + size, from, count);
-    size += count;
+    if (count > 3 && !out.empty()) return append(out, as_byte_view({from, count}));
+    for (std::size_t i = 0; i < count; ++i) push_byte(out, static_cast<unsigned char>(from[i])); // quicker, for so few
   }
 };
 
@@ -32,19 +44,17 @@ std::uint32_t count32(std::size_t count) {
 }
 
 template <class F>
-void pack(bytes& out, F&& write) {
-  head_buffer buffer;
-  msgpack::packer<head_buffer> packer{buffer};
+[[gnu::noinline]] void pack(bytes& out, F write) {
+  head_sink sink{out};
+  msgpack::packer<head_sink> packer{sink};
   write(packer);
-  if (out.capacity() == 0) out.reserve(first_capacity);
-  if (buffer.size > 3) return void(out.insert(out.end(), buffer.data.begin(), buffer.data.begin() + buffer.size));
-  for (std::size_t i = 0; i < buffer.size; ++i) out.push_back(buffer.data[i]); // quicker than insert, for so few
 }
 
-std::uint64_t big_endian(byte_view data) noexcept {
-  std::uint64_t value = 0;
-  for (auto byte : data) value = value << 8 | std::to_integer<std::uint64_t>(byte);
-  return value;
+/// Returns the number in 1, 2, 4 or 8 bytes.
+std::uint64_t number_in(byte_view data) noexcept {
+  if (data.size() == 1) return internal::big_endian<1>(data.data());
+  if (data.size() == 8) return internal::big_endian<8>(data.data());
+  return data.size() == 2 ? internal::big_endian<2>(data.data()) : internal::big_endian<4>(data.data());
 }
 
 constexpr std::uint64_t sign_extend(std::uint64_t value, unsigned width) noexcept {
@@ -55,14 +65,14 @@ constexpr std::uint64_t sign_extend(std::uint64_t value, unsigned width) noexcep
 /// How to read a value that begins with a certain byte.
 struct head {
   token_kind kind = token_kind::nil;
-  unsigned width = 0;      ///< bytes of number or length after the first; 0: the value is in the first
+  std::uint8_t width = 0;  ///< bytes of number or length after the first; 0: the value is in the first
   std::uint64_t value = 0; ///< when width is 0
   std::uint64_t least = 0; ///< the smallest value that needs this form; for unsigned numbers and lengths
   bool is_known = true;    ///< false for the extensions and for the reserved 0xc1
 };
 
 using enum token_kind;
-constexpr head unknown{nil, 0, 0, 0, false};
+constexpr head unknown{nil, 1, 0, 0, false}; ///< its width leads it to `next_form`, which refuses it
 
 /// The bytes 0xc0 to 0xdf. All other first bytes contain their value.
 constexpr std::array<head, 32> heads{{
@@ -124,9 +134,8 @@ bool is_minimal_negative(std::uint64_t value, unsigned width) noexcept {
   return static_cast<std::int64_t>(value) < least_of_shorter[width];
 }
 
-/// Whether `value`, read in the form `h`, has no shorter form.
+/// Whether `value`, read in the form `h`, has no shorter form. Precondition: the form has a width.
 bool is_minimal(const head& h, std::uint64_t value) noexcept {
-  if (h.width == 0) return true;
   if (h.kind == token_kind::negative_integer) return is_minimal_negative(value, h.width);
   if (h.kind == token_kind::real)
     return h.width == 8 && (!std::isnan(std::bit_cast<double>(value)) || value == canonical_nan);
@@ -142,15 +151,15 @@ msgpack_writer msgpack_writer::appending_to(bytes out) {
 }
 
 void msgpack_writer::nil() {
-  pack(out_, [](auto& p) { p.pack_nil(); });
+  push_byte(out_, 0xc0);
 }
 
 void msgpack_writer::boolean(bool value) {
-  pack(out_, [=](auto& p) { value ? p.pack_true() : p.pack_false(); });
+  push_byte(out_, value ? 0xc3 : 0xc2);
 }
 
 void msgpack_writer::unsigned_integer(std::uint64_t value) {
-  if (value < 0x80 && !out_.empty()) return out_.push_back(static_cast<std::byte>(value)); // it is its own head
+  if (value < 0x80) return push_byte(out_, value); // it is its own head
   pack(out_, [=](auto& p) { p.pack_uint64(value); });
 }
 
@@ -173,11 +182,11 @@ void msgpack_writer::text(std::string_view value) {
 
 void msgpack_writer::blob(byte_view value) {
   pack(out_, [=](auto& p) { p.pack_bin(count32(value.size())); });
-  out_.insert(out_.end(), value.begin(), value.end()); // not append(): it clears the bytes first
+  append(out_, value);
 }
 
 void msgpack_writer::array(std::size_t count) {
-  if (count < 0x10 && !out_.empty()) return out_.push_back(static_cast<std::byte>(0x90 | count));
+  if (count < 0x10) return push_byte(out_, 0x90 | count);
   pack(out_, [=](auto& p) { p.pack_array(count32(count)); });
 }
 
@@ -186,16 +195,21 @@ void msgpack_writer::map(std::size_t count) {
 }
 
 void msgpack_writer::raw(byte_view encoded) {
-  out_.insert(out_.end(), encoded.begin(), encoded.end());
+  append(out_, encoded);
 }
 
 msgpack_reader::msgpack_reader(byte_view wire, std::size_t size_max) : at_(wire.data()), end_(at_ + wire.size()) {
-  if (wire.size() > size_max) fail(errc::too_long);
+  if (wire.size() > size_max) refuse(errc::too_long);
 }
 
 void msgpack_reader::fail(error e) {
   if (!error_) error_ = std::move(e);
   end_ = at_;
+}
+
+/// Calls `fail`. It stays out of line, so that the reading functions make no room for an error's text.
+[[gnu::noinline, gnu::cold]] void msgpack_reader::refuse(errc why) {
+  fail(why);
 }
 
 std::optional<token_kind> msgpack_reader::peek() const noexcept {
@@ -211,92 +225,82 @@ inline byte_view msgpack_reader::take(std::size_t size) noexcept {
 }
 
 /// Reads the first byte and the number. The caller reads the content of texts and blobs, and enters containers.
-inline bool msgpack_reader::next(token& t) {
-  if (at_ == end_ || ++tokens_ > tokens_max_) return refuse_next();
-  if (depth_ > 0 && levels_[depth_ - 1].is_map && levels_[depth_ - 1].left % 2 == 0)
-    levels_[depth_ - 1].key_start = at_;
-  const auto first = std::to_integer<unsigned>(*at_);
-  if (first == 0xc4 && left() > 1) {
-    t = {token_kind::blob, std::to_integer<std::uint64_t>(take(2)[1])};
-    return true;
-  }
-  if (first >= 0xc0) return next_form(t);
-  ++at_;
-  const auto h = head_of(first);
-  t = {h.kind, h.value};
-  return true;
-}
-
-bool msgpack_reader::refuse_next() {
-  fail(at_ == end_ ? errc::truncated : errc::too_long); // an earlier error stays
-  return false;
-}
-
-/// `next` for everything except short values.
-bool msgpack_reader::next_form(token& t) {
+[[gnu::always_inline]] inline bool msgpack_reader::next(token& t) {
+  if (at_ == end_) return refuse(errc::truncated), false; // an earlier error stays
+  if (++tokens_ > tokens_max_) return refuse(errc::too_long), false;
   const auto& h = read_head(std::to_integer<unsigned>(*at_));
-  t = {h.kind, h.value};
-  if (!h.is_known) return fail(errc::bad_type), false;
-  if (left() - 1 < h.width) return fail(errc::truncated), false;
+  if (h.width != 0) {
+    t = {h.kind, next_form()};
+    return good();
+  }
   ++at_;
-  if (h.width == 0) return true;
-  t.value = big_endian(take(h.width));
-  if (h.kind == token_kind::negative_integer) t.value = sign_extend(t.value, h.width);
-  if (!is_minimal(h, t.value)) return fail(errc::not_canonical), false;
+  t = {h.kind, h.value};
   return true;
 }
 
-inline bool msgpack_reader::next(token& t, token_kind wanted) {
+/// Reads a first byte that does not contain its value, and returns the number after it.
+std::uint64_t msgpack_reader::next_form() {
+  const auto& h = read_head(std::to_integer<unsigned>(*at_));
+  if (!h.is_known) return refuse(errc::bad_type), 0;
+  if (left() - 1 < h.width) return refuse(errc::truncated), 0;
+  ++at_;
+  auto value = number_in(take(h.width));
+  if (h.kind == token_kind::negative_integer) value = sign_extend(value, h.width);
+  if (!is_minimal(h, value)) return refuse(errc::not_canonical), 0;
+  return value;
+}
+
+[[gnu::always_inline]] inline bool msgpack_reader::next(token& t, token_kind wanted) {
   if (!next(t)) return false;
-  if (t.kind != wanted) return fail(errc::bad_type), false;
+  if (t.kind != wanted) return refuse(errc::bad_type), false;
   return true;
 }
 
-inline bool msgpack_reader::next_sized(token& t, token_kind wanted, std::size_t size_max) {
+[[gnu::always_inline]] inline bool msgpack_reader::next_sized(token& t, token_kind wanted, std::size_t size_max) {
   if (!next(t, wanted)) return false;
-  if (t.value > size_max) return fail(errc::too_long), false;
-  if (t.value > left()) return fail(errc::truncated), false;
+  if (t.value > size_max) return refuse(errc::too_long), false;
+  if (t.value > left()) return refuse(errc::truncated), false;
   return true;
 }
 
 /// Counts a complete value in its container.
 inline void msgpack_reader::value_done() {
-  if (depth_ == 0) return;
-  auto& level = levels_[depth_ - 1];
-  --level.left;
-  if (level.is_map || level.left == 0) value_done_in_map_or_last();
+  if (--innermost_.left == 0 || innermost_.is_map) value_done_in_map_or_last();
 }
 
 /// Checks a map's key, and closes full containers. Each of them completes a value in the container around it.
 void msgpack_reader::value_done_in_map_or_last() {
+  auto& level = innermost_;
   while (true) {
-    auto& level = levels_[depth_ - 1];
     if (level.is_map && level.left % 2 == 1) { // that was a key
       const byte_view key{level.key_start, at_};
       const byte_view last{level.last_key, level.last_key_size};
-      if (level.last_key && !std::ranges::lexicographical_compare(last, key)) return fail(errc::not_canonical);
+      if (level.last_key && !std::ranges::lexicographical_compare(last, key)) return refuse(errc::not_canonical);
       level.last_key = key.data();
       level.last_key_size = key.size();
     }
-    if (level.left > 0 || --depth_ == 0) return;
-    --levels_[depth_ - 1].left;
+    level.key_start = at_; // if a key is next
+    if (level.left > 0) return;
+    level = outer_[--depth_];
+    --level.left;
   }
 }
 
 /// Opens the array or map that `t` begins; an empty one is complete at once.
-void msgpack_reader::open_level(const token& t) {
+inline void msgpack_reader::open_level(token t) {
   const bool is_map = t.kind == token_kind::map;
   const auto values = is_map ? t.value * 2 : t.value; // below 2^33
-  if (values > left()) return fail(errc::truncated);
-  if (depth_ == depth_max_) return fail(errc::too_deep);
+  if (values > left()) return refuse(errc::truncated);
+  if (depth_ == depth_max_) return refuse(errc::too_deep);
   if (values == 0) return value_done();
-  levels_[depth_++] = {values, nullptr, nullptr, 0, is_map};
+  outer_[depth_++] = innermost_;
+  innermost_ = {values, at_, nullptr, 0, is_map};
 }
 
 std::size_t msgpack_reader::enter(token_kind wanted, std::size_t count_max) {
   token t;
   if (!next(t, wanted)) return 0;
-  if (t.value > count_max) return fail(errc::too_long), 0;
+  if (t.value > count_max) return refuse(errc::too_long), 0;
   open_level(t);
   return error_ ? 0 : static_cast<std::size_t>(t.value);
 }
@@ -318,7 +322,7 @@ bool msgpack_reader::boolean() {
 std::uint64_t msgpack_reader::unsigned_integer(std::uint64_t max) {
   token t;
   if (!next(t, token_kind::unsigned_integer)) return 0;
-  if (t.value > max) return fail(errc::bad_value), 0;
+  if (t.value > max) return refuse(errc::bad_value), 0;
   value_done();
   return good() ? t.value : 0;
 }
@@ -327,9 +331,9 @@ std::int64_t msgpack_reader::integer() {
   token t;
   if (!next(t)) return 0;
   if (t.kind == token_kind::unsigned_integer) {
-    if (t.value > INT64_MAX) return fail(errc::bad_value), 0;
+    if (t.value > INT64_MAX) return refuse(errc::bad_value), 0;
   } else if (t.kind != token_kind::negative_integer) {
-    return fail(errc::bad_type), 0;
+    return refuse(errc::bad_type), 0;
   }
   value_done();
   return good() ? static_cast<std::int64_t>(t.value) : 0;
@@ -346,7 +350,7 @@ std::string_view msgpack_reader::text(std::size_t size_max) {
   token t;
   if (!next_sized(t, token_kind::text, size_max)) return {};
   const auto characters = as_text(take(t.value));
-  if (!is_utf8(characters)) return fail(errc::bad_value), std::string_view{};
+  if (!is_utf8(characters)) return refuse(errc::bad_value), std::string_view{};
   value_done();
   return good() ? characters : std::string_view{};
 }
@@ -362,7 +366,7 @@ byte_view msgpack_reader::blob(std::size_t size_max) {
 byte_view msgpack_reader::blob_exactly(std::size_t size) {
   token t;
   if (!next_sized(t, token_kind::blob, size)) return {};
-  if (t.value != size) return fail(errc::bad_value), byte_view{};
+  if (t.value != size) return refuse(errc::bad_value), byte_view{};
   const auto data = take(size);
   value_done();
   return good() ? data : byte_view{};
@@ -374,7 +378,7 @@ std::size_t msgpack_reader::array(std::size_t count_max) {
 
 void msgpack_reader::array_exactly(std::size_t count) {
   const auto found = enter(token_kind::array, codec_tokens_max);
-  if (good() && found != count) fail(errc::bad_value);
+  if (good() && found != count) refuse(errc::bad_value);
 }
 
 std::size_t msgpack_reader::map(std::size_t count_max) {
@@ -390,9 +394,9 @@ byte_view msgpack_reader::raw() {
     if (t.kind == token_kind::array || t.kind == token_kind::map) {
       open_level(t);
     } else if (t.kind == token_kind::text || t.kind == token_kind::blob) {
-      if (t.value > left()) return fail(errc::truncated), byte_view{};
+      if (t.value > left()) return refuse(errc::truncated), byte_view{};
       const auto data = take(t.value);
-      if (t.kind == token_kind::text && !is_utf8(as_text(data))) return fail(errc::bad_value), byte_view{};
+      if (t.kind == token_kind::text && !is_utf8(as_text(data))) return refuse(errc::bad_value), byte_view{};
       value_done();
     } else {
       value_done();
@@ -402,8 +406,8 @@ byte_view msgpack_reader::raw() {
 }
 
 expected<unit> msgpack_reader::finish() {
-  if (at_ != end_) fail(errc::trailing_bytes);
-  if (good() && (depth_ > 0 || tokens_ == 0)) fail(errc::truncated);
+  if (at_ != end_) refuse(errc::trailing_bytes);
+  if (good() && (depth_ > 0 || tokens_ == 0)) refuse(errc::truncated);
   if (error_) return *error_;
   return ok();
 }

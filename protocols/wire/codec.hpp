@@ -117,7 +117,7 @@ private:
     token_kind kind;
     std::uint64_t value; ///< the number (two's complement), the bits, the length or the count
   };
-  struct level {        // an open array or map; initialised when it is entered
+  struct level {        // an open array or map
     std::uint64_t left; ///< values still to come; keys count
     const std::byte* key_start;
     const std::byte* last_key; ///< null before the first
@@ -126,13 +126,13 @@ private:
   };
 
   std::size_t left() const noexcept { return static_cast<std::size_t>(end_ - at_); }
+  void refuse(errc why);
   bool next(token& t);
-  bool next_form(token& t);
-  bool refuse_next();
+  std::uint64_t next_form();
   bool next(token& t, token_kind wanted);
   bool next_sized(token& t, token_kind wanted, std::size_t size_max);
   std::size_t enter(token_kind wanted, std::size_t count_max);
-  void open_level(const token& t);
+  void open_level(token t);
   void value_done();
   void value_done_in_map_or_last();
   byte_view take(std::size_t size) noexcept;
@@ -142,7 +142,8 @@ private:
   std::optional<error> error_;
   std::size_t tokens_ = 0, tokens_max_ = codec_tokens_max;
   std::size_t depth_ = 0, depth_max_ = codec_depth_max;
-  std::array<level, arguments_depth_max> levels_; // left uninitialised on purpose: most messages use two
+  level innermost_{UINT64_MAX, nullptr, nullptr, 0, false}; ///< at depth 0, an array that never ends
+  std::array<level, arguments_depth_max> outer_;            // left uninitialised on purpose: most messages use two
 };
 
 } // namespace hanse

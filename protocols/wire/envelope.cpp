@@ -39,6 +39,7 @@ constexpr auto own_fields = [](auto& e, const auto& f) {
 };
 
 void write_envelope_head(msgpack_writer& out, const envelope& e) {
+  assert(check(e) && e.source && e.destination);
   out.array(envelope_field_count);
   internal::write_values(out, envelope_version, e.source);
   head_fields(e, [&](const auto&... fields) { internal::write_values(out, fields...); });
@@ -113,12 +114,21 @@ expected<unit> check(const envelope& e) {
 }
 
 void internal::encode_head_to(bytes& out, const envelope& e) {
-  assert(check(e) && e.source && e.destination);
   write_to(out, [&e](auto& writer) { write_envelope_head(writer, e); });
 }
 
 void internal::encode_fields_to(bytes& out, const envelope& e) {
   write_to(out, [&e](auto& writer) { write_fields(writer, e); });
+}
+
+bytes internal::encode_front(const envelope& e) {
+  auto writer = msgpack_writer::with_capacity(encoded_size_max(e) - e.body.size());
+  write_envelope_head(writer, e);
+  write_fields(writer, e);
+  writer.unsigned_integer(e.id);
+  auto front = std::move(writer).take();
+  append_blob_head(front, e.body.size());
+  return front;
 }
 
 bool internal::same_head(const envelope& a, const envelope& b) noexcept {
@@ -136,8 +146,8 @@ std::size_t encode_to(bytes& out, const envelope& e) {
   const auto needed = before + encoded_size_max(e);
   if (out.capacity() < needed)
     out.reserve(std::max(needed, before * 2)); // a plain reserve would not grow geometrically
-  internal::encode_head_to(out, e);
   write_to(out, [&e](auto& writer) {
+    write_envelope_head(writer, e);
     write_fields(writer, e);
     writer.unsigned_integer(e.id);
     writer.blob(e.body.view());
@@ -151,26 +161,30 @@ bytes encode(const envelope& e) {
   return out;
 }
 
-expected<envelope> decode_envelope(const shared_bytes& wire) {
+expected<unit> internal::decode_envelope_to(const shared_bytes& wire, envelope& e) {
   msgpack_reader in{wire.view(), envelope_size_max};
-  expected<envelope> result{envelope{}};
-  read_envelope_head(in, *result);
-  read_fields(in, *result);
-  result->id = in.unsigned_integer(wire_number_max);
-  result->body = wire.slice(in.blob(body_size_max));
+  read_envelope_head(in, e);
+  read_fields(in, e);
+  e.id = in.unsigned_integer(wire_number_max);
+  e.body = wire.slice(in.blob(body_size_max));
   HANSE_CHECK(in.finish());
-  HANSE_CHECK(check(*result));
-  return result;
+  return hanse::check(e);
+}
+
+expected<envelope> decode_envelope(const shared_bytes& wire) {
+  envelope e;
+  HANSE_CHECK(internal::decode_envelope_to(wire, e));
+  return e;
 }
 
 expected<envelope> internal::decode_head(byte_view head) {
   msgpack_reader in{head, envelope_size_max};
-  expected<envelope> result{envelope{}};
-  read_envelope_head(in, *result);
+  envelope e;
+  read_envelope_head(in, e);
   // The array goes on after the head, so the reader must find it truncated exactly at the end of the head.
   const auto end = in.good() ? in.finish().code() : errc::none;
   if (end != errc::truncated) return in.finish().error();
-  return result;
+  return e;
 }
 
 expected<unit> internal::decode_fields(byte_view fields, envelope& e) {

@@ -83,7 +83,7 @@ struct stream_position {
 struct trace_id {
   std::array<std::byte, 16> bytes{};
   friend auto operator<=>(const trace_id&, const trace_id&) = default;
-  explicit operator bool() const noexcept { return *this != trace_id{}; }
+  explicit operator bool() const noexcept { return !equal(bytes, trace_id{}.bytes); }
 };
 
 struct envelope {

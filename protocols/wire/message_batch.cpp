@@ -261,25 +261,27 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
   return payload;
 }
 
-/// The last bytes of the message may be in `body` instead of `message`.
-bytes wrap_parts(byte_view message, byte_view body, const message_signature& proof) {
+/// The last bytes of the message may be in `body` instead of `message`. The result reuses the memory of `buffer`.
+bytes wrap_parts(byte_view message, byte_view body, const message_signature& proof, bytes buffer) {
   const auto signature = encode(proof);
-  auto writer = msgpack_writer::with_capacity(payload_overhead_max + message.size() + body.size() + signature.size());
+  buffer.clear();
+  buffer.reserve(payload_overhead_max + message.size() + body.size() + signature.size());
+  msgpack_writer writer{std::move(buffer)};
   write_payload_head(writer, payload_kind::alone);
   auto out = std::move(writer).take();
   internal::append_blob_head(out, message.size() + body.size());
-  for (const auto part : {message, body})
-    out.insert(out.end(), part.begin(), part.end()); // not append(): it clears them
+  append(out, message);
+  append(out, body);
   internal::append_blob_head(out, signature.size());
   append(out, signature);
   return out;
 }
 
 /// Encodes and signs a single message. Its body is copied once.
-bytes seal_alone(const key_pair& key, const envelope& message) {
+bytes seal_alone(const key_pair& key, const envelope& message, bytes buffer) {
   const auto front = internal::encode_front(message);
   const auto body = message.body.view();
-  return wrap_parts(front, body, {sign_single(key, sha256({front, body}))});
+  return wrap_parts(front, body, {sign_single(key, sha256({front, body}))}, std::move(buffer));
 }
 
 } // namespace
@@ -289,14 +291,14 @@ digest message_hash(byte_view message) noexcept {
 }
 
 bytes wrap(byte_view message, const message_signature& proof) {
-  return wrap_parts(message, {}, proof);
+  return wrap_parts(message, {}, proof, {});
 }
 
 bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random, batch_form form,
            bytes buffer) {
   assert(!messages.empty() && count_messages(messages) <= batch_size_max);
   const bool is_alone = messages.size() == 1 && messages[0].count == 1 && form != batch_form::blake3_whole;
-  if (is_alone) return seal_alone(key, *messages[0].first);
+  if (is_alone) return seal_alone(key, *messages[0].first, std::move(buffer));
   return seal_batch(key, messages, random, static_cast<payload_kind>(form), std::move(buffer));
 }
 
@@ -336,18 +338,18 @@ expected<unopened_batch> read_payload(const shared_bytes& payload) {
   payload_kind kind{};
   const bool has_delegations = read_payload_head(in, kind);
   if (!in.good()) return in.finish().error();
-  expected<unopened_batch> result{unopened_batch{}};
-  result->payload = payload;
+  unopened_batch result{};
+  result.payload = payload;
   const bool is_alone = kind == payload_kind::alone || kind == payload_kind::alone_from_list;
-  HANSE_CHECK(is_alone ? read_alone(in, kind, *result) : read_batch(in, kind, has_delegations, *result));
+  HANSE_CHECK(is_alone ? read_alone(in, kind, result) : read_batch(in, kind, has_delegations, result));
   return result;
 }
 
 expected<std::vector<opened_burst>> decode_bursts(const unopened_batch& payload) {
   std::vector<opened_burst> result;
   if (payload.is_alone()) {
-    HANSE_TRY(auto message, decode_envelope(payload.payload.slice(payload.bursts[0].head)));
-    result.push_back({std::move(message)});
+    const auto wire = payload.payload.slice(payload.bursts[0].head);
+    HANSE_CHECK(internal::decode_envelope_to(wire, result.emplace_back().message));
     return result;
   }
   result.reserve(payload.bursts.size());

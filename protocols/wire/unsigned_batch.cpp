@@ -24,7 +24,8 @@ bytes pack_unsigned(std::span<const message_burst> messages) {
     const auto front = internal::encode_front(*m.first);
     const auto body = m.first->body.view();
     internal::append_blob_head(out, front.size() + body.size());
-    for (const auto part : {byte_view{front}, body}) out.insert(out.end(), part.begin(), part.end());
+    append(out, front);
+    append(out, body);
   }
   return out;
 }
@@ -40,8 +41,7 @@ expected<std::vector<opened_burst>> open_unsigned(const shared_bytes& payload) {
   for (auto left = in.array(batch_size_max); left > 0; --left) {
     const auto wire = in.blob(envelope_size_max);
     if (!in.good()) break;
-    HANSE_TRY(auto message, decode_envelope(payload.slice(wire)));
-    messages.push_back({std::move(message)});
+    HANSE_CHECK(internal::decode_envelope_to(payload.slice(wire), messages.emplace_back().message));
   }
   HANSE_CHECK(in.finish());
   if (messages.empty()) return error{errc::bad_value, "a payload without messages"};

@@ -28,27 +28,25 @@ std::size_t utf8_sequence(const unsigned char* s, std::size_t left) noexcept {
   return 0;
 }
 
+/// Returns the end of the ASCII characters that begin at `s`.
+const unsigned char* skip_ascii(const unsigned char* s, const unsigned char* end) noexcept {
+  for (std::uint64_t word = 0; end - s >= 8; s += 8) {
+    std::memcpy(&word, s, 8);
+    if ((word & not_ascii) != 0) break;
+  }
+  while (s != end && *s < 0x80) ++s;
+  return s;
+}
+
 } // namespace
 
 bool is_utf8(std::string_view text) noexcept {
   const auto* s = reinterpret_cast<const unsigned char*>(text.data());
-  std::size_t i = 0;
-  while (i < text.size()) {
-    if (text.size() - i >= 8) {
-      std::uint64_t word;
-      std::memcpy(&word, s + i, 8);
-      if ((word & not_ascii) == 0) {
-        i += 8;
-        continue;
-      }
-    }
-    if (s[i] < 0x80) {
-      ++i;
-      continue;
-    }
-    const auto size = utf8_sequence(s + i, text.size() - i);
+  const auto* end = s + text.size();
+  while ((s = skip_ascii(s, end)) != end) {
+    const auto size = utf8_sequence(s, static_cast<std::size_t>(end - s));
     if (size == 0) return false;
-    i += size;
+    s += size;
   }
   return true;
 }

@@ -19,20 +19,13 @@ void encode_head_to(bytes& out, const envelope& e);
 void encode_fields_to(bytes& out, const envelope& e);
 
 /// Returns all that precedes the bytes of the body, so that a caller need not copy those twice.
-inline bytes encode_front(const envelope& e) {
-  bytes front;
-  front.reserve(256);
-  encode_head_to(front, e);
-  encode_fields_to(front, e);
-  auto writer = msgpack_writer::appending_to(std::move(front));
-  writer.unsigned_integer(e.id);
-  front = std::move(writer).take();
-  append_blob_head(front, e.body.size());
-  return front;
-}
+bytes encode_front(const envelope& e);
 
 /// Whether both heads have the same bytes.
 bool same_head(const envelope& a, const envelope& b) noexcept;
+
+/// As `decode_envelope`, but fills an envelope in its final place. Precondition: `e` is the default envelope.
+expected<unit> decode_envelope_to(const shared_bytes& wire, envelope& e);
 
 /// Reads a head. Errors: those of msgpack_reader, `bad_version`.
 expected<envelope> decode_head(byte_view head);
