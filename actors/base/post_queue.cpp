@@ -45,7 +45,8 @@ bool post_queue::add(std::uint64_t sender, const post& pattern, byte_view header
   if (const auto needed = bodies.size() + blob_head_size_max + size; needed > bodies.capacity())
     bodies.reserve(std::max(needed, std::min(burst_room_growth * bodies.size(), burst_room_max)));
   internal::append_blob_head(bodies, size);
-  for (const auto part : {header, arguments}) bodies.insert(bodies.end(), part.begin(), part.end());
+  append(bodies, header);
+  append(bodies, arguments);
   return wake(guard, host);
 }
 

@@ -207,7 +207,7 @@ private:
   addressing admit(byte_view encoded, byte_view body, const caller_info& who, const identity& destination) {
     addressing to{encoded, who};
     if (auto call = internal::read_call(body))
-      to.header = std::move(call->header);
+      *to.header = std::move(call->header);
     else
       to.header = call.error();
     if (!encoded.empty() && !who.node) to.header = error{errc::bad_type, "an event has no call header"};

@@ -49,8 +49,8 @@ caf::error with_context(const caf::error& why) {
 bytes joined(byte_view header, byte_view arguments) {
   bytes body;
   body.reserve(header.size() + arguments.size());
-  body.insert(body.end(), header.begin(), header.end());
-  body.insert(body.end(), arguments.begin(), arguments.end());
+  append(body, header);
+  append(body, arguments);
   return body;
 }
 
@@ -277,8 +277,8 @@ bool remote_actor::transmit(outgoing&& message, compat::host_type* host) {
   scope.knows_references = course_->reader != reader_kind::without_headers;
   if (!scope.knows_references) scope.parent = {table_->rules_of(message.sender, source_), {}, where.at};
   thread_local bytes buffer;
-  expected<bytes> arguments = bytes{};
-  if (message.kind == call_kind::call) arguments = hanse::encode_message(message.content, std::exchange(buffer, {}));
+  auto arguments = message.kind == call_kind::call ? hanse::encode_message(message.content, std::exchange(buffer, {}))
+                                                   : expected<bytes>{bytes{}};
   if (message.kind == call_kind::exit) arguments = encode_error(message.content.get_as<caf::error>(0));
   if (!arguments) {
     fail(std::move(message), to_caf(arguments.error()), host);

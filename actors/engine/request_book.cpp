@@ -11,7 +11,7 @@
 namespace hanse::internal {
 namespace {
 
-void send_answer(handle_table& table, durable_engine* durable, post p, compat::host_type* host) {
+void send_answer(handle_table& table, durable_engine* durable, post&& p, compat::host_type* host) {
   if (!durable)
     table.posts().add(std::move(p), host);
   else if (durable == durable_engine::current())
@@ -22,7 +22,7 @@ void send_answer(handle_table& table, durable_engine* durable, post p, compat::h
 
 } // namespace
 
-std::uint64_t request_book::open(open_request r) {
+std::uint64_t request_book::open(open_request&& r) {
   static std::atomic<std::uint64_t> last{0};
   const auto now = table_->services().now_ms();
   const std::lock_guard guard{mutex_};
@@ -110,6 +110,7 @@ void request_book::answered(std::uint64_t number, const caf::message& content, c
 void request_book::finish(const open_request& r, const caf::message& content, compat::host_type* host) {
   const bool is_ask = r.message.kind == message_kind::ask;
   if (is_ask) reply(r, content.match_elements<caf::unit_t>() ? caf::message{} : content, host);
+  if (!r.delivery) return;
   const bool has_failed = !is_ask && content.match_elements<caf::error>();
   const auto why = has_failed ? content.get_as<caf::error>(0) : caf::error{};
   const auto code = from_caf(why).code;
@@ -124,7 +125,7 @@ void request_book::fail(const open_request& r, const fault_body& why, compat::ho
 }
 
 void request_book::reply(const open_request& r, const caf::message& content, compat::host_type* host) {
-  const auto send = [&](post p) { send_answer(*table_, durable_.get(), std::move(p), host); };
+  const auto send = [&](post&& p) { send_answer(*table_, durable_.get(), std::move(p), host); };
   handle_scope scope{*table_, self_};
   scope.knows_references = r.has_header;
   if (!r.has_header) scope.parent = {access_, r.handler, {}};

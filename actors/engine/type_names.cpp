@@ -14,8 +14,8 @@
 namespace hanse::internal {
 
 std::string_view short_name(std::string_view name) {
-  if (const auto colon = name.rfind(':'); colon != name.npos) name.remove_prefix(colon + 1);
   if (name.ends_with("_atom")) name.remove_suffix(5);
+  if (const auto colon = name.rfind(':'); colon != name.npos) name.remove_prefix(colon + 1);
   return name;
 }
 

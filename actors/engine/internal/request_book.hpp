@@ -30,7 +30,7 @@ public:
         access_(std::move(access)), open_(table_->services().capacity()) {}
 
   /// Returns the number for `answered`, which is unique in this process.
-  std::uint64_t open(open_request r);
+  std::uint64_t open(open_request&& r);
 
   /// Returns a number for `reach`, once, if the gateway must set a mark behind its last request. Otherwise, returns 0.
   std::uint64_t take_mark() noexcept { return mark_ == 0 ? 0 : mark_.exchange(0); }
