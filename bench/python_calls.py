@@ -1,8 +1,10 @@
-"""Measures calls per second, and the time of one call, to an engine in Python on another node, and to the same in C++.
+"""Measures calls per second, and the time of one call, to an engine in Python on another node, to the same in C++, and to
+durable objects in Python.
 Usage: PYTHONPATH=apps/python python3 bench/python_calls.py HERE THERE. These are the client sockets of two linked nodes.
 THERE must run the built-in engine calculator with the name "native"."""
 
 import asyncio
+import itertools
 import statistics
 import sys
 import time
@@ -11,6 +13,7 @@ import hanse
 
 CALLS = 20_000
 UNDER_WAY = 64
+KEYS = 1000
 
 
 class Calculator:
@@ -18,22 +21,32 @@ class Calculator:
         return a + b
 
 
+class Counters:
+    def __init__(self, context: hanse.Context):
+        pass
+
+    def add(self, caller: str, counter: hanse.Object[int], a: int, b: int) -> int:
+        counter.state += 1
+        return a + b
+
+
 async def serve(socket):
     async with hanse.connect(socket) as node:
+        await node.durable_engine("counters/1.0", name="objects")(Counters)
         await node.engine("calculator/1.0", name="python")(Calculator()).serve()
 
 
-async def measure(name, remote):
-    assert await remote.add(3, 4) == 7
+async def measure(name, add):
+    assert await add(3, 4) == 7
     single = []
     for i in range(1000):
         started = time.perf_counter()
-        await remote.add(i, 1)
+        await add(i, 1)
         single.append(time.perf_counter() - started)
 
     async def caller():
         for i in range(CALLS // UNDER_WAY):
-            await remote.add(i, 1)
+            await add(i, 1)
 
     started = time.perf_counter()
     await asyncio.gather(*(caller() for _ in range(UNDER_WAY)))
@@ -46,7 +59,9 @@ async def main(here, there):
     try:
         async with hanse.connect(here) as node:
             for name in ("python", "native"):
-                await measure(name, node.remote(name))
+                await measure(name, node.remote(name).add)
+            objects, keys = node.remote("objects"), itertools.cycle(map(str, range(KEYS)))
+            await measure("objects", lambda a, b: objects.add(next(keys), a, b))
     finally:
         server.terminate()
         await server.wait()

@@ -150,6 +150,12 @@ expected<std::optional<bytes>> key_moves::open(std::string_view key) {
   return std::optional<bytes>{};
 }
 
+expected<std::optional<bytes>> key_moves::peek(std::string_view key) const {
+  HANSE_TRY(const auto at, place_of(key));
+  if (at.is != place::kind::here) return std::optional<bytes>{};
+  return m_.objects.peek(key);
+}
+
 /// Ends the turn of an open object that is not here.
 expected<unit> key_moves::send_away(std::string_view key, const place& to) {
   turn_.is_too_early = to.is == place::kind::unsettled;

@@ -108,14 +108,27 @@ expected<std::optional<bytes>> turn_objects::open(std::string_view key) {
   HANSE_CHECK(check_object_text(key, "the key of an object"));
   if (turn_.object) return error{errc::permission_denied, "a turn works on one object; send the other one a message"};
   HANSE_TRY(turn_.object, load(key));
-  auto& object = *turn_.object;
-  if (object.head.postponed == 0 || turn_.retried || !turn_.message) return std::optional{object.head.state};
-  // The postponed messages are being tried again, and a crash, a full outbox or a failed turn has interrupted that.
-  HANSE_TRY(const auto retry, state_.read_timer(object_timer(key, object_part::retry)));
-  if (retry.due_ms == 0) return std::optional{object.head.state};
+  HANSE_TRY(const auto is_behind, must_wait(*turn_.object));
+  if (!is_behind) return std::optional{turn_.object->head.state};
   HANSE_CHECK(postpone());
   HANSE_CHECK(close(std::nullopt));
   return std::optional<bytes>{};
+}
+
+expected<std::optional<bytes>> turn_objects::peek(std::string_view key) const {
+  HANSE_CHECK(check_object_text(key, "the key of an object"));
+  HANSE_TRY(auto object, load(key));
+  HANSE_TRY(const auto is_behind, must_wait(object));
+  if (is_behind) return std::optional<bytes>{};
+  return std::optional{std::move(object.head.state)};
+}
+
+/// Whether the turn's message must wait behind postponed ones. These are being tried again, and a crash, a full outbox
+/// or a failed turn has interrupted that.
+expected<bool> turn_objects::must_wait(const open_object& object) const {
+  if (object.head.postponed == 0 || turn_.retried || !turn_.message) return false;
+  HANSE_TRY(const auto retry, state_.read_timer(object_timer(object.key, object_part::retry)));
+  return retry.due_ms != 0;
 }
 
 /// Returns the open object, which exists from now on.

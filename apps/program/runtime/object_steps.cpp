@@ -160,6 +160,32 @@ expected<json> object_turn_line(const envelope& m) {
               {"outcomes", outcomes}};
 }
 
+std::optional<keyed_call> keyed_call_in(byte_view arguments) {
+  msgpack_reader in{arguments, arguments.size()};
+  if (in.array(arguments.size()) < 2) return std::nullopt;
+  const keyed_call call{in.text(arguments.size()), in.text(arguments.size())};
+  return in.good() ? std::optional{call} : std::nullopt;
+}
+
+std::optional<bytes> peek_at_object(durable_engine& engine, std::string_view key) {
+  std::optional<bytes> state;
+  static_cast<void>(internal::with_machine(engine, [&](internal::turn_machine& machine) -> expected<unit> {
+    HANSE_CHECK(machine.objects());
+    HANSE_TRY(state, machine.moves().peek(key));
+    return ok();
+  }));
+  return state;
+}
+
+expected<unit> open_brought_object(durable_engine& engine, std::string_view key) {
+  return internal::with_machine(engine, [key](internal::turn_machine& machine) -> expected<unit> {
+    HANSE_CHECK(machine.objects());
+    HANSE_TRY(const auto state, machine.moves().open(key));
+    if (!state) return error{errc::internal, "the object has changed since its turn began"};
+    return ok();
+  });
+}
+
 void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome) {
   static_cast<void>(internal::with_machine(engine, [outcome](internal::turn_machine& machine) {
     machine.set_outcome(outcome);

@@ -20,6 +20,19 @@ expected<nlohmann::json> take_object_step(durable_engine& engine, const std::str
 /// Returns the line that begins the turn of an object's timer or continuation. Errors: those of msgpack_reader.
 expected<nlohmann::json> object_turn_line(const envelope& message);
 
+/// A message that begins with the name of a handler and a text, which may be the key of an object.
+struct keyed_call {
+  std::string_view handler, key;
+};
+std::optional<keyed_call> keyed_call_in(byte_view arguments);
+
+/// Returns the state that the open turn can bring along, and changes nothing. Returns none if the step `open_object`
+/// would do more than read it, or would fail. The program then sends that step, and learns why.
+std::optional<bytes> peek_at_object(durable_engine& engine, std::string_view key);
+
+/// Opens the object whose state the turn has brought along. Errors: those of turn_objects.
+expected<unit> open_brought_object(durable_engine& engine, std::string_view key);
+
 /// See turn_machine::set_outcome.
 void set_outcome_of_turn(durable_engine& engine, std::optional<request_outcome> outcome);
 

@@ -99,8 +99,10 @@ public:
     for (const auto& [topic, subscription] : subscriptions_) parts_.topics->unsubscribe(subscription);
     if (std::exchange(has_ended_, true)) return false;
     engine_->pause();
-    if (turn_ == turn::message && counts_as_try)
+    if (turn_ == turn::message && counts_as_try) {
+      if (brought_key_) (void)take_object(); // its handler may have run, so the failed turn may hold its key
       engine_->abort({errc::engine_error, "the engine's program has ended"}, true);
+    }
     if (turn_ == turn::start || (turn_ == turn::message && !counts_as_try)) engine_->close();
     return true;
   }
@@ -109,6 +111,7 @@ public:
 
 private:
   enum class turn { none, start, message };
+  using handler_names = std::set<std::string, std::less<>>;
 
   /// What the program has asked for in its step `subscribe`.
   struct subscription_terms {
@@ -129,7 +132,7 @@ private:
   expected<unit> begin_start_turn() {
     if (!engine_->begin()) return error{errc::cancelled, "the engine was stopped"};
     turn_ = turn::start;
-    json start{{"start", true}, {"identity", id_}, {"takes_outcomes", true}};
+    json start{{"start", true}, {"identity", id_}, {"takes_outcomes", true}, {"brings_objects", true}};
     add_handler_rules(start, access_.get());
     program_.progress({{"turn", std::move(start)}});
     return ok();
@@ -170,6 +173,8 @@ private:
       if (m.kind != message_kind::ask) line["one_way"] = true;
       if (m.source == host_.id()) line["by_operator"] = true;
       add_deadline(line, message_, host_.services());
+      if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
+        bring_object(line, call->key);
       program_.progress({{"turn", std::move(line)}});
     }
   }
@@ -192,7 +197,22 @@ private:
     auto line = object_turn_line(message_.message);
     if (!line) return engine_->abort(line.error(), false);
     turn_ = turn::message;
+    if (object_handlers_.contains(line->value("handler", ""))) bring_object(*line, line->value("object", ""));
     program_.progress({{"turn", *std::move(line)}});
+  }
+
+  /// Adds the state of an object to the line of its turn, which saves the program a round trip.
+  void bring_object(json& line, std::string_view key) {
+    const auto state = peek_at_object(*engine_, key);
+    if (!state) return;
+    brought_key_ = key;
+    line["state"] = to_hex(*state);
+  }
+
+  expected<unit> take_object() {
+    const auto key = std::exchange(brought_key_, std::nullopt);
+    if (!key) return error{errc::bad_value, "the turn has brought no object; use open_object"};
+    return open_brought_object(*engine_, *key);
   }
 
   void begin_gap_turn() {
@@ -353,6 +373,10 @@ private:
       return ok();
     }
     if (kind == "domain_set" || kind == "domain_erase") return write_value(step, kind == "domain_set");
+    if (kind == "take_object") {
+      HANSE_CHECK(check_keys(step, {"do"}));
+      return take_object();
+    }
     if (!is_object_step(kind)) return error{errc::bad_value, "unknown step \"" + kind + '"'};
     HANSE_CHECK(take_object_step(*engine_, kind, step));
     return ok();
@@ -475,7 +499,9 @@ private:
   }
 
   expected<unit> end_turn(bool commits, const json& step) {
-    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail", "outcome", "refuses_late"}));
+    HANSE_CHECK(check_keys(step, {"do", "msgpack", "code", "detail", "outcome", "refuses_late", "object_handlers"}));
+    if (turn_ == turn::start) object_handlers_ = step.value("object_handlers", handler_names{});
+    brought_key_.reset();
     if (const auto began_ms = std::exchange(began_ms_, 0);
         began_ms != 0 && punctuality_ && step.value("outcome", "") != "unhandled")
       punctuality_->note_handler(host_.services().now_ms() - began_ms);
@@ -510,7 +536,9 @@ private:
   const control_request& program_;
   program_mutex mutex_; ///< for what follows, and for writing to the program
   turn turn_ = turn::none;
-  inbound message_; ///< of the open turn
+  inbound message_;                        ///< of the open turn
+  std::optional<std::string> brought_key_; ///< of the object that the open turn has brought, until the program takes it
+  handler_names object_handlers_;          ///< their turns bring their objects; one line of the program names them
   std::map<identity, topic_subscription> subscriptions_;
   std::map<identity, subscription_terms> terms_;     ///< by topic
   std::set<identity> interrupted_;                   ///< topics whose subscriptions the next commit resumes

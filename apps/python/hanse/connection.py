@@ -5,10 +5,12 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import itertools
 import json
 import os
 import socket
+import threading
 import weakref
 from collections.abc import Callable
 from pathlib import Path
@@ -57,13 +59,14 @@ class Channel(NamedTuple):
 
 
 class Connection:
-    """One connected socket. It does its own I/O, because asyncio's transports cannot pass files."""
+    """One connected socket. It does its own I/O, because asyncio's transports cannot pass files. Any thread may `write`."""
 
     def __init__(self, path: Path):
         self._loop = asyncio.get_running_loop()
         self._socket = _connect(path)
         self._input = bytearray()
         self._output: collections.deque[tuple[memoryview, int | None]] = collections.deque()
+        self._writing = threading.RLock()  # for `_output` and the socket; a finalizer may write, too
         self._channels: dict[int, Channel] = {}
         self._numbers = itertools.count(1)
         self.failure: Error | None = None  # why it is closed
@@ -91,20 +94,23 @@ class Connection:
 
     def write(self, line: bytes, file: int | None = None) -> None:
         """Sends a line, and closes `file` when that is sent."""
-        if self.failure:
+        if self.failure:  # before the lock, which a forked child may never get
             return
-        self._output.append((memoryview(line + b"\n"), file))
-        if len(self._output) == 1:
-            self._flush()
-            if self._output:
-                self._loop.add_writer(self._socket, self._continue_writing)
+        with self._writing:
+            self._output.append((memoryview(line + b"\n"), file))
+            if len(self._output) == 1:
+                self._flush()
+                if self._output:
+                    with contextlib.suppress(RuntimeError):  # the event loop has ended
+                        self._loop.call_soon_threadsafe(self._await_room)
 
     def close(self, why: Error) -> None:
         """Ends all requests with `why`."""
         if self.failure:
             return
-        self.failure = why
-        self._drop_output()
+        with self._writing:
+            self.failure = why
+            self._drop_output()
         if not self._loop.is_closed():
             self._loop.remove_reader(self._socket)
             self._loop.remove_writer(self._socket)
@@ -119,13 +125,18 @@ class Connection:
         self._drop_output()
         self._socket.close()
 
+    def _await_room(self) -> None:
+        if not self.failure:
+            self._loop.add_writer(self._socket, self._continue_writing)
+
     def _continue_writing(self) -> None:
-        self._flush()
-        if not self._output:
-            self._loop.remove_writer(self._socket)
+        with self._writing:
+            self._flush()
+            if not self._output:
+                self._loop.remove_writer(self._socket)
 
     def _flush(self) -> None:
-        while self._output:
+        while self._output and not self.failure:
             data, file = self._output[0]
             try:
                 if file is None:
@@ -167,7 +178,7 @@ class Connection:
         *lines, self._input = self._input.split(b"\n")
         for line in lines:
             try:
-                parsed = json.loads(line)
+                parsed = json.loads(line.decode())
             except ValueError:
                 self.close(Error("bad_value", "the program at the socket is no node; name a node's client.sock"))
                 return

@@ -98,6 +98,14 @@ class Signature:
         self.defaults = sum(p.default is not p.empty for p in positional)
         self.rest = next((scope.kind_of_text(p.annotation) for p in parameters if p.kind is p.VAR_POSITIONAL), None)
         self.result = scope.kind_of_text(signature.return_annotation)
+        self._bind = functools.partial(signature.bind, *[None] * has_caller)
+        self._fitting_count = -1  # the last one, because binding is slow
+
+    def check_count(self, count: int) -> None:
+        """Raises TypeError if the handler cannot take so many values."""
+        if count != self._fitting_count:
+            self._bind(*[None] * count)
+            self._fitting_count = count
 
     def read(self, values: list[Any]) -> list[Any]:
         """Returns the values as the declared types. Raises ValueError or TypeError if one does not fit."""

@@ -243,7 +243,7 @@ class DurableEngine(Engine):
         self._context = Context(peers)
         if self._rules or options.get("callers") not in (None, {"anybody": True}):
             self._context._unwarned = name
-        self._turns: queue.SimpleQueue[tuple[Turn, Line] | None] = queue.SimpleQueue()  # None ends the thread
+        self._turns: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()  # None ends the thread
         self._open_turn: Turn | None = None
         self._takes_outcomes = False  # a node of 0.5 does not
         threading.Thread(target=self._run, name=f"hanse engine {name}", daemon=True).start()
@@ -265,8 +265,8 @@ class DurableEngine(Engine):
             session.channel.ended.add_done_callback(lambda _: self._end_reads(session))
         if self._open_turn:
             self._end_reads(self._open_turn.session)
-        self._open_turn = Turn(self._link.loop, session)
-        self._turns.put((self._open_turn, call["turn"]))
+        self._open_turn = Turn(session, call["turn"])
+        self._turns.put(self._open_turn)
 
     def _end_reads(self, session: Session) -> None:
         if self._open_turn and self._open_turn.session is session:
@@ -280,18 +280,20 @@ class DurableEngine(Engine):
 
     def _run(self) -> None:
         intact_in = None  # the session whose last turn was undone without a handler, so that the state need not be made again
-        while (work := self._turns.get()) and not self._failure:
-            turn, message = work
+        while (turn := self._turns.get()) and not self._failure:
+            message = turn.message
             self._context._own_turn = turn
             deadlines.enter(message)
             if "start" in message:
                 self._takes_outcomes = bool(message.get("takes_outcomes"))
             keeps_state, intact_in = "start" in message and intact_in is turn.session, None
-            with turn.entered():
+            with turn:
                 try:
                     commit: Line = {"do": "commit", "msgpack": pack_answer(None if keeps_state else self._perform(message)).hex()}
                     if "start" in message and self._takes_outcomes and self._handlers.refuses_late_requests:
                         commit["refuses_late"] = True
+                    if message.get("brings_objects"):
+                        commit["object_handlers"] = list(self._handlers.of_objects())
                     turn.add(commit)
                 except deadlines.Late as e:  # no handler has run, so there is nothing to undo
                     turn.add({"do": "commit", **self._why_of(e)})

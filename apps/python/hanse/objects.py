@@ -171,7 +171,7 @@ class ObjectHandlers(Handlers):
                 signature.arguments[0].check(name)
                 self._of_objects[name] = method, signature
                 if name in self._by_name:
-                    self._by_name[name].call = self._for_callers(method, signature.arguments[0])
+                    self._by_name[name].call = self._for_callers(method, signature, signature.arguments[0])
 
     def that_await(self) -> list[str]:
         own = [name for name, (method, _) in self._of_objects.items() if inspect.iscoroutinefunction(method)]
@@ -186,7 +186,7 @@ class ObjectHandlers(Handlers):
         if name is None:
             raise BadType("bad_type", f"{handler!r} is no method of this engine that declares a hanse.Object")
         try:
-            inspect.signature(handler).bind(*[None] * (values + (1 if name.startswith("_") else 2)))
+            self._of_objects[name][1].check_count(values + 1)
         except TypeError as e:
             raise BadType("bad_type", f"{name} cannot take the object and {values} more values: {e}") from None
         return name
@@ -206,12 +206,10 @@ class ObjectHandlers(Handlers):
         caller = () if name.startswith("_") else (message["from"],)
         self._run(key, signature.arguments[0], lambda o: method(*caller, o, *values))
 
-    def _for_callers(self, method: Callable[..., Any], declared: ObjectKey) -> Callable[..., Any]:
-        signature = inspect.signature(method)
-
+    def _for_callers(self, method: Callable[..., Any], signature: Signature, declared: ObjectKey) -> Callable[..., Any]:
         def call(caller: str, *values: Any) -> Any:
             try:
-                signature.bind(caller, *values)
+                signature.check_count(len(values))
             except TypeError as e:
                 raise Unhandled("schema_mismatch", str(e)) from None
             if not values or not isinstance(key := values[0], str):
@@ -223,14 +221,14 @@ class ObjectHandlers(Handlers):
     def _run(self, key: str, declared: Any, handle: Callable[[Object[Any]], Any]) -> Any:
         turn = Turn.current()
         try:
-            found = turn.ask({"do": "open_object", "key": key})
+            stored = turn.open_object(key)
         except Error as e:
             if e.code not in ("table_full", "rate_limited"):
                 raise
             raise Unhandled(e.code, e.detail) from None  # the message has no room to wait
-        if not found:  # the message waits, or has gone to another engine
+        if stored is None:
             return None
-        state = StoredState(key, declared, bytes.fromhex(found[0]["msgpack"]))
+        state = StoredState(key, declared, stored)
         o = Object(key, state.value, self)
         try:
             result = handle(o)

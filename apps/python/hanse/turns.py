@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import math
 import queue
 import threading
-from collections.abc import Iterator
 from typing import Any
 
 from .connection import Line, encode, error_in
@@ -19,13 +16,13 @@ _thread = threading.local()
 
 
 class Turn:
-    """One run of a handler, in the engine's thread. Its steps leave when it reads or ends."""
+    """One run of a handler, in the engine's thread. Its steps leave when it reads or ends. `message` has begun it."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, session: Session):
-        self._loop = loop
+    def __init__(self, session: Session, message: Line):
         self._steps: list[bytes] = []
         self._size = 0
         self.session = session
+        self.message = message
         self.replies: queue.SimpleQueue[Line] = queue.SimpleQueue()
 
     @staticmethod
@@ -35,15 +32,13 @@ class Turn:
             raise Error("permission_denied", "use a durable engine's context in its constructor and handlers only")
         return turn
 
-    @contextlib.contextmanager
-    def entered(self) -> Iterator[None]:
+    def __enter__(self) -> None:
         """Makes this the current turn of the thread, and sends its last steps in the end."""
         _thread.turn = self
-        try:
-            yield
-        finally:
-            _thread.turn = None
-            self.flush()
+
+    def __exit__(self, *_: object) -> None:
+        _thread.turn = None
+        self.flush()
 
     def add(self, step: Line) -> None:
         text = encode(step)
@@ -55,8 +50,15 @@ class Turn:
     def flush(self) -> None:
         line = b'{"channel":%d,"steps":[%b]}' % (self.session.channel.number, b",".join(self._steps))
         self._steps, self._size = [], 0
-        with contextlib.suppress(RuntimeError):  # the event loop has ended, and the node undoes the turn
-            self._loop.call_soon_threadsafe(self.session.connection.write, line)
+        self.session.connection.write(line)
+
+    def open_object(self, key: str) -> bytes | None:
+        """Returns the stored state of the message's object, or None if the message waits or has gone to another engine."""
+        if "state" in self.message:
+            self.add({"do": "take_object"})
+            return bytes.fromhex(self.message["state"])
+        found = self.ask({"do": "open_object", "key": key})
+        return bytes.fromhex(found[0]["msgpack"]) if found else None
 
     def read(self, step: Line) -> list[tuple[str, Any]]:
         return [(item["key"], unpack(bytes.fromhex(item["msgpack"]))) for item in self.ask(step)]

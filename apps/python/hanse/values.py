@@ -154,9 +154,11 @@ def _looks_named(values: Sequence[Any]) -> bool:
 
 def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
     """The library writes each value. This function adds what makes msgpack canonical: sorted keys and a single NaN."""
-    if isinstance(value, int) and not -(1 << 63) <= value < 1 << 64:
-        raise BadValue("bad_value", f"a whole number needs {value.bit_length()} bits and may have 64; send it as text or bytes")
-    if value is None or isinstance(value, (int, str, bytes, bytearray)):
+    if isinstance(value, int):
+        if not -(1 << 63) <= value < 1 << 64:
+            raise BadValue("bad_value", f"a whole number needs {value.bit_length()} bits and may have 64; send it as text or bytes")
+        parts.append(packer.pack(value))
+    elif value is None or isinstance(value, (str, bytes, bytearray)):
         parts.append(packer.pack(value))
     elif isinstance(value, float):
         parts.append(packer.pack(math.nan if math.isnan(value) else value))
@@ -170,7 +172,7 @@ def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
         _write(_fields_of(value), packer, parts, depth)
     elif depth > DEPTH_MAX:
         raise BadValue("too_deep", f"a body has at most {DEPTH_MAX} levels of lists and dicts")
-    elif isinstance(value, Mapping):
+    elif type(value) not in (list, tuple) and isinstance(value, Mapping):  # the second test is slow
         _write_map(value, packer, parts, depth)
     else:
         parts.append(packer.pack_array_header(len(value)))

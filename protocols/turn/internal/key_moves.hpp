@@ -68,6 +68,9 @@ public:
   expected<std::optional<bytes>> open(std::string_view key);
   bool is_too_early() const noexcept { return turn_.is_too_early; }
 
+  /// Returns the state that `open` would return, and changes nothing. Returns none, too, if the key may have to move.
+  expected<std::optional<bytes>> peek(std::string_view key) const;
+
   bool is_sibling(const identity& engine) const {
     return spread_ && std::ranges::binary_search(spread_->siblings, engine);
   }

@@ -34,6 +34,9 @@ public:
   /// its message now waits behind postponed ones. Errors: `bad_value`, `too_long`, `permission_denied`.
   expected<std::optional<bytes>> open(std::string_view key);
 
+  /// Returns what `open` would, and changes nothing.
+  expected<std::optional<bytes>> peek(std::string_view key) const;
+
   /// `state`: none if it has not changed. Errors: `too_long`, `table_full` (the quota).
   expected<unit> close(std::optional<bytes> state);
 
@@ -158,6 +161,7 @@ private:
 
   expected<open_object> load(std::string_view key) const;
   void store(const open_object& object);
+  expected<bool> must_wait(const open_object& object) const;
   expected<open_object*> living();
   object_message message_of(const open_object& object, std::string handler, bytes arguments) const;
   expected<unit> make_room(open_object& object, const inbound& in);

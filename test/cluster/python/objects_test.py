@@ -4,8 +4,11 @@ import asyncio
 import dataclasses
 import hashlib
 import json
+import subprocess
+import sys
 import time
 import unittest
+import unittest.mock
 
 import hanse
 from kit import NodeTest, wait_for
@@ -103,6 +106,26 @@ class Liar:
         return "no"
 
 
+CRASHING_TANKS = """
+import asyncio, os, sys, hanse
+
+class Tanks:
+    def __init__(self, context):
+        context.hold_failed_objects()
+
+    def pour(self, caller, tank: hanse.Object[list[int]], amount: int):
+        os._exit(3)
+
+async def main():
+    async with hanse.connect(sys.argv[1]) as node:
+        engine = await node.durable_engine("tanks/1.0", name="tanks")(Tanks)
+        print(engine.identity, flush=True)
+        await engine.serve()
+
+asyncio.run(main())
+"""
+
+
 class ObjectsTest(NodeTest):
     async def asyncSetUp(self):
         await super().asyncSetUp()
@@ -122,6 +145,53 @@ class ObjectsTest(NodeTest):
         self.assertTrue(await orders.place("bob", 30))
         for body in (["_settle", "ann"], ["place", 7, 1], ["place"]):
             self.assertEqual((await self.error_of(orders(*body))).code, "schema_mismatch")
+
+    def watch_steps(self):
+        """Returns a list that gets the kinds of the steps in each line to the node. Each such line is a round trip."""
+        lines, write = [], hanse.connection.Connection.write
+
+        def watch(connection, line, file=None):
+            if steps := json.loads(line).get("steps"):
+                lines.append([step["do"] for step in steps])
+            write(connection, line, file)
+
+        self.enterContext(unittest.mock.patch.object(hanse.connection.Connection, "write", watch))
+        return lines
+
+    async def test_each_call_to_an_object_takes_one_round_trip_between_program_and_node(self):
+        supply = self.node.remote(await self.open_supply("stock"))
+        await supply.take("tea", 1)
+        lines = self.watch_steps()
+        taken = await asyncio.gather(*(supply.take(f"key {i % 8}", 20) for i in range(64)))
+        self.assertEqual(taken, [True] * 40 + [False] * 24)
+        self.assertEqual(lines, [["take_object", "close_object", "commit"]] * 64)
+
+    async def test_the_timer_of_an_object_takes_one_round_trip(self):
+        await (await self.node.create_domain("shop")).topic("refills")
+        supply = self.node.remote(await self.open_supply("stock"))
+        await supply.take("tea", 1)
+        lines = self.watch_steps()
+        await supply.refill_soon("tea")
+        await wait_for(lambda: len(lines) >= 2)
+        self.assertEqual(lines[1], ["take_object", "publish", "close_object", "commit"])
+
+    async def test_a_call_whose_arguments_do_not_fit_does_not_hold_its_key(self):
+        tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
+        for body in (["pour", "north", "much"], ["pour", "north"]):
+            self.assertEqual((await self.error_of(tanks(*body))).code, "schema_mismatch")
+        self.assertEqual(await tanks.pour("north", 2), [2])
+
+    async def test_a_program_that_ends_in_the_handler_of_an_object_holds_its_key(self):
+        program = await asyncio.create_subprocess_exec(sys.executable, "-c", CRASHING_TANKS, self.folder / "a/data/client.sock",
+                                                       stdout=subprocess.PIPE)
+        identity = (await program.stdout.readline()).decode().strip()
+        poured = asyncio.ensure_future(self.node.remote(identity, "tanks/1.0", reliable=True, timeout=60).pour("north", 2))
+        self.assertEqual(await program.wait(), 3)
+        async with asyncio.timeout(60):
+            while 'holds the object "north"' not in await self.shell("engine", "failed", "tanks"):
+                pass
+        await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks)
+        self.assertEqual(await poured, [2])
 
     async def test_an_answer_of_another_type_is_a_failure(self):
         orders = await self.open_orders(await self.node.engine("supply/1.0")(Liar))

@@ -107,8 +107,11 @@ class Simulator:
         """Returns nanoseconds. No two readings are equal, so timers of the same length fire in the order in which they were set.
         Time passes for a program that polls the clock. No other thread runs meanwhile, because the caller may hold a lock."""
         self._reads += 1
-        self._now_ns += POLL_NS if self.is_polling else 1
-        while self.is_polling and self._socket and not self.is_waiting and self.now_ms < _millisecond_of(self._now_ns):
+        if self._reads <= FREE_READS:
+            self._now_ns += 1
+            return self._now_ns
+        self._now_ns += POLL_NS
+        while self._socket and not self.is_waiting and self.now_ms < _millisecond_of(self._now_ns):
             self._step(_millisecond_of(self._now_ns))
         return self._now_ns
 
