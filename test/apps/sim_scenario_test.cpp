@@ -159,6 +159,8 @@ TEST_CASE("a failure is reduced to fewer actions, written to a file, and replaye
   const captured_run replayed{{"--json", "sim", "run", written.string(), "--failures", dir.path.string()}};
   CHECK(replayed.exit_code == exit_failed);
   CHECK(nlohmann::json::parse(replayed.out)["violation"]["invariant"] == "converges");
+  CHECK(has(failed.err, "The shortest schedule found in "));
+  CHECK(has(replayed.err, "The schedule has ")); // it is not shrunk again
 }
 
 TEST_CASE("variants are compared under the same seeds: nodes in distant regions wait longer for messages") {

@@ -1,10 +1,12 @@
 #include "hanse/program/commands/sim/failing_run.hpp"
 
+#include "hanse/crypto/hash.hpp"
 #include "hanse/lab/plan/misdeeds.hpp"
 #include "hanse/lab/search/variation.hpp"
 #include "hanse/lab/shrink/shrink.hpp"
 
 #include <algorithm>
+#include <deque>
 
 namespace hanse::app {
 namespace {
@@ -13,6 +15,7 @@ constexpr std::size_t schedule_runs_max = 300;                // for leaving out
 constexpr std::size_t shortened_faults_max = 8;               // each takes up to three runs
 constexpr time_ms shifts_max = 6;                             // of all actions to an earlier time
 constexpr std::size_t timeless_attacks_max = 12;              // each takes a run to free it of its times
+constexpr time_ms failure_delay_max_ms = 5000;                // with fewer actions, a failure may come so much later
 constexpr auto hang_shrinking_max = std::chrono::seconds{20}; // each run that still hangs takes a second or more
 
 class failure_shrinker {
@@ -36,7 +39,7 @@ public:
     lower_each("steps", "per_second", 1);
     end_with_the_schedule();
     leave_out_times();
-    return runs_taken_;
+    return fails_alike_.size();
   }
 
 private:
@@ -52,22 +55,33 @@ private:
     return {best_.document, {best_.attempt.seed, {std::move(changed), best_.attempt.faults.event_rules}}, {}};
   }
 
+  static digest key_of(const json& document) { return blake2b_256(as_byte_view(to_line(document))); }
+
   /// Runs candidates side by side, and takes the first that fails in the same place. Skips a candidate that has more
   /// inconclusive checks, because its file would not pass once the bug is mended.
   std::optional<std::size_t> take_first_failing(std::vector<failing_run> candidates) {
-    std::size_t started = 0, taken = 0;
+    std::size_t seen = 0;
+    std::deque<std::pair<std::size_t, digest>> under_way;
     std::optional<std::size_t> found;
     const auto next = [&]() -> std::optional<json> {
-      if (started == candidates.size() || is_time_up()) return std::nullopt;
-      const auto& candidate = candidates[started++];
-      return std::make_optional(with_attempt(candidate.document, scenario_, candidate.attempt));
+      while (seen < candidates.size() && !is_time_up()) {
+        const auto index = seen++;
+        auto document = with_attempt(candidates[index].document, scenario_, candidates[index].attempt);
+        const auto key = key_of(document);
+        if (const auto known = fails_alike_.find(key); known != fails_alike_.end() && !known->second) continue;
+        under_way.emplace_back(index, key);
+        return std::make_optional(std::move(document));
+      }
+      return std::nullopt;
     };
     runs_.run(next, [&](trial t) {
-      if (t.fails_like(best_.outcome) && t.failed_steps <= best_.outcome.failed_steps) found = taken;
-      candidates[taken++].outcome = std::move(t);
+      const auto [index, key] = under_way.front();
+      under_way.pop_front();
+      fails_alike_[key] = t.fails_like(best_.outcome);
+      if (fails_alike_[key] && t.failed_steps <= best_.outcome.failed_steps) found = index;
+      candidates[index].outcome = std::move(t);
       return !found;
     });
-    runs_taken_ += taken;
     if (found) best_ = std::move(candidates[*found]);
     return found;
   }
@@ -77,9 +91,14 @@ private:
     auto& [work, rules] = run.attempt.faults;
     if (std::erase_if(work, sim::is_disturbance) == 0 && rules.empty()) return true;
     rules.clear();
-    ++runs_taken_;
-    const auto t = runs_.run_one(with_attempt(run.document, scenario_, run.attempt));
-    return t && t->fails_like(run.outcome);
+    const auto document = with_attempt(run.document, scenario_, run.attempt);
+    const auto key = key_of(document);
+    if (!fails_alike_.contains(key)) {
+      const auto t = runs_.run_one(document);
+      if (!t) return false;
+      fails_alike_[key] = t->fails_like(run.outcome);
+    }
+    return fails_alike_[key];
   }
 
   /// Takes the first candidate that fails for the same reason. If the original failure needs faults, a candidate that
@@ -140,7 +159,22 @@ private:
     }
   }
 
+  /// Leaves out the actions that the failing run has not reached. If no steps decide how long a run takes, it also ends
+  /// the faults soon after the failure, so that the candidates that pass are short, too.
+  void end_with_the_failure() {
+    if (best_.outcome.has_died) return; // nobody knows when
+    const auto failed_at = best_.outcome.work_ms;
+    auto reached = schedule();
+    if (std::erase_if(reached, [&](const sim::action& a) { return a.at > failed_at; }) > 0)
+      take_first_failing({with_schedule(std::move(reached))});
+    const auto end = failed_at + failure_delay_max_ms;
+    if (best_.document.contains("steps") || end >= duration_ms_) return;
+    auto shorter = with_value(json::json_pointer{"/duration_ms"}, end);
+    if (shorter && take_first_failing({*std::move(shorter)})) duration_ms_ = end;
+  }
+
   void leave_out_actions() {
+    end_with_the_failure();
     const auto first_failing = [this](const std::vector<actions>& schedules) {
       std::vector<failing_run> candidates;
       for (const auto& fewer : schedules) candidates.push_back(with_schedule(fewer));
@@ -229,7 +263,7 @@ private:
   void end_with_the_schedule() {
     time_ms end = 1;
     for (const auto& a : schedule()) end = std::max(end, end_of(a) + 1);
-    if (end >= scenario_.duration_ms) return;
+    if (end >= duration_ms_) return;
     const json::json_pointer duration{"/duration_ms"};
     if (auto candidate = with_value(duration, end); candidate && !take_smaller_scenario({*std::move(candidate)}))
       lower(duration, end + 1); // a fault may wait beyond its own end, as a disk error does for the next commit
@@ -239,7 +273,8 @@ private:
   const sim::scenario& scenario_;
   trial_runs& runs_;
   const steady_time began_ = steady_now();
-  std::size_t runs_taken_ = 0;
+  time_ms duration_ms_ = scenario_.duration_ms; ///< of `best_`
+  std::map<digest, bool> fails_alike_; ///< for each document that has run: whether it has failed in the same place
 };
 
 } // namespace
@@ -255,7 +290,10 @@ nlohmann::json with_attempt(nlohmann::json document, const sim::scenario& s, con
 }
 
 std::size_t shrink(failing_run& failure, const sim::scenario& s, trial_runs& runs) {
-  return failure_shrinker{failure, s, runs}.run();
+  const bool was_traced = std::exchange(runs.is_traced, false);
+  const auto taken = failure_shrinker{failure, s, runs}.run();
+  runs.is_traced = was_traced;
+  return taken;
 }
 
 } // namespace hanse::app

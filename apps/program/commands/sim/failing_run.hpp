@@ -16,8 +16,8 @@ struct failing_run {
 };
 
 /// Makes `failure` smaller for as long as it fails in the same place. The result does not depend on how many
-/// runs go side by side. `s` is the scenario before any change. Returns the number of runs that it took. It gives up
-/// on a hang after twenty seconds.
+/// runs go side by side. `s` is the scenario before any change. Returns the number of different runs that it took.
+/// It gives up on a hang after twenty seconds.
 std::size_t shrink(failing_run& failure, const sim::scenario& s, trial_runs& runs);
 
 } // namespace hanse::app

@@ -25,13 +25,14 @@ constexpr auto progress_every = std::chrono::seconds{10};
 
 constexpr std::size_t shown_actions_max = 40; ///< actions that are printed; the file has all of them
 
-/// Prints the seed, the step, the invariant, what happened, and the shortest schedule.
+/// Prints the seed, the step, the invariant, what happened, and the schedule. `runs` is 0 unless it was shrunk.
 void print_failure(std::ostream& out, const scenario_file& file, const run_report& report, std::size_t runs) {
   const auto& v = *report.simulated->violation;
   const auto schedule = actions_in_words(*file.schedule, file.scenario, report.history);
   out << "FAILED: seed " << *file.seed << ", step " << v.step << ", at " << v.at_ms << " ms: " << sim::to_string(v.what)
       << "\n  " << printable(v.text) << "\n";
-  out << "The shortest schedule found in " << runs << " runs has " << schedule.size() << " actions:\n";
+  out << (runs == 0 ? "The schedule" : "The shortest schedule found in " + std::to_string(runs) + " runs") << " has "
+      << schedule.size() << " actions:\n";
   for (std::size_t i = 0; i < schedule.size() && i < shown_actions_max; ++i) out << "  " << schedule[i] << "\n";
   if (schedule.size() > shown_actions_max) out << "  … and " << schedule.size() - shown_actions_max << " more\n";
 }
@@ -65,29 +66,33 @@ std::optional<run_report> simulate_quietly(command_context& c, const scenario_fi
 }
 
 /// Shrinks a run in which an invariant does not hold, writes it to a file and prints it. `file` is read from
-/// `document`.
+/// `document`. A file that this function has written is not shrunk again.
 void report_failure(command_context& c, const cluster_arguments& a, const nlohmann::json& document,
                     const scenario_file& file, std::string_view invariant, const std::string& directory,
                     const stop_event& abort) {
   c.exit_code = exit_failed;
-  c.err << "An invariant does not hold (" << invariant
-        << "). Looking for the shortest schedule that shows it; Ctrl-C stops with the shortest so far.\n"
+  const auto name = "sim-failure-" + std::to_string(*file.seed) + ".json";
+  const bool is_shrunk = file.schedule && fs::path{a.scenario}.filename() == name && a.set.empty() && a.nodes == 0;
+  c.err << "An invariant does not hold (" << invariant << "). "
+        << (is_shrunk ? "To shrink this file further, give it another name.\n"
+                      : "Looking for the shortest schedule that shows it; Ctrl-C stops with the shortest so far.\n")
         << std::flush;
   c.out.flush(); // or each run would print it again
   failing_run failure{document, {*file.seed, sim::plan_faults(file.scenario, *file.seed)}, {}};
   if (file.schedule) failure.attempt.faults.schedule = *file.schedule;
   const auto whole = [&] { return with_attempt(failure.document, file.scenario, failure.attempt); };
   trial_runs runs{c, a, 0, abort, [] {}};
-  failure.outcome = runs.run_one(whole()).value_or(trial{});
+  runs.is_traced = false;
+  if (!is_shrunk) failure.outcome = runs.run_one(whole()).value_or(trial{});
   const auto taken = failure.outcome.has_failed() ? shrink(failure, file.scenario, runs) : 0;
 
-  const auto path = fs::path{directory} / ("sim-failure-" + std::to_string(*file.seed) + ".json");
+  const auto path = fs::path{directory} / name;
   std::error_code ignored; // writing the file says more
   fs::create_directories(directory, ignored);
   const auto written = replace_file(path, to_line(whole(), 1) + "\n");
   const auto small = runs.parse(whole());
   const auto result = small ? simulate_quietly(c, *small) : std::nullopt;
-  if (result && result->simulated->violation) print_failure(c.err, *small, *result, 1 + taken);
+  if (result && result->simulated->violation) print_failure(c.err, *small, *result, is_shrunk ? 0 : 1 + taken);
   if (!written) return c.fail("write the failing schedule", written.error());
   c.err << "Replay it: hanse sim run " << shell_word(path.string()) << " --trace trace.txt\n";
 }

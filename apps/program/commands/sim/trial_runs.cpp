@@ -140,7 +140,9 @@ trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs
                        std::function<void()> idle)
     : c_(c), a_(std::move(a)), runs_(jobs, abort, std::move(idle)) {
   a_.quiet = true;
-  a_.trace = "landmarks"; // any name makes a run keep its moments
+  a_.keeps_log = false; // the user has asked for these files of another run
+  a_.logs.clear();
+  a_.record.clear();
 }
 
 void trial_runs::expect_time(double seconds) {
@@ -192,7 +194,7 @@ std::optional<trial> trial_runs::run_one(const nlohmann::json& document, std::st
 trial trial_runs::simulate(const nlohmann::json& document) {
   trial t;
   t.is_broken = true;
-  if (!picture_.empty()) a_.trace = picture_;
+  a_.trace = picture_.empty() && is_traced ? "landmarks" : picture_; // any name makes a run keep its moments
   const auto* given = std::getenv("HANSE_STEP_SECONDS");
   if (step_seconds_ > 0 && (!given || std::strtod(given, nullptr) > step_seconds_))
     ::setenv("HANSE_STEP_SECONDS", std::to_string(step_seconds_).c_str(), 1);

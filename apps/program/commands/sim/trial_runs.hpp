@@ -50,6 +50,10 @@ public:
   enum class story_choice : std::uint8_t { none, failing, all };
   story_choice stories = story_choice::none;
 
+  /// Without a trace, runs are much quicker. Their trials then lack the landmarks, the story, and the names of handlers
+  /// and messages. A run that draws a picture is always traced.
+  bool is_traced = true;
+
   /// Says how soon a run counts as a hang. Only `confirming` and `generous` are long enough for a verdict.
   enum class patience : std::uint8_t { shrinking, searching, confirming, generous };
 
