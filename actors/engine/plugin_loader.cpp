@@ -43,14 +43,22 @@ expected<std::string> read_stamp(const fs::path& file) {
   if (failed) return error{fs::exists(file) ? errc::io_error : errc::not_found, failed.message()};
   if (size > plugin_file_max) return error{errc::bad_config, "the file is too large for a plug-in"};
   std::ifstream in{file, std::ios::binary};
-  std::string data(static_cast<std::size_t>(size), '\0');
-  if (!in.read(data.data(), static_cast<std::streamsize>(size))) return error{errc::io_error, "it cannot be read"};
   constexpr std::string_view mark = HANSE_STAMP_MARK;
-  auto at = data.find(mark);
-  if (!data.starts_with("\177ELF") || at == data.npos)
-    return error{errc::bad_config, "this is no plug-in of Hanse: a shared object that contains HANSE_PLUGIN(…) was "
-                                   "expected; see docs/guide/plugins.md"};
-  return std::string{data.c_str() + at + mark.size()};
+  constexpr std::uintmax_t piece_size = 32 << 10; // each run of a search reads the file, which may have many megabytes
+  std::string piece;                              // it overlaps the next one, so that no mark is cut
+  for (std::uintmax_t from = 0; from < size; from += piece_size) {
+    piece.resize(static_cast<std::size_t>(std::min<std::uintmax_t>(piece_size + mark.size(), size - from)));
+    if (!in.seekg(static_cast<std::streamoff>(from)).read(piece.data(), std::ssize(piece)))
+      return error{errc::io_error, "it cannot be read"};
+    if (from == 0 && !piece.starts_with("\177ELF")) break;
+    const auto at = piece.find(mark);
+    if (at == piece.npos) continue;
+    std::string stamp;
+    std::getline(in.seekg(static_cast<std::streamoff>(from + at + mark.size())), stamp, '\0');
+    return stamp;
+  }
+  return error{errc::bad_config, "this is no plug-in of Hanse: a shared object that contains HANSE_PLUGIN(…) was "
+                                 "expected; see docs/guide/plugins.md"};
 }
 
 /// CAF ends the program when a type id is registered twice, so this checks it before.

@@ -25,8 +25,10 @@ std::size_t width_of(std::string_view text) noexcept {
 }
 
 std::string printable(std::string_view text, std::size_t width) {
-  std::string result;
-  for (std::size_t columns = 0; !text.empty();) {
+  const auto other = std::ranges::find_if(text, [](char c) { return c < ' ' || c > '~'; });
+  std::string result{text.substr(0, std::min(width, static_cast<std::size_t>(other - text.begin())))};
+  text.remove_prefix(result.size());
+  for (auto columns = result.size(); !text.empty();) {
     const auto shown = visible_character(take_character(text));
     columns += width_of(shown);
     if (columns > width) return result + "…";

@@ -28,7 +28,9 @@ expected<std::string> provide_key(const fs::path& file, random_source& random) {
   std::error_code ignored; // the errors of the key file say more
   if (!fs::exists(file, ignored)) {
     fs::create_directories(file.parent_path(), ignored);
-    HANSE_CHECK(write_key_file(file, key_pair::generate(random), std::nullopt, random));
+    const auto fresh = key_pair::generate(random);
+    HANSE_CHECK(write_key_file(file, fresh, std::nullopt, random));
+    return to_string(fresh.identity());
   }
   HANSE_TRY(const auto key, load_key_file(file));
   return to_string(key.identity());

@@ -24,6 +24,10 @@ void append_in_words(std::string& out, byte_view value) {
     out += ']';
     return;
   }
+  if (in.peek() == token_kind::unsigned_integer) {
+    out += std::to_string(in.unsigned_integer());
+    return;
+  }
   const auto inside = in.peek() == token_kind::blob ? look_into_signed(in.blob(value.size())) : std::nullopt;
   if (inside && out.size() <= body_words_max) {
     out += std::string{inside->type} + ' ';

@@ -76,7 +76,8 @@ struct trace_moment {
   std::string label = {};       ///< the handler of a message, or the name of an event
   std::string protocol = {};    ///< of a message
 
-  // Only a run that is drawn has these. The search reads `text`, so that is the same in all runs.
+  // Only a run that is drawn has these. The search reads `text`, so that is the same in all runs. But Hanse's own
+  // messages show their bodies only in a picture, or if the scenario has a domain.
   shared_text named = {};                   ///< `text` with the names of fields, unless it is null or empty
   std::vector<stored_change> changes = {};  ///< of a "store", whose `key` is the identity of the engine
   std::optional<std::int64_t> held_us = {}; ///< of a "sent": since when the network has held it

@@ -528,7 +528,8 @@ void faulty_replicas::intercept(const std::string& name, std::vector<inbound>& m
       if (header && state.has_twin)
         if (const auto from = stage_.find_elsewhere(m.source); !from.empty()) // it could not leave a passage
           if (const auto* split = split_for(state_of(from), fields)) heard_on = sides_of(from, *split);
-      if (const auto known = passages_.find(passage_key(m)); known != passages_.end()) {
+      const auto known = passages_.empty() ? passages_.end() : passages_.find(passage_key(m));
+      if (known != passages_.end()) {
         if (state.has_twin) heard_on = known->second.front().heard_on;
         known->second.pop_front();
         if (known->second.empty()) passages_.erase(known);

@@ -26,7 +26,9 @@ message_value read_message_value(byte_view encoded, const field_names* names, co
   auto in = reader_for(encoded);
   if (in.peek() == token_kind::array) {
     value.is_list = !names || names->is_list;
-    for (std::size_t i = 0, count = in.array(arguments_tokens_max); i < count && in.good(); ++i)
+    const std::size_t count = in.array(arguments_tokens_max);
+    value.parts.reserve(std::min(count, encoded.size()));
+    for (std::size_t i = 0; i < count && in.good(); ++i)
       value.parts.push_back(
           read_message_value(in.raw(), names && i < names->parts.size() ? &names->parts[i] : nullptr, programs));
   } else if (in.peek() == token_kind::map) { // Python sends a dataclass as a map of its fields
@@ -121,26 +123,29 @@ struct located_value {
 };
 
 /// The parts of a signed value are those of its content.
-std::vector<located_value> parts_within(located_value outer) {
-  if (outer.value->proof) {
-    outer.value = &outer.value->parts.front();
-    outer.path.push_back(0);
-  }
-  std::vector<located_value> parts(outer.value->parts.size(), outer);
-  for (std::size_t i = 0; i < parts.size(); ++i) {
-    parts[i].value = &outer.value->parts[i];
-    parts[i].path.push_back(i);
-  }
-  return parts;
+const std::vector<message_value>& parts_within(const message_value& outer) {
+  return outer.proof ? outer.parts.front().parts : outer.parts;
+}
+
+/// `index` counts in `parts_within`.
+located_value locate_part(const located_value& outer, std::size_t index) {
+  located_value part{&parts_within(*outer.value)[index]};
+  part.path.reserve(outer.path.size() + 2);
+  part.path.assign(outer.path.begin(), outer.path.end());
+  if (outer.value->proof) part.path.push_back(0);
+  part.path.push_back(index);
+  return part;
 }
 
 /// Calls `is_wanted` for the values within `outer`, the outermost first. Returns the first for which it is true.
 located_value find_within(const located_value& outer, const std::function<bool(const message_value&)>& is_wanted) {
-  for (std::deque<located_value> open{outer}; !open.empty(); open.pop_front())
-    for (auto& part : parts_within(open.front())) {
-      if (is_wanted(*part.value)) return std::move(part);
-      if (!part.value->parts.empty()) open.push_back(std::move(part));
+  for (std::deque<located_value> open{outer}; !open.empty(); open.pop_front()) {
+    const auto& parts = parts_within(*open.front().value);
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+      if (is_wanted(parts[i])) return locate_part(open.front(), i);
+      if (!parts[i].parts.empty()) open.push_back(locate_part(open.front(), i));
     }
+  }
   return {};
 }
 
@@ -155,9 +160,9 @@ located_value locate_field(const located_value& outer, std::string_view path, bo
   const auto fits = [&](const message_value& v) { return !is_last || !needs_number || is_whole_number(v); };
   located_value found;
   if (name.starts_with('#')) { // the argument of a program has a name, too
-    const auto parts = parts_within(outer);
+    const auto& parts = parts_within(*outer.value);
     for (std::size_t i = 0; i < parts.size(); ++i)
-      if (name.substr(1) == std::to_string(i + 1) && fits(*parts[i].value)) found = parts[i];
+      if (name.substr(1) == std::to_string(i + 1) && fits(parts[i])) found = locate_part(outer, i);
   } else {
     found = find_within(outer, [&](const message_value& v) { return v.name == name && fits(v); });
   }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <set>
+#include <unordered_map>
 
 namespace hanse::sim {
 namespace {
@@ -56,11 +57,13 @@ public:
 
   void add(const app::trace_moment& m) {
     if (m.is_own && !scenario_.domain) return; // with a domain, Hanse's own protocols are under test
-    if (m.what == "sent") sent_[m.key] = &m;
-    if (m.what == "sent" || m.what == "event" || m.what == "local") add_step(m, m);
-    if (m.what == "received" && sent_.contains(m.key)) add_step(m, *sent_[m.key]);
-    if (m.what == "fault") faults_.push_back(&m);
-    if (m.what == "recovery") end_fault(m);
+    const std::string_view what = m.what;
+    if (what == "sent") sent_[m.key] = &m;
+    if (what == "sent" || what == "event" || what == "local") add_step(m, m);
+    if (what == "received")
+      if (const auto sent = sent_.find(m.key); sent != sent_.end()) add_step(m, *sent->second);
+    if (what == "fault") faults_.push_back(&m);
+    if (what == "recovery") end_fault(m);
   }
 
   std::vector<landmark> landmarks() const {
@@ -89,15 +92,15 @@ private:
 
   /// `content` has the name and the values of the step.
   void add_step(const app::trace_moment& m, const app::trace_moment& content) {
+    const auto at = static_cast<time_ms>(std::max<std::int64_t>(0, m.at_us - origin_us_)) / 1000;
     const auto number = number_of(m.node);
-    if (number == any_node) return;
+    if (at >= calm_ms_ || number == any_node) return;
     auto& node = nodes_[number];
     const auto name = feature_hash({feature_hash(m.what), feature_hash(content.protocol), feature_hash(content.label)});
     const auto step = feature_hash({name, node.group});
     const auto before = std::exchange(node.last_step, step), shape = shape_of_values(content.text, name, node);
     const auto rivals = m.what == "received" ? 0 : count_rivals(content.text, name);
-    const auto at = static_cast<time_ms>(std::max<std::int64_t>(0, m.at_us - origin_us_)) / 1000;
-    if (at == 0 || at >= calm_ms_) return;
+    if (at == 0) return;
     const auto note = [&](std::string_view aspect, std::uint64_t detail) {
       const auto feature = feature_hash({step, feature_hash(aspect), detail});
       auto& kept = found_[feature];
@@ -126,7 +129,7 @@ private:
     while (!token.empty() && !std::ranges::all_of(token, is_decimal_digit)) token = take_token(rest);
     if (token.empty()) return 0;
     auto& versions = versions_[feature_hash({step, feature_hash(token)})];
-    if (versions.size() < rivals_compared) versions.insert(feature_hash(text));
+    if (versions.size() < rivals_compared) versions.insert(std::hash<std::string_view>{}(text));
     return versions.size();
   }
 
@@ -153,6 +156,7 @@ private:
         if (numbers > 1) shape = feature_hash({shape, value<first, value> first, value > first + 1});
         position = feature_hash({position, value});
       }
+      if (words_seen >= words_compared && numbers >= numbers_compared) break;
     }
     return shape;
   }
@@ -163,12 +167,12 @@ private:
   const std::int64_t origin_us_;
   std::map<std::string, std::uint32_t, std::less<>> numbers_; ///< of the nodes
   std::vector<node_memory> nodes_;
-  std::map<std::uint64_t, std::uint64_t> peaks_;              ///< by field, over all nodes
-  std::map<std::uint64_t, std::uint64_t> first_values_;       ///< by the step and its earlier numbers
-  std::map<std::uint64_t, std::set<std::uint64_t>> versions_; ///< by the step and its first number
-  std::map<std::string_view, const app::trace_moment*> sent_; ///< by key
-  std::vector<const app::trace_moment*> faults_;              ///< those that last
-  std::map<std::uint64_t, landmark> found_;                   ///< by feature
+  std::unordered_map<std::uint64_t, std::uint64_t> peaks_;              ///< by field, over all nodes
+  std::unordered_map<std::uint64_t, std::uint64_t> first_values_;       ///< by the step and its earlier numbers
+  std::unordered_map<std::uint64_t, std::set<std::uint64_t>> versions_; ///< by the step and its first number
+  std::unordered_map<std::string_view, const app::trace_moment*> sent_; ///< by key
+  std::vector<const app::trace_moment*> faults_;                        ///< those that last
+  std::map<std::uint64_t, landmark> found_;                             ///< by feature
 };
 
 } // namespace

@@ -65,6 +65,11 @@ public:
     return kind + body->second + " " + to_string(m.protocol);
   }
 
+  /// Returns the protocol and the size, which is much quicker.
+  static std::string outline_of(const envelope& m) {
+    return std::to_string(m.body.size()) + " bytes " + to_string(m.protocol);
+  }
+
   /// Returns a text that is the same for a message and its arrival.
   std::string key_of(const envelope& m) {
     const auto [source, is_new] = sources_.try_emplace(m.source);
@@ -333,6 +338,7 @@ private:
     std::uint32_t index = 0;
     std::uint32_t starts = 0;
     node_config config;
+    std::string config_text; ///< from which `config` was parsed
     std::shared_ptr<block_table> content = std::make_shared<memory_block_table>();
     task_mutex changing;                      ///< held while the node starts or ends
     std::shared_ptr<runtime_backend> backend; ///< null unless it runs; each request holds a copy
@@ -372,8 +378,11 @@ private:
   }
 
   expected<unit> boot(const std::string& name, host& h) {
-    HANSE_TRY(const auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
-    HANSE_TRY(h.config, simulated_config(text, directory_ / name));
+    HANSE_TRY(auto text, read_text_file(directory_ / name / "config.json", json_file_size_max));
+    if (h.starts == 0 || text != h.config_text) {
+      HANSE_TRY(h.config, simulated_config(text, directory_ / name));
+      h.config_text = std::move(text);
+    }
     auto backend = std::make_shared<runtime_backend>(
         h.config, node_secrets{world_.key(names_[h.index]), {}}, [](const error&) {}, &world_.actors());
     const auto simulate = [this, name, &h](node_options& o) {
@@ -570,13 +579,17 @@ private:
     const auto fate = s.what == kind::lost ? "lost: " : s.what == kind::refused ? to_string(error{s.why}) + ": " : "";
     const bool is_named = picture_ && s.what != kind::received;
     auto named = is_named ? picture_->name_later(m, fate, ' ' + to_string(m.protocol)) : nullptr;
+    const bool is_own = m.protocol.name.starts_with("hanse.");
+    const auto words = [&] { // a search reads the bodies of Hanse's own protocols only if a domain is under test
+      return !is_own || picture_ || plan_.scenario.domain ? describer_.words_of(m) : message_describer::outline_of(m);
+    };
     trace_moment moment{journal_->now_us(),
                         names[static_cast<std::size_t>(s.what)],
                         name_of(s.node),
-                        s.what == kind::received ? "" : fate + describer_.words_of(m),
+                        s.what == kind::received ? "" : fate + words(),
                         name_of(s.peer),
                         describer_.key_of(m),
-                        m.protocol.name.starts_with("hanse."),
+                        is_own,
                         "",
                         world_.faulty().name_of_handler(m),
                         m.protocol.name,
