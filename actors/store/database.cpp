@@ -16,7 +16,9 @@ constexpr std::size_t batch_bytes = 256 * 1024;
 constexpr int database_version = 4;
 
 bytes name_of(std::string_view table, byte_view key) {
-  auto name = to_bytes(table);
+  bytes name;
+  name.reserve(table.size() + 1 + key.size());
+  append(name, as_byte_view(table));
   name.emplace_back();
   append(name, key);
   return name;
@@ -53,7 +55,16 @@ void add_checksum_function(sqlite3* db) {
   "CREATE TABLE entry(name BLOB PRIMARY KEY, value BLOB, sum INTEGER) WITHOUT ROWID;"                                  \
   "CREATE TABLE large(name BLOB UNIQUE, value BLOB);"
 
-enum : std::size_t { entries_from, entry_before, large_value, put_entry, erase_entry, put_large, erase_large };
+enum : std::size_t {
+  entries_from,
+  entry_before,
+  large_value,
+  put_entry,
+  erase_entry,
+  put_large,
+  erase_large,
+  next_large
+};
 
 // A name of another type has the same bytes but another place in the order, so it counts as damaged.
 const std::vector<const char*> read_statements{
@@ -72,7 +83,8 @@ constexpr sqlite_migration database_from_0_3{
 sqlite_format database_format() {
   auto statements = read_statements;
   statements.insert(statements.end(), {"REPLACE INTO entry VALUES(?1, ?2, ?3)", "DELETE FROM entry WHERE name = ?1",
-                                       "INSERT INTO large VALUES(?1, ?2)", "DELETE FROM large WHERE name = ?1"});
+                                       "INSERT INTO large VALUES(?1, ?2)", "DELETE FROM large WHERE name = ?1",
+                                       "SELECT name FROM large WHERE name >= ?1 ORDER BY name LIMIT 1"});
   return {.application_id = 0x48616e73, // "Hans"
           .version = database_version,
           .settings = {"PRAGMA auto_vacuum=INCREMENTAL", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL",
@@ -119,6 +131,22 @@ private:
   bytes start_;
   sqlite_file::query query_;
 };
+
+/// A range of names that have no large value.
+struct small_range {
+  bytes from;
+  std::optional<bytes> to; ///< none: it has no end
+
+  bool contains(byte_view name) const {
+    return as_text(from) <= as_text(name) && (!to || as_text(name) < as_text(*to));
+  }
+};
+
+expected<small_range> small_range_from(sqlite_file& file, byte_view name) {
+  sqlite_file::query next{file, next_large};
+  HANSE_TRY(const auto found, next.blob(1, name).step());
+  return small_range{to_bytes(name), found ? std::optional{to_bytes(next.blob_at(0))} : std::nullopt};
+}
 
 error damage_to(const sqlite_file& file, const record& r) {
   return {errc::bad_checksum, file.name() + " has a damaged row of " + database::owner_of(r) +
@@ -243,10 +271,16 @@ expected<unit> database::write(const std::vector<record>& records) {
   using query = sqlite_file::query;
   const auto guard = lock_if_shared();
   HANSE_CHECK(file_.begin());
+  std::optional<small_range> range; // an engine's records come in order, so one search in `large` serves many of them
   for (const auto& [table, key, value] : records) {
     const auto name = name_of(table, key);
     const bool is_large = value.size() > small_value_max;
-    HANSE_CHECK(query(file_, erase_large).blob(1, name).run());
+    if (is_large) {
+      range.reset();
+    } else if (!range || !range->contains(name)) {
+      HANSE_TRY(range, small_range_from(file_, name));
+    }
+    if (!range || !range->contains(name)) HANSE_CHECK(query(file_, erase_large).blob(1, name).run());
     if (is_large) HANSE_CHECK(query(file_, put_large).blob(1, name).blob(2, value).run());
     query change{file_, value.empty() ? erase_entry : put_entry};
     if (!value.empty()) change.blob(2, is_large ? byte_view{} : value).number(3, checksum_of(name, value));

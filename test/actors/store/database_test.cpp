@@ -93,6 +93,17 @@ TEST_CASE("a value can grow, shrink and go") {
   CHECK(get(*db, "k")->empty());
 }
 
+TEST_CASE("large values that one write erases among small ones give their room back") {
+  temporary_file f;
+  auto db = database::open(f.path);
+  REQUIRE(db);
+  const std::string large(5 << 20, 'v'); // each is more than a file keeps free
+  REQUIRE(db->write({make("a", "2", large), make("a", "6", large)}));
+  REQUIRE(db->write({make("a", "3", "small"), make("a", "4", large), make("a", "5", "small"), make("a", "4", ""),
+                     make("a", "5", ""), make("a", "6", "small"), make("a", "7", "small"), make("a", "2", "")}));
+  CHECK(std::filesystem::file_size(f.path) < large.size());
+}
+
 TEST_CASE("after a bit flip anywhere in the file, a read returns what was written or fails") {
   const test::temporary_directory folder;
   const auto file = folder / "node.db";
