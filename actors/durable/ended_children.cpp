@@ -128,8 +128,8 @@ private:
         children.front().erase(again);
         return ok();
       }
-      HANSE_TRY(auto rows, disk->scan_keys(state_table, record_of_row(id_, {}, {}).key,
-                                           record_of_row(id_, "\xff", {}).key, child_rows_per_commit));
+      HANSE_TRY(auto rows, disk->scan_keys(state_table, record_key_of(id_, {}), record_key_of(id_, "\xff"),
+                                           child_rows_per_commit));
       for (auto& row : rows) row.value.clear();
       if (rows.empty())
         write(*core, {record_of_row(ancestors_.back(), child_key(id_), {})}, then);

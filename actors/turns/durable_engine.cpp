@@ -128,6 +128,7 @@ private:
       const internal::turn_scope no_turn{nullptr};
       auto& e = engine_;
       auto ready = e.machine_->take_ready();
+      if (e.effects_.empty()) e.effects_.swap(ready.effects);
       std::ranges::move(ready.effects, std::back_inserter(e.effects_));
       if (ready.wakes && e.wake_) e.effects_.emplace_back(e.wake_);
       e.plan_tick();
@@ -275,7 +276,7 @@ void turn_shell::write(turn_commit commit) {
   for (const auto& [key, value] : commit.rows) size += key.size() + value.size();
   backlog_->add(size);
   last_commit_us_ = services_->now_us();
-  const auto done = [self = shared_from_this(), size](const error& why) {
+  auto done = [self = shared_from_this(), size](const error& why) {
     self->backlog_->remove(size);
     step(*self)->committed(why.code == errc::none);
   };
@@ -284,7 +285,7 @@ void turn_shell::write(turn_commit commit) {
   std::vector<record> records;
   records.reserve(commit.rows.size());
   for (auto& [key, value] : commit.rows) records.push_back(internal::record_of_row(id_, key, std::move(value)));
-  core->durable->write(*core, std::move(records), done);
+  core->durable->write(*core, std::move(records), std::move(done));
 }
 
 /// An `io_error` here is the disk's, so it stops the node as well.

@@ -3,19 +3,24 @@
 
 namespace hanse::internal {
 
+bytes record_key_of(const identity& engine, std::string_view row) {
+  bytes key(identity::size_bytes + row.size());
+  std::copy_n(engine.wire().data(), identity::size_bytes, key.data());
+  std::copy_n(as_byte_view(row).data(), row.size(), key.data() + identity::size_bytes);
+  return key;
+}
+
 record record_of_row(const identity& engine, std::string_view key, bytes value) {
-  record r{std::string{state_table}, bytes(identity::size_bytes + key.size()), std::move(value)};
-  std::ranges::copy(as_byte_view(key), std::ranges::copy(engine.wire(), r.key.begin()).out);
-  return r;
+  return {std::string{state_table}, record_key_of(engine, key), std::move(value)};
 }
 
 turn_rows rows_of(std::weak_ptr<record_store> disk, const identity& engine) {
   return turn_rows{[disk = std::move(disk), engine](auto from, auto to, auto limit) -> expected<turn_rows::list> {
     const auto store = disk.lock();
     if (!store) return error{errc::cancelled, "the node has stopped"};
-    HANSE_TRY(auto records,
-              store->scan(state_table, record_of_row(engine, from, {}).key, record_of_row(engine, to, {}).key, limit));
+    HANSE_TRY(auto records, store->scan(state_table, record_key_of(engine, from), record_key_of(engine, to), limit));
     turn_rows::list rows;
+    rows.reserve(records.size());
     for (auto& r : records) rows.emplace_back(as_text(r.key).substr(identity::size_bytes), std::move(r.value));
     return rows;
   }};

@@ -78,8 +78,8 @@ bool sender_marks::forget_oldest(const identity& node, time_ms now) {
 
 std::optional<errc> sender_marks::screen(const inbound& in, const outbox_position& position, time_ms now) {
   screened_ = {in.message.source, in.sender_node.node};
-  if (!marks_.contains(in.message.source) && !make_room(in.sender_node, now)) return errc::table_full;
   const auto known = marks_.find(in.message.source);
+  if (known == marks_.end() && !make_room(in.sender_node, now)) return errc::table_full;
   if (position.number != 0) {
     const auto last = known == marks_.end() ? 0 : known->second.number;
     const bool is_beyond_memory = position.number / 1000 + durable_memory_ms <= now ||
@@ -110,7 +110,7 @@ void sender_marks::advance(const inbound& in, const outbox_position& position, e
   for (auto skipped = std::max(stream.mark + 1, oldest); skipped < seq; ++skipped)
     stream.errors.push_back({skipped, errc::in_doubt});
   if (result != errc::none && seq > stream.mark) stream.errors.push_back({seq, result});
-  std::erase_if(stream.errors, [oldest](const settled_error& e) { return e.seq < oldest; });
+  stream.errors.erase(stream.errors.begin(), std::ranges::lower_bound(stream.errors, oldest, {}, &settled_error::seq));
   stream.mark = std::max(stream.mark, seq);
   stream.retain_until_ms = std::max(stream.retain_until_ms, std::max(now, in.message.expires_ms()) + clock_skew_max_ms);
   mark.number = std::max(mark.number, position.number);

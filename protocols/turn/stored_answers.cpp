@@ -8,6 +8,11 @@ question_outcome unusable_answer(const std::string& why) {
   return {fault_of({errc::in_doubt, "the question was handled, but its answer " + why})};
 }
 
+/// Stored answers and notices travel like this. Asking it first saves reading the headers of most messages.
+bool is_note_between_actors(const envelope& message) {
+  return message.kind == message_kind::tell && message.protocol.name == actors_protocol().name;
+}
+
 } // namespace
 
 post notice_about(const identity& asked, const question_id& question, question_notice what) {
@@ -20,15 +25,13 @@ post notice_about(const identity& asked, const question_id& question, question_n
 
 /// A notice of a later release counts as an inquiry, which changes nothing.
 question_notice notice_in(const envelope& message, const call_header& header) {
-  if (header.kind != call_kind::answer || message.kind != message_kind::tell ||
-      message.protocol.name != actors_protocol().name)
-    return question_notice::none;
+  if (header.kind != call_kind::answer || !is_note_between_actors(message)) return question_notice::none;
   const bool is_known = header.handler <= static_cast<std::uint64_t>(question_notice::parting);
   return is_known ? static_cast<question_notice>(header.handler) : question_notice::inquiry;
 }
 
 bool is_notice(const envelope& message) {
-  if (message.protocol.name != actors_protocol().name) return false; // saves reading most messages
+  if (!is_note_between_actors(message)) return false;
   const auto call = read_call(message.body.view());
   return call && notice_in(message, call->header) != question_notice::none;
 }
@@ -94,7 +97,7 @@ post as_stored_answer(const post& reply, const question_id& question) {
 }
 
 bool is_stored_answer(const envelope& message) {
-  if (message.protocol.name != actors_protocol().name) return false; // saves reading most messages
+  if (!is_note_between_actors(message)) return false;
   const auto call = read_call(message.body.view());
   return call && is_stored_answer(message, call->header);
 }

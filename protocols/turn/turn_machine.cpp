@@ -229,7 +229,8 @@ void turn_machine::committed(bool is_durable) {
   if (suspect_ == suspect::committing) suspect_ = suspect::none;
   rows_.end_commit();
   auto waiting = commits_.committed();
-  flush(); // the disk works while the effects are performed
+  ready_.effects.reserve(waiting.size() + 2); // also for the next commit, and for the caller's wake-up
+  flush();                                    // the disk works while the effects are performed
   for (auto& item : waiting) release(std::move(item));
 }
 
@@ -268,7 +269,7 @@ turn_ready turn_machine::take_ready() {
 }
 
 /// A machine that pauses or closes drops its queues, and leaves their counters as they are.
-void turn_machine::audit() const {
+void turn_machine::audit() {
   if (!audits_are_on || is_closed()) return;
   assert_that(turn_ || rows_.turn.empty(), "no write of a turn outlives the turn");
   assert_that(suspect_ == suspect::none || !commits_.is_empty(), "a suspect input waits for a commit that will come");
@@ -513,7 +514,7 @@ bool turn_machine::is_refused_as_sibling(const turn_input& input) {
 }
 
 /// Takes the message of a sibling. Returns true, with an open turn, if that has carried a message for an object.
-bool turn_machine::open_with_carried(turn_input input) {
+bool turn_machine::open_with_carried(turn_input&& input) {
   auto carried = moves_.take(input.in.message);
   if (!survives(ok())) return false;
   if (!carried) {
@@ -535,7 +536,7 @@ bool turn_machine::open_with_carried(turn_input input) {
 }
 
 /// Opens a turn that consumes the input. Returns false, with no turn open, if the input has no message.
-bool turn_machine::open_with(turn_input input) {
+bool turn_machine::open_with(turn_input&& input) {
   assert_that(!turn_, "an engine has one turn at a time");
   turn_ = open_turn{};
   if (input.is_from_sibling) return open_with_carried(std::move(input));
@@ -858,7 +859,8 @@ void turn_machine::end_turn() {
   auto caused_by = cause();
   if (!turn_->outputs.empty()) caused_by.key = objects_.key_of_turn();
   if (!caused_by.key) caused_by.key = turn_->key;
-  auto ended = *std::exchange(turn_, std::nullopt);
+  auto ended = std::move(*turn_);
+  turn_.reset();
   const bool is_kept = objects_.keeps_message() || (ended.is_skipped && ended.input && !ended.input->name.empty());
   objects_.end_turn();
   moves_.end_turn();
@@ -1109,7 +1111,7 @@ bool turn_machine::is_relayed(const envelope& e) const {
   return moves_.is_sibling(e.source) && is_any_answer(e);
 }
 
-void turn_machine::send_after_commit(post p, const turn_cause& caused_by) {
+void turn_machine::send_after_commit(post&& p, const turn_cause& caused_by) {
   if (is_relayed(p.message)) {
     for (auto& part : moves_.relay(p)) send_after_commit(std::move(part), caused_by);
     return;
@@ -1173,8 +1175,8 @@ void turn_machine::follow(outbox_effects effects) {
       end_question(std::move(ended));
       continue;
     }
-    auto& [p, outcome, is_given_up, question, is_dropped, cause] = ended;
-    if (!outcome.fault && is_stored_answer(p.message) && account_of_asker(p.message.destination).established &&
+    auto& [p, outcome, is_given_up, question, is_dropped, cause, answers_question] = ended;
+    if (!outcome.fault && answers_question && account_of_asker(p.message.destination).established &&
         !survives(given_.remember(p.message, now())))
       return;
     if (is_given_up) {
@@ -1190,7 +1192,7 @@ void turn_machine::follow(outbox_effects effects) {
 
 /// Gives a question's conversation the outcome, unless a stored answer follows. A question that was not delivered is
 /// kept as a given-up message if no conversation waits for it.
-void turn_machine::end_question(ended_message ended) {
+void turn_machine::end_question(ended_message&& ended) {
   const auto& [fault, reply] = std::tie(ended.outcome.fault, ended.outcome.body);
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
   if (!fault) waits_.note_reply(ended.message.message.destination, reply.view());
@@ -1317,14 +1319,14 @@ expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, b
 
 // --- commits ---
 
-void turn_machine::after_commit(commit_queue::item later) {
+void turn_machine::after_commit(commit_queue::item&& later) {
   if (commits_.holds())
     commits_.hold(std::move(later));
   else
     release(std::move(later));
 }
 
-void turn_machine::release(commit_queue::item item) {
+void turn_machine::release(commit_queue::item&& item) {
   if (auto* effect = std::get_if<turn_effect>(&item)) return ready_.effects.push_back(std::move(*effect));
   outbox_effects effects;
   outbox_.release(std::get<std::uint64_t>(item), now(), effects);

@@ -9,11 +9,12 @@
 namespace hanse::internal {
 namespace {
 
-expected<unit> check_object_text(std::string_view text, const std::string& what) {
+expected<unit> check_object_text(std::string_view text, const char* what) {
   if (text.size() > object_key_size_max)
-    return error{errc::too_long, what + " has at most " + std::to_string(object_key_size_max) + " bytes"};
+    return error{errc::too_long, std::string{what} + " has at most " + std::to_string(object_key_size_max) + " bytes"};
   if (!is_utf8(text) || text.find('\0') != text.npos)
-    return error{errc::bad_value, what + " is text in UTF-8 without a zero; write binary data in hexadecimal"};
+    return error{errc::bad_value,
+                 std::string{what} + " is text in UTF-8 without a zero; write binary data in hexadecimal"};
   return ok();
 }
 

@@ -93,6 +93,7 @@ bool may_pass(errc code) {
 }
 
 expected<unit> turn_outbox::load() {
+  needs_audit_ = true;
   for (std::string from;;) {
     HANSE_TRY(auto stored, rows_.scan(row_key(row_kind::unsent), from, rows_loaded_at_once));
     for (auto& [key, value] : stored) {
@@ -115,8 +116,8 @@ expected<unit> turn_outbox::load() {
   }
 }
 
-account turn_outbox::holder_of(const envelope& e) const {
-  return is_any_answer(e) ? account_of_(e.destination) : account{e.destination, true};
+account turn_outbox::holder_of(const identity& destination, bool is_call) const {
+  return is_call ? account{destination, true} : account_of_(destination);
 }
 
 /// Whether the answers to a node and the calls that it has caused would take more than its share.
@@ -129,10 +130,9 @@ bool turn_outbox::exceeds_share(const account& node, std::size_t size) const {
 }
 
 /// An empty outbox takes a call of any size.
-turn_outbox::charge turn_outbox::take_room(const post& p, const turn_cause& cause, bool may_use_reserve) {
+turn_outbox::charge turn_outbox::take_room(const post& p, bool is_call, const turn_cause& cause, bool may_use_reserve) {
   const auto size = unsent_overhead_bytes + p.message.body.size();
-  const bool is_call = !is_any_answer(p.message);
-  const auto holder = holder_of(p.message);
+  const auto holder = holder_of(p.message.destination, is_call);
   const auto& [user, is_established] = holder;
   const auto& party = is_call && cause.node.node ? cause.node : holder;
   const std::size_t quarters_left = exceeds_share(party, size) ? 1 : 0;
@@ -166,43 +166,46 @@ void turn_outbox::give_back(const charge& room) {
 }
 
 expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages, const turn_cause& cause) {
+  needs_audit_ = true;
   std::vector<charge> taken;
   for (const auto* p : messages) {
-    const auto room = take_room(*p, cause, static_cast<bool>(cause.payer));
+    const auto room = take_room(*p, !is_any_answer(p->message), cause, static_cast<bool>(cause.payer));
     if (!room.to) break;
     taken.push_back(room);
   }
-  const bool fits = taken.size() == messages.size();
-  auto holder = fits ? identity{} : outbox_shares_.largest_user();
-  if (!fits && !limits_.unsent_messages.has_room_in_book(holder_of(messages[taken.size()]->message), 1)) {
+  const auto* refused = taken.size() == messages.size() ? nullptr : &messages[taken.size()]->message;
+  auto holder = refused ? outbox_shares_.largest_user() : identity{};
+  if (refused &&
+      !limits_.unsent_messages.has_room_in_book(holder_of(refused->destination, !is_any_answer(*refused)), 1)) {
     const auto of_node = limits_.unsent_messages.holders();
     const auto most = std::ranges::max_element(of_node, {}, [](const auto& held) { return held.second; });
     if (most != of_node.end()) holder = most->first;
   }
   for (const auto& room : taken) give_back(room);
-  if (fits) return ok();
+  if (!refused) return ok();
   return error{errc::table_full, "too many reliable messages wait for " +
-                                     to_short_string(holder ? holder : messages[taken.size()]->message.destination) +
+                                     to_short_string(holder ? holder : refused->destination) +
                                      "; try again when it is back, or see `hanse node holders`"};
 }
 
-void turn_outbox::insert(post message, const turn_cause& cause) {
+void turn_outbox::insert(post&& message, const turn_cause& cause) {
   const auto number = message.message.id;
   auto& u = unsent_.emplace(number, unsent{std::move(message)}).first->second;
   const auto& e = u.message.message;
   auto& l = lanes_[e.destination];
   ++l.size;
-  u.is_numbered = !is_any_answer(e);
-  if (u.is_numbered) l.calls.insert(number);
-  if (e.kind == message_kind::ask || e.protocol.name == actors_protocol().name)
+  u.is_numbered = !is_answer_kind(e);
+  if (e.kind == message_kind::ask || (u.is_numbered && e.protocol.name == actors_protocol().name))
     if (const auto call = read_call(e.body.view()); call) {
       const auto& question = call->header.question;
+      u.is_numbered = !is_stored_answer(e, call->header);
       u.is_for_sibling = is_sibling_message(e, call->header);
       if (e.kind == message_kind::ask) u.part = {e.destination, question, role::question};
-      if (is_stored_answer(e, call->header)) u.part = {e.destination, question, role::answer};
+      if (!u.is_numbered) u.part = {e.destination, question, role::answer};
       if (notice_in(e, call->header) == question_notice::recall) u.part = {e.destination, question, role::recall};
       if (!question) u.part.reset();
     }
+  if (u.is_numbered) l.calls.insert(number);
   if (u.is_for_sibling) {
     ++l.sibling_messages;
   } else if (u.is_numbered && cause.key) {
@@ -215,8 +218,8 @@ void turn_outbox::insert(post message, const turn_cause& cause) {
 
 /// Precondition: the message has all of its body.
 void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
-  u.paid = take_room(u.message, cause, true);
-  u.holder = holder_of(u.message.message);
+  u.paid = take_room(u.message, u.is_numbered, cause, true);
+  u.holder = holder_of(u.message.message.destination, u.is_numbered);
   auto& body = u.message.message.body;
   u.body_size = body.size();
   u.is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(u.holder, u.body_size);
@@ -255,7 +258,8 @@ post turn_outbox::whole(const unsent& u, outbox_effects& out) const {
 
 /// Precondition: the message is neither waiting nor under way.
 void turn_outbox::erase(std::uint64_t number) {
-  auto gone = std::move(unsent_.extract(number).mapped());
+  const auto entry = unsent_.extract(number);
+  auto& gone = entry.mapped();
   const auto& to = gone.message.message.destination;
   give_back(gone);
   forget_part(gone);
@@ -269,7 +273,8 @@ void turn_outbox::erase(std::uint64_t number) {
   lanes_.erase(to);
 }
 
-std::uint64_t turn_outbox::add(post message, const turn_cause& cause, time_us now) {
+std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us now) {
+  needs_audit_ = true;
   auto& e = message.message;
   if (is_answer_kind(e))
     if (const auto open = open_requests_.extract({e.destination, e.in_reply_to})) {
@@ -334,6 +339,7 @@ bool turn_outbox::has_answer(const identity& asker, const question_id& question)
 }
 
 expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& question) {
+  needs_audit_ = true;
   const auto found = parts_.find({asked, question, role::question});
   if (found == parts_.end() || unsent_.at(found->second).at == stage::given_up) return true;
   const auto number = found->second;
@@ -361,6 +367,7 @@ expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& q
 }
 
 void turn_outbox::give_up_requests() {
+  needs_audit_ = true;
   for (const auto& [request, stored] : std::exchange(open_requests_, {})) wait(stored.number, 0);
 }
 
@@ -440,13 +447,17 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   auto& u = unsent_.at(number);
   auto message = is_answer_kind(u.message.message) ? u.message : whole(u, out);
   const auto& e = message.message;
-  const bool is_unwanted =
-      is_answer_kind(e) || is_notice(e) || (!u.is_numbered && (u.is_dropped || !holder_of(e).established));
-  const bool is_given_up = !is_delivered && !is_unwanted;
+  const bool answers_question = !u.is_numbered && !is_answer_kind(e);
+  const auto is_unwanted = [&] {
+    if (answers_question) return u.is_dropped || !account_of_(e.destination).established;
+    return is_answer_kind(e) || is_notice(e);
+  };
+  const bool is_given_up = !is_delivered && !is_unwanted();
   const auto question = u.part && u.part->is == role::question ? u.part->question : question_id{};
   if (!question) erase_rows(e);
   if (u.has_cause_row) rows_.next[cause_key(number)] = {};
-  out.ended.push_back({std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause});
+  out.ended.push_back(
+      {std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause, answers_question});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
   ++lanes_.at(u.message.message.destination).given_up;
@@ -458,6 +469,7 @@ void turn_outbox::erase_rows(const envelope& message) {
 }
 
 void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out) {
+  needs_audit_ = true;
   auto& u = unsent_.at(number);
   const auto destination = u.message.message.destination;
   auto& l = lanes_.at(destination);
@@ -474,6 +486,7 @@ void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out
 }
 
 void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
+  needs_audit_ = true;
   const auto number = outcome.token;
   const auto found = unsent_.find(number);
   if (found == unsent_.end() || found->second.at != stage::under_way) return;
@@ -512,6 +525,7 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
 }
 
 void turn_outbox::tick(time_ms now, outbox_effects& out) {
+  needs_audit_ = true;
   while (next_timer() <= now) {
     const auto destination = retries_.extract(retries_.begin()).value().second;
     lanes_.at(destination).retry_ms.reset();
@@ -520,6 +534,7 @@ void turn_outbox::tick(time_ms now, outbox_effects& out) {
 }
 
 void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out) {
+  needs_audit_ = true;
   std::set<identity> destinations;
   for (auto next = unsent_.begin(); next != unsent_.end() && out.read_bytes < limits_.lane_window_bytes.size();) {
     auto& [number, u] = *next++;
@@ -535,6 +550,7 @@ void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out)
 }
 
 std::vector<post> turn_outbox::clear() {
+  needs_audit_ = true;
   std::vector<post> all;
   for (auto& [number, u] : std::exchange(unsent_, {})) {
     give_back(u);
@@ -549,19 +565,20 @@ std::vector<post> turn_outbox::clear() {
   return all;
 }
 
-void turn_outbox::audit() const {
-  if (!is_audit_due(unsent_.size())) return;
+void turn_outbox::audit() {
+  if (!needs_audit_ || !is_audit_due(unsent_.size())) return;
+  needs_audit_ = false;
   struct count {
     std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, given_up = 0;
   };
-  std::map<identity, count> counted;
+  std::map<const lane*, count> counted;
   std::size_t charged = 0, retries = 0;
   for (const auto& [number, u] : unsent_) {
     const auto own = lanes_.find(u.message.message.destination);
     assert_that(own != lanes_.end() && own->second.calls.contains(number) == u.is_numbered &&
                     own->second.waiting.contains(number) == (u.at == stage::waiting),
                 "a message is in the sets of its lane");
-    auto& l = counted[own->first];
+    auto& l = counted[&own->second];
     ++l.size;
     if (u.is_numbered) ++l.calls;
     if (u.at == stage::waiting) ++l.waiting;
@@ -573,7 +590,7 @@ void turn_outbox::audit() const {
     assert_that(unsent_.contains(number) && unsent_.at(number).part == part, "an outbox finds its questions");
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
   for (const auto& [destination, l] : lanes_) {
-    const auto& c = counted[destination];
+    const auto& c = counted[&l];
     assert_that(l.size != 0 && l.size == c.size && l.calls.size() == c.calls,
                 "a lane has the messages to its destination");
     assert_that(l.waiting.size() == c.waiting && l.given_up == c.given_up, "a lane knows the stages of its messages");

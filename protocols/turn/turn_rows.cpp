@@ -9,8 +9,8 @@ namespace {
 constexpr std::uint64_t engine_header_version = 1;
 constexpr std::size_t rows_per_read = 1024;
 constexpr std::size_t recent_bytes_max = 256 * 1024, recent_value_max = 1024, recent_row_overhead = 128;
-constexpr std::array recent_kinds{row_kind::value, row_kind::object,       row_kind::ordered,
-                                  row_kind::timer, row_kind::conversation, row_kind::outcome};
+constexpr std::array recent_kinds{row_kind::value,        row_kind::object,  row_kind::ordered, row_kind::timer,
+                                  row_kind::conversation, row_kind::outcome, row_kind::share};
 
 /// Returns the lowest key above all that begin with `prefix`. No row_kind is 0xff.
 std::string end_of_prefix(std::string_view prefix) {
@@ -75,17 +75,19 @@ expected<bytes> turn_rows::get(std::string_view key) const {
 void turn_rows::remember(std::string_view key, const bytes& value) const {
   const auto cost = [&key](const bytes& v) { return recent_row_overhead + key.size() + v.size(); };
   if (key.empty() || std::ranges::count(recent_kinds, static_cast<row_kind>(key.front())) == 0) return;
-  if (const auto old = recent_.find(key); old != recent_.end()) {
-    recent_bytes_ -= cost(old->second);
-    recent_.erase(old);
+  auto place = recent_.lower_bound(key);
+  if (place != recent_.end() && place->first == key) {
+    recent_bytes_ -= cost(place->second);
+    place = recent_.erase(place);
   }
   if (value.size() > recent_value_max) return;
   if (recent_bytes_ + cost(value) > recent_bytes_max) {
     recent_.clear();
     recent_bytes_ = 0;
+    place = recent_.end();
   }
   recent_bytes_ += cost(value);
-  recent_.emplace(key, value);
+  recent_.emplace_hint(place, key, value);
 }
 
 void turn_rows::end_commit() {
@@ -117,6 +119,7 @@ expected<turn_rows::list> turn_rows::scan(std::string_view prefix, std::string_v
 std::size_t turn_rows::end_turn() {
   std::size_t size = 0;
   for (const auto& [key, value] : turn) size += key.size() + value.size();
+  if (next.empty()) next.swap(turn);
   next.merge(turn); // this leaves the keys that both have
   for (auto& [key, value] : turn) next.at(key) = std::move(value);
   turn.clear();

@@ -10,6 +10,7 @@ namespace hanse::internal {
 
 inline constexpr std::string_view state_table = "state";
 
+bytes record_key_of(const identity& engine, std::string_view row);
 record record_of_row(const identity& engine, std::string_view key, bytes value);
 
 turn_rows rows_of(std::weak_ptr<record_store> disk, const identity& engine);

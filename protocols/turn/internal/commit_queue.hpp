@@ -30,7 +30,7 @@ public:
 
   /// Whether a new effect has to wait. If so, pass it to `hold`.
   bool holds() const noexcept { return began_us_ || is_awaited_; }
-  void hold(item later) { (began_us_ ? next_ : committing_).push_back(std::move(later)); }
+  void hold(item&& later) { (began_us_ ? next_ : committing_).push_back(std::move(later)); }
 
   bool is_required() const noexcept { return began_us_.has_value(); }
   bool is_under_way() const noexcept { return under_way_ != 0; }

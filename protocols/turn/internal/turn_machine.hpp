@@ -201,11 +201,11 @@ private:
   void take_notice();
   expected<unit> answer_notice(const turn_input& notice);
   bool is_refused_as_sibling(const turn_input& input);
-  bool open_with_carried(turn_input input);
+  bool open_with_carried(turn_input&& input);
   expected<inbound> for_handlers(inbound in, const admission&) const;
   expected<bool> consume_source(turn_input& input);
   std::optional<inbound> begin_with(turn_input input);
-  bool open_with(turn_input input);
+  bool open_with(turn_input&& input);
   verdict judge_again();
   bool is_first_with_its_key();
   expected<unit> check_room();
@@ -232,11 +232,11 @@ private:
   expected<unit> prepare(post& p) const;
   void send_first(post message, std::string_view key);
   bool is_relayed(const envelope& e) const;
-  void send_after_commit(post p, const turn_cause& caused_by = {});
-  void after_commit(commit_queue::item later);
-  void release(commit_queue::item item);
+  void send_after_commit(post&& p, const turn_cause& caused_by = {});
+  void after_commit(commit_queue::item&& later);
+  void release(commit_queue::item&& item);
   void follow(outbox_effects effects);
-  void end_question(ended_message ended);
+  void end_question(ended_message&& ended);
   void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
   void keep_given_up(envelope message, fault_body why, const identity& node = {});
   expected<stored_given_up> read_given_up(std::uint64_t number) const;
@@ -250,7 +250,7 @@ private:
   void tell_of_work();
   void sweep_keys();
   void submit();
-  void audit() const;
+  void audit();
 
   const turn_config config_;
   random_source& random_;

@@ -54,10 +54,11 @@ struct turn_cause {
 struct ended_message {
   post message; ///< as it was added; its id is its number
   answer outcome;
-  bool is_given_up = false;  ///< if so, call `release` when the next commit is durable
-  question_id question = {}; ///< a question stays stored until `erase_rows`, which commits with its outcome
-  bool is_dropped = false;   ///< by an operator
-  identity cause = {};       ///< the other node that has caused it
+  bool is_given_up = false;      ///< if so, call `release` when the next commit is durable
+  question_id question = {};     ///< a question stays stored until `erase_rows`, which commits with its outcome
+  bool is_dropped = false;       ///< by an operator
+  identity cause = {};           ///< the other node that has caused it
+  bool answers_question = false; ///< it is a stored answer
 };
 
 struct outbox_effects {
@@ -89,7 +90,7 @@ public:
   expected<unit> check_room(const std::vector<const post*>& messages, const turn_cause& cause);
 
   /// Stores a message, and returns its number for `release`.
-  std::uint64_t add(post message, const turn_cause& cause, time_us now);
+  std::uint64_t add(post&& message, const turn_cause& cause, time_us now);
 
   /// Stores the answer that a request gets if its engine never gives one. `add` replaces it.
   void expect_answer(const envelope& request, const question_id& question, const turn_cause& cause, time_us now);
@@ -137,7 +138,7 @@ public:
   /// Forgets all messages, which stay stored, and returns them.
   std::vector<post> clear();
 
-  void audit() const; ///< see crypto/internal/assertions.hpp
+  void audit(); ///< see crypto/internal/assertions.hpp
 
 private:
   enum class stage : std::uint8_t { held, waiting, under_way, given_up };
@@ -163,7 +164,7 @@ private:
     account holder = {}; ///< in the limits of all outboxes
     std::size_t body_size = 0;
     bool is_on_disk = false; ///< `message` has only the header of its body
-    bool is_numbered = true;
+    bool is_numbered = true; ///< it is no answer of any form
     stage at = stage::held;
     bool may_be_handled = false;  ///< an earlier copy may have reached its receiver
     std::size_t window_bytes = 0; ///< what it takes of its lane's window while it is under way
@@ -192,15 +193,15 @@ private:
     std::optional<time_ms> retry_ms;
   };
 
-  account holder_of(const envelope& e) const;
-  charge take_room(const post& p, const turn_cause& cause, bool may_use_reserve);
+  account holder_of(const identity& destination, bool is_call) const;
+  charge take_room(const post& p, bool is_call, const turn_cause& cause, bool may_use_reserve);
   bool exceeds_share(const account& node, std::size_t size) const;
   void give_back(const charge& room);
   void give_back(const unsent& gone);
   bool has_room_for_pieces(const unsent& u) const;
   void leave_window(unsent& u);
   post whole(const unsent& u, outbox_effects& out) const;
-  void insert(post message, const turn_cause& cause);
+  void insert(post&& message, const turn_cause& cause);
   void pay_for(unsent& u, const turn_cause& cause);
   void forget_part(unsent& u);
   void erase(std::uint64_t number);
@@ -224,6 +225,7 @@ private:
   std::map<std::string, std::size_t, std::less<>> senders_; ///< by the key of the object that has sent them
   std::size_t loaded_calls_ = 0;
   quota<> outbox_shares_, reserve_;
+  bool needs_audit_ = false; ///< set by each public function that may change the tables
 };
 
 } // namespace hanse::internal

@@ -50,7 +50,9 @@ inline bool is_row_key(std::string_view key) {
 }
 
 inline std::string row_key(row_kind kind, std::string_view rest = {}) {
-  return static_cast<char>(kind) + std::string{rest};
+  std::string key(1, static_cast<char>(kind));
+  key += rest;
+  return key;
 }
 
 /// Eight bytes that sort like the number.
