@@ -79,9 +79,9 @@ hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)
-hanse_compile_quickly(hanse_app hanse_runtime)
 # The command line waits for people and for the network; more optimisation would only take a minute more to build.
-target_compile_options(hanse_app PRIVATE $<$<CONFIG:Release>:-O1>)
+target_compile_options(hanse_app PRIVATE $<$<OR:$<CONFIG:Release>,$<BOOL:${HANSE_QUICK_BUILD}>>:-O1>)
+hanse_compile_quickly(hanse_app hanse_runtime)
 target_compile_definitions(hanse_runtime PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 
 add_executable(hanse_program program/main.cpp)

@@ -105,6 +105,7 @@ def count_run(hanse: Path, plugin: Path, work: Work, units: int, folder: Path) -
     command = ["search", "--seeds", str(units), "--from-seed", "1", "--jobs", "1"] if work.is_search else ["run"]
     done = subprocess.run(["valgrind", "--quiet", "--tool=callgrind", "--trace-children=yes", "--compress-strings=no", "--compress-pos=no",
                            "--dump-before=fork",  # otherwise a child would count its parent's past again
+                           "--toggle-collect=*forked_runs::check_times*", "--collect-atstart=yes",  # it follows real time
                            "--callgrind-out-file=callgrind.%p", str(hanse), "sim", *command, str(scenario)],
                           cwd=folder, capture_output=True, text=True, check=False)
     if done.returncode != 0:

@@ -53,6 +53,11 @@ if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
   set(CMAKE_UNITY_BUILD_BATCH_SIZE 64) # more files would save little time, and need more memory
 endif()
 
+# Compilers are up to a fifth quicker with huge pages.
+if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
+  set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864)
+endif()
+
 # GNU ld takes five times as long as lld, and twice as long as gold.
 foreach(linker lld gold)
   find_program(HANSE_LD_${linker} ld.${linker})
@@ -83,8 +88,8 @@ if(HANSE_SANITIZE)
   add_link_options(-fsanitize=${HANSE_SANITIZE})
 endif()
 
-# hanse_compile_quickly(TARGETS...) is for code whose speed does not matter: the command line, examples and tests.
-option(HANSE_QUICK_BUILD "Compile the actors, the command line, examples and tests with the least effort" OFF)
+# hanse_compile_quickly(TARGETS...) is for code whose speed matters less than its time to compile.
+option(HANSE_QUICK_BUILD "Compile examples and tests with the least effort, and libraries where that is quicker" OFF)
 set(HANSE_QUICKEST $<IF:$<CXX_COMPILER_ID:GNU>,-Og,-O0>) # with -O0, GCC takes longer, because it emits every small function
 if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=0") # a sixth quicker, with the same checks
@@ -95,13 +100,17 @@ if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang
     add_compile_options("SHELL:-mllvm -instcombine-max-iterations=1") # as later versions do
   endif()
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT HANSE_SANITIZE)
+  set(HANSE_OPTIMISES_LIBRARIES ON) # with -Og, GCC would take as long for them, and the tests a third longer
+endif()
 function(hanse_compile_quickly)
-  if(HANSE_QUICK_BUILD)
-    foreach(target IN LISTS ARGN)
+  foreach(target IN LISTS ARGN)
+    get_target_property(type ${target} TYPE)
+    if(HANSE_QUICK_BUILD AND NOT (HANSE_OPTIMISES_LIBRARIES AND type MATCHES "STATIC|OBJECT"))
       target_compile_options(${target} PRIVATE ${HANSE_QUICKEST})
       hanse_use_precompiled_header(${target})
-    endforeach()
-  endif()
+    endif()
+  endforeach()
 endfunction()
 
 # hanse_use_precompiled_header(TARGET) gives hanse.hpp, compiled once, to a plug-in or a program with actors. Our libraries have
@@ -151,7 +160,7 @@ function(hanse_layer name)
   endif()
   # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose
   # unoptimised copies would make them up to three times as slow.
-  if(HANSE_QUICK_BUILD AND name MATCHES "crypto|protocols|transport|domains|sim_core")
+  if(HANSE_QUICK_BUILD AND NOT name STREQUAL app AND (HANSE_OPTIMISES_LIBRARIES OR NOT name MATCHES "^(actors|sim)$"))
     set(has_layers $<BOOL:$<TARGET_PROPERTY:ENABLE_EXPORTS>>) # `hanse` already links whole layers for its plug-ins
     set(is_program $<AND:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>,$<NOT:${has_layers}>>)
     set(whole "LINKER:SHELL:--whole-archive \"$<TARGET_FILE:hanse_${name}>\" --no-whole-archive")

@@ -13,8 +13,11 @@ inline constexpr auto answer_timeout = std::chrono::seconds{30}; ///< the node's
 
 /// Whether this thread runs actors. Waiting for an actor there may last forever, since it may need this very thread.
 inline bool is_actor_thread() {
-  char name[16] = {};
-  return pthread_getname_np(pthread_self(), name, sizeof name) == 0 && std::string_view{name} == "caf.worker";
+  static thread_local const bool is_worker = [] { // CAF names a worker before it runs anything
+    char name[16] = {};
+    return pthread_getname_np(pthread_self(), name, sizeof name) == 0 && std::string_view{name} == "caf.worker";
+  }();
+  return is_worker;
 }
 
 /// Error: `permission_denied` inside of an actor.
