@@ -37,6 +37,9 @@ class Search(Case):
         self.assertIn(failure["problem"].split(": ", 1)[1], self.call(HANSE, "sim", "run", failure["file"], status=1))
         evidence = [m for m in picture(failure["picture"])["moments"] if m.get("evidence") and m["what"] == "answer"]
         self.assertIn(len(evidence), range(2, 7))
+        again = self.search(json.loads(Path(failure["file"]).read_text()), "value_is_stored_late", "--listed-faults", "--seeds", "1",
+                            status=1)["failure"]
+        self.assertEqual(again["seed"], failure["seed"])
 
     def test_bugs_that_need_a_crash_or_a_late_message_are_found(self):
         for protocol, bug, problem in [("two_phase", "commit_is_not_stored", "all decide alike"),

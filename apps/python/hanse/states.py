@@ -33,7 +33,10 @@ class StoredState:
 
     def change_to(self, value: Any) -> bytes | None:
         """Returns the bytes to store, or None if nothing has changed. Refuses a value that the next turn could not read."""
-        packed = _bytes_of(value)
+        try:
+            packed = _bytes_of(value)
+        except BadValue as e:
+            raise BadValue(e.code, f'the state of the object "{self._key}" cannot be stored: {e.detail}') from None
         if packed == self._unchanged:
             return None
         try:

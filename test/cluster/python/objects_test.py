@@ -193,6 +193,17 @@ class ObjectsTest(NodeTest):
         await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks)
         self.assertEqual(await poured, [2])
 
+    async def test_a_state_that_is_too_large_is_refused_by_the_name_of_its_object(self):
+        class Hoards:
+            def __init__(self, context):
+                pass
+
+            def fill(self, caller, hoard: hanse.Object[bytes], size: int):
+                hoard.state = bytes(size)
+
+        hoards = self.node.remote(await self.node.durable_engine("hoards/1.0", name="hoards")(Hoards))
+        self.assertIn('the state of the object "gold" cannot be stored', (await self.error_of(hoards.fill("gold", 20 << 20))).detail)
+
     async def test_an_answer_of_another_type_is_a_failure(self):
         orders = await self.open_orders(await self.node.engine("supply/1.0")(Liar))
         self.assertIs(await orders.place("ann", 1), False)

@@ -519,6 +519,8 @@ void search_scenario(command_context& c, const CLI::App& command, search_argumen
   if (!choose_shard(c, a)) return;
   auto plan = read_scenario(c, a, scenario_runner::simulator);
   if (!plan) return;
+  if (a.listed_faults && plan->schedule && command.count("--from-seed") == 0) // as in the file of a failure
+    a.from_seed = plan->seed.value_or(a.from_seed);
   auto document = document_with_variables(a);
   if (!document) return c.fail("read the scenario", document.error());
   if (!a.hosts.empty() && a.shards == 0) {

@@ -74,7 +74,7 @@ void report_failure(command_context& c, const cluster_arguments& a, const nlohma
   const auto name = "sim-failure-" + std::to_string(*file.seed) + ".json";
   const bool is_shrunk = file.schedule && fs::path{a.scenario}.filename() == name && a.set.empty() && a.nodes == 0;
   c.err << "An invariant does not hold (" << invariant << "). "
-        << (is_shrunk ? "To shrink this file further, give it another name.\n"
+        << (is_shrunk ? "This file is shrunk; `hanse sim search FILE --listed-faults` shrinks it further.\n"
                       : "Looking for the shortest schedule that shows it; Ctrl-C stops with the shortest so far.\n")
         << std::flush;
   c.out.flush(); // or each run would print it again

@@ -61,7 +61,7 @@ def run(scenario: Scenario, *, seed: int | None = None, judge: Judge | None = No
 
 
 def search(scenario: Scenario, *, judge: Judge | None = None, seeds: int | None = None, minutes: int | None = None,
-           from_seed: int = 1, jobs: int | None = None, listed_faults: bool = False, set: Mapping[str, Any] | None = None,
+           from_seed: int | None = None, jobs: int | None = None, listed_faults: bool = False, set: Mapping[str, Any] | None = None,
            out: Folder = None) -> Record:
     """Looks for faults that make a scenario fail, as `hanse sim search` does, and returns its summary. Raises `Failure` with
     the shortest failing run, or if nothing was checked. That run's scenario and picture are written to the folder `out`, or
