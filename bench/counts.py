@@ -114,9 +114,14 @@ def count_run(hanse: Path, plugin: Path, work: Work, units: int, folder: Path) -
     return {column: sum(profile[column] for profile in profiles) for column in COLUMNS}
 
 
-def count(prefix: Path, names: list[str], folder: Path) -> dict[str, Counts]:
+def build_plugin(prefix: Path, folder: Path) -> Path:
     build_against(prefix, Path(__file__).resolve().with_name("counted"), folder / "build")
     [plugin] = (folder / "build").rglob("counted.so")
+    return plugin
+
+
+def count(prefix: Path, names: list[str], folder: Path) -> dict[str, Counts]:
+    plugin = build_plugin(prefix, folder)
     counts = {}
     for name in names:
         work = WORK[name]

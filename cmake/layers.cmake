@@ -133,6 +133,20 @@ function(hanse_use_precompiled_header target)
   target_link_libraries(${target} PRIVATE Threads::Threads)
 endfunction()
 
+# Profile-guided optimisation of the layers that each message passes; see scripts/optimise.
+set(HANSE_PROFILE "" CACHE STRING "'collect' or 'use' a profile of the hot layers; needs GCC")
+if(HANSE_PROFILE AND NOT (CMAKE_CXX_COMPILER_ID STREQUAL GNU AND HANSE_PROFILE MATCHES "^(collect|use)$"))
+  message(FATAL_ERROR "HANSE_PROFILE is 'collect' or 'use', and needs GCC. Name that compiler in CXX.")
+endif()
+function(hanse_apply_profile target)
+  if(HANSE_PROFILE STREQUAL collect)
+    target_compile_options(${target} PRIVATE -fprofile-generate)
+    target_link_options(${target} INTERFACE -fprofile-generate)
+  elseif(HANSE_PROFILE STREQUAL use) # threads have counted without locks, and code that has not run stays optimised
+    target_compile_options(${target} PRIVATE -fprofile-use -fprofile-correction -fprofile-partial-training)
+  endif()
+endfunction()
+
 # hanse_sources(VARIABLE FOLDER...) lists the .cpp files below these folders.
 function(hanse_sources variable)
   list(TRANSFORM ARGN APPEND /*.cpp)
@@ -157,6 +171,9 @@ function(hanse_layer name)
   target_compile_features(hanse_${name} PUBLIC cxx_std_20)
   if(NOT name MATCHES "^(actors|sim)$")
     set_target_properties(hanse_${name} PROPERTIES HANSE_WITHOUT_CAF ON)
+  endif()
+  if(name MATCHES "^(protocols|transport|actors)$")
+    hanse_apply_profile(hanse_${name})
   endif()
   # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose
   # unoptimised copies would make them up to three times as slow.
