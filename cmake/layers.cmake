@@ -143,7 +143,8 @@ function(hanse_apply_profile target)
     target_compile_options(${target} PRIVATE -fprofile-generate)
     target_link_options(${target} INTERFACE -fprofile-generate)
   elseif(HANSE_PROFILE STREQUAL use) # threads have counted without locks, and code that has not run stays optimised
-    target_compile_options(${target} PRIVATE -fprofile-use -fprofile-correction -fprofile-partial-training)
+    target_compile_options(${target} PRIVATE -fprofile-use -fprofile-correction -fprofile-partial-training
+                                             -Wno-stringop-overflow) # with a profile, GCC 12 warns of sizes that cannot occur
   endif()
 endfunction()
 
