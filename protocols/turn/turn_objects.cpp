@@ -124,8 +124,8 @@ expected<std::optional<bytes>> turn_objects::peek(std::string_view key) const {
   return std::optional{std::move(object.head.state)};
 }
 
-/// Whether the turn's message must wait behind postponed ones. These are being tried again, and a crash, a full outbox
-/// or a failed turn has interrupted that.
+/// Whether the turn's message must wait behind postponed ones. It must if the object is trying those again, and was
+/// interrupted by a crash, a full outbox or a failed turn.
 expected<bool> turn_objects::must_wait(const open_object& object) const {
   if (object.head.postponed == 0 || turn_.retried || !turn_.message) return false;
   HANSE_TRY(const auto retry, state_.read_timer(object_timer(object.key, object_part::retry)));

@@ -62,7 +62,7 @@ public:
   control_result answer(std::string_view line, int file = -1, std::function<bool(nlohmann::json)> progress = {},
                         bool is_program = false, request_input input = {});
 
-  /// The same for a request that is a value already, as in a simulation.
+  /// Answers a request that is already parsed. The simulator hands over its requests in this form.
   control_result answer(const expected<json_document>& document, int file, std::function<bool(nlohmann::json)> progress,
                         bool is_program = false, request_input input = {});
 

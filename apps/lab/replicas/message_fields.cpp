@@ -127,7 +127,7 @@ const std::vector<message_value>& parts_within(const message_value& outer) {
   return outer.proof ? outer.parts.front().parts : outer.parts;
 }
 
-/// `index` counts in `parts_within`.
+/// Returns `parts_within(*outer.value)[index]` with its path.
 located_value locate_part(const located_value& outer, std::size_t index) {
   located_value part{&parts_within(*outer.value)[index]};
   part.path.reserve(outer.path.size() + 2);

@@ -65,7 +65,7 @@ public:
     return kind + body->second + " " + to_string(m.protocol);
   }
 
-  /// Returns the protocol and the size, which is much quicker.
+  /// Returns only the size and the protocol. This is much quicker than `words_of`.
   static std::string outline_of(const envelope& m) {
     return std::to_string(m.body.size()) + " bytes " + to_string(m.protocol);
   }

@@ -25,7 +25,7 @@ constexpr auto progress_every = std::chrono::seconds{10};
 
 constexpr std::size_t shown_actions_max = 40; ///< actions that are printed; the file has all of them
 
-/// Prints the seed, the step, the invariant, what happened, and the schedule. `runs` is 0 unless it was shrunk.
+/// Prints the seed, the step, the invariant, what happened, and the schedule. `runs` counts the runs of shrinking.
 void print_failure(std::ostream& out, const scenario_file& file, const run_report& report, std::size_t runs) {
   const auto& v = *report.simulated->violation;
   const auto schedule = actions_in_words(*file.schedule, file.scenario, report.history);
