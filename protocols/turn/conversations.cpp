@@ -29,7 +29,9 @@ expected<std::vector<post>> conversations::begin(std::uint64_t number, conversat
                                       std::to_string(count) + " questions"};
   conversation_row row{continuation.key, static_cast<std::uint32_t>(plan.enough.value_or(0))};
   row.outcomes.resize(count);
+  row.asked.reserve(count);
   std::vector<post> posts;
+  posts.reserve(count);
   for (auto& question : plan.questions) {
     const question_id id{number, static_cast<std::uint32_t>(posts.size())};
     auto body = hanse::encode(call_header{.sender = actor_address{}, .handler = question.handler, .question = id});
@@ -41,6 +43,7 @@ expected<std::vector<post>> conversations::begin(std::uint64_t number, conversat
     row.asked.push_back(question.to);
   }
   const auto timer = object_timer(row.key, object_part::conversation, sortable(number));
+  rows_.turn.try_emplace(row_key(row_kind::timer, timer)); // the number is new, so the disk has no timer to replace
   HANSE_CHECK(timers_.set(timer, count == 0 ? 0 : plan.timeout_ms, encode(continuation)));
   state_.replace(conversation_key(number), 0, encode(row));
   inquiry_ms_ = std::min(inquiry_ms_, now() + inquiry_pause_ms_);
@@ -77,8 +80,9 @@ expected<bool> conversations::take_outcome(const question_id& question, const id
   }
   store(c);
   if (!c.row.is_complete()) return true;
-  HANSE_TRY(const auto timer, state_.read_timer(c.timer()));
-  HANSE_CHECK(timers_.set_at_once(c.timer(), timer.body.view()));
+  const auto name = c.timer();
+  HANSE_TRY(const auto timer, state_.read_timer(name));
+  HANSE_CHECK(timers_.set_at_once(name, timer.body.view()));
   return true;
 }
 
@@ -140,14 +144,16 @@ expected<unit> conversations::abandon(std::uint64_t number) {
 expected<std::vector<question_outcome>> conversations::erase(const open_conversation& c) {
   state_.replace(conversation_key(c.number), c.stored_size, {});
   std::vector<question_outcome> outcomes;
+  outcomes.reserve(c.row.asked.size());
   for (std::size_t i = 0; i < c.row.asked.size(); ++i) {
     if (c.row.outcomes[i] == heard::nothing) {
       outcomes.push_back(missing_outcome(c.row, i));
       continue;
     }
-    HANSE_TRY(const auto value, rows_.get(outcome_key(c.number, i)));
+    auto key = outcome_key(c.number, i);
+    HANSE_TRY(const auto value, rows_.get(key));
     HANSE_TRY(outcomes.emplace_back(), decode_question_outcome(value));
-    state_.replace(outcome_key(c.number, i), value.size(), {});
+    state_.replace(std::move(key), value.size(), {});
   }
   return outcomes;
 }

@@ -61,8 +61,8 @@ expected<engine_state::timer> engine_state::read_timer(std::string_view name) co
 
 expected<unit> engine_state::check_room_for_timer(std::string_view name, std::size_t size) const {
   const auto row = row_key(row_kind::timer, name);
-  HANSE_TRY(const auto old, rows_.get(row));
-  return check_growth(name, row_growth(row, old.size(), size + timer_row_overhead_bytes));
+  HANSE_TRY(const auto old_size, rows_.size_of(row));
+  return check_growth(name, row_growth(row, old_size, size + timer_row_overhead_bytes));
 }
 
 expected<unit> engine_state::set_timer(std::string_view name, time_ms due_ms, byte_view body) {
@@ -78,7 +78,7 @@ expected<unit> engine_state::cancel_timer(std::string_view name) {
 }
 
 std::string engine_state::due_row(time_ms due_ms, std::string_view name) {
-  return row_key(row_kind::due, sortable(due_ms)).append(name);
+  return row_key(row_kind::due, sortable(due_ms), name);
 }
 
 std::string engine_state::timer_name(const std::string& row) {
@@ -104,8 +104,7 @@ void engine_state::erase_between_turns(const std::string& row, std::size_t size)
 expected<unit> engine_state::write(std::string row, bytes value) {
   auto [read_row, old_size] = std::exchange(last_read_, {});
   if (read_row != row) {
-    HANSE_TRY(const auto old, rows_.get(row));
-    old_size = old.size();
+    HANSE_TRY(old_size, rows_.size_of(row));
   }
   HANSE_CHECK(check_growth(std::string_view{row}.substr(1), row_growth(row, old_size, value.size())));
   replace(std::move(row), old_size, std::move(value));
@@ -113,8 +112,8 @@ expected<unit> engine_state::write(std::string row, bytes value) {
 }
 
 expected<unit> engine_state::overwrite(std::string row, bytes value) {
-  HANSE_TRY(const auto old, rows_.get(row));
-  replace(std::move(row), old.size(), std::move(value));
+  HANSE_TRY(const auto old_size, rows_.size_of(row));
+  replace(std::move(row), old_size, std::move(value));
   return ok();
 }
 
@@ -128,11 +127,6 @@ expected<unit> engine_state::check_growth(std::string_view what, std::int64_t gr
   if (growth <= 0 || header_.used_bytes + static_cast<std::uint64_t>(added_bytes_ + growth) <= quota_bytes_)
     return ok();
   return beyond_quota('"' + std::string{what} + '"');
-}
-
-expected<unit> engine_state::check_quota(const std::string& what) const {
-  if (added_bytes_ <= 0 || !exceeds_quota()) return ok();
-  return beyond_quota(what);
 }
 
 error engine_state::beyond_quota(const std::string& what) const {

@@ -13,8 +13,8 @@ constexpr std::size_t old_answers_at_once = 4096;  ///< are erased in one commit
 constexpr time_ms trim_pause_ms = 60'000;
 
 std::string answer_row(const identity& asker, const question_id& question) {
-  return (row_key(row_kind::given_answer, sortable(question.conversation)) + sortable(question.index))
-      .append(as_text(asker.wire()));
+  return row_key(row_kind::given_answer, sortable(question.conversation), sortable(question.index),
+                 as_text(asker.wire()));
 }
 
 } // namespace
@@ -38,14 +38,14 @@ void given_answers::write_total() {
 }
 
 /// An answer that is dated ahead would outlast all others.
-expected<unit> given_answers::remember(const envelope& answer, time_ms now) {
-  HANSE_TRY(const auto call, read_call(answer.body.view()));
-  const auto cost = answer_overhead_bytes + call.arguments.size();
-  if (cost > bytes_max_ / 4 || call.header.question.conversation / 1000 > now + clock_skew_max_ms) return ok();
-  auto row = answer_row(answer.destination, call.header.question);
+expected<unit> given_answers::remember(const envelope& answer, const question_id& question, time_ms now) {
+  const auto outcome = split_call(answer.body.view()).arguments;
+  const auto cost = answer_overhead_bytes + outcome.size();
+  if (cost > bytes_max_ / 4 || question.conversation / 1000 > now + clock_skew_max_ms) return ok();
+  auto row = answer_row(answer.destination, question);
   HANSE_TRY(const auto earlier, rows_.get(row));
   if (!earlier.empty()) return ok(); // the asker has taken only the first one
-  rows_.next[std::move(row)] = to_bytes(call.arguments);
+  rows_.next[std::move(row)] = to_bytes(outcome);
   bytes_ += cost;
   write_total();
   return ok();

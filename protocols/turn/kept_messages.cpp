@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kept_overhead_bytes = 512; ///< about what the rows of a message take beside its body
 
 std::string question_prefix(const identity& asker, const question_id& question) {
-  return row_key(row_kind::index, as_text(asker.wire())) + sortable(question.conversation) + sortable(question.index);
+  return row_key(row_kind::index, as_text(asker.wire()), sortable(question.conversation), sortable(question.index));
 }
 
 /// Returns no key unless the message is a question.

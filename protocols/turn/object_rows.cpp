@@ -18,7 +18,8 @@ std::optional<object_row_name> parse_after(char mark, std::string_view name) {
 
 std::string object_row(std::string_view key, object_part part, std::string_view rest) {
   const auto kind = part == object_part::in_line || part == object_part::failed ? row_kind::ordered : row_kind::object;
-  return (row_key(kind, key) + '\0' + static_cast<char>(part)).append(rest);
+  const std::array separator{'\0', static_cast<char>(part)};
+  return row_key(kind, key, {separator.data(), separator.size()}, rest);
 }
 
 std::string object_timer_prefix(std::string_view key) {
@@ -26,7 +27,9 @@ std::string object_timer_prefix(std::string_view key) {
 }
 
 std::string object_timer(std::string_view key, object_part part, std::string_view rest) {
-  return (object_timer_prefix(key) + static_cast<char>(part)).append(rest);
+  auto name = object_row(key, part, rest);
+  name.front() = object_timer_mark;
+  return name;
 }
 
 std::optional<object_row_name> parse_object_row(std::string_view row) {

@@ -9,6 +9,7 @@ namespace {
 constexpr time_ms mark_sweep_ms = 60'000;
 constexpr time_ms mark_search_pause_ms = 1000; ///< between two searches for marks that may go early
 constexpr std::size_t marks_forgotten_at_once = 1024;
+constexpr std::size_t mark_overhead_bytes = 64; ///< the most that a row has beside its stream record
 
 std::string mark_row(const identity& sender) {
   return row_key(row_kind::mark, as_text(sender.wire()));
@@ -126,8 +127,10 @@ identity sender_marks::node_of(const identity& sender) const {
 void sender_marks::write(time_ms now) {
   for (const auto& sender : std::exchange(changed_, {})) {
     const auto& mark = marks_.at(sender);
-    rows_.next[mark_row(sender)] =
-        encode_array(encode_record(mark.stream), mark.number, mark.node ? std::optional{mark.node} : std::nullopt);
+    const auto stream = encode_record(mark.stream);
+    auto out = msgpack_writer::with_capacity(stream.size() + mark_overhead_bytes);
+    write_array(out, stream, mark.number, mark.node ? std::optional{mark.node} : std::nullopt);
+    rows_.next[mark_row(sender)] = std::move(out).take();
   }
   if (now < sweep_ms_) return;
   sweep_ms_ = now + mark_sweep_ms;

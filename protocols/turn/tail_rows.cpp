@@ -5,7 +5,7 @@ namespace hanse::internal {
 namespace {
 
 std::string tail_key(std::uint64_t number, std::size_t offset) {
-  return row_key(row_kind::tail, sortable(number) + sortable(offset));
+  return row_key(row_kind::tail, sortable(number), sortable(offset));
 }
 
 } // namespace

@@ -25,8 +25,7 @@ expected<std::uint64_t> first_number_of(byte_view row) {
 }
 
 std::string cursor_row_of(const identity& topic, const chain_key& chain) {
-  return row_key(row_kind::cursor, as_text(topic.wire())).append(as_text(chain.publisher.wire())) +
-         sortable(chain.epoch);
+  return row_key(row_kind::cursor, as_text(topic.wire()), as_text(chain.publisher.wire()), sortable(chain.epoch));
 }
 
 } // namespace
@@ -58,12 +57,12 @@ expected<unit> turn_inputs::load() {
   return ok();
 }
 
-const turn_input& turn_inputs::add(inbound in, time_ms now) {
+const turn_input& turn_inputs::add(inbound&& in, time_ms now) {
   turn_input input{std::move(in), next_arrival()};
   input.read_header();
   if (const auto& m = input.in.message; input.in.delivery) {
     const auto number = input.position.number;
-    input.name = row_key(row_kind::mark, as_text(m.source.wire())) + sortable(number != 0 ? number : m.id);
+    input.name = row_key(row_kind::mark, as_text(m.source.wire()), sortable(number != 0 ? number : m.id));
     input.made_ms = number != 0 ? number / 1000 : m.sent_ms;
   }
   if (input.in.message.kind == message_kind::ask && input.in.deadline_ms == 0 && !input.question) input.heard_ms = now;
@@ -88,7 +87,8 @@ expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) 
 }
 
 void turn_inputs::add_first(std::string due_row) {
-  queue_.push_front({.in = {}, .name = due_row, .made_ms = from_sortable(due_row.substr(1)), .timer = due_row});
+  queue_.push_front(
+      {.in = {}, .name = due_row, .made_ms = from_sortable(due_row.substr(1)), .timer = std::move(due_row)});
 }
 
 expected<unit> turn_inputs::add_skipped() {
@@ -305,7 +305,7 @@ void turn_inputs::count_try(turn_input& input, time_ms now) {
 }
 
 void turn_inputs::forget_tries(const std::string& name) {
-  if (tries_.erase(name) > 0) rows_.next[row_key(row_kind::tries, name)] = {};
+  if (!tries_.empty() && tries_.erase(name) > 0) rows_.next[row_key(row_kind::tries, name)] = {};
 }
 
 void turn_inputs::audit() const {

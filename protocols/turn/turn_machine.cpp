@@ -206,6 +206,7 @@ void turn_machine::after_queued(turn_action action, const identity& topic) {
 }
 
 void turn_machine::release_followers() {
+  if (followers_.empty()) return;
   const auto* next = inputs_.front();
   for (auto i = followers_.begin(); i != followers_.end() && (!next || i->arrival < next->arrival);) {
     if (inputs_.is_waiting(i->topic)) {
@@ -255,7 +256,7 @@ void turn_machine::tick() {
 }
 
 turn_ready turn_machine::take_ready() {
-  survives(ok());
+  if (rows_.failure().code != errc::none) halt(rows_.failure());
   do_chores();
   if (life_ == life::ending && !turn_) outbox_.give_up_requests();
   if (life_ == life::ending && !turn_ && outbox_.is_empty() && commits_.is_empty()) {
@@ -280,8 +281,10 @@ void turn_machine::audit() {
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
   auto due = std::min(commits_.next_timer(), outbox_.next_timer());
-  if (life_ == life::open)
-    due = std::min({due, callers_.next_timer(), waits_.next_inquiry_ms(), moves_.next_sweep_ms(), notices_ms_});
+  if (life_ == life::open) {
+    due = std::min(due, std::min(callers_.next_timer(), notices_ms_));
+    due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
+  }
   if (lacks_members()) due = std::min(due, woken_ms_ + members_poll_ms);
   for (const auto at : {inputs_.next_due_ms(), inputs_.next_retry_ms(), suspect_ms_})
     if (at > woken_ms_) due = std::min(due, at);
@@ -435,7 +438,8 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   return reply({withdrawal()}, true);
 }
 
-expected<inbound> turn_machine::for_handlers(inbound in, const admission&) const {
+expected<inbound> turn_machine::for_handlers(const inbound& original, const admission&) const {
+  auto in = original;
   if (moves_.is_sibling(in.message.destination)) in.message.destination = config_.engine;
   if (is_actor_) return in;
   if (in.message.protocol.name == actors_protocol().name)
@@ -445,7 +449,7 @@ expected<inbound> turn_machine::for_handlers(inbound in, const admission&) const
 }
 
 /// Returns the message for the handler, unless the machine has dealt with the input itself.
-std::optional<inbound> turn_machine::begin_with(turn_input input) {
+std::optional<inbound> turn_machine::begin_with(turn_input&& input) {
   if (input.is_answer) {
     take_stored_answer(input.in);
     return std::nullopt;
@@ -681,7 +685,7 @@ expected<bool> turn_machine::skip() {
   if (!input->skipped.empty()) return true;
   const auto number = header_.next_number(now_us_);
   HANSE_CHECK(keep_message(state_, row_key(row_kind::skipped), number, input->in));
-  HANSE_CHECK(state_.check_quota("a skipped message"));
+  if (state_.has_outgrown_quota()) return state_.beyond_quota("a skipped message");
   inputs_.note_skipped(number);
   return true;
 }
@@ -828,8 +832,11 @@ expected<unit> turn_machine::check_room() {
     stored.push_back(&doubt);
   }
   auto room = outbox_.check_room(stored, caused_by);
-  if (room) fit_promised_answers(stored);
-  if (room || !turn_->input || !turn_->input->in.was_kept) return room;
+  if (room) {
+    fit_promised_answers(std::move(stored));
+    return room;
+  }
+  if (!turn_->input || !turn_->input->in.was_kept) return room;
   // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
   std::erase_if(stored, [&](const post* p) { return p != &doubt && !answers_request(*p, turn_->input->in.message); });
   turn_->is_asker_full = !outbox_.check_room(stored, caused_by);
@@ -1160,7 +1167,7 @@ void turn_machine::tell_of_work() {
   std::ranges::for_each(inputs_.all(), tell);
 }
 
-void turn_machine::follow(outbox_effects effects) {
+void turn_machine::follow(outbox_effects&& effects) {
   if (effects.failure.code != errc::none) return halt(effects.failure);
   for (auto& p : effects.posts) {
     p.reply_to = config_.outcomes;
@@ -1175,9 +1182,9 @@ void turn_machine::follow(outbox_effects effects) {
       end_question(std::move(ended));
       continue;
     }
-    auto& [p, outcome, is_given_up, question, is_dropped, cause, answers_question] = ended;
-    if (!outcome.fault && answers_question && account_of_asker(p.message.destination).established &&
-        !survives(given_.remember(p.message, now())))
+    auto& [p, outcome, is_given_up, question, is_dropped, cause, answered] = ended;
+    if (!outcome.fault && answered && account_of_asker(p.message.destination).established &&
+        !survives(given_.remember(p.message, answered, now())))
       return;
     if (is_given_up) {
       give_up_sent(p.message, *outcome.fault, is_dropped);
@@ -1349,7 +1356,10 @@ void turn_machine::submit() {
   static_cast<void>(given_.trim(now())); // if the disk cannot be read, `survives` halts the engine
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
-  ready_.effects.emplace_back(turn_commit{{rows_.next.begin(), rows_.next.end()}});
+  turn_commit batch;
+  batch.records.reserve(rows_.next.size());
+  for (const auto& [key, value] : rows_.next) batch.records.push_back(record_of_row(config_.engine, key, value));
+  ready_.effects.emplace_back(std::move(batch));
   rows_.committing = std::exchange(rows_.next, {});
   commits_.submit();
   if (suspect_ == suspect::counted) suspect_ = suspect::committing;

@@ -171,7 +171,8 @@ expected<unit> turn_objects::close(std::optional<bytes> state) {
   object.is_closed = true;
   // If a turn that postpones counted as a change, its message could be tried for ever.
   if (has_changed && object.head.postponed > 0 && !turn_.is_postponed) HANSE_CHECK(retry_postponed(object.key, 0));
-  return turn_.has_no_limits || turn_.has_let_go ? ok() : state_.check_quota("the object \"" + object.key + '"');
+  if (turn_.has_no_limits || turn_.has_let_go || !state_.has_outgrown_quota()) return ok();
+  return state_.beyond_quota("the object \"" + object.key + '"');
 }
 
 /// Postponed messages stay, and go to the object's successor.
@@ -187,6 +188,7 @@ expected<unit> turn_objects::erase_belongings(open_object& object) {
   }
   const auto prefix = object_row(object.key, object_part::promise);
   HANSE_TRY(const auto promises, rows_.scan(prefix));
+  if (promises.empty()) return ok();
   const question_outcome broken{fault_of({errc::in_doubt, "the object has ended without answering"})};
   for (const auto& [row, value] : promises)
     HANSE_CHECK(answer(object.key, from_sortable(row.substr(prefix.size())), broken));

@@ -129,30 +129,32 @@ bool turn_outbox::exceeds_share(const account& node, std::size_t size) const {
          !limits_.unsent_messages.has_room_in_book(node, calls->second.count + 1);
 }
 
-/// An empty outbox takes a call of any size.
-turn_outbox::charge turn_outbox::take_room(const post& p, bool is_call, const turn_cause& cause, bool may_use_reserve) {
+/// Returns what the message would take. An empty outbox has room for a call of any size.
+turn_outbox::charge turn_outbox::find_room(const post& p, const account& holder, bool is_call, const turn_cause& cause,
+                                           bool may_use_reserve) {
   const auto size = unsent_overhead_bytes + p.message.body.size();
-  const auto holder = holder_of(p.message.destination, is_call);
   const auto& [user, is_established] = holder;
   const auto& party = is_call && cause.node.node ? cause.node : holder;
   const std::size_t quarters_left = exceeds_share(party, size) ? 1 : 0;
   const bool is_first = outbox_shares_.used() == 0 && is_established;
   const auto& [room, places] = std::tie(limits_.unsent_bytes, limits_.unsent_messages);
   const auto& in_reserve = is_call ? cause.payer : user;
-  charge taken{nullptr, {}, 0, party.node == user ? identity{} : party.node};
+  const auto caused_by = party.node == user ? identity{} : party.node;
   if (places.has_room_in_book({user, party.established}, 1 + quarters_left * places.size() / 4) &&
       (is_first || outbox_shares_.has_room(user, size + quarters_left * room.size() / 4, party.established)))
-    taken = {&outbox_shares_, user, size, taken.cause};
-  else if (may_use_reserve && reserve_.has_room(in_reserve, size, party.established))
-    taken = {&reserve_, in_reserve, size, taken.cause};
-  else
-    return taken;
-  taken.to->restore(taken.user, size);
-  if (!taken.cause) return taken;
-  auto& calls = caused_[taken.cause];
-  calls = {calls.count + 1, calls.size + size};
-  room.charge(taken.cause, size);
-  return taken;
+    return {&outbox_shares_, user, size, caused_by};
+  if (may_use_reserve && reserve_.has_room(in_reserve, size, party.established))
+    return {&reserve_, in_reserve, size, caused_by};
+  return {nullptr, {}, 0, caused_by};
+}
+
+void turn_outbox::take(const charge& room) {
+  if (!room.to) return;
+  room.to->restore(room.user, room.size);
+  if (!room.cause) return;
+  auto& calls = caused_[room.cause];
+  calls = {calls.count + 1, calls.size + room.size};
+  limits_.unsent_bytes.charge(room.cause, room.size);
 }
 
 void turn_outbox::give_back(const charge& room) {
@@ -166,14 +168,19 @@ void turn_outbox::give_back(const charge& room) {
 }
 
 expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages, const turn_cause& cause) {
-  needs_audit_ = true;
-  std::vector<charge> taken;
-  for (const auto* p : messages) {
-    const auto room = take_room(*p, !is_any_answer(p->message), cause, static_cast<bool>(cause.payer));
-    if (!room.to) break;
-    taken.push_back(room);
+  std::vector<charge> taken; // by all but the last message, so that each one sees what those before it leave
+  const envelope* refused = nullptr;
+  for (std::size_t i = 0; i < messages.size() && !refused; ++i) {
+    const auto& p = *messages[i];
+    const bool is_call = !is_any_answer(p.message);
+    const auto room =
+        find_room(p, holder_of(p.message.destination, is_call), is_call, cause, static_cast<bool>(cause.payer));
+    if (!room.to)
+      refused = &p.message;
+    else if (i + 1 < messages.size())
+      take(taken.emplace_back(room));
   }
-  const auto* refused = taken.size() == messages.size() ? nullptr : &messages[taken.size()]->message;
+  needs_audit_ |= !taken.empty();
   auto holder = refused ? outbox_shares_.largest_user() : identity{};
   if (refused &&
       !limits_.unsent_messages.has_room_in_book(holder_of(refused->destination, !is_any_answer(*refused)), 1)) {
@@ -190,7 +197,7 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
 
 void turn_outbox::insert(post&& message, const turn_cause& cause) {
   const auto number = message.message.id;
-  auto& u = unsent_.emplace(number, unsent{std::move(message)}).first->second;
+  auto& u = unsent_.emplace_hint(unsent_.end(), number, unsent{std::move(message)})->second;
   const auto& e = u.message.message;
   auto& l = lanes_[e.destination];
   ++l.size;
@@ -218,8 +225,9 @@ void turn_outbox::insert(post&& message, const turn_cause& cause) {
 
 /// Precondition: the message has all of its body.
 void turn_outbox::pay_for(unsent& u, const turn_cause& cause) {
-  u.paid = take_room(u.message, u.is_numbered, cause, true);
   u.holder = holder_of(u.message.message.destination, u.is_numbered);
+  u.paid = find_room(u.message, u.holder, u.is_numbered, cause, true);
+  take(u.paid);
   auto& body = u.message.message.body;
   u.body_size = body.size();
   u.is_on_disk = !limits_.unsent_bytes_in_memory.has_room_in_book(u.holder, u.body_size);
@@ -454,10 +462,11 @@ void turn_outbox::end(std::uint64_t number, answer outcome, bool is_delivered, o
   };
   const bool is_given_up = !is_delivered && !is_unwanted();
   const auto question = u.part && u.part->is == role::question ? u.part->question : question_id{};
+  const auto answered = u.part && u.part->is == role::answer ? u.part->question : question_id{};
   if (!question) erase_rows(e);
   if (u.has_cause_row) rows_.next[cause_key(number)] = {};
   out.ended.push_back(
-      {std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause, answers_question});
+      {std::move(message), std::move(outcome), is_given_up, question, u.is_dropped, u.paid.cause, answered});
   if (!is_given_up) return erase(number);
   u.at = stage::given_up;
   ++lanes_.at(u.message.message.destination).given_up;
@@ -568,17 +577,13 @@ std::vector<post> turn_outbox::clear() {
 void turn_outbox::audit() {
   if (!needs_audit_ || !is_audit_due(unsent_.size())) return;
   needs_audit_ = false;
-  struct count {
-    std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, given_up = 0;
-  };
-  std::map<const lane*, count> counted;
   std::size_t charged = 0, retries = 0;
   for (const auto& [number, u] : unsent_) {
     const auto own = lanes_.find(u.message.message.destination);
     assert_that(own != lanes_.end() && own->second.calls.contains(number) == u.is_numbered &&
                     own->second.waiting.contains(number) == (u.at == stage::waiting),
                 "a message is in the sets of its lane");
-    auto& l = counted[&own->second];
+    auto& l = own->second.audited;
     ++l.size;
     if (u.is_numbered) ++l.calls;
     if (u.at == stage::waiting) ++l.waiting;
@@ -586,11 +591,13 @@ void turn_outbox::audit() {
     if (u.at == stage::given_up) ++l.given_up;
     charged += u.paid.size;
   }
-  for (const auto& [part, number] : parts_)
-    assert_that(unsent_.contains(number) && unsent_.at(number).part == part, "an outbox finds its questions");
+  for (const auto& [part, number] : parts_) {
+    const auto found = unsent_.find(number);
+    assert_that(found != unsent_.end() && found->second.part == part, "an outbox finds its questions");
+  }
   assert_that(charged == outbox_shares_.used() + reserve_.used(), "an outbox charges the messages that it keeps");
-  for (const auto& [destination, l] : lanes_) {
-    const auto& c = counted[&l];
+  for (auto& [destination, l] : lanes_) {
+    const auto c = std::exchange(l.audited, {});
     assert_that(l.size != 0 && l.size == c.size && l.calls.size() == c.calls,
                 "a lane has the messages to its destination");
     assert_that(l.waiting.size() == c.waiting && l.given_up == c.given_up, "a lane knows the stages of its messages");
@@ -601,7 +608,7 @@ void turn_outbox::audit() {
     ++retries;
     assert_that(retries_.contains({*l.retry_ms, destination}), "a lane that pauses has a timer");
   }
-  assert_that(counted.size() == lanes_.size() && retries == retries_.size(), "each message and each retry has a lane");
+  assert_that(retries == retries_.size(), "each retry has a lane");
 }
 
 } // namespace hanse::internal

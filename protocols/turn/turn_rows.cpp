@@ -3,6 +3,8 @@
 
 #include "hanse/protocols/wire/internal/wire_fields.hpp"
 
+#include <endian.h>
+
 namespace hanse::internal {
 namespace {
 
@@ -11,6 +13,10 @@ constexpr std::size_t rows_per_read = 1024;
 constexpr std::size_t recent_bytes_max = 256 * 1024, recent_value_max = 1024, recent_row_overhead = 128;
 constexpr std::array recent_kinds{row_kind::value,        row_kind::object,  row_kind::ordered, row_kind::timer,
                                   row_kind::conversation, row_kind::outcome, row_kind::share};
+
+bool is_of_recent_kind(std::string_view key) {
+  return !key.empty() && std::ranges::find(recent_kinds, static_cast<row_kind>(key.front())) != recent_kinds.end();
+}
 
 /// Returns the lowest key above all that begin with `prefix`. No row_kind is 0xff.
 std::string end_of_prefix(std::string_view prefix) {
@@ -22,10 +28,28 @@ std::string end_of_prefix(std::string_view prefix) {
 
 } // namespace
 
+std::string row_key(row_kind kind, std::string_view first, std::string_view second, std::string_view third) {
+  std::string key(1 + first.size() + second.size() + third.size(), static_cast<char>(kind));
+  auto* end = std::copy(first.begin(), first.end(), key.data() + 1);
+  end = std::copy(second.begin(), second.end(), end);
+  std::copy(third.begin(), third.end(), end);
+  return key;
+}
+
+bytes record_key_of(const identity& engine, std::string_view row) {
+  bytes key(identity::size_bytes + row.size());
+  std::copy_n(engine.wire().data(), identity::size_bytes, key.data());
+  std::copy_n(as_byte_view(row).data(), row.size(), key.data() + identity::size_bytes);
+  return key;
+}
+
+record record_of_row(const identity& engine, std::string_view key, bytes value) {
+  return {std::string{state_table}, record_key_of(engine, key), std::move(value)};
+}
+
 std::string sortable(std::uint64_t number) {
-  std::array<char, 8> text{};
-  for (std::size_t i = 0; i < text.size(); ++i) text[i] = static_cast<char>(number >> (56 - 8 * i));
-  return {text.data(), text.size()};
+  const std::uint64_t big_endian = htobe64(number);
+  return {reinterpret_cast<const char*>(&big_endian), sizeof big_endian};
 }
 
 std::uint64_t from_sortable(std::string_view text) {
@@ -63,35 +87,63 @@ expected<turn_rows::list> turn_rows::read(std::string_view from, std::string_vie
   return rows;
 }
 
-expected<bytes> turn_rows::get(std::string_view key) const {
-  for (const auto* layer : {&turn, &next, &committing, &std::as_const(recent_)})
-    if (const auto found = layer->find(key); found != layer->end()) return found->second;
+/// Returns null if only the disk knows the row.
+const bytes* turn_rows::find_in_memory(std::string_view key) const {
+  for (const auto* layer : {&turn, &next, &committing})
+    if (const auto found = layer->find(key); found != layer->end()) return &found->second;
+  const auto found = recent_.find(key);
+  return found == recent_.end() ? nullptr : &found->second;
+}
+
+expected<bytes> turn_rows::read_row(std::string_view key) const {
   HANSE_TRY(auto rows, read(key, std::string{key} + '\0', 1));
   auto value = rows.empty() ? bytes{} : std::move(rows.front().second);
-  remember(key, value);
+  if (is_of_recent_kind(key) && value.size() <= recent_value_max) remember(std::string{key}, bytes(value));
   return value;
 }
 
-void turn_rows::remember(std::string_view key, const bytes& value) const {
-  const auto cost = [&key](const bytes& v) { return recent_row_overhead + key.size() + v.size(); };
-  if (key.empty() || std::ranges::count(recent_kinds, static_cast<row_kind>(key.front())) == 0) return;
-  auto place = recent_.lower_bound(key);
-  if (place != recent_.end() && place->first == key) {
-    recent_bytes_ -= cost(place->second);
-    place = recent_.erase(place);
+expected<bytes> turn_rows::get(std::string_view key) const {
+  if (const auto* value = find_in_memory(key)) return *value;
+  return read_row(key);
+}
+
+expected<std::size_t> turn_rows::size_of(std::string_view key) const {
+  if (const auto* value = find_in_memory(key)) return value->size();
+  HANSE_TRY(const auto value, read_row(key));
+  return value.size();
+}
+
+void turn_rows::remember(std::string&& key, bytes&& value) const {
+  const auto overhead = recent_row_overhead + key.size();
+  auto known = recent_.find(key);
+  if (known != recent_.end()) recent_bytes_ -= overhead + known->second.size();
+  if (value.size() > recent_value_max) {
+    if (known != recent_.end()) recent_.erase(known);
+    return;
   }
-  if (value.size() > recent_value_max) return;
-  if (recent_bytes_ + cost(value) > recent_bytes_max) {
+  if (recent_bytes_ + overhead + value.size() > recent_bytes_max) {
     recent_.clear();
     recent_bytes_ = 0;
-    place = recent_.end();
+    known = recent_.end();
   }
-  recent_bytes_ += cost(value);
-  recent_.emplace_hint(place, key, value);
+  recent_bytes_ += overhead + value.size();
+  if (value.capacity() > value.size() + recent_row_overhead) value.shrink_to_fit();
+  if (known == recent_.end())
+    recent_.emplace(std::move(key), std::move(value));
+  else
+    known->second = std::move(value);
 }
 
 void turn_rows::end_commit() {
-  for (const auto& [key, value] : std::exchange(committing, {})) remember(key, value);
+  for (auto i = committing.begin(); i != committing.end();) {
+    if (!is_of_recent_kind(i->first)) {
+      ++i;
+      continue;
+    }
+    auto row = committing.extract(i++);
+    remember(std::move(row.key()), std::move(row.mapped()));
+  }
+  committing.clear();
 }
 
 expected<turn_rows::list> turn_rows::scan(std::string_view prefix, std::string_view from, std::size_t limit) const {
@@ -120,9 +172,10 @@ std::size_t turn_rows::end_turn() {
   std::size_t size = 0;
   for (const auto& [key, value] : turn) size += key.size() + value.size();
   if (next.empty()) next.swap(turn);
-  next.merge(turn); // this leaves the keys that both have
-  for (auto& [key, value] : turn) next.at(key) = std::move(value);
-  turn.clear();
+  while (!turn.empty()) {
+    auto added = next.insert(turn.extract(turn.begin()));
+    if (!added.inserted) added.position->second = std::move(added.node.mapped());
+  }
   return size;
 }
 

@@ -10,7 +10,7 @@ namespace {
 constexpr time_ms working_notice_pause_min_ms = 1000; ///< whatever time to live a caller has chosen
 
 std::string waiting_row(const identity& caller, message_id request) {
-  return row_key(row_kind::waiting_caller, sortable(request)).append(as_text(caller.wire()));
+  return row_key(row_kind::waiting_caller, sortable(request), as_text(caller.wire()));
 }
 
 time_ms next_notice_ms(const envelope& request, time_ms now) {

@@ -37,8 +37,10 @@ expected<stream_key> decode_record_key(byte_view key) {
 bytes encode_record(const stream_record& r) {
   std::vector<std::uint64_t> below; // the mark: small numbers, mostly one byte each
   for (const auto seq : r.open) below.push_back(r.mark - seq);
-  return encode_array(record_version, r.epoch, r.mark, r.retain_until_ms, below,
-                      list_of(r.errors, stream_window_max, record_error_fields));
+  auto out = msgpack_writer::with_capacity(40 + 2 * below.size() + 8 * r.errors.size()); // enough for most records
+  write_array(out, record_version, r.epoch, r.mark, r.retain_until_ms, below,
+              list_of(r.errors, stream_window_max, record_error_fields));
+  return std::move(out).take();
 }
 
 expected<stream_record> decode_record(byte_view value) {

@@ -51,8 +51,9 @@ public:
   /// The same for a row whose size the caller knows.
   void replace(std::string row, std::size_t old_size, bytes value);
 
-  /// Fails with `table_full` if the open turn has taken the engine beyond its quota, or further beyond it.
-  expected<unit> check_quota(const std::string& what) const;
+  /// Whether the open turn has taken the engine beyond its quota, or further beyond it.
+  bool has_outgrown_quota() const { return added_bytes_ > 0 && exceeds_quota(); }
+  error beyond_quota(const std::string& what) const; ///< `table_full`
   void set_quota(std::uint64_t bytes) noexcept { quota_bytes_ = bytes; }
 
   /// Other nodes share the part of the quota that the engine's own data leaves free, for the messages that it keeps
@@ -83,7 +84,6 @@ public:
 private:
   expected<unit> replace_timer(std::string_view name, bytes value);
   expected<unit> check_growth(std::string_view what, std::int64_t growth) const;
-  error beyond_quota(const std::string& what) const;
 
   turn_rows& rows_;
   engine_header& header_;

@@ -17,8 +17,8 @@ public:
 
   expected<unit> load(time_ms now);
 
-  /// Takes a stored answer that was delivered.
-  expected<unit> remember(const envelope& answer, time_ms now);
+  /// Takes the stored answer to `question`, which was delivered.
+  expected<unit> remember(const envelope& answer, const question_id& question, time_ms now);
 
   /// Returns the answer that was given to a question, or `in_doubt` if there is no record of it. Returns none if the
   /// question may date from Hanse 0.5, because such a question can still be open without `find_kept_question` knowing.

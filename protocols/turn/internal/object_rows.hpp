@@ -79,7 +79,7 @@ inline std::string conversation_key(std::uint64_t number) {
 }
 
 inline std::string outcome_key(std::uint64_t number, std::size_t index) {
-  return row_key(row_kind::outcome, sortable(number) + sortable(index));
+  return row_key(row_kind::outcome, sortable(number), sortable(index));
 }
 
 } // namespace hanse::internal

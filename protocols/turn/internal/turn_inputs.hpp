@@ -69,7 +69,7 @@ public:
 
   expected<unit> load();
 
-  const turn_input& add(inbound in, time_ms now);
+  const turn_input& add(inbound&& in, time_ms now);
 
   /// Adds timers that are due, unless some are queued. `pattern` is a message of the engine to itself.
   expected<unit> add_due_timers(const inbound& pattern, time_ms now);

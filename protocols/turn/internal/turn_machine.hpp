@@ -202,9 +202,9 @@ private:
   expected<unit> answer_notice(const turn_input& notice);
   bool is_refused_as_sibling(const turn_input& input);
   bool open_with_carried(turn_input&& input);
-  expected<inbound> for_handlers(inbound in, const admission&) const;
+  expected<inbound> for_handlers(const inbound& original, const admission&) const;
   expected<bool> consume_source(turn_input& input);
-  std::optional<inbound> begin_with(turn_input input);
+  std::optional<inbound> begin_with(turn_input&& input);
   bool open_with(turn_input&& input);
   verdict judge_again();
   bool is_first_with_its_key();
@@ -235,7 +235,7 @@ private:
   void send_after_commit(post&& p, const turn_cause& caused_by = {});
   void after_commit(commit_queue::item&& later);
   void release(commit_queue::item&& item);
-  void follow(outbox_effects effects);
+  void follow(outbox_effects&& effects);
   void end_question(ended_message&& ended);
   void give_up_sent(const envelope& message, const fault_body& why, bool is_dropped);
   void keep_given_up(envelope message, fault_body why, const identity& node = {});

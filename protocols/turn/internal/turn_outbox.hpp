@@ -54,11 +54,11 @@ struct turn_cause {
 struct ended_message {
   post message; ///< as it was added; its id is its number
   answer outcome;
-  bool is_given_up = false;      ///< if so, call `release` when the next commit is durable
-  question_id question = {};     ///< a question stays stored until `erase_rows`, which commits with its outcome
-  bool is_dropped = false;       ///< by an operator
-  identity cause = {};           ///< the other node that has caused it
-  bool answers_question = false; ///< it is a stored answer
+  bool is_given_up = false;  ///< if so, call `release` when the next commit is durable
+  question_id question = {}; ///< a question stays stored until `erase_rows`, which commits with its outcome
+  bool is_dropped = false;   ///< by an operator
+  identity cause = {};       ///< the other node that has caused it
+  question_id answered = {}; ///< set if it is a stored answer
 };
 
 struct outbox_effects {
@@ -182,6 +182,9 @@ private:
     std::uint64_t number = 0; ///< of the answer that is stored in its place
     question_id question = {};
   };
+  struct lane_count {
+    std::size_t size = 0, calls = 0, waiting = 0, window_bytes = 0, given_up = 0;
+  };
   /// The messages to one destination.
   struct lane {
     std::set<std::uint64_t> calls; ///< all but answers
@@ -191,10 +194,12 @@ private:
     std::size_t given_up = 0;                  ///< until that has committed, later messages must not overtake these
     time_ms pause_ms = 0;                      ///< 0 unless the last outcome was a failure that may pass
     std::optional<time_ms> retry_ms;
+    lane_count audited = {}; ///< zero except during an audit
   };
 
   account holder_of(const identity& destination, bool is_call) const;
-  charge take_room(const post& p, bool is_call, const turn_cause& cause, bool may_use_reserve);
+  charge find_room(const post& p, const account& holder, bool is_call, const turn_cause& cause, bool may_use_reserve);
+  void take(const charge& room);
   bool exceeds_share(const account& node, std::size_t size) const;
   void give_back(const charge& room);
   void give_back(const unsent& gone);

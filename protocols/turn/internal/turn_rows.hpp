@@ -4,10 +4,13 @@
 
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/crypto/error.hpp"
+#include "hanse/crypto/identity.hpp"
+#include "hanse/protocols/wire/durable.hpp"
 
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <unordered_map>
 
 namespace hanse::internal {
 
@@ -49,11 +52,25 @@ inline bool is_row_key(std::string_view key) {
   return (kind >= row_kind::header && kind <= row_kind::index) || kind == row_kind::ordered || kind == row_kind::spread;
 }
 
-inline std::string row_key(row_kind kind, std::string_view rest = {}) {
-  std::string key(1, static_cast<char>(kind));
-  key += rest;
-  return key;
-}
+/// Returns the letter of `kind`, followed by the parts.
+std::string row_key(row_kind kind, std::string_view first = {}, std::string_view second = {},
+                    std::string_view third = {});
+
+/// In the node's store, rows are records of this table, whose keys begin with the engine's identity.
+inline constexpr std::string_view state_table = "state";
+
+bytes record_key_of(const identity& engine, std::string_view row);
+record record_of_row(const identity& engine, std::string_view key, bytes value);
+
+/// Orders keys by their bytes. Most keys differ in their kind, which saves the call of `memcmp`.
+struct row_order {
+  using is_transparent = void;
+
+  bool operator()(std::string_view a, std::string_view b) const noexcept {
+    if (a.empty() || b.empty() || a.front() == b.front()) return a < b;
+    return std::char_traits<char>::lt(a.front(), b.front());
+  }
+};
 
 /// Eight bytes that sort like the number.
 std::string sortable(std::uint64_t number);
@@ -76,7 +93,7 @@ expected<engine_header> decode_engine_header(byte_view value); ///< errors: `bad
 /// Not thread-safe.
 class turn_rows {
 public:
-  using changes = std::map<std::string, bytes, std::less<>>; ///< an empty value erases the row
+  using changes = std::map<std::string, bytes, row_order>; ///< an empty value erases the row
   using list = std::vector<std::pair<std::string, bytes>>;
 
   /// Returns at most `limit` committed rows with `from` <= key < `to`, in order.
@@ -84,7 +101,8 @@ public:
 
   explicit turn_rows(reader committed) : committed_(std::move(committed)) {}
 
-  expected<bytes> get(std::string_view key) const; ///< empty if there is no such row
+  expected<bytes> get(std::string_view key) const;           ///< empty if there is no such row
+  expected<std::size_t> size_of(std::string_view key) const; ///< 0 likewise
 
   /// Returns at most `limit` rows whose keys begin with `prefix`, in order, starting at `from`.
   expected<list> scan(std::string_view prefix, std::string_view from = {}, std::size_t limit = SIZE_MAX) const;
@@ -103,12 +121,19 @@ public:
   changes committing; ///< on their way to the disk
 
 private:
+  struct key_hash : std::hash<std::string_view> {
+    using is_transparent = void;
+  };
+
+  const bytes* find_in_memory(std::string_view key) const;
+  expected<bytes> read_row(std::string_view key) const;
   expected<list> read(std::string_view from, std::string_view to, std::size_t limit) const;
-  void remember(std::string_view key, const bytes& value) const;
+  void remember(std::string&& key, bytes&& value) const;
 
   reader committed_;
   mutable error failure_;
-  mutable changes recent_; ///< small values as they are on the disk; a read from there costs as much as a whole turn
+  /// Small values as they are on the disk. A read from there costs as much as a whole turn.
+  mutable std::unordered_map<std::string, bytes, key_hash, std::equal_to<>> recent_;
   mutable std::size_t recent_bytes_ = 0;
 };
 

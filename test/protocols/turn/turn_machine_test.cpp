@@ -56,9 +56,10 @@ struct rig {
   }
 
   void write(turn_commit& commit) {
-    const bool fits = std::ranges::all_of(commit.rows, [this](auto& row) { return row.second.size() <= row_size_max; });
+    const bool fits = std::ranges::all_of(commit.records, [this](auto& r) { return r.value.size() <= row_size_max; });
     if (fits)
-      for (auto& [key, value] : commit.rows) disk[key] = std::move(value);
+      for (auto& r : commit.records)
+        disk[std::string{as_text(r.key).substr(identity::size_bytes)}] = std::move(r.value);
     std::erase_if(disk, [](const auto& row) { return row.second.empty(); });
     machine->committed(fits);
   }
