@@ -15,8 +15,9 @@ constexpr std::size_t small_value_max = 512; ///< bytes; the migration has this 
 constexpr std::size_t batch_bytes = 256 * 1024;
 constexpr int database_version = 4;
 
-bytes name_of(std::string_view table, byte_view key) {
-  bytes name;
+/// `name` is a buffer to reuse.
+bytes name_of(std::string_view table, byte_view key, bytes name = {}) {
+  name.clear();
   name.reserve(table.size() + 1 + key.size());
   append(name, as_byte_view(table));
   name.emplace_back();
@@ -272,8 +273,9 @@ expected<unit> database::write(const std::vector<record>& records) {
   const auto guard = lock_if_shared();
   HANSE_CHECK(file_.begin());
   std::optional<small_range> range; // an engine's records come in order, so one search in `large` serves many of them
+  bytes name;
   for (const auto& [table, key, value] : records) {
-    const auto name = name_of(table, key);
+    name = name_of(table, key, std::move(name));
     const bool is_large = value.size() > small_value_max;
     if (is_large) {
       range.reset();

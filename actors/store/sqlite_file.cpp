@@ -154,18 +154,33 @@ expected<unit> sqlite_file::execute(const char* sql) {
   return ok();
 }
 
-expected<unit> sqlite_file::add_statement(const char* sql) {
+expected<sqlite_file::statement_ptr> sqlite_file::compile(const char* sql) {
   sqlite3_stmt* statement = nullptr;
   if (sqlite3_prepare_v3(db_.get(), sql, -1, SQLITE_PREPARE_PERSISTENT, &statement, nullptr) != SQLITE_OK)
     return fail(sql);
-  statements_.emplace_back(statement);
+  return statement_ptr{statement};
+}
+
+expected<unit> sqlite_file::add_statement(const char* sql) {
+  HANSE_TRY(auto statement, compile(sql));
+  statements_.push_back(std::move(statement));
   return ok();
 }
 
+/// Runs a statement that is compiled at its first use. Returns the number in its first row, or 0 if it has no rows.
+expected<int> sqlite_file::run_kept(statement_ptr& kept, const char* sql) {
+  if (!kept) {
+    HANSE_TRY(kept, compile(sql));
+  }
+  const auto status = sqlite3_step(kept.get());
+  expected<int> number = status == SQLITE_ROW ? sqlite3_column_int(kept.get(), 0) : 0;
+  if (status != SQLITE_ROW && status != SQLITE_DONE) number = fail(sql);
+  sqlite3_reset(kept.get());
+  return number;
+}
+
 expected<int> sqlite_file::read_number(const char* sql) {
-  HANSE_CHECK(add_statement(sql));
-  const auto statement = std::move(statements_.back());
-  statements_.pop_back();
+  HANSE_TRY(const auto statement, compile(sql));
   if (sqlite3_step(statement.get()) != SQLITE_ROW) return fail(sql);
   return sqlite3_column_int(statement.get(), 0);
 }
@@ -231,9 +246,7 @@ expected<sqlite_file> sqlite_file::inspect(const std::filesystem::path& path, co
 }
 
 expected<unit> sqlite_file::check_structure(const char* sql) {
-  HANSE_CHECK(add_statement(sql));
-  const auto statement = std::move(statements_.back());
-  statements_.pop_back();
+  HANSE_TRY(const auto statement, compile(sql));
   if (sqlite3_step(statement.get()) != SQLITE_ROW) return fail(sql);
   std::string verdict = reinterpret_cast<const char*>(sqlite3_column_text(statement.get(), 0));
   if (verdict == "ok") return ok();
@@ -253,14 +266,13 @@ void sqlite_file::give_room_back() {
   if (lock_ && room < internal::reserve_below_bytes)
     internal::disk_reserve{std::filesystem::path{name()}.parent_path()}.fill(room);
   if (room < low_room_bytes) empty_log(db_.get(), SQLITE_CHECKPOINT_RESTART);
-  const auto free = bytes_in("PRAGMA freelist_count");
-  if (!free || *free <= free_bytes_max) return;
+  const auto free_pages = run_kept(free_pages_, "PRAGMA freelist_count");
+  if (!free_pages || static_cast<std::uint64_t>(*free_pages) * page_size_ <= free_bytes_max) return;
   if (!can_shrink_) { // a file of an earlier release must be written anew before it can shrink in steps
     can_shrink_ = sqlite3_exec(db_.get(), "VACUUM", nullptr, nullptr, nullptr) == SQLITE_OK;
     empty_log(db_.get(), SQLITE_CHECKPOINT_TRUNCATE);
-  } else if (const auto page_size = read_number("PRAGMA page_size")) {
-    const auto size = static_cast<std::uint64_t>(*page_size);
-    shrink_in_steps(db_.get(), name(), *free / size, size);
+  } else {
+    shrink_in_steps(db_.get(), name(), static_cast<std::uint64_t>(*free_pages), page_size_);
   }
 }
 
@@ -324,6 +336,8 @@ expected<unit> sqlite_file::prepare(const sqlite_format& format) {
   for (const auto* setting : format.settings) HANSE_CHECK(execute(setting));
   if (format.add_functions) format.add_functions(db_.get());
   HANSE_CHECK(bring_up_to_date(format, version));
+  HANSE_TRY(const auto page_size, read_number("PRAGMA page_size"));
+  page_size_ = static_cast<std::uint64_t>(page_size);
   HANSE_TRY(const auto auto_vacuum, read_number("PRAGMA auto_vacuum"));
   can_shrink_ = auto_vacuum != 0;
   HANSE_TRY(const auto free, bytes_in("PRAGMA freelist_count"));
@@ -335,7 +349,7 @@ expected<unit> sqlite_file::prepare(const sqlite_format& format) {
 expected<unit> sqlite_file::begin() {
   HANSE_CHECK(check());
   if (writing_) return ok();
-  HANSE_CHECK(execute("BEGIN IMMEDIATE"));
+  HANSE_CHECK(run_kept(begin_, "BEGIN IMMEDIATE"));
   writing_ = true;
   return ok();
 }
@@ -346,7 +360,7 @@ expected<unit> sqlite_file::commit() {
   int has_moved = 0;
   sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
   if (has_moved) return fail("was deleted or moved while the node ran; restore the data directory and start again");
-  HANSE_CHECK(execute("COMMIT"));
+  HANSE_CHECK(run_kept(commit_, "COMMIT"));
   writing_ = false;
   if (can_shrink_) give_room_back();
   return ok();

@@ -108,9 +108,13 @@ private:
     void operator()(sqlite3_stmt* statement) const noexcept;
   };
 
+  using statement_ptr = std::unique_ptr<sqlite3_stmt, closer>;
+
   class lock;
 
   static expected<sqlite_file> connect(const std::string& name, int flags, const char* vfs, std::shared_ptr<lock> held);
+  expected<statement_ptr> compile(const char* sql);
+  expected<int> run_kept(statement_ptr& kept, const char* sql);
   expected<unit> execute(const char* sql);
   expected<unit> check_structure(const char* sql);
   expected<std::uint64_t> bytes_in(const char* pages);
@@ -121,7 +125,9 @@ private:
 
   std::shared_ptr<lock> lock_; ///< outlives all connections to the file
   std::unique_ptr<sqlite3, closer> db_;
-  std::vector<std::unique_ptr<sqlite3_stmt, closer>> statements_;
+  std::vector<statement_ptr> statements_;
+  statement_ptr begin_, commit_, free_pages_; ///< each commit runs them
+  std::uint64_t page_size_ = 0;
   bool writing_ = false, is_reader_ = false, can_shrink_ = false;
   std::optional<error> failed_;
 };

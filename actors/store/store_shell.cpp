@@ -18,6 +18,7 @@ store_actor::behavior_type store_shell::make_behavior() {
       [this](write_atom, std::vector<record>& records) -> caf::result<void> {
         auto promise = self_->make_response_promise<void>();
         if (pending_.empty() && waiting_.empty()) compat::send(self_, self_, flush_atom_v);
+        if (pending_.empty()) pending_.swap(records);
         pending_.insert(pending_.end(), std::make_move_iterator(records.begin()),
                         std::make_move_iterator(records.end()));
         waiting_.push_back(promise);
