@@ -35,9 +35,10 @@ void use_objects(const Work& work, durable_engine* engine = durable_engine::curr
 }
 
 /// Returns the one value in a body.
-bytes encoded_state(const std::string& key, const expected<bytes>& body) {
+bytes encoded_state(const std::string& key, expected<bytes> body) {
   if (!body) throw store_error{{body.code(), "the state of the object \"" + key + "\": " + body.error().detail}};
-  return to_bytes(byte_view{*body}.subspan(1));
+  body->erase(body->begin());
+  return *std::move(body);
 }
 
 std::string_view handler_name_in(caf::type_id_list arguments) {

@@ -196,7 +196,7 @@ private:
   }
 
   /// Lets the gateway decode a message, and handles what it delivers.
-  void take_from_gateway(inbound in) {
+  void take_from_gateway(inbound&& in) {
     const auto gateway = engine_->gateway();
     if (!gateway) throw store_error{{errc::cancelled, "the engine has stopped"}};
     std::vector<inbound> one;

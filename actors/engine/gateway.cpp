@@ -159,16 +159,21 @@ private:
   /// A durable engine gets a large message whole, so that it waits and is tried again like any other. Pieces need no
   /// turn.
   void queue_for_turns(std::vector<inbound> messages, compat::host_type* host) {
-    std::vector<inbound> pieces, others;
+    std::vector<inbound> pieces;
+    auto kept = messages.begin();
     for (auto& in : messages) {
       const bool may_be_large =
           in.message.protocol.name == actors_protocol().name || split_call(in.message.body.view()).arguments.empty();
       const auto call = internal::read_call(in.count == 1 && may_be_large ? in.message.body.view() : byte_view{});
       if (call && call->header.kind == call_kind::call && call->header.transfer) join_pieces(in, call->header);
-      (call && call->header.kind == call_kind::piece && !in.delivery ? pieces : others).push_back(std::move(in));
+      if (call && call->header.kind == call_kind::piece && !in.delivery)
+        pieces.push_back(std::move(in));
+      else if (auto& place = *kept++; &place != &in)
+        place = std::move(in);
     }
+    messages.erase(kept, messages.end());
     if (!pieces.empty()) take(pieces, host);
-    options_.durable->push(std::move(others));
+    options_.durable->push(std::move(messages));
   }
 
   /// If the pieces are gone, the message stays as it is, and its turn refuses it.

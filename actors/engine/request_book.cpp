@@ -112,7 +112,8 @@ void request_book::finish(const open_request& r, const caf::message& content, co
   if (is_ask) reply(r, content.match_elements<caf::unit_t>() ? caf::message{} : content, host);
   if (!r.delivery) return;
   const bool has_failed = !is_ask && content.match_elements<caf::error>();
-  const auto why = has_failed ? content.get_as<caf::error>(0) : caf::error{};
+  if (!has_failed) return report_handled(r, errc::none, host);
+  const auto& why = content.get_as<caf::error>(0);
   const auto code = from_caf(why).code;
   const bool is_from_handler = !durable_ && why && why.category() == caf::type_id_v<errc>;
   report_handled(r, is_from_handler ? result_of_handler(code) : code, host);
