@@ -21,6 +21,7 @@ HANSE_PROTOCOL(dictator::replica_actor, "dictator/1.0")
 namespace dictator {
 
 inline bool has_dozed = false; ///< in this run
+inline const auto drawn_at_load = std::random_device{}();
 
 class replica : planted::engine<replica_actor> {
 public:
@@ -50,6 +51,7 @@ private:
     if (has_bug("throws_at_a_lie") && d.value != "v") throw std::logic_error{"the value is wrong"};
     if (has_bug("fixed_timeout") && context_.now_ms() > d.sent_ms + patience_ms) return;
     if (has_restarted_ && has_bug("random")) d.value = std::to_string(std::random_device{}());
+    if (has_bug("random_at_load")) d.value = std::to_string(drawn_at_load) + (has_restarted_ ? "!" : "");
     if (has_restarted_ && has_bug("exits")) std::_Exit(3);
     if (has_bug("exits_with_0")) std::exit(0);
     if (has_bug("ends_with_0")) ::_exit(0);

@@ -430,6 +430,9 @@ class Evidence(Searching):
         self.assertRegex(self.search(replicas(AGREEMENT, bug="random"), "--seeds", "60", status=1),
                          r"(?s)not deterministic.*first: (\d+ ms, r\d): [^\n]+\n  again: \1")
 
+    def test_a_plugin_that_draws_a_number_while_it_is_loaded_is_not_deterministic(self):
+        self.assertIn("not deterministic", self.search(replicas(AGREEMENT, bug="random_at_load"), "--seeds", "60", status=1))
+
     def test_a_loop_in_the_first_run_is_a_hang(self):
         self.env["HANSE_STEP_SECONDS"] = "2"
         self.assertIn("virtual time stood still", self.failure_of(replicas(AGREEMENT, bug="spins_at_once"))["problem"])

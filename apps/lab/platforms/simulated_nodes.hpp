@@ -59,6 +59,10 @@ public:
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once
 };
 
+/// Loads the plug-ins of the nodes and registers all message types, as `simulate_nodes` does first. It has the same
+/// errors. Doing it again is cheap.
+expected<unit> load_node_types(const scenario_file& plan, const std::filesystem::path& directory);
+
 /// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;
 /// tests link a fake. Errors: `bad_config` for settings that need a real machine, and those of loading a plug-in.
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
