@@ -24,6 +24,8 @@ struct engine_config {
   access_rules access;
   /// The domains that `access` has by name. Until the node's start, it has these stand-ins, which admit nobody.
   std::map<identity, std::string> callers_named;
+
+  friend bool operator==(const engine_config&, const engine_config&) = default;
 };
 
 class object_reader;

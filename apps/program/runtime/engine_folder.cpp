@@ -106,22 +106,33 @@ void engine_folder::keep(const engine_record& engine) {
 }
 
 std::string engine_folder::text_of(const engine_record& e) const {
-  auto j = HANSE_MEMBERS(e, id, starts, version, imported, refused, to);
-  j.update(settings_of(e));
+  auto j = settings_of(e);
+  j["id"] = e.id;
+  j["place"] = place_names.at(static_cast<std::size_t>(e.place));
+  j["starts"] = e.starts;
+  j["version"] = e.version;
+  j["imported"] = e.imported;
+  j["refused"] = e.refused;
+  j["to"] = e.to;
   if (!e.secret_hash.empty()) j["secret_hash"] = e.secret_hash;
   // The folder may be restored elsewhere. A key outside of it is found by the configuration.
-  const auto key_file = contains(e.key_file) ? e.key_file.lexically_relative(directory_).string() : "";
-  j.update({{"place", place_names.at(static_cast<std::size_t>(e.place))},
-            {"key_file", key_file},
-            {"file", e.file.string()},
-            {"temporary", e.temporary.string()}});
+  j["key_file"] = contains(e.key_file) ? e.key_file.lexically_relative(directory_).string() : "";
+  j["file"] = e.file.string();
+  j["temporary"] = e.temporary.string();
   return to_line(j, 2) + '\n';
 }
 
+/// Returns whether saving the record would leave its file as it is. Records may differ in what their text leaves out.
+bool engine_folder::is_stored(const engine_record& engine) const {
+  auto before = find(engine.id);
+  if (!before) return false;
+  before->is_configured = engine.is_configured;
+  return *before == engine || text_of(*before) == text_of(engine);
+}
+
 expected<unit> engine_folder::save(const engine_record& engine) {
-  const auto text = text_of(engine);
-  if (const auto before = find(engine.id); !before || text_of(*before) != text)
-    HANSE_CHECK(replace_file(directory_ / (to_string(engine.id) + ".json"), text, 0600));
+  if (!is_stored(engine))
+    HANSE_CHECK(replace_file(directory_ / (to_string(engine.id) + ".json"), text_of(engine), 0600));
   keep(engine);
   return ok();
 }

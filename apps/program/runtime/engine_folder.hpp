@@ -32,6 +32,8 @@ struct engine_record : engine_config {
   /// During an export or import: the user's file, and the hidden name that it has meanwhile.
   std::filesystem::path file, temporary;
   bool is_configured = false; ///< not stored
+
+  friend bool operator==(const engine_record&, const engine_record&) = default;
 };
 
 class engine_folder {
@@ -65,6 +67,7 @@ public:
 
 private:
   std::string text_of(const engine_record& engine) const;
+  bool is_stored(const engine_record& engine) const;
   void keep(const engine_record& engine);
 
   std::filesystem::path directory_;

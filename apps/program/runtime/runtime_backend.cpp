@@ -71,19 +71,29 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
 }
 
 void runtime_backend::add_commands() {
-  const command_table others{{"dial_engine", command_of(dial_engine, parts_)},
-                             {"findings", command_of(&recent_findings::answer, findings_)},
-                             {"host_engine", command_of(&program_engines::host, program_engines_)},
-                             {"reload", command_of(&runtime_backend::reload, *this)},
-                             {"remote", command_of(ask_remote, parts_, life_)},
-                             {"shutdown", command_of(&runtime_backend::shut_down, *this)}};
-  for (const auto& table :
-       {node_commands(parts_, config_, life_), engine_commands(parts_, engines_), move_commands(engines_, *this, life_),
-        domain_commands(parts_, life_), news_commands(parts_, life_), value_commands(parts_, life_),
-        topic_commands(parts_, program_subscriptions_), block_commands(parts_, life_), holder_commands(parts_),
-        upkeep_commands(parts_, config_, life_, engines_), spread_commands(parts_), others})
-    for (const auto& [name, run] : table)
-      commands[name].answer = [this, run = run](control_request& request) { return life_.run(run, request); };
+  const auto add = [this](command_table table) {
+    for (auto& [name, run] : table)
+      commands[name].answer = [this, run = std::move(run)](control_request& request) {
+        return life_.run(run, request);
+      };
+  };
+  add(node_commands(parts_, config_, life_));
+  add(engine_commands(parts_, engines_));
+  add(move_commands(engines_, *this, life_));
+  add(domain_commands(parts_, life_));
+  add(news_commands(parts_, life_));
+  add(value_commands(parts_, life_));
+  add(topic_commands(parts_, program_subscriptions_));
+  add(block_commands(parts_, life_));
+  add(holder_commands(parts_));
+  add(upkeep_commands(parts_, config_, life_, engines_));
+  add(spread_commands(parts_));
+  add({{"dial_engine", command_of(dial_engine, parts_)},
+       {"findings", command_of(&recent_findings::answer, findings_)},
+       {"host_engine", command_of(&program_engines::host, program_engines_)},
+       {"reload", command_of(&runtime_backend::reload, *this)},
+       {"remote", command_of(ask_remote, parts_, life_)},
+       {"shutdown", command_of(&runtime_backend::shut_down, *this)}});
   for (const auto* name : for_programs) commands.at(name).for_programs = true;
 }
 

@@ -13,7 +13,7 @@ class guarded_engines;
 class program_subscriptions;
 
 /// A command reads its arguments, calls `request.check()`, and acts.
-using command_table = std::map<std::string, std::function<control_result(control_request& request)>>;
+using command_table = std::vector<std::pair<const char*, std::function<control_result(control_request& request)>>>;
 
 /// Nodes, routes, traces and messages: runtime_queries.cpp.
 command_table node_commands(const node_parts& n, const node_config& config, const node_life& life);
