@@ -33,7 +33,7 @@ std::string bracket(const std::string& key, std::size_t index) {
 fs::path resolve(const std::string& text, const fs::path& base) {
   if (text.empty()) return {};
   std::error_code ignored; // Release 0.2 took "~" for a folder of that name, and its data may still be there.
-  const fs::path path = fs::exists(base / text, ignored) ? text : expand_home(text);
+  const fs::path path = text.starts_with('~') && !fs::exists(base / text, ignored) ? expand_home(text) : text;
   return path.is_absolute() ? path : (base / path).lexically_normal();
 }
 

@@ -221,6 +221,7 @@ bool make_as_parsed(json& value, std::size_t depth_max) {
 
 /// Returns the size of the comment at the beginning of `text`: 0 if there is none, and npos if it has no end.
 std::size_t comment_size(std::string_view text) {
+  if (!text.starts_with('/')) return 0;
   if (text.starts_with("//")) return std::min(text.find_first_of("\r\n"), text.size());
   if (!text.starts_with("/*")) return 0;
   const auto end = text.find("*/", 2);

@@ -122,7 +122,11 @@ const json* object_reader::require(const std::string& key, std::string_view expe
 
 const json* object_reader::take(const std::string& key, const char* type, std::string_view expected,
                                 const std::function<bool(const json&)>& fits) {
-  auto* value = find(key);
+  return check(find(key), key, type, expected, fits);
+}
+
+const json* object_reader::check(const json* value, const std::string& key, const char* type, std::string_view expected,
+                                 const std::function<bool(const json&)>& fits) {
   if (schema_) note_schema(key, {{"type", type}});
   if (!value || fits(*value)) return value;
   problem(key, "expected " + std::string{expected} + ", found " + describe(*value));
@@ -136,10 +140,11 @@ std::string object_reader::text(const std::string& key, std::string fallback) {
 }
 
 std::string object_reader::required_text(const std::string& key) {
-  const auto* value = require(key, "a string");
-  if (value && value->is_string() && value->get_ref<const std::string&>().empty())
-    problem(key, "expected a string, found an empty one");
-  return text(key);
+  const auto* value = check(require(key, "a string"), key, "string", "a string", &json::is_string);
+  if (!value) return {};
+  const auto& found = value->get_ref<const std::string&>();
+  if (found.empty()) problem(key, "expected a string, found an empty one");
+  return found;
 }
 
 std::string object_reader::file_name(const std::string& key, bool required) {
@@ -253,10 +258,10 @@ void object_reader::texts_by_key(const std::string& key, std::map<std::string, s
   });
 }
 
-json object_reader::required_list(const std::string& key) {
-  require(key, "a list: the handler's arguments");
-  const auto* value = take(key, "array", "a list", &json::is_array);
-  return value ? *value : json::array();
+const json& object_reader::required_list(const std::string& key) {
+  static const auto empty = json::array();
+  const auto* value = check(require(key, "a list: the handler's arguments"), key, "array", "a list", &json::is_array);
+  return value ? *value : empty;
 }
 
 std::string object_reader::object_text(const std::string& key) {

@@ -55,7 +55,7 @@ public:
   /// Reads an object of texts, if there is one. Numbers and booleans become texts as they are written.
   void texts_by_key(const std::string& key, std::map<std::string, std::string>& values);
   /// A JSON list: the arguments of a message.
-  nlohmann::json required_list(const std::string& key);
+  const nlohmann::json& required_list(const std::string& key);
   /// The text of a JSON object; "{}" if the key is missing.
   std::string object_text(const std::string& key);
 
@@ -70,6 +70,8 @@ public:
   /// Adds a problem for every key that was not read.
   void finish();
 
+  /// The whole object, or nullptr if the value is none. Its keys do not count as read.
+  const nlohmann::json* whole() const noexcept { return object_; }
   const std::string& path() const noexcept { return path_; }
   problem_list& problems() noexcept { return problems_; }
 
@@ -77,6 +79,9 @@ private:
   /// The value at `key`, if there is one and it `fits`. Adds a problem if it does not. `type` is for the schema.
   const nlohmann::json* take(const std::string& key, const char* type, std::string_view expected,
                              const std::function<bool(const nlohmann::json&)>& fits);
+  /// The same for a `value` that has been looked up already.
+  const nlohmann::json* check(const nlohmann::json* value, const std::string& key, const char* type,
+                              std::string_view expected, const std::function<bool(const nlohmann::json&)>& fits);
 
   problem_list& problems_;
   const nlohmann::json* object_;

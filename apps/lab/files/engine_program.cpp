@@ -11,8 +11,8 @@ bool is_engine_program(const nlohmann::json& engine) {
 
 engine_program read_engine_program(object_reader& in) {
   engine_program program{in.name("name"), {}, in.has("maelstrom") ? in.choice("maelstrom", maelstrom_workloads()) : ""};
-  for (const auto& word : in.required_list("command"))
-    program.command.push_back(word.is_string() ? word.get<std::string>() : word.dump());
+  const auto listed = in.required_list("command");
+  for (const auto& word : listed) program.command.push_back(word.is_string() ? word.get<std::string>() : word.dump());
   if (program.command.empty()) in.problem("command", "expected a list of a program and its arguments");
   if (const auto* parameters = in.find("parameters")) {
     program.parameters = to_line(*parameters);

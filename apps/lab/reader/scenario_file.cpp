@@ -534,12 +534,17 @@ void set_variable(json& variables, const std::string& name, const std::string& t
 }
 
 void fill_variables(json& value, const variable_lookup& look_up, const std::string& path) {
+  const auto may_have_variables = [](const json& v) {
+    return v.is_structured() || (v.is_string() && v.get_ref<const std::string&>().find("${") != std::string::npos);
+  };
+  if (!may_have_variables(value)) return;
   if (value.is_array())
     for (std::size_t i = 0; i < value.size(); ++i)
-      fill_variables(value[i], look_up, path + "[" + std::to_string(i) + "]");
+      if (may_have_variables(value[i])) fill_variables(value[i], look_up, path + "[" + std::to_string(i) + "]");
   if (value.is_object())
-    for (auto& [key, inner] : value.items()) // a long key is cut, because every value below it repeats the path
-      fill_variables(inner, look_up, (path.empty() ? "" : path + ".") + key.substr(0, 200));
+    for (auto& [key, inner] : value.get_ref<json::object_t&>())
+      if (may_have_variables(inner)) // a long key is cut, because every value below it repeats the path
+        fill_variables(inner, look_up, (path.empty() ? "" : path + ".") + key.substr(0, 200));
   if (!value.is_string()) return;
   const auto text = value.get<std::string>();
   std::string out;

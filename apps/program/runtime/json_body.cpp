@@ -115,13 +115,12 @@ expected<bytes> body_in(const json& item, std::size_t size_max) {
   return body;
 }
 
-json read_body_keys(object_reader& in) {
-  json given;
+const json& read_body_keys(object_reader& in) {
   if (in.has("msgpack"))
-    given["msgpack"] = in.text("msgpack");
+    in.text("msgpack");
   else
-    given["body"] = in.required_list("body");
-  return given;
+    in.required_list("body");
+  return *in.whole(); // control_backend refuses a request that is no object
 }
 
 expected<unit> add_body(json& item, const char* key, byte_view body, bool as_msgpack) {

@@ -15,8 +15,8 @@ namespace hanse::app {
 /// Errors: `bad_value`, and those of check_body.
 expected<bytes> body_in(const nlohmann::json& item, std::size_t size_max = body_size_max);
 
-/// Reads the keys of a request for body_in. Returns an object with the one that is there.
-nlohmann::json read_body_keys(object_reader& in);
+/// Reads the keys of a request for body_in, and returns the request. Once it is checked, it has exactly one of them.
+const nlohmann::json& read_body_keys(object_reader& in);
 
 /// Adds `body` to `item`, as the member "msgpack" or as plain JSON under `key`. Errors: those of msgpack_reader.
 expected<unit> add_body(nlohmann::json& item, const char* key, byte_view body, bool as_msgpack);

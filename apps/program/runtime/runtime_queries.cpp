@@ -204,7 +204,7 @@ control_result send(const node_parts& n, const node_life& life, control_request&
   post p;
   auto& m = p.message;
   const auto to = r.in.required_text("destination"), from = r.in.text("from"), protocol = r.in.protocol("protocol");
-  const auto given = read_body_keys(r.in);
+  const auto& given = read_body_keys(r.in);
   const auto expect_reply = r.in.flag("expect_reply"), wants_exact_reply = r.in.flag("exact_reply");
   const auto timeout = read_timeout(r.in, 10'000);
   auto wishes = read_constraints(r.in);

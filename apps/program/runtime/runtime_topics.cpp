@@ -226,7 +226,7 @@ control_result topic_publish_batch(const node_parts& n, control_request& r) {
 
 control_result topic_publish(const node_parts& n, control_request& r) {
   if (r.in.has("batch")) return topic_publish_batch(n, r);
-  const auto given = read_body_keys(r.in);
+  const auto& given = read_body_keys(r.in);
   const auto from = r.in.text("from");
   const auto mode = r.in.flag("unreliable") ? event_mode::unreliable : event_mode::causal;
   HANSE_TRY(const auto topic, read_topic(n, r));
