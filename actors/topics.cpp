@@ -38,13 +38,24 @@ bytes bytes_of(std::uint64_t n) {
   return data;
 }
 
-/// Returns the first epoch after this start. It is higher than all earlier ones, whatever the clock says.
+/// Returns the lowest epoch that may follow the stored life. It depends on the time, because an earlier start may have
+/// read the same record before a backup was restored. It rises at half the pace of the clock, which thus catches up.
+std::uint64_t epoch_after(byte_view stored, std::uint64_t now_us) {
+  const auto unused = number_of(stored) + topic_epochs_max;
+  if (stored.size() <= 8) return unused; // up to release 0.5, the record had no time
+  const auto began_us = number_of(stored.subspan(8));
+  return unused + (now_us >= began_us ? (now_us - began_us) / 2 : now_us % topic_epochs_max);
+}
+
+/// Returns the first epoch after this start. It is higher than all that the store has seen, whatever the clock says.
 expected<std::uint64_t> begin_life(const node_core& core) {
   HANSE_TRY(const auto before, ask<std::vector<record>>(core, core.store, load_atom_v, std::string{topic_life_table}));
-  auto life = core.services->now_us();
-  if (!before.empty()) life = std::max(life, number_of(before.front().value) + topic_epochs_max);
+  const auto now_us = core.services->now_us();
+  const auto life = before.empty() ? now_us : std::max(now_us, epoch_after(before.front().value, now_us));
+  auto value = bytes_of(life);
+  append(value, bytes_of(now_us));
   std::vector<record> now;
-  now.push_back({std::string{topic_life_table}, to_bytes("life"), bytes_of(life)});
+  now.push_back({std::string{topic_life_table}, to_bytes("life"), std::move(value)});
   HANSE_CHECK(ask<unit>(core, core.store, write_atom_v, std::move(now)));
   return life;
 }

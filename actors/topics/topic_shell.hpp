@@ -23,7 +23,7 @@ inline constexpr std::string_view topic_kept_table = "topic-kept";         ///< 
 inline constexpr std::string_view topic_keeping_table = "topic-keeping";   ///< by domain, topic and member
 inline constexpr std::string_view topic_archive_table = "topic-archive";   ///< of release 0.5, until it is imported
 inline constexpr std::string_view topic_unlogged_table = "topic-unlogged"; ///< by topic and chain
-inline constexpr std::string_view topic_life_table = "topic-life"; ///< one value: the first epoch after the last start
+inline constexpr std::string_view topic_life_table = "topic-life"; ///< the last start: its first epoch and its time
 
 inline constexpr std::uint32_t topic_ttl_ms = 15'000;      ///< of messages between nodes
 inline constexpr std::uint32_t topic_domains_ms = 20;      ///< how long changes of domains are collected

@@ -219,6 +219,38 @@ TEST_CASE("a node says when it forgets events that it has published before it co
   CHECK(has_warned());
 }
 
+TEST_CASE("the events of a restored node arrive although its clock was once ahead") {
+  for (const bool has_run_since : {true, false}) {
+    CAPTURE(has_run_since);
+    plain_topic_world t{{"reader", "writer"}};
+    t.subscribe_at("reader", 0);
+    const auto reboot_writer = [&t](std::int64_t ahead_ms) {
+      t.w.crash("writer");
+      t.w.set_clock("writer", ahead_ms);
+      t.restart("writer");
+      t.w.run_for(20'000);
+    };
+    reboot_writer(3'600'000);
+    if (has_run_since) reboot_writer(0);
+    const auto backup = t.w.disk_of("writer").tables;
+    // Other nodes take the events of a publisher's latest four epochs only.
+    const std::string forgotten = has_run_since ? "12345" : "1";
+    for (const char digit : forgotten) {
+      reboot_writer(0);
+      REQUIRE(t.words_at("writer").publish(std::string{digit}));
+      t.w.run_for(10'000);
+    }
+    REQUIRE(t.heard == forgotten);
+    t.w.crash("writer");
+    t.w.disk_of("writer").tables = backup;
+    t.restart("writer");
+    t.w.run_for(20'000);
+    REQUIRE(t.words_at("writer").publish(" restored"));
+    t.w.run_for(10'000);
+    CHECK(t.heard == forgotten + " restored");
+  }
+}
+
 TEST_CASE("an event that fits no handler of a plain subscriber is a gap, but is not missed") {
   plain_topic_world t{{"a"}};
   const auto words = t.words_at("a");

@@ -63,7 +63,7 @@ void liar::remember(const bytes& payload) {
 /// continues from an old copy of its disk, and so writes new blocks in place of those that others have seen.
 void liar::before_start() {
   if (behaviour != byzantine_behaviour::equivocate || !has_domain()) return;
-  const bytes far_ahead{std::byte{0x0f}, {}, {}, {}, {}, {}, {}}; // the year 2103
+  const bytes far_ahead{std::byte{0x0f}, {}, {}, {}, {}, {}, {}}; // the year 2103, without a time of start
   replace_tables({{std::string{topic_life_table}, {{to_bytes("life"), far_ahead}}}});
 }
 
