@@ -25,11 +25,11 @@ bool is_among(const std::vector<identity>& domains, const identity& domain) {
 } // namespace
 
 /// Joins the domain that the owner names as the successor of `e`, as soon as its advert is found. After an inheritance,
-/// the old owner's key leads the members nowhere else.
+/// the old owner's key leads the members nowhere else. A node that is leaving stays behind.
 void domain_node::follow(entry& e, time_ms now, domain_effects& out) {
   const auto* advert = adverts_.find(e.domain);
   if (advert == nullptr || !advert->value.successor || find_entry(advert->value.successor) != nullptr) return;
-  if (heir_of(e.domain) != nullptr) return;
+  if (e.role != domain_role::member || heir_of(e.domain) != nullptr) return;
   const auto next = advert->value.successor;
   if (const auto* known = adverts_.find(next)) {
     if (auto entered = enter({*known, e.keys, e.key_file, {}}, now, out); !entered)

@@ -73,6 +73,19 @@ struct values_world {
     await_engine();
   }
 
+  /// Gives the domain a new owner. Returns the last configuration of the old domain.
+  domain_config name_successor() {
+    auto last = parse_domain_ticket(ticket)->value;
+    auto next = last;
+    const auto owner = w.key("next owner");
+    last.successor = next.domain = owner.identity();
+    ++last.version;
+    next.stack.membership.parameters["predecessor"] = to_string(last.domain);
+    REQUIRE(w["client"].join(to_ticket(sign(next, owner))));
+    REQUIRE(w["client"].parts()->domains->publish(sign(last, w["client"].owner_key("lab"))));
+    return last;
+  }
+
   std::string ticket;
   std::vector<errc> results;
   world w;
@@ -180,20 +193,25 @@ TEST_CASE("a write that the old node has performed is not repeated after a move"
 
 TEST_CASE("the writes of a turn go to the successor when the node has left the domain of the engine's handle") {
   values_world t{test::seed()};
-  auto last = parse_domain_ticket(t.ticket)->value;
-  auto next = last;
-  const auto owner = t.w.key("next owner");
-  last.successor = next.domain = owner.identity();
-  ++last.version;
-  next.stack.membership.parameters["predecessor"] = to_string(last.domain);
-  REQUIRE(t.w["client"].join(to_ticket(sign(next, owner))));
-  REQUIRE(t.w["client"].parts()->domains->publish(sign(last, t.w["client"].owner_key("lab"))));
+  const auto last = t.name_successor();
   t.w.run_for(60'000);
   REQUIRE(t.w["a"].parts()->domains->leave(last.domain));
   t.w.run_for(10'000);
   t.turn("colour=red");
   t.w.run_for(3000);
   CHECK(t.shown("colour") == "red");
+}
+
+TEST_CASE("a node that is leaving a domain does not follow it to its successor") {
+  values_world t{test::seed()};
+  auto& leaving = *t.w["away"].parts()->domains;
+  REQUIRE(leaving.leave(parse_domain_ticket(t.ticket)->value.domain));
+  const auto last = t.name_successor();
+  const auto successor = to_string(last.successor);
+  REQUIRE(leaving.publish(sign(last, t.w["client"].owner_key("lab")))); // it hears of the successor in time
+  t.w.run_for(60'000);
+  CHECK(t.w["a"].domain(successor));
+  CHECK(t.w["away"].domain(successor).code() == errc::not_found);
 }
 
 TEST_CASE("a write that the domain refuses is given up, and later writes go on") {
