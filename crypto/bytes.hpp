@@ -53,6 +53,13 @@ inline bytes to_bytes(std::string_view text) {
 /// Appends a copy of `more`, which is not a part of `out`.
 void append(bytes& out, byte_view more);
 
+/// Copies `from` to `to`, which has room and does not overlap it. Returns the end of the copy. With GCC,
+/// std::ranges::copy takes five instructions for each byte of a view.
+inline std::byte* copy_bytes(byte_view from, std::byte* to) noexcept {
+  if (!from.empty()) std::memcpy(to, from.data(), from.size());
+  return to + from.size();
+}
+
 inline bool equal(byte_view a, byte_view b) noexcept {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
 }

@@ -2,6 +2,7 @@
 #include "hanse/actors/base/internal/limit_books.hpp"
 
 #include "hanse/crypto/internal/assertions.hpp"
+#include "hanse/protocols/wire/quota.hpp"
 
 #include <atomic>
 #include <mutex>
@@ -47,20 +48,19 @@ public:
   void charge(const identity& holder, std::size_t amount) override {
     const std::lock_guard guard{mutex_};
     used_ += amount;
-    held_[holder] += amount;
+    held_.add(holder, amount);
   }
 
   void give_back(const identity& holder, std::size_t amount) override {
     const std::lock_guard guard{mutex_};
-    const auto held = held_.find(holder);
-    assert_that(held != held_.end() && held->second >= amount, "a holder gives back only what it was charged");
+    const bool was_charged = held_.remove(holder, amount);
+    assert_that(was_charged, "a holder gives back only what it was charged");
     used_ -= amount;
-    if ((held->second -= amount) == 0) held_.erase(held);
   }
 
   std::map<identity, std::size_t> holders() const override {
     const std::lock_guard guard{mutex_};
-    return held_;
+    return held_.all();
   }
 
   std::size_t used() const override {
@@ -70,8 +70,7 @@ public:
 
   bool has_room(std::size_t room, const account& who, std::size_t amount) const override {
     const std::lock_guard guard{mutex_};
-    const auto held = held_.find(who.node);
-    return fits_share(room, used_, held == held_.end() ? 0 : held->second, amount, who.established);
+    return fits_share(room, used_, held_.of(who.node), amount, who.established);
   }
 
 private:
@@ -80,7 +79,7 @@ private:
 
   mutable std::mutex mutex_; ///< guards the members below
   std::size_t used_ = 0;
-  std::map<identity, std::size_t> held_; ///< never 0
+  held_amounts<identity> held_;
 };
 
 } // namespace

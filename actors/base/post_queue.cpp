@@ -15,7 +15,7 @@ constexpr std::size_t reserved_posts_max = 256; ///< the queue expects as many p
 
 } // namespace
 
-bool post_queue::add(post p, compat::host_type* host) {
+bool post_queue::add(post&& p, compat::host_type* host) {
   std::unique_lock guard{mutex_};
   if (closed_) return false;
   if (p.message.kind == message_kind::reply || p.message.kind == message_kind::fault)

@@ -25,7 +25,8 @@ public:
   explicit post_queue(std::shared_ptr<const router_actor> router) : router_(std::move(router)) {}
 
   /// Adds a message, and wakes the router if it is the first. Returns false if the node has stopped.
-  bool add(post p, compat::host_type* host);
+  bool add(post&& p, compat::host_type* host);
+  bool add(const post& p, compat::host_type* host) { return add(post{p}, host); }
 
   /// Adds an unreliable one-way message that equals `pattern` except for its body, which has two parts. `sender`
   /// identifies the pattern: two patterns never have the same one. Returns false if the node has stopped.

@@ -39,6 +39,15 @@ bool is_error_category(caf::type_id_t type, std::uint8_t code) {
   return functions.padded_size <= sizeof(std::max_align_t) && takes(code) && !takes(256);
 }
 
+struct loading_object : internal::inspected_object {
+  std::size_t fields = 0;                                     ///< that remain in its array
+  std::optional<std::map<std::string_view, byte_view>> named; ///< the remaining fields, if it came as a map
+  std::vector<caf::type_id_t> types;                          ///< of a caf::message
+  bool has_fields = false;                                    ///< its `inspect` has named one
+  bool is_argument = false;
+  bool is_wrapper = false; ///< of an optional or a variant, which cannot grow
+};
+
 /// Reads untrusted bytes. Returns false at the first mismatch, and sets the reader's error.
 class body_loader final : public caf::deserializer {
 public:
@@ -69,7 +78,7 @@ public:
     auto done = in().finish();
     if (done || complete) return done;
     if (outer_ && outer_->outer_) return done; // the text would grow with each level
-    const bool is_in_field = !objects_.empty() && !objects_.front().field.empty();
+    const bool is_in_field = !objects_.empty() && !objects_[0].field.empty();
     if (read == 0 && !is_refused && !is_in_field && done.error().detail.empty()) return done;
     return error{done.error().code, "argument " + std::to_string(read + 1) + place() + ": " + to_string(done.error())};
   }
@@ -261,14 +270,6 @@ public:
   }
 
 private:
-  struct object : internal::inspected_object {
-    std::size_t fields = 0;                                     ///< that remain in its array
-    std::optional<std::map<std::string_view, byte_view>> named; ///< the remaining fields, if it came as a map
-    std::vector<caf::type_id_t> types;                          ///< of a caf::message
-    bool has_fields = false;                                    ///< its `inspect` has named one
-    bool is_argument = false;
-    bool is_wrapper = false; ///< of an optional or a variant, which cannot grow
-  };
   struct list {
     enum { array, map, binary } form;
     std::size_t objects; ///< that were open when it began
@@ -301,7 +302,8 @@ private:
   /// Names the type and the field at which reading has stopped: " (job.owner.name)".
   std::string place() const {
     std::string path;
-    for (const auto& open : objects_) {
+    for (std::size_t i = 0; i < objects_.size(); ++i) {
+      const auto& open = objects_[i];
       if (open.is_wrapper) continue;
       if (path.empty() && open.type != caf::invalid_type_id) path = open.name;
       if (!open.field.empty()) (path += path.empty() ? "" : ".") += open.field;
@@ -339,7 +341,7 @@ private:
     detours_.emplace_back(std::move(numbers).take());
   }
 
-  bool read_named_fields(object& begun) {
+  bool read_named_fields(loading_object& begun) {
     if (detours_.size() >= named_struct_depth_max) return refuse(errc::too_deep);
     auto& fields = begun.named.emplace();
     for (auto left = in().map(UINT16_MAX); left > 0 && in().good(); --left) {
@@ -419,7 +421,7 @@ private:
   std::size_t inner_bytes_ = 0; ///< of the bodies in this one, if it is the outermost
   msgpack_reader body_;
   std::list<detour> detours_;
-  std::vector<object> objects_;
+  internal::object_stack<loading_object> objects_;
   std::vector<list> lists_;
   std::uint8_t last_byte_ = 0; ///< the code of an error, when its category is read
 };

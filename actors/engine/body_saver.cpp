@@ -42,7 +42,7 @@ public:
 
   bool begin_object(caf::type_id_t type, string_view_type name) override {
     if (type == caf::type_id_v<caf::strong_actor_ptr> && !begin_handle()) return false;
-    objects_.push_back({{type, compat::to_std(name)}, out.size(), 0, objects_.empty() && lists_ == 0});
+    objects_.emplace_back(object{{type, compat::to_std(name)}, out.size(), 0, objects_.empty() && lists_ == 0});
     return is_within_limits();
   }
   bool end_object() override {
@@ -223,7 +223,7 @@ private:
     return true;
   }
 
-  std::vector<object> objects_;
+  internal::object_stack<object> objects_;
   std::size_t lists_ = 0;
   std::size_t values_ = 0;
   std::size_t present_at_ = 0; ///< where the value of the last optional field begins

@@ -285,7 +285,7 @@ void router_shell::remove_ended(const identity& id, const error& why, bytes reas
 void router_shell::take_queue() {
   const auto results = posts_->take_results();
   take_posts(posts_->take());
-  router_.handled(results);
+  if (!results.empty()) router_.handled(results);
 }
 
 void router_shell::take_posts(std::vector<post> posts) {

@@ -43,7 +43,7 @@ expected<unit> datagram_shell::start_with_node() {
     if (*backlog >= datagram_backlog_max) return log->refuse("datagram_refused", {}, errc::queue_full);
     ++*backlog;
     run_in_actor([this, backlog, from = std::move(from), datagram = std::move(datagram), local = std::move(local)] {
-      credit_ = std::make_shared<const credit>([backlog](std::uint32_t) { --*backlog; });
+      credit_ = make_credit([backlog](std::uint32_t) { --*backlog; });
       take(from, datagram, local);
       credit_.reset();
       schedule();

@@ -312,10 +312,11 @@ void link_shell::perform(link_effects& effects) {
     }
     if (!messages.empty()) deliver(std::move(messages), size);
   }
-  pause_if_due();
+  const auto now = services_->now_ms();
+  pause_if_due(now);
   if (has_clock_moved()) measure();
   if (effects.closed) end(*effects.closed);
-  schedule_tick();
+  schedule_tick(now);
 }
 
 void link_shell::learn(const shared_bytes& payload) {
@@ -405,7 +406,7 @@ void link_shell::deliver(std::vector<inbound> messages, std::size_t size) {
 /// Counts received bytes as under way until all copies of the returned credit are gone.
 credit_ptr link_shell::charge(std::size_t size) {
   under_way_->bytes += size;
-  return std::make_shared<const credit>([work = under_way_, me = link_actor{self_}, size](std::uint32_t cost_ms) {
+  return make_credit([work = under_way_, me = link_actor{self_}, size](std::uint32_t cost_ms) {
     work->cost_ms += cost_ms;
     if ((work->bytes -= size) <= link_under_way_max / 2 && work->paused.exchange(false))
       compat::anon_send(me, credit_atom_v);
@@ -417,17 +418,16 @@ void link_shell::spend(std::uint32_t cost_ms) {
 }
 
 /// A debt protects the processor, whose time a simulation does not have to share.
-time_ms link_shell::debt_pause_ms() const {
-  return socket_ ? debt_.pause_ms(services_->now_ms()) : 0;
+time_ms link_shell::debt_pause_ms(time_ms now) const {
+  return socket_ ? debt_.pause_ms(now) : 0;
 }
 
 /// Stops reading from a peer while too many of its bytes are being handled, or while its debt is too large.
-void link_shell::pause_if_due() {
-  const auto now = services_->now_ms();
+void link_shell::pause_if_due(time_ms now) {
   debt_.add(under_way_->cost_ms.exchange(0), now);
-  const bool is_due = under_way_->bytes > link_under_way_max || debt_pause_ms() > 0;
+  const bool is_due = under_way_->bytes > link_under_way_max || debt_pause_ms(now) > 0;
   if (!is_due || (!socket_ && !simulated_wire_) || ended_ || under_way_->paused) return;
-  if (const auto pause_ms = debt_pause_ms())
+  if (const auto pause_ms = debt_pause_ms(now))
     services_->log(log_level::info, "link_throttled",
                    {{"peer", to_short_string(peer_)},
                     {"pause_ms", std::to_string(pause_ms)},
@@ -440,7 +440,7 @@ void link_shell::pause_if_due() {
 void link_shell::resume_if_due() {
   const auto now = services_->now_ms();
   under_way_->paused = true;
-  if (const auto pause_ms = debt_pause_ms())
+  if (const auto pause_ms = debt_pause_ms(now))
     return compat::delayed_send_to_self(self_, std::chrono::milliseconds{pause_ms}, credit_atom_v);
   if (under_way_->bytes > link_under_way_max / 2 || !under_way_->paused.exchange(false)) return;
   link_.set_reading(true, now);
@@ -514,9 +514,8 @@ void link_shell::write(bytes& data) {
   link_.written(size, services_->now_ms());
 }
 
-void link_shell::schedule_tick() {
+void link_shell::schedule_tick(time_ms now) {
   if (ended_) return;
-  const auto now = services_->now_ms();
   const auto due = up_ && has_news() ? std::min(link_.next_timer(), now + measure_every_ms) : link_.next_timer();
   // A link ticks every few seconds. So it needs no waking when the clock jumps, but notices that for the other actors.
   timer_.set(self_, due, now, [this] {

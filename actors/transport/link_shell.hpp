@@ -96,10 +96,10 @@ private:
   void read_from_wire(bool at_any_rate = false);
   void write(bytes& data);
   void wait_for_socket();
-  time_ms debt_pause_ms() const;
-  void pause_if_due();
+  time_ms debt_pause_ms(time_ms now) const;
+  void pause_if_due(time_ms now);
   void resume_if_due();
-  void schedule_tick();
+  void schedule_tick(time_ms now);
   bool has_news() const;
   bool has_clock_moved() const;
   void measure();

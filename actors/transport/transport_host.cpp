@@ -327,7 +327,7 @@ void transport_host::deliver_sealed(byte_view sealed) {
   if (!opened) return services.refuse("bundle_refused", {}, opened.error());
   *sealed_bytes_ += sealed.size();
   const auto handled = [total = sealed_bytes_, size = sealed.size()](std::uint32_t) { *total -= size; };
-  deliver({.content = *std::move(opened), .charge = std::make_shared<const credit>(handled)});
+  deliver({.content = *std::move(opened), .charge = make_credit(handled)});
 }
 
 /// Asks the router first whether the operator has banned the sender, which links find out themselves.

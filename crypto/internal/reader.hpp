@@ -25,7 +25,7 @@ public:
   expected<std::array<std::byte, Size>> take_array() {
     HANSE_TRY(const auto taken, take(Size));
     std::array<std::byte, Size> out;
-    std::ranges::copy(taken, out.begin());
+    copy_bytes(taken, out.data());
     return out;
   }
 

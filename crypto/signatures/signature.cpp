@@ -58,9 +58,9 @@ expected<unit> verify_path(merkle_hash by, const identity& signer, const digest&
 
 internal::single_statement internal::statement_of(const identity& signer, const digest& message_hash) noexcept {
   single_statement statement;
-  auto out = std::ranges::copy(as_byte_view(single_context), statement.begin()).out;
-  out = std::ranges::copy(signer.wire(), out).out;
-  std::ranges::copy(message_hash.view(), out);
+  auto* out = copy_bytes(as_byte_view(single_context), statement.data());
+  out = copy_bytes(signer.wire(), out);
+  copy_bytes(message_hash.view(), out);
   return statement;
 }
 

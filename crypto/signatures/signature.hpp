@@ -116,6 +116,9 @@ inline constexpr std::size_t message_signature_size_max = 64 * 1024;
 /// Precondition: the numbers are in the ranges above, as sign_batch, prove and decode_message_signature leave them.
 bytes encode(const message_signature& sig);
 
+/// The same for a single signature, whose size is fixed.
+std::array<std::byte, 1 + sizeof(signature_bytes)> encode_single(const signature_bytes& sig) noexcept;
+
 /// Does not check keys, because `verify` refuses weak ones.
 /// Errors: `truncated`, `trailing_bytes`, `bad_type` (form), `bad_value` (counts, index), `too_long`, `not_canonical`,
 /// and `bad_version` of a descriptor.

@@ -21,9 +21,7 @@ bytes begin(form f) {
 }
 
 bytes encode_form(const signature_bytes& sig) {
-  auto out = begin(form::single);
-  append(out, sig);
-  return out;
+  return to_bytes(encode_single(sig));
 }
 
 bytes encode_form(const batch_proof& proof) {
@@ -113,6 +111,12 @@ expected<message_signature> decode_form(internal::reader& in) {
 }
 
 } // namespace
+
+std::array<std::byte, 1 + signature_size> encode_single(const signature_bytes& sig) noexcept {
+  std::array<std::byte, 1 + signature_size> out{static_cast<std::byte>(form::single)};
+  copy_bytes(sig, &out[1]);
+  return out;
+}
 
 bytes encode(const message_signature& sig) {
   return std::visit([](const auto& value) { return encode_form(value); }, sig.value);

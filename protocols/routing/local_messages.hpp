@@ -60,6 +60,18 @@ private:
 };
 using credit_ptr = std::shared_ptr<const credit>;
 
+/// Makes a credit that shares one allocation with its function.
+template <class F>
+credit_ptr make_credit(F give_back) {
+  struct with_function {
+    explicit with_function(F&& f) : function(std::move(f)) {}
+    F function;
+    credit value{std::ref(function)};
+  };
+  const auto both = std::make_shared<with_function>(std::move(give_back));
+  return {both, &both->value};
+}
+
 /// A message that an engine sends. Its answer goes to `reply_to` with `token`. Without `reply_to`, nobody gets it.
 struct post {
   envelope message; ///< the router sets the id and the stream

@@ -24,7 +24,7 @@ void write_reference(msgpack_writer& out, const reference& r) {
 
 reference read_reference(msgpack_reader& in) {
   reference r;
-  if (!in.nil()) std::ranges::copy(in.blob_exactly(r.bytes.size()), r.bytes.begin());
+  if (!in.nil()) copy_bytes(in.blob_exactly(r.bytes.size()), r.bytes.data());
   return r;
 }
 

@@ -51,7 +51,7 @@ template <class F>
 }
 
 /// Returns the number in 1, 2, 4 or 8 bytes.
-std::uint64_t number_in(byte_view data) noexcept {
+[[gnu::always_inline]] inline std::uint64_t number_in(byte_view data) noexcept {
   if (data.size() == 1) return internal::big_endian<1>(data.data());
   if (data.size() == 8) return internal::big_endian<8>(data.data());
   return data.size() == 2 ? internal::big_endian<2>(data.data()) : internal::big_endian<4>(data.data());
@@ -135,7 +135,7 @@ bool is_minimal_negative(std::uint64_t value, unsigned width) noexcept {
 }
 
 /// Whether `value`, read in the form `h`, has no shorter form. Precondition: the form has a width.
-bool is_minimal(const head& h, std::uint64_t value) noexcept {
+[[gnu::always_inline]] inline bool is_minimal(const head& h, std::uint64_t value) noexcept {
   if (h.kind == token_kind::negative_integer) return is_minimal_negative(value, h.width);
   if (h.kind == token_kind::real)
     return h.width == 8 && (!std::isnan(std::bit_cast<double>(value)) || value == canonical_nan);
@@ -224,6 +224,18 @@ inline byte_view msgpack_reader::take(std::size_t size) noexcept {
   return taken;
 }
 
+/// Reads a first byte that does not contain its value, and returns the number after it.
+[[gnu::always_inline]] inline std::uint64_t msgpack_reader::next_form() {
+  const auto& h = read_head(std::to_integer<unsigned>(*at_));
+  if (!h.is_known) return refuse(errc::bad_type), 0;
+  if (left() - 1 < h.width) return refuse(errc::truncated), 0;
+  ++at_;
+  auto value = number_in(take(h.width));
+  if (h.kind == token_kind::negative_integer) value = sign_extend(value, h.width);
+  if (!is_minimal(h, value)) return refuse(errc::not_canonical), 0;
+  return value;
+}
+
 /// Reads the first byte and the number. The caller reads the content of texts and blobs, and enters containers.
 [[gnu::always_inline]] inline bool msgpack_reader::next(token& t) {
   if (at_ == end_) return refuse(errc::truncated), false; // an earlier error stays
@@ -236,18 +248,6 @@ inline byte_view msgpack_reader::take(std::size_t size) noexcept {
   ++at_;
   t = {h.kind, h.value};
   return true;
-}
-
-/// Reads a first byte that does not contain its value, and returns the number after it.
-std::uint64_t msgpack_reader::next_form() {
-  const auto& h = read_head(std::to_integer<unsigned>(*at_));
-  if (!h.is_known) return refuse(errc::bad_type), 0;
-  if (left() - 1 < h.width) return refuse(errc::truncated), 0;
-  ++at_;
-  auto value = number_in(take(h.width));
-  if (h.kind == token_kind::negative_integer) value = sign_extend(value, h.width);
-  if (!is_minimal(h, value)) return refuse(errc::not_canonical), 0;
-  return value;
 }
 
 [[gnu::always_inline]] inline bool msgpack_reader::next(token& t, token_kind wanted) {

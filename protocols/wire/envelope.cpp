@@ -61,7 +61,7 @@ trace_id read_trace(msgpack_reader& in) {
   trace_id trace;
   if (in.nil()) return trace;
   const auto data = in.blob_exactly(trace_size);
-  std::ranges::copy(data, trace.bytes.begin());
+  copy_bytes(data, trace.bytes.data());
   if (in.good() && !trace) in.fail(errc::not_canonical); // no trace is written as nil
   return trace;
 }
@@ -121,14 +121,19 @@ void internal::encode_fields_to(bytes& out, const envelope& e) {
   write_to(out, [&e](auto& writer) { write_fields(writer, e); });
 }
 
-bytes internal::encode_front(const envelope& e) {
-  auto writer = msgpack_writer::with_capacity(encoded_size_max(e) - e.body.size());
-  write_envelope_head(writer, e);
-  write_fields(writer, e);
-  writer.unsigned_integer(e.id);
-  auto front = std::move(writer).take();
-  append_blob_head(front, e.body.size());
-  return front;
+std::size_t internal::append_as_blob(bytes& out, const envelope& e) {
+  const auto start = out.size();
+  write_to(out, [&e](auto& writer) {
+    write_envelope_head(writer, e);
+    write_fields(writer, e);
+    writer.unsigned_integer(e.id);
+  });
+  append_blob_head(out, e.body.size());
+  const auto size = out.size() - start + e.body.size();
+  const blob_head head{size};
+  out.insert(out.begin() + static_cast<std::ptrdiff_t>(start), head.view().begin(), head.view().end());
+  append(out, e.body.view());
+  return size;
 }
 
 bool internal::same_head(const envelope& a, const envelope& b) noexcept {

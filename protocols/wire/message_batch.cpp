@@ -38,6 +38,9 @@ constexpr std::size_t burst_field_count = 4;
 
 constexpr std::size_t delegation_field_count = 3;
 
+/// Bytes that suffice for the head of a message, and for its fields without causal dependencies.
+constexpr std::size_t part_room = 256;
+
 /// Fields of the whole array. A whole batch with delegations has one more.
 constexpr std::size_t field_count_of(payload_kind kind) noexcept {
   return kind == payload_kind::alone ? 4 : kind == payload_kind::alone_from_list ? 7 : 6;
@@ -118,7 +121,6 @@ expected<unit> read_alone(msgpack_reader& in, payload_kind kind, unopened_batch&
   HANSE_TRY(payload.signature, decode_message_signature(signature));
   payload.bursts = {{message, {}, 0, {}, 1}};
   payload.root = message_hash(message);
-  payload.hashes = {payload.root};
   payload.signed_hash = kind == payload_kind::alone
                             ? payload.root
                             : sha256({as_byte_view(list_context), before, sha256({message, salt}).view(), after});
@@ -204,6 +206,7 @@ expected<unit> read_batch(msgpack_reader& in, payload_kind kind, bool has_delega
 void write_bursts(msgpack_writer& out, std::span<const message_burst> bursts) {
   out.array(burst_field_count * bursts.size());
   bytes part;
+  part.reserve(part_room);
   const envelope* before = nullptr;
   for (const auto& [first, count, source_key] : bursts) {
     if (before && internal::same_head(*before, *first)) {
@@ -257,31 +260,22 @@ bytes seal_batch(const key_pair& key, std::span<const message_burst> bursts, ran
   for (const auto& d : delegations) internal::write_values(out, d.engine, d.until_ms, d.signature);
   auto payload = std::move(out).take();
   const auto signature = sign_content(key, kind, byte_view{payload}.subspan(signature_end), seed);
-  std::ranges::copy(signature, payload.begin() + static_cast<std::ptrdiff_t>(signature_end - signature.size()));
+  copy_bytes(signature, &payload[signature_end - signature.size()]);
   return payload;
 }
 
-/// The last bytes of the message may be in `body` instead of `message`. The result reuses the memory of `buffer`.
-bytes wrap_parts(byte_view message, byte_view body, const message_signature& proof, bytes buffer) {
-  const auto signature = encode(proof);
-  buffer.clear();
-  buffer.reserve(payload_overhead_max + message.size() + body.size() + signature.size());
-  msgpack_writer writer{std::move(buffer)};
-  write_payload_head(writer, payload_kind::alone);
-  auto out = std::move(writer).take();
-  internal::append_blob_head(out, message.size() + body.size());
-  append(out, message);
-  append(out, body);
-  internal::append_blob_head(out, signature.size());
-  append(out, signature);
-  return out;
-}
-
-/// Encodes and signs a single message. Its body is copied once.
+/// Encodes and signs a single message. The result reuses the memory of `buffer`.
 bytes seal_alone(const key_pair& key, const envelope& message, bytes buffer) {
-  const auto front = internal::encode_front(message);
-  const auto body = message.body.view();
-  return wrap_parts(front, body, {sign_single(key, sha256({front, body}))}, std::move(buffer));
+  buffer.clear();
+  buffer.reserve(payload_overhead_max + encoded_size_max(message));
+  msgpack_writer out{std::move(buffer)};
+  write_payload_head(out, payload_kind::alone);
+  auto payload = std::move(out).take();
+  const auto size = internal::append_as_blob(payload, message);
+  const auto signature = encode_single(sign_single(key, message_hash(byte_view{payload}.last(size))));
+  internal::append_blob_head(payload, signature.size());
+  append(payload, signature);
+  return payload;
 }
 
 } // namespace
@@ -291,7 +285,11 @@ digest message_hash(byte_view message) noexcept {
 }
 
 bytes wrap(byte_view message, const message_signature& proof) {
-  return wrap_parts(message, {}, proof, {});
+  const auto signature = encode(proof);
+  auto out = msgpack_writer::with_capacity(payload_overhead_max + message.size() + signature.size());
+  write_payload_head(out, payload_kind::alone);
+  internal::write_values(out, message, signature);
+  return std::move(out).take();
 }
 
 bytes seal(const key_pair& key, std::span<const message_burst> messages, random_source& random, batch_form form,
@@ -387,11 +385,12 @@ expected<std::vector<opened_burst>> open_bursts(const unopened_batch& payload, d
 
 expected<opened_batch> open(unopened_batch&& payload) {
   HANSE_TRY(auto bursts, open_bursts(payload));
-  expected<opened_batch> result{opened_batch{std::move(payload), {}}};
-  result->messages.reserve(count_messages(bursts));
+  opened_batch result{std::move(payload), {}};
+  if (result.is_alone()) result.hashes = {result.root};
+  result.messages.reserve(count_messages(bursts));
   for (const auto& burst : bursts)
     for_each_in_burst(burst.message, burst.count, [&](message_id id, byte_view body) {
-      auto& message = result->messages.emplace_back(burst.message);
+      auto& message = result.messages.emplace_back(burst.message);
       message.id = id;
       message.body = burst.message.body.slice(body);
     });

@@ -67,7 +67,7 @@ struct unopened_batch {
   shared_bytes payload;               ///< contains the messages
   identity source;                    ///< the claimed signer
   std::vector<unopened_burst> bursts; ///< views into `payload`
-  std::vector<digest> hashes;         ///< one for each message, unless the batch is signed whole
+  std::vector<digest> hashes;         ///< one for each message of a tree or a list; `open` adds that of a lone one
   digest root; ///< identifies the payload, to detect replays: the hash of the only message, or of a batch's signature
   signed_batch batch; ///< salts and signature of a batch, without its root; only trees and lists have salts
   /// The hash of the only message, of a list or of a whole batch, which `signature` covers. Empty for a tree.

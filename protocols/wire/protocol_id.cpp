@@ -7,6 +7,16 @@ namespace hanse {
 
 namespace {
 
+constexpr bool is_letter_or_digit(int c) noexcept {
+  return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+}
+
+constexpr auto is_name_character = [] {
+  std::array<bool, 256> table{};
+  for (unsigned char c = 0; c < 128; ++c) table[c] = is_letter_or_digit(c) || c == '.' || c == '_' || c == '-';
+  return table;
+}();
+
 /// Parses a decimal number as to_chars writes it: without sign or leading zero.
 bool parse_number(std::string_view text, std::uint16_t& number) {
   if (text.size() > 1 && text[0] == '0') return false;
@@ -28,9 +38,8 @@ std::string list_of(const std::vector<protocol_id>& protocols, std::string_view 
 } // namespace
 
 bool is_protocol_name(std::string_view name) noexcept {
-  const auto alphanumeric = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
-  return !name.empty() && name.size() <= protocol_name_size_max && alphanumeric(name[0]) &&
-         std::ranges::all_of(name, [&](char c) { return alphanumeric(c) || c == '.' || c == '_' || c == '-'; });
+  return !name.empty() && name.size() <= protocol_name_size_max && is_letter_or_digit(name[0]) &&
+         std::ranges::all_of(name, [](char c) { return is_name_character[static_cast<unsigned char>(c)]; });
 }
 
 std::string to_string(const protocol_id& p) {

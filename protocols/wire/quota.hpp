@@ -12,6 +12,46 @@
 
 namespace hanse {
 
+namespace internal {
+
+/// How much each user holds. A user that holds nothing has no entry.
+template <class User>
+class held_amounts {
+public:
+  const std::map<User, std::size_t>& all() const noexcept { return held_; }
+
+  std::size_t of(const User& who) const {
+    const auto i = held_.find(who);
+    return i == held_.end() ? 0 : i->second;
+  }
+
+  void add(const User& who, std::size_t amount) {
+    auto i = held_.lower_bound(who);
+    if (i == held_.end() || i->first != who) {
+      if (spare_) spare_.key() = who;
+      i = spare_ ? held_.insert(i, std::move(spare_)) : held_.emplace_hint(i, who, 0);
+    }
+    i->second += amount;
+  }
+
+  /// Returns false, and changes nothing, if `who` holds less than `amount`.
+  bool remove(const User& who, std::size_t amount) {
+    const auto i = held_.find(who);
+    if (i == held_.end() || i->second < amount) return false;
+    if ((i->second -= amount) == 0) spare_ = held_.extract(i);
+    return true;
+  }
+
+  void clear() noexcept { held_.clear(); }
+
+private:
+  std::map<User, std::size_t> held_;
+  /// The entry that last fell to 0. It saves an allocation for a user that takes and gives back in turn.
+  typename decltype(held_)::node_type spare_;
+};
+
+} // namespace internal
+
 /// Divides a total among its users, by the rule of `internal::fits_share`. If the total is a limit of a node, its book
 /// shows what each identity holds, and says which of them are established.
 template <class User = identity>
@@ -21,7 +61,7 @@ public:
   explicit quota(internal::limit room, std::size_t each = SIZE_MAX) : room_(std::move(room)), each_(each) {}
 
   quota(const quota& other) : room_(other.room_), each_(other.each_) {
-    for (const auto& [who, amount] : other.held_) restore(who, amount);
+    for (const auto& [who, amount] : other.held_.all()) restore(who, amount);
   }
 
   quota& operator=(quota other) noexcept {
@@ -58,35 +98,31 @@ public:
   /// Charges what was stored in an earlier life, even beyond the share.
   void restore(const User& who, std::size_t amount = 1) {
     used_ += amount;
-    held_[who] += amount;
+    held_.add(who, amount);
     if constexpr (has_book) room_.charge(who, amount);
   }
 
   /// Precondition: `who` holds at least `amount`.
   void give_back(const User& who, std::size_t amount = 1) {
     if constexpr (has_book) room_.give_back(who, amount);
-    const auto i = held_.find(who);
     used_ -= amount;
-    if ((i->second -= amount) == 0) held_.erase(i);
+    held_.remove(who, amount);
   }
 
   void clear() {
     if constexpr (has_book)
-      for (const auto& [who, amount] : held_) room_.give_back(who, amount);
+      for (const auto& [who, amount] : held_.all()) room_.give_back(who, amount);
     held_.clear();
     used_ = 0;
   }
 
   std::size_t used() const noexcept { return used_; }
-  std::size_t held(const User& who) const {
-    const auto i = held_.find(who);
-    return i == held_.end() ? 0 : i->second;
-  }
+  std::size_t held(const User& who) const { return held_.of(who); }
 
   /// Returns the user that holds the most, or none. It takes linear time.
   User largest_user() const {
-    const auto most = std::ranges::max_element(held_, {}, [](const auto& user) { return user.second; });
-    return most == held_.end() ? User{} : most->first;
+    const auto most = std::ranges::max_element(held_.all(), {}, [](const auto& user) { return user.second; });
+    return most == held_.all().end() ? User{} : most->first;
   }
 
   /// For an error: names the user that holds the most.
@@ -106,7 +142,7 @@ private:
   internal::limit room_;
   std::size_t each_;
   std::size_t used_ = 0;
-  std::map<User, std::size_t> held_; ///< never 0
+  internal::held_amounts<User> held_;
 };
 
 struct rate_limit {

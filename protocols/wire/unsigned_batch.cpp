@@ -20,13 +20,7 @@ bytes pack_unsigned(std::span<const message_burst> messages) {
   writer.unsigned_integer(std::to_integer<unsigned>(unsigned_head[2]));
   writer.array(messages.size());
   auto out = std::move(writer).take();
-  for (const auto& m : messages) {
-    const auto front = internal::encode_front(*m.first);
-    const auto body = m.first->body.view();
-    internal::append_blob_head(out, front.size() + body.size());
-    append(out, front);
-    append(out, body);
-  }
+  for (const auto& m : messages) internal::append_as_blob(out, *m.first);
   return out;
 }
 

@@ -79,7 +79,7 @@ expected<std::size_t> outbox::send_next(std::size_t room, time_us now, const sen
   const auto& first = from.batches.front().messages[from.gone];
   room = std::min(room, payload_size_max);
   if (room < queue_cost(first) + payload_overhead_max) return std::size_t{0};
-  std::vector<message_burst> messages;
+  payload_.clear();
   std::vector<identity> others; // the sources besides that of `first`, ascending
   std::size_t count = 0;
   auto used = payload_overhead_max;
@@ -93,11 +93,11 @@ expected<std::size_t> outbox::send_next(std::size_t room, time_us now, const sen
     const auto delegations = source_count > 1 ? source_count * delegation_size_max : 0;
     const bool fits = count + m.count <= batch_size_max && source_count <= sources_max_ &&
                       with_it + delegations <= std::min(room, payload_target_for(m.message, payload_target_));
-    if (!messages.empty() && !fits) return false;
+    if (!payload_.empty() && !fits) return false;
     if (is_new) others.insert(known, source);
     if (m.is_patient && !m.message.stream && m.message.expires_ms() <= now / 1000) m.message.sent_ms = now / 1000;
     used = with_it;
-    messages.push_back({&m.message, m.count, &*m.signer});
+    payload_.push_back({&m.message, m.count, &*m.signer});
     count += m.count;
     return true;
   };
@@ -105,8 +105,8 @@ expected<std::size_t> outbox::send_next(std::size_t room, time_us now, const sen
     const auto rest = std::span{b.messages}.subspan(std::exchange(skip, 0));
     if (!may_go(b) || !std::ranges::all_of(rest, add)) break;
   }
-  HANSE_CHECK(send(*first.signer, messages, sends_bulk && is_shared ? window_.sent(now) : 0));
-  remove(from, messages.size());
+  HANSE_CHECK(send(*first.signer, payload_, sends_bulk && is_shared ? window_.sent(now) : 0));
+  remove(from, payload_.size());
   payload_target_ = std::min(payload_target_ + used / payload_growth_divisor, payload_target_max);
   bulk_next_ = !sends_bulk;
   return count;

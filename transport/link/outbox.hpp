@@ -7,8 +7,8 @@
 #include "hanse/transport/link/outbound.hpp"
 #include "hanse/transport/link/send_window.hpp"
 
+#include <deque>
 #include <functional>
-#include <list>
 #include <map>
 
 namespace hanse {
@@ -61,9 +61,9 @@ private:
     std::uint64_t after = 0; ///< for bulk: how many quick batches must go first, as they may contain the same pair
   };
   struct lane {
-    std::list<batch> batches; ///< in order of arrival, none empty
-    std::size_t gone = 0;     ///< messages of the first batch that were sent
-    std::uint64_t done = 0;   ///< batches that were sent or taken back
+    std::deque<batch> batches; ///< in order of arrival, none empty
+    std::size_t gone = 0;      ///< messages of the first batch that were sent
+    std::uint64_t done = 0;    ///< batches that were sent or taken back
   };
   using pair = std::pair<identity, identity>; ///< source, destination
 
@@ -72,6 +72,7 @@ private:
   void remove(lane& from, std::size_t count); ///< messages or bursts
 
   lane quick_, bulk_;
+  std::vector<message_burst> payload_; ///< the messages of the payload that is being sent; a member to keep its memory
   struct bulk_count {
     std::size_t all = 0, unreliable = 0;
   };

@@ -78,7 +78,7 @@ expected<unit> backlog_table::charge(const actor_address& to, inbound& in, const
   e.arrived += in.count;
   // A sender on this node has no window. It is paced by the life of its messages' bodies instead.
   auto body = is_local && k == one_way ? in.message.body : shared_bytes{};
-  in.credit = std::make_shared<const credit>(
+  in.credit = make_credit(
       [s, k, size, count = in.count, needs_outcome = in.needs_outcome, body = std::move(body)](std::uint32_t cost_ms) {
         for (auto* t : {&s->own, s->of_engine.get(), s->of_peer.get(), s->of_all.get()}) {
           assert_that(t->bytes[k] >= size, "a backlog gets back only what it was charged");

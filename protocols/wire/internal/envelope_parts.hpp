@@ -7,19 +7,32 @@
 
 namespace hanse::internal {
 
-/// Appends the msgpack header of a blob of `size` bytes.
+/// The msgpack header of a blob of `size` bytes.
+class blob_head {
+public:
+  explicit blob_head(std::size_t size) : width_(size <= UINT8_MAX ? 1 : size <= UINT16_MAX ? 2 : 4) {
+    bytes_[0] = width_ == 1 ? std::byte{0xc4} : width_ == 2 ? std::byte{0xc5} : std::byte{0xc6};
+    for (auto i = width_; i > 0; --i, size >>= 8) bytes_[i] = static_cast<std::byte>(size & 0xff);
+  }
+
+  byte_view view() const noexcept { return {bytes_.data(), 1 + width_}; }
+
+private:
+  std::size_t width_; ///< of the size
+  std::array<std::byte, 5> bytes_{};
+};
+
 inline void append_blob_head(bytes& out, std::size_t size) {
-  const unsigned width = size <= UINT8_MAX ? 1 : size <= UINT16_MAX ? 2 : 4;
-  out.push_back(width == 1 ? std::byte{0xc4} : width == 2 ? std::byte{0xc5} : std::byte{0xc6});
-  for (unsigned i = width; i-- > 0;) out.push_back(static_cast<std::byte>(size >> 8 * i & 0xff));
+  const blob_head head{size};
+  for (const auto byte : head.view()) out.push_back(byte);
 }
 
 /// Append a part of an envelope. Precondition: as for `encode` (envelope.hpp).
 void encode_head_to(bytes& out, const envelope& e);
 void encode_fields_to(bytes& out, const envelope& e);
 
-/// Returns all that precedes the bytes of the body, so that a caller need not copy those twice.
-bytes encode_front(const envelope& e);
+/// Appends a binary that holds the whole envelope, and copies the body only once. Returns the size of the envelope.
+std::size_t append_as_blob(bytes& out, const envelope& e);
 
 /// Whether both heads have the same bytes.
 bool same_head(const envelope& a, const envelope& b) noexcept;

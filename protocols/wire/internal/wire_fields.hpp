@@ -149,8 +149,7 @@ void transfer(msgpack_reader& in, T& value, const How&... how) {
   } else if constexpr (sizeof...(how) > 0)
     (how(value, [&](auto&&... fields) { read_array(in, fields...); }), ...);
   else { // std::array<std::byte, n>
-    const auto wire = in.blob_exactly(value.size());
-    std::ranges::copy(wire, value.begin());
+    copy_bytes(in.blob_exactly(value.size()), value.data());
   }
 }
 
