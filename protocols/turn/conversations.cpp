@@ -103,7 +103,7 @@ bool conversations::follow_open_questions(const open_conversation& c, question_n
 expected<unit> conversations::withdraw(open_conversation c, stage why, byte_view continuation) {
   for (std::uint32_t i = 0; i < c.row.asked.size(); ++i) {
     if (c.row.outcomes[i] != heard::nothing) continue;
-    HANSE_TRY(const auto may_have_arrived, outbox_.withdraw(c.row.asked[i], {c.number, i}));
+    HANSE_TRY(const auto may_have_arrived, outbox_->withdraw(c.row.asked[i], {c.number, i}));
     if (!may_have_arrived) put_outcome(c, i, {withdrawal()});
   }
   c.row.at = why;
@@ -181,7 +181,7 @@ expected<std::vector<post>> conversations::inquire() {
     HANSE_TRY(const auto row, decode_conversation_row(value));
     if (inquired_ > inquire_up_to_ || row.at != stage::waits || rows_.turn.contains(key)) continue;
     for (std::uint32_t i = 0; i < row.asked.size(); ++i)
-      if (row.outcomes[i] == heard::nothing && !outbox_.has_question(row.asked[i], {inquired_, i}) &&
+      if (row.outcomes[i] == heard::nothing && !outbox_->has_question(row.asked[i], {inquired_, i}) &&
           !deaf_engines_.contains(row.asked[i]))
         inquiries.push_back(notice_about(row.asked[i], {inquired_, i}, question_notice::inquiry));
   }

@@ -62,7 +62,7 @@ expected<unit> turn_machine::load() {
   HANSE_CHECK(given_.load(now()));
   HANSE_CHECK(moves_.load());
   reopen_keys();
-  HANSE_CHECK(outbox_.load());
+  HANSE_CHECK(outbox_->load());
   return inputs_.load();
 }
 
@@ -154,7 +154,7 @@ void turn_machine::shut() {
   chores_.clear();
   inputs_.all().clear();
   inputs_.forget_events();
-  for (const auto& p : outbox_.clear()) forget(p);
+  for (const auto& p : outbox_->clear()) forget(p);
   for (auto& item : commits_.clear())
     if (auto* effect = std::get_if<turn_effect>(&item)) ready_.discarded.push_back(std::move(*effect));
   if (turn_) discard(std::exchange(turn_->outputs, {}));
@@ -220,7 +220,7 @@ void turn_machine::release_followers() {
 
 void turn_machine::settle(std::vector<answer> outcomes) {
   outbox_effects effects;
-  for (auto& outcome : outcomes) outbox_.settle(std::move(outcome), now(), effects);
+  for (auto& outcome : outcomes) outbox_->settle(std::move(outcome), now(), effects);
   follow(std::move(effects));
 }
 
@@ -237,7 +237,7 @@ void turn_machine::committed(bool is_durable) {
 
 void turn_machine::tick() {
   outbox_effects effects;
-  if (is_started_) outbox_.tick(now(), effects);
+  if (is_started_) outbox_->tick(now(), effects);
   follow(std::move(effects));
   if (is_started_ && life_ == life::open) {
     for (auto& notice : callers_.tick(now())) ready_.effects.emplace_back(std::move(notice));
@@ -258,8 +258,8 @@ void turn_machine::tick() {
 turn_ready turn_machine::take_ready() {
   if (rows_.failure().code != errc::none) halt(rows_.failure());
   do_chores();
-  if (life_ == life::ending && !turn_) outbox_.give_up_requests();
-  if (life_ == life::ending && !turn_ && outbox_.is_empty() && commits_.is_empty()) {
+  if (life_ == life::ending && !turn_) outbox_->give_up_requests();
+  if (life_ == life::ending && !turn_ && outbox_->is_empty() && commits_.is_empty()) {
     has_delivered_ = rows_.next.empty();
     if (has_delivered_) shut();
     if (!has_delivered_) submit();
@@ -275,12 +275,12 @@ void turn_machine::audit() {
   assert_that(turn_ || rows_.turn.empty(), "no write of a turn outlives the turn");
   assert_that(suspect_ == suspect::none || !commits_.is_empty(), "a suspect input waits for a commit that will come");
   if (life_ != life::paused) inputs_.audit();
-  outbox_.audit();
+  outbox_.audit_if_due();
 }
 
 time_ms turn_machine::next_timer() const {
   if (is_closed() || !is_started_) return UINT64_MAX;
-  auto due = std::min(commits_.next_timer(), outbox_.next_timer());
+  auto due = std::min(commits_.next_timer(), outbox_->next_timer());
   if (life_ == life::open) {
     due = std::min(due, std::min(callers_.next_timer(), notices_ms_));
     due = std::min(due, std::min(waits_.next_inquiry_ms(), moves_.next_sweep_ms()));
@@ -371,7 +371,7 @@ bool turn_machine::is_settled_without_turn(const turn_input& input) {
   }
   if (is_question && !result) { // it gets a stored answer even if its turn fails
     const auto any_answer = acceptance_of(config_.engine, in.message);
-    if (!outbox_.check_room({&any_answer}, {in.message.source})) result = errc::table_full;
+    if (!outbox_->check_room({&any_answer}, {in.message.source})) result = errc::table_full;
   }
   if (!result && input.lacks_pieces) { // its sender repeats it
     inputs_.forget_tries(input.name);
@@ -415,7 +415,7 @@ expected<unit> turn_machine::answer_notice(const turn_input& notice) {
   };
   const bool is_numbered = notice.in.was_kept ? notice.in.message.stream.has_value() : notice.position.number != 0;
   const auto what = is_numbered ? notice.notice : question_notice::inquiry;
-  if (!notice.question || outbox_.has_answer(asker, notice.question)) return ok();
+  if (!notice.question || outbox_->has_answer(asker, notice.question)) return ok();
   if (what == question_notice::placeholder) return reply({withdrawal()}, true);
   HANSE_TRY(const auto kept, find_kept_question(rows_, asker, notice.question));
   const bool is_awaited = what != question_notice::parting;
@@ -751,7 +751,7 @@ expected<unit> turn_machine::drop_holdings(const identity& holder) {
   for (auto& gone : keys_.drop(holder)) write_key_record(rows_.next, std::move(gone));
   while (marks_.forget_oldest(holder, now())) continue;
   outbox_effects effects;
-  outbox_.drop(holder, now(), effects);
+  outbox_->drop(holder, now(), effects);
   commits_.require(now_us_);
   follow(std::move(effects));
   return ok();
@@ -831,7 +831,7 @@ expected<unit> turn_machine::check_room() {
     doubt.message.destination = input->in.message.source;
     stored.push_back(&doubt);
   }
-  auto room = outbox_.check_room(stored, caused_by);
+  auto room = stored.empty() ? ok() : outbox_->check_room(stored, caused_by);
   if (room) {
     fit_promised_answers(std::move(stored));
     return room;
@@ -839,7 +839,7 @@ expected<unit> turn_machine::check_room() {
   if (!turn_->input || !turn_->input->in.was_kept) return room;
   // A postponed request must not wait for room at its own asker, because the object's later messages wait with it.
   std::erase_if(stored, [&](const post* p) { return p != &doubt && !answers_request(*p, turn_->input->in.message); });
-  turn_->is_asker_full = !outbox_.check_room(stored, caused_by);
+  turn_->is_asker_full = !outbox_->check_room(stored, caused_by);
   return room;
 }
 
@@ -854,7 +854,7 @@ void turn_machine::fit_promised_answers(std::vector<const post*> others) {
     auto* p = std::get_if<post>(&output);
     if (!p || !p->reliable || p->message.body.size() <= unsent_overhead_bytes || !is_promised_answer(*p)) continue;
     others.push_back(p);
-    const auto room = outbox_.check_room(others, cause());
+    const auto room = outbox_->check_room(others, cause());
     if (room) continue;
     others.pop_back();
     replace_by_doubt(*p, room.error());
@@ -927,7 +927,7 @@ void turn_machine::end_request(open_turn& ended, bool is_kept, const turn_cause&
   }
   if (is_kept && !question && !is_carried) callers_.add(in, now());
   if (!is_kept && !is_answered && is_reliable_request(in.message))
-    outbox_.expect_answer(in.message, question, caused_by, now_us_);
+    outbox_->expect_answer(in.message, question, caused_by, now_us_);
   if (question && in.delivery) ended.outputs.emplace_back(acceptance_of(config_.engine, in.message));
 }
 
@@ -967,7 +967,7 @@ void turn_machine::abort(const error& why, bool may_retry) {
     if (is_actor_ && !is_ending()) is_started_ = false; // until its next actor is hosted
     keys_.engine_removed(config_.engine);
     reopen_keys();
-    outbox_.give_up_requests();
+    outbox_->give_up_requests();
   }
   if (!undone.input)
     failures_ += restarts ? 1 : 0;
@@ -1079,7 +1079,7 @@ void turn_machine::keep_input(const error& why) {
 
 /// Answers the request of a turn that has no handler.
 void turn_machine::answer_turn(post p) {
-  p.reliable = is_reliable_request(turn_->input->in.message) && outbox_.check_room({&p}, cause());
+  p.reliable = is_reliable_request(turn_->input->in.message) && outbox_->check_room({&p}, cause());
   turn_->outputs.emplace_back(std::move(p));
 }
 
@@ -1106,7 +1106,8 @@ void turn_machine::send_between_turns(post message) {
   // An actor to which the open turn has delegated its request may answer before that turn ends.
   if (turn_ && turn_->input && answers_request(message, turn_->input->in.message)) return send(std::move(message));
   if (is_closed() || !prepare(message)) return;
-  if (const auto room = message.reliable && is_answer_kind(message.message) ? outbox_.check_room({&message}, {}) : ok();
+  if (const auto room =
+          message.reliable && is_answer_kind(message.message) ? outbox_->check_room({&message}, {}) : ok();
       !room)
     replace_by_doubt(message, room.error()); // it takes the place of the doubt that is stored for the request
   send_after_commit(std::move(message));
@@ -1131,13 +1132,13 @@ void turn_machine::send_after_commit(post&& p, const turn_cause& caused_by) {
     for (const auto request : repetitions) {
       auto again = p;
       again.message.in_reply_to = request;
-      again.reliable = outbox_.expects_answer(p.message.destination, request);
+      again.reliable = outbox_->expects_answer(p.message.destination, request);
       send_after_commit(std::move(again), caused_by);
     }
   }
   if (!p.reliable) return after_commit(std::move(p));
   commits_.require(now_us_, p.message.body.size());
-  after_commit(outbox_.add(std::move(p), caused_by, now_us_));
+  after_commit(outbox_->add(std::move(p), caused_by, now_us_));
 }
 
 post turn_machine::refusal_for(const envelope& request, const error& why,
@@ -1203,12 +1204,12 @@ void turn_machine::end_question(ended_message&& ended) {
   const auto& [fault, reply] = std::tie(ended.outcome.fault, ended.outcome.body);
   auto outcome = fault ? question_outcome{*fault} : outcome_of_reply(reply.view());
   if (!fault) waits_.note_reply(ended.message.message.destination, reply.view());
-  if (!outcome) return outbox_.erase_rows(ended.message.message);
+  if (!outcome) return outbox_->erase_rows(ended.message.message);
   chores_.emplace_back([id = ended.question, question = std::move(ended.message.message), outcome = *std::move(outcome),
                         is_given_up = ended.is_given_up,
                         is_dropped = ended.is_dropped](turn_machine& m) -> expected<unit> {
     HANSE_TRY(const auto is_heard, m.waits_.take_outcome(id, question.destination, outcome));
-    m.outbox_.erase_rows(question);
+    m.outbox_->erase_rows(question);
     if (!is_given_up) return ok();
     if (!is_heard) m.give_up_sent(question, *outcome.fault, is_dropped);
     m.commits_.require(m.now_us_);
@@ -1314,7 +1315,7 @@ expected<unit> turn_machine::take_given_up_between_turns(std::uint64_t number, b
     });
   if (sends_again) {
     HANSE_CHECK(prepare(kept.message));
-    HANSE_CHECK(outbox_.check_room({&kept.message}, {}));
+    HANSE_CHECK(outbox_->check_room({&kept.message}, {}));
     send_after_commit(std::move(kept.message));
   }
   for (const auto& [key, value] : kept.rows) state_.erase_between_turns(key, value.size());
@@ -1336,7 +1337,7 @@ void turn_machine::after_commit(commit_queue::item&& later) {
 void turn_machine::release(commit_queue::item&& item) {
   if (auto* effect = std::get_if<turn_effect>(&item)) return ready_.effects.push_back(std::move(*effect));
   outbox_effects effects;
-  outbox_.release(std::get<std::uint64_t>(item), now(), effects);
+  outbox_->release(std::get<std::uint64_t>(item), now(), effects);
   follow(std::move(effects));
 }
 

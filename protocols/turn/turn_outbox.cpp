@@ -93,7 +93,6 @@ bool may_pass(errc code) {
 }
 
 expected<unit> turn_outbox::load() {
-  needs_audit_ = true;
   for (std::string from;;) {
     HANSE_TRY(auto stored, rows_.scan(row_key(row_kind::unsent), from, rows_loaded_at_once));
     for (auto& [key, value] : stored) {
@@ -180,7 +179,6 @@ expected<unit> turn_outbox::check_room(const std::vector<const post*>& messages,
     else if (i + 1 < messages.size())
       take(taken.emplace_back(room));
   }
-  needs_audit_ |= !taken.empty();
   auto holder = refused ? outbox_shares_.largest_user() : identity{};
   if (refused &&
       !limits_.unsent_messages.has_room_in_book(holder_of(refused->destination, !is_any_answer(*refused)), 1)) {
@@ -282,7 +280,6 @@ void turn_outbox::erase(std::uint64_t number) {
 }
 
 std::uint64_t turn_outbox::add(post&& message, const turn_cause& cause, time_us now) {
-  needs_audit_ = true;
   auto& e = message.message;
   if (is_answer_kind(e))
     if (const auto open = open_requests_.extract({e.destination, e.in_reply_to})) {
@@ -347,7 +344,6 @@ bool turn_outbox::has_answer(const identity& asker, const question_id& question)
 }
 
 expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& question) {
-  needs_audit_ = true;
   const auto found = parts_.find({asked, question, role::question});
   if (found == parts_.end() || unsent_.at(found->second).at == stage::given_up) return true;
   const auto number = found->second;
@@ -375,7 +371,6 @@ expected<bool> turn_outbox::withdraw(const identity& asked, const question_id& q
 }
 
 void turn_outbox::give_up_requests() {
-  needs_audit_ = true;
   for (const auto& [request, stored] : std::exchange(open_requests_, {})) wait(stored.number, 0);
 }
 
@@ -478,7 +473,6 @@ void turn_outbox::erase_rows(const envelope& message) {
 }
 
 void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out) {
-  needs_audit_ = true;
   auto& u = unsent_.at(number);
   const auto destination = u.message.message.destination;
   auto& l = lanes_.at(destination);
@@ -495,7 +489,6 @@ void turn_outbox::release(std::uint64_t number, time_ms now, outbox_effects& out
 }
 
 void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
-  needs_audit_ = true;
   const auto number = outcome.token;
   const auto found = unsent_.find(number);
   if (found == unsent_.end() || found->second.at != stage::under_way) return;
@@ -534,7 +527,6 @@ void turn_outbox::settle(answer outcome, time_ms now, outbox_effects& out) {
 }
 
 void turn_outbox::tick(time_ms now, outbox_effects& out) {
-  needs_audit_ = true;
   while (next_timer() <= now) {
     const auto destination = retries_.extract(retries_.begin()).value().second;
     lanes_.at(destination).retry_ms.reset();
@@ -543,7 +535,6 @@ void turn_outbox::tick(time_ms now, outbox_effects& out) {
 }
 
 void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out) {
-  needs_audit_ = true;
   std::set<identity> destinations;
   for (auto next = unsent_.begin(); next != unsent_.end() && out.read_bytes < limits_.lane_window_bytes.size();) {
     auto& [number, u] = *next++;
@@ -559,7 +550,6 @@ void turn_outbox::drop(const identity& holder, time_ms now, outbox_effects& out)
 }
 
 std::vector<post> turn_outbox::clear() {
-  needs_audit_ = true;
   std::vector<post> all;
   for (auto& [number, u] : std::exchange(unsent_, {})) {
     give_back(u);
@@ -575,8 +565,6 @@ std::vector<post> turn_outbox::clear() {
 }
 
 void turn_outbox::audit() {
-  if (!needs_audit_ || !is_audit_due(unsent_.size())) return;
-  needs_audit_ = false;
   std::size_t charged = 0, retries = 0;
   for (const auto& [number, u] : unsent_) {
     const auto own = lanes_.find(u.message.message.destination);

@@ -26,7 +26,7 @@ inline constexpr std::size_t deaf_engines_max = 1024;
 class conversations {
 public:
   /// `send_first` puts a message of the object with this key before all others of the open turn.
-  conversations(turn_rows& rows, engine_state& state, turn_timers& timers, turn_outbox& outbox, const time_us& now,
+  conversations(turn_rows& rows, engine_state& state, turn_timers& timers, audited_outbox& outbox, const time_us& now,
                 std::function<void(post, std::string_view key)> send_first)
       : rows_(rows), state_(state), timers_(timers), outbox_(outbox), now_us_(now), send_first_(std::move(send_first)) {
   }
@@ -77,7 +77,7 @@ private:
   turn_rows& rows_;
   engine_state& state_;
   turn_timers& timers_;
-  turn_outbox& outbox_;
+  audited_outbox& outbox_;
   const time_us& now_us_;
   const std::function<void(post, std::string_view key)> send_first_;
   std::set<identity> deaf_engines_; ///< they are not durable, or run on a node of 0.5

@@ -136,7 +136,7 @@ public:
   std::uint64_t next_arrival() noexcept { return inputs_.next_arrival(); }
 
   expected<topic_place> place_in(const identity& topic) const { return inputs_.place_in(topic); }
-  const turn_outbox& outbox() const noexcept { return outbox_; }
+  const turn_outbox& outbox() const noexcept { return *outbox_; }
   bool may_work() const; ///< a turn may begin, or that of an actor's constructor may go on
   bool has_committed() const { return (!turn_ || is_closed()) && commits_.is_empty(); }
   bool is_closed() const noexcept { return life_ == life::closed; }
@@ -259,8 +259,8 @@ private:
   engine_header header_;
   engine_state state_{rows_, header_, config_.quota_bytes, config_.node};
   turn_inputs inputs_{rows_, now(), config_.limits.queued_event_bytes};
-  turn_outbox outbox_{rows_, header_, now(), config_.limits,
-                      [this](const identity& asker) { return account_of_asker(asker); }};
+  audited_outbox outbox_{rows_, header_, now(), config_.limits,
+                         [this](const identity& asker) { return account_of_asker(asker); }};
   turn_timers timers_{state_, inputs_, now_us_};
   conversations waits_{rows_,   state_,  timers_,
                        outbox_, now_us_, [this](post p, std::string_view key) { send_first(std::move(p), key); }};
@@ -276,7 +276,7 @@ private:
                     state_,
                     objects_,
                     {rows_, header_, state_, timers_, objects_},
-                    outbox_,
+                    *outbox_,
                     now_us_,
                     [this](post p) { send(std::move(p)); },
                     [this](turn_report report) { ready_.effects.emplace_back(std::move(report)); }}};

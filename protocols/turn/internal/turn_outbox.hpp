@@ -18,6 +18,7 @@
 // any number of destinations. Once it has caused more than its share, its messages leave a quarter to the others.
 #pragma once
 
+#include "hanse/crypto/internal/assertions.hpp"
 #include "hanse/protocols/turn/internal/stored_answers.hpp"
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
@@ -134,6 +135,7 @@ public:
   void drop(const identity& holder, time_ms now, outbox_effects& out);
 
   bool is_empty() const noexcept { return unsent_.empty(); }
+  std::size_t size() const noexcept { return unsent_.size(); }
 
   /// Forgets all messages, which stay stored, and returns them.
   std::vector<post> clear();
@@ -230,7 +232,30 @@ private:
   std::map<std::string, std::size_t, std::less<>> senders_; ///< by the key of the object that has sent them
   std::size_t loaded_calls_ = 0;
   quota<> outbox_shares_, reserve_;
-  bool needs_audit_ = false; ///< set by each public function that may change the tables
+};
+
+/// Owns an outbox, and audits it only if it may have changed. Every access that is not const counts as a change.
+class audited_outbox {
+public:
+  template <class... Arguments>
+  explicit audited_outbox(turn_rows& rows, Arguments&&... xs) : outbox_(rows, std::forward<Arguments>(xs)...) {}
+
+  const turn_outbox& operator*() const noexcept { return outbox_; }
+  const turn_outbox* operator->() const noexcept { return &outbox_; }
+  turn_outbox* operator->() noexcept {
+    is_audited_ = false;
+    return &outbox_;
+  }
+
+  void audit_if_due() {
+    if (is_audited_ || !is_audit_due(outbox_.size())) return;
+    outbox_.audit();
+    is_audited_ = true;
+  }
+
+private:
+  turn_outbox outbox_;
+  bool is_audited_ = true;
 };
 
 } // namespace hanse::internal
