@@ -59,9 +59,9 @@ public:
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once
 };
 
-/// Loads the plug-ins of the nodes and registers all message types, as `simulate_nodes` does first. It has the same
-/// errors. Doing it again is cheap.
-expected<unit> load_node_types(const scenario_file& plan, const std::filesystem::path& directory);
+/// Does the part of the start that all simulations share, so that copies of this process need not. It loads no plug-in:
+/// that runs the user's code, which may crash, hang or draw a random number, and so belongs to each run.
+void prepare_simulations();
 
 /// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;
 /// tests link a fake. Errors: `bad_config` for settings that need a real machine, and those of loading a plug-in.

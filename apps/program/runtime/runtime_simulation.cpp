@@ -642,17 +642,17 @@ private:
 
 } // namespace
 
-expected<unit> load_node_types(const scenario_file& plan, const std::filesystem::path& directory) {
-  for (const auto& n : plan.nodes) {
-    HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
-    HANSE_CHECK(register_types(config));
-  }
-  return register_types({});
+void prepare_simulations() {
+  (void)register_types({}); // only a plug-in can fail
 }
 
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file& plan,
                                                           const std::filesystem::path& directory) {
-  HANSE_CHECK(load_node_types(plan, directory)); // before the actor system is made
+  for (const auto& n : plan.nodes) { // plug-ins are loaded before the actor system is made
+    HANSE_TRY(const auto config, simulated_config(provisional_config(n.config, directory), directory / n.name));
+    HANSE_CHECK(register_types(config));
+  }
+  prepare_simulations();
   return std::unique_ptr<simulated_nodes>{std::make_unique<simulation>(plan, directory)};
 }
 

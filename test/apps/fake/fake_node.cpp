@@ -276,9 +276,7 @@ expected<std::unique_ptr<control_backend>> start_node(const node_config& config,
       std::make_unique<fake_node>(config, secrets.key.identity(), std::move(on_end))};
 }
 
-expected<unit> load_node_types(const scenario_file&, const std::filesystem::path&) {
-  return ok();
-}
+void prepare_simulations() {}
 
 expected<std::unique_ptr<simulated_nodes>> simulate_nodes(const scenario_file&, const std::filesystem::path&) {
   return error{errc::bad_config, "fake nodes cannot be simulated"};

@@ -127,21 +127,6 @@ trial trial_of(const forked_runs::result& ended) {
   return t;
 }
 
-/// Returns how many threads and open files this process has, or 0 without /proc.
-std::ptrdiff_t count_threads_and_files() {
-  using entries = std::filesystem::directory_iterator;
-  std::error_code ignored; // the list is empty then
-  return std::distance(entries{"/proc/self/task", ignored}, entries{}) +
-         std::distance(entries{"/proc/self/fd", ignored}, entries{});
-}
-
-nlohmann::json plugins_named_by(const scenario_node& node) {
-  return node.config.value("plugins", nlohmann::json::array());
-}
-
-/// Where load_node_types takes the nodes to be. A plug-in that lies in the directory of a run is not found there.
-constexpr const char* no_run_directory = "/dev/null";
-
 } // namespace
 
 nlohmann::json trial_as_json(const trial& t) {
@@ -154,11 +139,12 @@ trial trial_from_json(const nlohmann::json& stored) {
 
 trial_runs::trial_runs(command_context& c, cluster_arguments a, std::size_t jobs, const stop_event& abort,
                        std::function<void()> idle)
-    : c_(c), a_(std::move(a)), abort_(abort), runs_(jobs, abort, std::move(idle)) {
+    : c_(c), a_(std::move(a)), runs_(jobs, abort, std::move(idle)) {
   a_.quiet = true;
   a_.keeps_log = false; // the user has asked for these files of another run
   a_.logs.clear();
   a_.record.clear();
+  prepare_simulations();
 }
 
 void trial_runs::expect_time(double seconds) {
@@ -184,57 +170,13 @@ expected<scenario_file> trial_runs::parse(const nlohmann::json& document) const 
 
 void trial_runs::run(const std::function<std::optional<nlohmann::json>()>& next,
                      const std::function<bool(trial)>& take) {
-  std::optional<nlohmann::json> first;
   const auto next_work = [&]() -> forked_runs::work {
     auto document = next();
     if (!document) return {};
-    if (!first && !has_tried_sharing_) first.emplace(*document);
     return [this, document = std::move(document)] { return nlohmann::json(simulate(*document)); };
   };
-  const auto done = runs_.run_all(next_work, [&](const forked_runs::result& ended) {
-    auto t = trial_of(ended);
-    const bool has_ended_well = !t.is_broken && !t.has_died && !t.has_hung;
-    if (!take(std::move(t))) return false;
-    if (!std::exchange(has_tried_sharing_, true) && has_ended_well && first) share_plugins(*first);
-    return true;
-  });
+  const auto done = runs_.run_all(next_work, [&](const forked_runs::result& ended) { return take(trial_of(ended)); });
   if (!done) c_.fail("start a run", done.error());
-}
-
-/// Loads the plug-ins and registers the message types in this process, which runs no engine. Each later run gets a copy
-/// of them as they are after loading.
-void trial_runs::share_plugins(const nlohmann::json& sample) {
-  const auto plan = parse(sample);
-  if (!plan) return;
-  const auto plugins = plan->nodes.empty() ? nlohmann::json::array() : plugins_named_by(plan->nodes.front());
-  // Shrinking may leave out a node, and the file of the failure must not depend on the plug-ins of that node.
-  if (!std::ranges::all_of(plan->nodes, [&](const auto& node) { return plugins_named_by(node) == plugins; })) return;
-  if (plugins.empty() || repeats_after_loading(sample, *plan))
-    (void)load_node_types(*plan, no_run_directory); // each run tries again, and reports the error
-}
-
-/// Returns whether two processes that load the plug-ins themselves tell the same story. If a plug-in draws a random
-/// number while it is loaded, sharing would hide that from the search, and a failure would not repeat elsewhere. A
-/// plug-in also must not start a thread then, which a copy would lack, or open a file, which all copies would share.
-bool trial_runs::repeats_after_loading(const nlohmann::json& sample, const scenario_file& plan) {
-  const forked_runs::work load_and_tell = [&]() -> nlohmann::json {
-    const auto before = count_threads_and_files();
-    if (before == 0 || !load_node_types(plan, no_run_directory) || count_threads_and_files() != before) return nullptr;
-    stories = story_choice::all;
-    is_traced = true;
-    return simulate(sample).story;
-  };
-  forked_runs probes{1, abort_, [] {}};
-  probes.computing_max = runs_.computing_max;
-  probes.blocking_max = runs_.blocking_max;
-  std::vector<nlohmann::json> told;
-  const auto keep = [&](forked_runs::result story) {
-    if (!story || story->empty()) return false;
-    told.push_back(*std::move(story));
-    return told.size() < 2;
-  };
-  return probes.run_all([&] { return forked_runs::work{load_and_tell}; }, keep) && told.size() == 2 &&
-         told[0] == told[1];
 }
 
 std::optional<trial> trial_runs::run_one(const nlohmann::json& document, std::string picture) {
@@ -264,12 +206,10 @@ trial trial_runs::simulate(const nlohmann::json& document) {
   const auto plan = parse(document);
   if (!plan) {
     c_.fail("read the scenario", plan.error());
-  } else if (stop_event abort; auto ran = run_nodes(c_, a_, *plan, scenario_runner::simulator, abort)) {
-    const auto& report = report_.emplace(*std::move(ran));
-    t = trial_of(report, *plan);
-    if (stories == story_choice::all || (stories == story_choice::failing && t.has_failed()))
-      t.story = story_of(report);
-    if (!picture_.empty()) t.is_broken = !write_picture(c_, picture_, *plan, report);
+  } else if (stop_event abort; const auto ran = run_nodes(c_, a_, *plan, scenario_runner::simulator, abort)) {
+    t = trial_of(*ran, *plan);
+    if (stories == story_choice::all || (stories == story_choice::failing && t.has_failed())) t.story = story_of(*ran);
+    if (!picture_.empty()) t.is_broken = !write_picture(c_, picture_, *plan, *ran);
   }
   c_.out.flush();
   c_.err.flush();

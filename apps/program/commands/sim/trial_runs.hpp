@@ -68,8 +68,7 @@ public:
   expected<scenario_file> parse(const nlohmann::json& document) const;
 
   /// Runs the documents that `next` returns. Passes their results to `take` in the same order, until that returns
-  /// false, or until nothing runs and `next` returns nothing. After the first run, this process loads the plug-ins
-  /// for all later ones, unless those could tell the difference.
+  /// false, or until nothing runs and `next` returns nothing.
   void run(const std::function<std::optional<nlohmann::json>()>& next, const std::function<bool(trial)>& take);
 
   /// With `picture`, the run writes that file. Returns nothing if it could not start, or after Ctrl-C.
@@ -77,15 +76,10 @@ public:
 
 private:
   trial simulate(const nlohmann::json& document);
-  void share_plugins(const nlohmann::json& sample);
-  bool repeats_after_loading(const nlohmann::json& sample, const scenario_file& plan);
 
   command_context& c_;
   cluster_arguments a_;
-  const stop_event& abort_;
   forked_runs runs_;
-  bool has_tried_sharing_ = false;
-  std::optional<run_report> report_; ///< only in the process of a run, which exits without destroying it
   std::string picture_;
   std::optional<std::chrono::milliseconds> usual_processor_time_;
   std::chrono::milliseconds usual_real_time_{0};
