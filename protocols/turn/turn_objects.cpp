@@ -320,10 +320,19 @@ expected<std::uint64_t> turn_objects::promise() {
   HANSE_TRY(const auto* object, living());
   turn_.is_promised = true;
   if (turn_.message->message.kind != message_kind::ask) return std::uint64_t{0};
-  const auto number = header_.next_number(now_us_);
+  const auto number = turn_.reserved_promise != 0 ? turn_.reserved_promise : header_.next_number(now_us_);
   HANSE_CHECK(
       keep_message(state_, object_row(object->key, object_part::promise), number, without_arguments(*turn_.message)));
   return number;
+}
+
+expected<std::uint64_t> turn_objects::reserve_promise() {
+  if (!turn_.message) return error{errc::permission_denied, "only a message through Hanse's handles can be kept"};
+  const auto& in = *turn_.message;
+  if (in.message.kind != message_kind::ask) return std::uint64_t{0};
+  HANSE_CHECK(state_.check_share(in.sender_node, static_cast<std::size_t>(kept_cost(in.message))));
+  turn_.reserved_promise = header_.next_number(now_us_);
+  return turn_.reserved_promise;
 }
 
 expected<unit> turn_objects::answer(std::string_view key, std::uint64_t promise, const question_outcome& outcome,

@@ -119,6 +119,7 @@ const auto& object_steps() {
       {"postpone", &object_step::postpone},
       {"hold_failed_objects", &object_step::hold_failed},
       {"promise", &object_step::promise},
+      {"take_promise", &object_step::promise},
       {"answer", &object_step::answer},
       {"set_object_timer", &object_step::set_timer},
       {"cancel_object_timer", &object_step::cancel_timer},
@@ -175,6 +176,17 @@ std::optional<bytes> peek_at_object(durable_engine& engine, std::string_view key
     return ok();
   }));
   return state;
+}
+
+std::optional<std::uint64_t> reserve_promise(durable_engine& engine) {
+  std::optional<std::uint64_t> number;
+  static_cast<void>(internal::with_machine(engine, [&number](internal::turn_machine& machine) -> expected<unit> {
+    HANSE_TRY(auto* objects, machine.objects());
+    if (const auto* message = machine.message(); !message || question_to_sign(*message)) return ok();
+    HANSE_TRY(number, objects->reserve_promise());
+    return ok();
+  }));
+  return number;
 }
 
 expected<unit> open_brought_object(durable_engine& engine, std::string_view key) {

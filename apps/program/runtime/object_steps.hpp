@@ -30,6 +30,10 @@ std::optional<keyed_call> keyed_call_in(byte_view arguments);
 /// would do more than read it, or would fail. The program then sends that step, and learns why.
 std::optional<bytes> peek_at_object(durable_engine& engine, std::string_view key);
 
+/// Returns the number of the promise that the open turn may make by the step `take_promise`. Returns none if that step
+/// might fail. The program then sends `promise`, and learns why.
+std::optional<std::uint64_t> reserve_promise(durable_engine& engine);
+
 /// Opens the object whose state the turn has brought along. Errors: those of turn_objects.
 expected<unit> open_brought_object(durable_engine& engine, std::string_view key);
 

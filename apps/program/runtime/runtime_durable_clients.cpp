@@ -99,10 +99,8 @@ public:
     for (const auto& [topic, subscription] : subscriptions_) parts_.topics->unsubscribe(subscription);
     if (std::exchange(has_ended_, true)) return false;
     engine_->pause();
-    if (turn_ == turn::message && counts_as_try) {
-      if (brought_key_) (void)take_object(); // its handler may have run, so the failed turn may hold its key
+    if (turn_ == turn::message && counts_as_try)
       engine_->abort({errc::engine_error, "the engine's program has ended"}, true);
-    }
     if (turn_ == turn::start || (turn_ == turn::message && !counts_as_try)) engine_->close();
     return true;
   }
@@ -131,11 +129,18 @@ private:
   /// Lets the program construct its state: at first, and after a turn was undone.
   expected<unit> begin_start_turn() {
     if (!engine_->begin()) return error{errc::cancelled, "the engine was stopped"};
-    turn_ = turn::start;
     json start{{"start", true}, {"identity", id_}, {"takes_outcomes", true}, {"brings_objects", true}};
     add_handler_rules(start, access_.get());
-    program_.progress({{"turn", std::move(start)}});
+    give_turn(turn::start, std::move(start));
     return ok();
+  }
+
+  void give_turn(turn kind, json line) {
+    turn_ = kind;
+    line["now_ms"] = host_.services().now_ms();
+    json note;
+    note["turn"] = std::move(line);
+    program_.progress(std::move(note));
   }
 
   void begin_turn() {
@@ -167,7 +172,6 @@ private:
         continue;
       }
       if (refuse_if_late()) continue;
-      turn_ = turn::message;
       json line{{"from", m.source}, {"protocol", m.protocol}, {"msgpack", to_hex(body)}};
       if (m.destination != id_) line["to"] = m.destination;
       if (m.kind != message_kind::ask) line["one_way"] = true;
@@ -175,7 +179,7 @@ private:
       add_deadline(line, message_, host_.services());
       if (const auto call = keyed_call_in(body); call && object_handlers_.contains(call->handler))
         bring_object(line, call->key);
-      program_.progress({{"turn", std::move(line)}});
+      give_turn(turn::message, std::move(line));
     }
   }
 
@@ -196,17 +200,17 @@ private:
   void begin_object_turn() {
     auto line = object_turn_line(message_.message);
     if (!line) return engine_->abort(line.error(), false);
-    turn_ = turn::message;
     if (object_handlers_.contains(line->value("handler", ""))) bring_object(*line, line->value("object", ""));
-    program_.progress({{"turn", *std::move(line)}});
+    give_turn(turn::message, *std::move(line));
   }
 
-  /// Adds the state of an object to the line of its turn, which saves the program a round trip.
+  /// Adds the state of an object and the number of a promise to a turn. Each saves the program a round trip.
   void bring_object(json& line, std::string_view key) {
     const auto state = peek_at_object(*engine_, key);
     if (!state) return;
     brought_key_ = key;
     line["state"] = to_hex(*state);
+    if (const auto number = reserve_promise(*engine_)) line["promise"] = *number;
   }
 
   expected<unit> take_object() {
@@ -227,8 +231,7 @@ private:
     json line{{"from", m.source}, {"to", m.destination}, {"protocol", m.protocol}, {"one_way", true}};
     line["handler"] = terms->second.on_gap;
     line["gap"] = std::move(range);
-    turn_ = turn::message;
-    program_.progress({{"turn", std::move(line)}});
+    give_turn(turn::message, std::move(line));
   }
 
   /// Moves on in the topic without the program, by an empty turn.
@@ -306,6 +309,8 @@ private:
       values.push_back({{"key", key}, {"msgpack", to_hex(value)}});
       if ((size += value.size()) > program_scan_bytes) break;
     }
+    if (!page.empty() && page.size() < program_scan_values && values.size() == page.size())
+      values.back()["is_last"] = true;
     return values;
   }
 

@@ -8,7 +8,7 @@ import operator
 import queue
 import random
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from . import deadlines
@@ -37,10 +37,14 @@ class Store:
         self._turn = turn
 
     def __getitem__(self, key: str) -> Any:
-        found = self._turn().read({"do": "get", "key": text_of(key, "a key")})
-        if not found:
-            raise KeyError(key)
-        return found[0][1]
+        return self.get_many([key])[key]
+
+    def get_many(self, keys: Iterable[str]) -> dict[str, Any]:
+        """Returns the values of those keys that have one. Reading them together takes one round trip to the node."""
+        if isinstance(keys, str):
+            raise BadType("bad_type", "give a list of keys, not one key")
+        found = self._turn().get([text_of(key, "a key") for key in keys])
+        return {key: unpack(value) for key, value in found.items() if value}
 
     def get(self, key: str, default: Any = None) -> Any:
         try:
@@ -53,19 +57,19 @@ class Store:
 
     def __setitem__(self, key: str, value: Any) -> None:
         packed = pack_results([value], VALUE_BYTES_MAX)[1:]  # without the list around it
-        self._turn().add({"do": "put", "key": text_of(key, "a key"), "msgpack": packed.hex()})
+        self._turn().put(text_of(key, "a key"), packed)
 
     def __delitem__(self, key: str) -> None:
         """It is no error if the key has no value."""
-        self._turn().add({"do": "erase", "key": text_of(key, "a key")})
+        self._turn().put(text_of(key, "a key"), b"")
 
     def __iter__(self) -> Iterator[str]:
         return (key for key, _ in self.scan())
 
     def scan(self, prefix: str = "", start: str = "") -> Iterator[tuple[str, Any]]:
         """Yields the keys that begin with `prefix` and their values, in the order of their UTF-8, from `start` on."""
-        while page := self._turn().read({"do": "scan", "prefix": text_of(prefix, "a prefix"), "from": text_of(start, "a key")}):
-            yield from page
+        while page := self._turn().scan(text_of(prefix, "a prefix"), text_of(start, "a key")):
+            yield from [(key, unpack(value)) for key, value in page]
             start = page[-1][0] + "\0"
 
 
@@ -135,6 +139,7 @@ class Context:
         self._own_turn: Turn | None = None
         self._unwarned = ""  # the name of an engine with rules, until it is warned that events skip them
         self._gap_methods: set[str] = set()  # that the constructor has named
+        self._holds_failed_objects = False
         self.identity = ""  # the engine's, which is also the caller of its timers
         self.destination = ""  # of the present message: the engine, a domain that it serves, or a topic
         self.store = Store(self._turn)
@@ -143,7 +148,7 @@ class Context:
 
     def now(self) -> float:
         """Returns the node's clock, in seconds since the Unix epoch. It never goes back, and it is virtual in a simulation."""
-        return int(self._turn().ask({"do": "now"})[0]["ms"]) / 1000
+        return self._turn().now_ms() / 1000
 
     def set_timer(self, name: str, seconds: float, *message: Any) -> None:
         """Sends the engine this message once, after `seconds`, or when it next runs after that. The message begins with
@@ -185,6 +190,7 @@ class Context:
         """If the handler of an object raises anything but a `hanse.Error`, the engine tries the message again with growing pauses
         instead of setting it aside. The key's later messages wait meanwhile, and other keys go on. Call it in the constructor."""
         self._turn().add({"do": "hold_failed_objects"})
+        self._holds_failed_objects = True
 
     def on_given_up(self, *message: Any) -> None:
         """Sends the engine this message whenever it has given up another one. Call it in the constructor."""
@@ -227,9 +233,10 @@ class Context:
         self._turn().add({"do": "event", "name": text_of(name, "a name"), "fields": texts_of(fields)})
 
     def _turn(self) -> Turn:
-        if Turn.current() is not self._own_turn:
+        turn = Turn.current()
+        if turn is not self._own_turn:
             raise Error("permission_denied", "use a durable engine's context in its own constructor and handlers only")
-        return Turn.current()
+        return turn
 
 
 class DurableEngine(Engine):
@@ -283,6 +290,7 @@ class DurableEngine(Engine):
         while (turn := self._turns.get()) and not self._failure:
             message = turn.message
             self._context._own_turn = turn
+            turn.holds_failed_objects = self._context._holds_failed_objects
             deadlines.enter(message)
             if "start" in message:
                 self._takes_outcomes = bool(message.get("takes_outcomes"))

@@ -90,16 +90,16 @@ class Object(Generic[State]):
     def postpone(self) -> None:
         """Keeps the message, and handles it again after the object's state has changed, before any newer message. What the
         handler returns now is ignored."""
-        self._add({"do": "postpone"})
+        self._check().postpone()
 
     def wait_in_line(self) -> None:
         """As `postpone`, but the message is not tried again while an earlier one waits in line. So a change of the state
         costs the same however many wait, as they do for a lock."""
-        self._add({"do": "postpone", "in_line": True})
+        self._check().postpone(in_line=True)
 
     def answer_later(self) -> Promise:
         """Takes the right to answer the message. What the handler returns now is ignored."""
-        number = self._check().ask({"do": "promise"})[0]["number"]
+        number = self._check().promise()
         return Promise(self.key, number) if number else Promise()
 
     def set_timer(self, name: str, seconds: float, handler: Callable[..., Any], *arguments: Any) -> None:

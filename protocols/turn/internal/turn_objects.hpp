@@ -46,6 +46,10 @@ public:
   expected<unit> ask(conversation_plan plan);
   expected<std::uint64_t> promise(); ///< returns a number for `answer`, which is 0 if no caller waits
 
+  /// Returns the number that `promise` will return in this turn, so that a program need not wait for it.
+  /// Errors: `permission_denied`, and `table_full` if the promise would find no room now.
+  expected<std::uint64_t> reserve_promise();
+
   /// Keeps the turn's message until the object's state changes. Of those that are `in_line`, only the first is tried.
   /// Errors: as above, `rate_limited`, `table_full`.
   expected<unit> postpone(bool in_line = false);
@@ -154,6 +158,7 @@ private:
     std::optional<open_object> object = {};
     std::optional<kept_message> retried = {}; ///< the postponed message that this turn tries again
     std::string retried_key = {};
+    std::uint64_t reserved_promise = 0;
     bool is_for_object = false, is_own = false, is_promised = false, is_postponed = false, has_failed = false;
     bool is_withdrawn = false; ///< the handler has postponed a question for which nobody waits
     bool has_let_go = false, has_no_limits = false;

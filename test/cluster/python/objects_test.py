@@ -4,6 +4,8 @@ import asyncio
 import dataclasses
 import hashlib
 import json
+import math
+import signal
 import subprocess
 import sys
 import time
@@ -101,6 +103,47 @@ class Tanks:
         return tank.state.pop() if tank.state else tank.wait_in_line()
 
 
+class Shelf:
+    def __init__(self, context):
+        self.context, self.store = context, context.store
+
+    def fill(self, caller, count: int):
+        for i in range(count):
+            self.store[f"k{i:03}"] = [i]
+
+    def fetch(self, caller, keys: list[str]):
+        self.store.get_many(keys)["k001"].append("to a copy")
+        self.store["new"] = 1
+        del self.store["k000"]
+        return self.store.get_many([*keys, "new"]), self.store["k001"], "absent" in self.store
+
+    def total(self, caller):
+        return sum(self.store[key][0] for key in self.store)
+
+    def grow(self, caller):
+        keys = []
+        for key in self.store:
+            keys.append(key)
+            self.store["last"] = [0]
+        return keys
+
+    def misread(self, caller):
+        try:
+            self.store.get_many(["k000", "\ud800"])
+        except hanse.Error:
+            return self.store["k001"]
+
+    def clock(self, caller, pause: float):
+        before = self.context.now()
+        time.sleep(pause)
+        return before, self.context.now()
+
+    def promise(self, caller, item: hanse.Object[int], has_postponed: bool):
+        if has_postponed:
+            item.postpone()
+        item.answer_later().send("kept")
+
+
 class Liar:
     def take(self, caller, key, amount):
         return "no"
@@ -115,6 +158,9 @@ class Tanks:
 
     def pour(self, caller, tank: hanse.Object[list[int]], amount: int):
         os._exit(3)
+
+    def ready(self, caller):
+        pass
 
 async def main():
     async with hanse.connect(sys.argv[1]) as node:
@@ -175,17 +221,81 @@ class ObjectsTest(NodeTest):
         await wait_for(lambda: len(lines) >= 2)
         self.assertEqual(lines[1], ["take_object", "publish", "close_object", "commit"])
 
+    async def open_shelf(self, values):
+        shelf = self.node.remote(await self.node.durable_engine("shelf/1.0", name="shelf")(Shelf))
+        await shelf.fill(values)
+        return shelf
+
+    async def test_several_keys_take_one_round_trip_and_a_turn_reads_none_twice(self):
+        shelf = await self.open_shelf(3)
+        lines = self.watch_steps()
+        self.assertEqual(await shelf.fetch(["k000", "k001", "absent", "k001"]), ({"k001": [1], "new": 1}, [1], False))
+        self.assertEqual(lines, [["get"] * 3, ["put", "erase", "commit"]])
+
+    async def test_a_key_that_cannot_be_sent_does_not_confuse_the_next_read(self):
+        self.assertEqual(await (await self.open_shelf(2)).misread(), [1])
+
+    async def test_a_scan_takes_one_round_trip_for_each_page(self):
+        shelf = await self.open_shelf(100)
+        lines = self.watch_steps()
+        self.assertEqual(await shelf.total(), sum(range(100)))
+        self.assertEqual(lines, [["scan"], ["scan"], ["commit"]])
+
+    async def test_a_scan_finds_a_later_key_that_its_turn_adds(self):
+        self.assertEqual(await (await self.open_shelf(2)).grow(), ["k000", "k001", "last"])
+
+    async def test_the_time_comes_with_the_turn(self):
+        shelf = await self.open_shelf(0)
+        lines = self.watch_steps()
+        with unittest.mock.patch.object(hanse.turns, "CLOCK_SECONDS", math.inf):
+            before, _ = await shelf.clock(0)
+        self.assertEqual(lines, [["commit"]])
+        self.assertLess(abs(before - time.time()), 60)
+
+    async def test_the_clock_goes_on_during_a_turn(self):
+        before, after = await (await self.open_shelf(0)).clock(0.02)
+        self.assertGreater(after, before)
+
+    async def test_a_promise_comes_with_the_turn(self):
+        shelf = await self.open_shelf(0)
+        lines = self.watch_steps()
+        self.assertEqual(await shelf.promise("tea", False), "kept")
+        self.assertEqual(lines, [["take_object", "take_promise", "answer", "close_object", "commit"]])
+
+    async def test_a_turn_that_has_postponed_gets_no_promise(self):
+        shelf = await self.open_shelf(0)
+        self.assertEqual((await self.error_of(shelf.promise("tea", True))).code, "permission_denied")
+
     async def test_a_call_whose_arguments_do_not_fit_does_not_hold_its_key(self):
         tanks = self.node.remote(await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks), reliable=True, timeout=60)
         for body in (["pour", "north", "much"], ["pour", "north"]):
             self.assertEqual((await self.error_of(tanks(*body))).code, "schema_mismatch")
         self.assertEqual(await tanks.pour("north", 2), [2])
 
-    async def test_a_program_that_ends_in_the_handler_of_an_object_holds_its_key(self):
+    async def start_crashing_tanks(self):
         program = await asyncio.create_subprocess_exec(sys.executable, "-c", CRASHING_TANKS, self.folder / "a/data/client.sock",
                                                        stdout=subprocess.PIPE)
         identity = (await program.stdout.readline()).decode().strip()
-        poured = asyncio.ensure_future(self.node.remote(identity, "tanks/1.0", reliable=True, timeout=60).pour("north", 2))
+        return program, self.node.remote(identity, "tanks/1.0", reliable=True, timeout=60)
+
+    async def test_a_killed_program_does_not_hold_the_key_of_a_turn_that_it_has_not_read(self):
+        program, tanks = await self.start_crashing_tanks()
+        await tanks.ready()
+        program.send_signal(signal.SIGSTOP)
+        poured = asyncio.ensure_future(tanks.pour("north", 2))
+        await asyncio.sleep(0.5)  # on a slow machine, the turn may not have begun, which only makes the test weaker
+        program.kill()
+        await program.wait()
+        async with asyncio.timeout(60):
+            while any(engine["name"] == "tanks" and engine.get("present", True) for engine in await self.node.engines()):
+                await asyncio.sleep(0.02)
+        self.assertNotIn("holds the object", await self.shell("engine", "failed", "tanks"))
+        await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks)
+        self.assertEqual(await poured, [2])
+
+    async def test_a_program_that_ends_in_the_handler_of_an_object_holds_its_key(self):
+        program, tanks = await self.start_crashing_tanks()
+        poured = asyncio.ensure_future(tanks.pour("north", 2))
         self.assertEqual(await program.wait(), 3)
         async with asyncio.timeout(60):
             while 'holds the object "north"' not in await self.shell("engine", "failed", "tanks"):
