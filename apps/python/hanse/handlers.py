@@ -17,6 +17,8 @@ from .values import DESCRIPTION_PROTOCOL, pack_results, unpack
 
 log = logging.getLogger("hanse")
 
+_DESCRIPTION_NAME = DESCRIPTION_PROTOCOL.partition("/")[0]
+
 
 class Unhandled(Error):
     """A message fits no handler, so the engine's own code has not run."""
@@ -63,7 +65,7 @@ class Handlers:
     def answer(self, message: Line, with_rules: Collection[str]) -> Any:
         """Like `run`, but answers the question for the engine's description itself. That leaves out the handlers `with_rules`,
         because only the node knows whether they are open to the caller."""
-        if message.get("protocol", "").partition("/")[0] != DESCRIPTION_PROTOCOL.partition("/")[0]:
+        if message.get("protocol", "").partition("/")[0] != _DESCRIPTION_NAME:
             return self.run(message)
         return describe({name: handler.signature for name, handler in self._by_name.items() if name not in with_rules},
                         self.of_objects() if message.get("by_operator") else {})

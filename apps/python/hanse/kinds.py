@@ -92,9 +92,11 @@ class Instance(Kind):
 
 class Text(Kind):
     def read(self, value: Any, memo: Memo) -> Any:
+        if isinstance(value, str):
+            return value
         if isinstance(value, Identity):
             return str(value)
-        return "0x" + value.hex() if isinstance(value, bytes) else super().read(value, memo)
+        return "0x" + value.hex() if isinstance(value, bytes) else self._refuse(value, memo)
 
 
 class IdentityText(Kind):
@@ -342,7 +344,8 @@ class Record(Kind):
     def _check_loss(self, value: Any, given: dict[str, Any], memo: Memo) -> None:
         if not isinstance(memo, StateMemo):
             return
-        if lost := [str(name) for name in given if name not in self.fields]:
+        if not given.keys() <= self.fields.keys():
+            lost = [str(name) for name in given if name not in self.fields]
             raise Loss(f"{self.name} lacks the stored field {', '.join(lost)}")
         if len(value) > len(self.fields):
             raise Loss(f"{self.name} has {len(self.fields)} fields, but {len(value)} are stored")
@@ -365,6 +368,7 @@ class Dataclass(Record):
     def __init__(self, made: type, find_fields: Callable[[], dict[str, Field]], find_subclasses: Callable[[], list[Dataclass]]):
         super().__init__(made, find_fields)
         self._find_subclasses = find_subclasses
+        self._set_later = [field.name for field in dataclasses.fields(made) if not field.init]
 
     def fit(self, value: Any, memo: Memo) -> Fit:
         if isinstance(value, list):
@@ -398,9 +402,9 @@ class Dataclass(Record):
                     fields[name] = given[name]
             elif not field.has_default and isinstance(value, list) and position < len(value) and value[position] is None:
                 raise ValueError(f"{self.name}.{name} is absent; give it the fallback of C++ as its default, or admit None")
-        later = {f.name: fields.pop(f.name) for f in dataclasses.fields(kind._class) if not f.init and f.name in fields}
+        later = [(name, fields.pop(name)) for name in kind._set_later if name in fields]
         made = kind._class(**fields)
-        for name, item in later.items():
+        for name, item in later:
             object.__setattr__(made, name, item)  # the class may be frozen
         return made
 

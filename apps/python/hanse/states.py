@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import logging
 from typing import Any
 
@@ -25,9 +24,10 @@ class StoredState:
         except (TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the stored state of the object "{key}" does not fit its type: {e}; go back to the '
                                               "earlier type, or convert the state in the dataclass's method upgrade_stored") from None
-        self._unchanged = stored
-        with contextlib.suppress(Error):  # the handler may still replace or erase a value that cannot be stored
+        try:
             self._unchanged = _bytes_of(self.value)  # unlike `stored`, these have the defaults of new fields
+        except Error:  # the handler may still replace or erase a value that cannot be stored
+            self._unchanged = stored
         if memo.has_misfit and not declared.has_warned:
             declared.has_warned = self._warn_of_misfit()
 
@@ -59,9 +59,10 @@ class StoredState:
 
 def _read_whole(kind: Kind, stored: bytes, memo: StateMemo) -> Any:
     """Python lets a handler leave a value of any type in a state. Such a value stays as it is, so that its object still opens."""
-    with contextlib.suppress(TypeError, ValueError):
+    try:
         return read_as(kind, unpack(stored), memo)
-    memo.has_misfit = True
+    except (TypeError, ValueError):
+        memo.has_misfit = True
     try:
         return read_as(kind, unpack(stored), StateMemo(memo.may_upgrade, keeps_misfits=True))
     except (TypeError, ValueError) as e:

@@ -154,11 +154,11 @@ def _looks_named(values: Sequence[Any]) -> bool:
 
 def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
     """The library writes each value. This function adds what makes msgpack canonical: sorted keys and a single NaN."""
-    if isinstance(value, int):
+    if isinstance(value, (str, bytes, bytearray)) or value is None:
+        parts.append(packer.pack(value))
+    elif isinstance(value, int):
         if not -(1 << 63) <= value < 1 << 64:
             raise BadValue("bad_value", f"a whole number needs {value.bit_length()} bits and may have 64; send it as text or bytes")
-        parts.append(packer.pack(value))
-    elif value is None or isinstance(value, (str, bytes, bytearray)):
         parts.append(packer.pack(value))
     elif isinstance(value, float):
         parts.append(packer.pack(math.nan if math.isnan(value) else value))
@@ -168,11 +168,11 @@ def _write(value: Any, packer: Any, parts: list[bytes], depth: int) -> None:
         _write(value.value, packer, parts, depth)
     elif isinstance(value, collections.deque) and value.maxlen is not None:
         raise BadValue("bad_value", "a deque would arrive without its maxlen; send a list, or a deque without that limit")
-    elif not isinstance(value, (list, tuple, Mapping, collections.deque)):
+    elif not isinstance(value, (list, tuple, dict, collections.deque, Mapping)):  # the last test is slow
         _write(_fields_of(value), packer, parts, depth)
     elif depth > DEPTH_MAX:
         raise BadValue("too_deep", f"a body has at most {DEPTH_MAX} levels of lists and dicts")
-    elif type(value) not in (list, tuple) and isinstance(value, Mapping):  # the second test is slow
+    elif type(value) not in (list, tuple) and isinstance(value, (dict, Mapping)):
         _write_map(value, packer, parts, depth)
     else:
         parts.append(packer.pack_array_header(len(value)))
@@ -205,9 +205,12 @@ def _check_that_it_can_be_made_again(value: Any) -> None:
 def _write_map(value: Mapping[Any, Any], packer: Any, parts: list[bytes], depth: int) -> None:
     entries = {}
     for key, item in value.items():
-        encoded: list[bytes] = []
-        _write(key, packer, encoded, depth + 1)
-        entries[b"".join(encoded)] = item
+        if type(key) is str:
+            entries[packer.pack(key)] = item
+        else:
+            encoded: list[bytes] = []
+            _write(key, packer, encoded, depth + 1)
+            entries[b"".join(encoded)] = item
     if len(entries) != len(value):
         raise BadValue("bad_value", "two keys of a dict would arrive as one; choose other keys")
     parts.append(packer.pack_map_header(len(entries)))
@@ -246,7 +249,7 @@ def check_hashes(keys: Collection[Any]) -> None:
 
 def dict_of(pairs: Any) -> dict[Any, Any]:
     """Returns a dict of keys and values. Raises ValueError if it would lose one."""
-    pairs = [(_key_of(key), value) for key, value in pairs]
+    pairs = [(_key_of(key) if isinstance(key, list) else key, value) for key, value in pairs]
     if len(pairs) > _COMPARISONS_PER_KEY_MAX:
         check_hashes([key for key, _ in pairs])
     result = dict(pairs)
