@@ -277,6 +277,10 @@ class Programs(Test):
         self.assertEqual([first.result, second.result], [(3, ["executescript", "execute"], True)] * 2)
         self.assertNotEqual(third.outcome, "ok")
 
+    def test_a_crash_can_follow_an_fsync(self):
+        first, second, *_ = self.crash_after(12, "sync", 8).calls()
+        self.assertEqual((first.outcome, second.outcome == "ok"), ("ok", False))
+
     def test_a_profiler_that_would_hide_writes_from_a_crash_is_refused(self):
         if sys.version_info < (3, 12):  # later ones leave the profile function alone
             self.assertIn("runs a profiler such as cProfile", self.crash_after(12, "profile_in_c").problem)

@@ -146,6 +146,10 @@ class Plain:
         sys.setprofile(None)
         return len(statements), functions, is_own
 
+    def sync(self, caller, times):
+        for _ in range(times):
+            os.fsync(sys.stdout)
+
     def profile_in_c(self, caller):
         cProfile.Profile().runcall(int)
 

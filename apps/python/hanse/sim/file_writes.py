@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import stat
 import sys
 import weakref
 from collections.abc import Callable
@@ -11,11 +12,11 @@ from types import FrameType, ModuleType
 from typing import Any, NoReturn
 
 from . import shared_profile
-from .built_ins import replace_members
+from .built_ins import replace_functions, replace_members
 
 # The names by which `io`, `os`, `sqlite3`, `dbm`, `mmap` and similar libraries change files.
-_FUNCTIONS = {"open", "print", "write", "writelines", "writev", "pwrite", "pwritev", "sendfile", "copy_file_range", "dump", "flush", "fsync",
-              "fdatasync", "sync", "close", "__exit__", "truncate", "ftruncate", "replace", "rename", "remove", "unlink", "link", "symlink",
+_FUNCTIONS = {"open", "print", "write", "writelines", "writev", "pwrite", "pwritev", "sendfile", "copy_file_range", "dump", "flush",
+              "sync", "close", "__exit__", "truncate", "ftruncate", "replace", "rename", "remove", "unlink", "link", "symlink",
               "mkdir", "rmdir", "put", "delete", "execute", "executemany", "executescript", "commit"}
 _MODULES_WITHOUT_FILES = {"builtins", "array", "collections", "datetime", "decimal", "_thread"}
 _PROFILER_IN_C = ("runs a profiler such as cProfile, which hides its writes from the crash that waits for them; "
@@ -35,6 +36,7 @@ class FileWrites:
     def install(self) -> None:
         """Lets the program keep its own hooks while the simulator watches. Call it before the program's modules are imported."""
         shared_profile.install()
+        replace_functions(os, fsync=self._without_disk(os.fsync), fdatasync=self._without_disk(os.fdatasync))
         with contextlib.suppress(ImportError):
             self._traces = _SharedTraces()
 
@@ -42,6 +44,18 @@ class FileWrites:
         """Applies to the calling thread."""
         if not shared_profile.set_of_simulator(self._see if is_on else None):
             self._fail(_PROFILER_IN_C)
+
+    def _without_disk(self, sync: Callable[[int], None]) -> Callable[[Any], None]:
+        """A simulated crash keeps all that the system has got, so a program need not wait for the real disk."""
+
+        def count_only(fd: Any) -> None:
+            number = fd.fileno() if hasattr(fd, "fileno") else fd
+            if stat.S_IFMT(os.fstat(number).st_mode) not in (stat.S_IFREG, stat.S_IFDIR):
+                sync(number)  # it may refuse such a file
+            if caller := _frame_of_program(sys._getframe(2)):  # above the wrapper of `replace_functions`
+                self._count(_name_of_call(sync, caller))
+
+        return count_only
 
     def _see(self, frame: FrameType, event: str, function: Any) -> None:
         if not event.startswith("c_"):
@@ -52,7 +66,7 @@ class FileWrites:
             return
         if function is not print and _module_of(function) in _MODULES_WITHOUT_FILES or not (caller := _frame_of_program(frame)):
             return
-        call = f"{function.__name__} ({os.path.basename(caller.f_code.co_filename)}:{caller.f_lineno})"
+        call = _name_of_call(function, caller)
         if self._traces and function.__name__ in ("executemany", "executescript"):  # each of their statements may commit
             self._traces.set_of_simulator(function.__self__, (lambda _: self._count(f"a part of {call}")) if event == "c_call" else None)
         if event == "c_return":
@@ -96,6 +110,10 @@ class _SharedTraces:
         traces = self._by_id.setdefault(id(connection), _Traces())
         self._set(connection, traces)
         return traces
+
+
+def _name_of_call(function: Any, caller: FrameType) -> str:
+    return f"{function.__name__} ({os.path.basename(caller.f_code.co_filename)}:{caller.f_lineno})"
 
 
 def _module_of(function: Any) -> str:

@@ -163,7 +163,7 @@ class Simulator:
         setattr(thread, "run", run)
 
     def _run_threads(self) -> None:
-        while turns := next((t for t in self._threads.values() if t.until_ms <= self.now_ms or t.is_done()), None):
+        while self._threads and (turns := next((t for t in self._threads.values() if t.until_ms <= self.now_ms or t.is_done()), None)):
             turns.resume.release()
             turns.has_paused.acquire()
 
