@@ -1,12 +1,16 @@
 """Measures calls per second, and the time of one call, to an engine in Python on another node, to the same in C++, and to
 durable objects in Python.
+
 Usage: PYTHONPATH=apps/python python3 bench/python_calls.py HERE THERE. These are the client sockets of two linked nodes.
-THERE must run the built-in engine calculator with the name "native"."""
+THERE must run the built-in engine calculator with the name "native".
+
+Without arguments, it starts two nodes of HANSE_PROGRAM itself, and measures only the objects. This works from 0.5 on."""
 
 import asyncio
 import itertools
 import statistics
 import sys
+import tempfile
 import time
 
 import hanse
@@ -54,11 +58,11 @@ async def measure(name, add):
     print(f"{name}: {rate:.0f} calls a second, {UNDER_WAY} under way; one call {statistics.median(single) * 1000:.2f} ms")
 
 
-async def main(here, there):
+async def main(here, there, plain_engines=("python", "native")):
     server = await asyncio.create_subprocess_exec(sys.executable, __file__, there)
     try:
         async with hanse.connect(here) as node:
-            for name in ("python", "native"):
+            for name in plain_engines:
                 await measure(name, node.remote(name).add)
             objects, keys = node.remote("objects"), itertools.cycle(map(str, range(KEYS)))
             await measure("objects", lambda a, b: objects.add(next(keys), a, b))
@@ -67,4 +71,11 @@ async def main(here, there):
         await server.wait()
 
 
-asyncio.run(main(*sys.argv[1:]) if len(sys.argv) == 3 else serve(*sys.argv[1:]))
+async def on_own_nodes() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        async with hanse.start("here", directory=f"{folder}/here") as here, hanse.start("there", directory=f"{folder}/there") as there:
+            await here.join((await there.create_domain("bench")).ticket)
+            await main(f"{folder}/here/data/client.sock", f"{folder}/there/data/client.sock", plain_engines=())
+
+
+asyncio.run((on_own_nodes, serve, main)[len(sys.argv) - 1](*sys.argv[1:]))
