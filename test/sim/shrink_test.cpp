@@ -38,6 +38,40 @@ TEST_CASE("a failure that needs two of 200 actions shrinks to these two") {
   CHECK(left[1].at == 150);
 }
 
+TEST_CASE("shrinking takes few candidates, and none of them twice") {
+  struct example {
+    std::uint32_t actions;
+    std::vector<time_ms> needed;
+    std::size_t candidates_max;
+  };
+  const std::vector<example> examples{{20, {7}, 10}, {64, {5, 6, 9, 50}, 36}, {200, {31, 150}, 28}};
+  for (const auto& e : examples) {
+    std::vector<std::vector<action>> tried;
+    const auto left = minimize(numbered(e.actions), 400, [&](const std::vector<action>& s) {
+      CHECK(std::count(tried.begin(), tried.end(), s) == 0);
+      tried.push_back(s);
+      return std::all_of(e.needed.begin(), e.needed.end(), [&](time_ms at) { return has(s, at); });
+    });
+    CHECK(left.size() == e.needed.size());
+    CHECK(tried.size() <= e.candidates_max);
+  }
+}
+
+TEST_CASE("the fine passes take one candidate for each action of a schedule that needs them all") {
+  std::size_t candidates = 0;
+  const auto none_fails = [&](const std::vector<std::vector<action>>& all) {
+    candidates += all.size();
+    return std::optional<std::size_t>{};
+  };
+  CHECK(minimize(numbered(7), {none_fails}, shrink_passes::fine).size() == 7);
+  CHECK(candidates == 7);
+}
+
+TEST_CASE("an action goes even if the failure needs it for as long as a later one is there") {
+  const auto fails = [](const std::vector<action>& s) { return has(s, 1) && (has(s, 0) || !has(s, 2)); };
+  CHECK(minimize(numbered(3), 400, fails).size() == 1);
+}
+
 TEST_CASE("shrinking stays within its limit of runs, and its result still fails") {
   std::uint32_t asked = 0;
   const auto left = minimize(numbered(500), 20, [&](const std::vector<action>& s) {

@@ -7,33 +7,80 @@
 namespace hanse::sim {
 namespace {
 
-/// Tries `kept` without each of `removals` in turn, and keeps each success. Returns whether there was one.
-bool remove_each(part_numbers& kept, const std::vector<part_numbers>& removals, shrink_trials<part_numbers>& trials) {
-  const auto before = kept.size();
-  for (std::size_t next = 0; next < removals.size() && trials.runs_left > 0;) {
-    std::vector<part_numbers> candidates;
-    part_numbers tried;
-    for (; next < removals.size() && candidates.size() < std::min(trials.at_once, trials.runs_left); ++next) {
-      part_numbers fewer;
-      std::ranges::set_difference(kept, removals[next], std::back_inserter(fewer));
-      if (fewer.size() == kept.size()) continue;
-      candidates.push_back(std::move(fewer));
-      tried.push_back(next);
-    }
-    if (candidates.empty()) break;
-    const auto failing = trials.first_failing(candidates);
-    trials.runs_left -= failing ? *failing + 1 : candidates.size(); // so that the result does not depend on `at_once`
-    if (!failing) continue;
-    kept = std::move(candidates[*failing]);
-    next = tried[*failing] + 1;
+/// Leaves out parts for as long as the failure stays.
+class part_remover {
+public:
+  part_remover(std::size_t count, shrink_trials<part_numbers>& trials) : kept_(count), trials_(trials) {
+    std::iota(kept_.begin(), kept_.end(), std::size_t{0});
   }
-  return kept.size() < before;
-}
+
+  const part_numbers& kept() const { return kept_; }
+
+  /// Long ranges come first, because they favour the cause with the fewest parts if the failure has several.
+  void make_coarse_pass(const std::vector<part_numbers>& guesses) {
+    remove_each(guesses, shrink_passes::coarse);
+    for (auto size = kept_.size(); !kept_.empty();) {
+      size = (std::min(size, kept_.size()) + 1) / 2;
+      remove_each(ranges_of(size), shrink_passes::coarse);
+      if (size == 1) break;
+    }
+  }
+
+  void make_fine_passes() {
+    for (auto before = kept_.size() + 1; kept_.size() < before;) {
+      before = kept_.size();
+      remove_each(ranges_of(1), shrink_passes::fine);
+    }
+  }
+
+private:
+  std::vector<part_numbers> ranges_of(std::size_t size) const {
+    std::vector<part_numbers> ranges((kept_.size() + size - 1) / size);
+    for (std::size_t i = 0; i < kept_.size(); ++i) ranges[i / size].push_back(kept_[i]);
+    return ranges;
+  }
+
+  /// The coarse pass assumes that a candidate passes if one with more parts has passed.
+  bool is_ruled_out(const part_numbers& candidate, shrink_passes pass) const {
+    return std::ranges::any_of(passing_, [&](const part_numbers& known) {
+      return pass == shrink_passes::coarse ? std::ranges::includes(known, candidate) : known == candidate;
+    });
+  }
+
+  /// Tries the parts without each of `removals` in turn, and keeps each success. The result and the runs that count do
+  /// not depend on `at_once`.
+  void remove_each(const std::vector<part_numbers>& removals, shrink_passes pass) {
+    for (std::size_t next = 0; next < removals.size() && trials_.runs_left > 0;) {
+      const auto known = passing_.size();
+      std::vector<part_numbers> candidates;
+      part_numbers tried;
+      for (; next < removals.size() && candidates.size() < std::min(trials_.at_once, trials_.runs_left); ++next) {
+        part_numbers fewer;
+        std::ranges::set_difference(kept_, removals[next], std::back_inserter(fewer));
+        if (fewer.size() == kept_.size() || is_ruled_out(fewer, pass)) continue;
+        passing_.push_back(fewer); // a later candidate counts only if this one passes
+        candidates.push_back(std::move(fewer));
+        tried.push_back(next);
+      }
+      if (candidates.empty()) break;
+      const auto failing = trials_.first_failing(candidates);
+      trials_.runs_left -= failing ? *failing + 1 : candidates.size();
+      if (!failing) continue;
+      passing_.resize(known + *failing);
+      kept_ = std::move(candidates[*failing]);
+      next = tried[*failing] + 1;
+    }
+  }
+
+  part_numbers kept_;
+  shrink_trials<part_numbers>& trials_;
+  std::vector<part_numbers> passing_; ///< the candidates without the failure
+};
 
 /// Returns the actions of the parts that the failure needs.
 std::vector<action> minimize_parts(const std::vector<std::vector<action>>& parts,
-                                   const std::vector<part_numbers>& guesses,
-                                   shrink_trials<std::vector<action>>& trials) {
+                                   const std::vector<part_numbers>& guesses, shrink_trials<std::vector<action>>& trials,
+                                   shrink_passes passes) {
   const auto schedule_of = [&](const part_numbers& kept) {
     std::vector<action> schedule;
     for (const auto i : kept) schedule.insert(schedule.end(), parts[i].begin(), parts[i].end());
@@ -45,7 +92,7 @@ std::vector<action> minimize_parts(const std::vector<std::vector<action>>& parts
     return trials.first_failing(schedules);
   };
   shrink_trials<part_numbers> by_number{first_failing, trials.runs_left, trials.at_once};
-  const auto kept = needed_parts(parts.size(), guesses, by_number);
+  const auto kept = needed_parts(parts.size(), guesses, by_number, passes);
   trials.runs_left = by_number.runs_left;
   return schedule_of(kept);
 }
@@ -54,20 +101,15 @@ std::vector<action> minimize_parts(const std::vector<std::vector<action>>& parts
 
 /// This is ddmin without its tests of single ranges, which rarely fail if the failure needs a sequence of actions.
 part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& guesses,
-                          shrink_trials<part_numbers>& trials) {
-  part_numbers kept(count);
-  std::iota(kept.begin(), kept.end(), std::size_t{0});
-  remove_each(kept, guesses, trials);
-  for (auto size = (kept.size() + 1) / 2; !kept.empty() && trials.runs_left > 0;) {
-    std::vector<part_numbers> ranges((kept.size() + size - 1) / size);
-    for (std::size_t i = 0; i < kept.size(); ++i) ranges[i / size].push_back(kept[i]);
-    if (!remove_each(kept, ranges, trials) && size == 1) break;
-    size = (std::min(size, kept.size()) + 1) / 2;
-  }
-  return kept;
+                          shrink_trials<part_numbers>& trials, shrink_passes passes) {
+  part_remover remover{count, trials};
+  if (passes != shrink_passes::fine) remover.make_coarse_pass(guesses);
+  if (passes != shrink_passes::coarse) remover.make_fine_passes();
+  return remover.kept();
 }
 
-std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials) {
+std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials,
+                             shrink_passes passes) {
   const auto faults = whole_faults(schedule);
   std::map<std::pair<bool, std::uint32_t>, part_numbers> alike; // by kind, and then by node
   for (std::size_t i = 0; i < faults.size(); ++i) {
@@ -77,11 +119,11 @@ std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::ve
   }
   std::vector<part_numbers> guesses;
   for (auto& [key, parts] : alike) guesses.push_back(std::move(parts));
-  schedule = minimize_parts(faults, guesses, trials);
+  schedule = minimize_parts(faults, guesses, trials, passes);
   if (whole_faults(schedule).size() == schedule.size()) return schedule;
   std::vector<std::vector<action>> singles;
   for (auto& a : schedule) singles.push_back({std::move(a)});
-  return minimize_parts(singles, {}, trials);
+  return minimize_parts(singles, {}, trials, passes);
 }
 
 std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,

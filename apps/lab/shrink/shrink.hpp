@@ -32,14 +32,23 @@ struct shrink_trials {
   std::size_t at_once = 1;
 };
 
+/// Leaving out one part may make another one needless, and may hide the failure by chance. So a caller that changes
+/// the run in other ways can make the coarse pass before those changes, and the fine passes after them.
+enum class shrink_passes : std::uint8_t {
+  coarse, ///< tries the guesses, and each length of ranges once
+  fine,   ///< go on until no single part can be left out
+  all,
+};
+
 /// Returns those of `count` parts that a failure needs. Tries it without each of `guesses` first, and then without
-/// smaller and smaller ranges. Precondition: it fails with all parts.
+/// smaller and smaller ranges. Tries no candidate twice. Precondition: it fails with all parts.
 part_numbers needed_parts(std::size_t count, const std::vector<part_numbers>& guesses,
-                          shrink_trials<part_numbers>& trials);
+                          shrink_trials<part_numbers>& trials, shrink_passes passes = shrink_passes::all);
 
 /// Returns a part of `schedule` that still fails. Leaves out all actions of one kind, those of one node, whole faults,
 /// and then single paths of partitions. Precondition: the schedule fails.
-std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials);
+std::vector<action> minimize(std::vector<action> schedule, shrink_trials<std::vector<action>> trials,
+                             shrink_passes passes = shrink_passes::all);
 
 /// The same with one run at a time. Calls `fails` at most `runs_max` times.
 std::vector<action> minimize(std::vector<action> schedule, std::uint32_t runs_max,

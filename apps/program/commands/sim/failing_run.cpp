@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <span>
 
 namespace hanse::app {
 namespace {
@@ -26,25 +27,33 @@ public:
   std::size_t run() {
     replace_event_rules();
     replace_adversary();
-    lower_each("steps", "seconds", 1); // first, because it makes all further runs quicker
-    leave_out_actions();
+    shorten_steps(); // first, because it makes all further runs quicker
+    leave_out_actions(sim::shrink_passes::coarse);
     if (schedule().size() <= schedule_runs_max) {
-      const bool has_moved = begin_earlier();
-      if (shorten_faults() || has_moved) leave_out_actions();
-      lower_each("steps", "seconds", 1);
-      if (name_positions()) leave_out_actions();
+      if (sim::whole_faults(schedule()).size() > shortened_faults_max) leave_out_actions(sim::shrink_passes::fine);
+      begin_earlier();
+      shorten_faults();
+      shorten_steps();
+      name_positions();
+      const auto first = first_action_time();
+      leave_out_actions(sim::shrink_passes::fine);
+      if (first_action_time() != first) begin_earlier();
+      shorten_steps();
     }
     // With fewer nodes, faulty ones would be too many for any protocol. A single node would have another name.
-    if (sim::faulty_nodes(schedule()).empty()) lower_each("nodes", "count", 2);
-    lower_each("steps", "per_second", 1);
+    if (sim::faulty_nodes(schedule()).empty()) lower_each("nodes", "count", 2, effect::any);
+    lower_each("steps", "per_second", 1, effect::any);
     end_with_the_schedule();
     leave_out_times();
-    return fails_alike_.size();
+    return outcomes_.size();
   }
 
 private:
   using json = nlohmann::json;
   using actions = std::vector<sim::action>;
+
+  /// What a lower number does to a run. If it only ends something earlier, a run that passes rules out lower numbers.
+  enum class effect : std::uint8_t { ends_earlier, any };
 
   const actions& schedule() const { return best_.attempt.faults.schedule; }
 
@@ -57,18 +66,28 @@ private:
 
   static digest key_of(const json& document) { return blake2b_256(as_byte_view(to_line(document))); }
 
-  /// Runs candidates side by side, and takes the first that fails in the same place. Skips a candidate that has more
-  /// inconclusive checks, because its file would not pass once the bug is mended.
-  std::optional<std::size_t> take_first_failing(std::vector<failing_run> candidates) {
+  /// Runs candidates side by side, unless they have run before. Returns the index of the first that fails in the same
+  /// place, and fills in its outcome. Skips a candidate that has more inconclusive checks, because its file would not
+  /// pass once the bug is mended.
+  std::optional<std::size_t> first_failing(std::span<failing_run> candidates) {
     std::size_t seen = 0;
     std::deque<std::pair<std::size_t, digest>> under_way;
     std::optional<std::size_t> found;
+    const auto accept = [&](std::size_t index, const trial& t) {
+      if (!t.fails_like(best_.outcome) || t.failed_steps > best_.outcome.failed_steps) return false;
+      found = index;
+      candidates[index].outcome = t;
+      return true;
+    };
     const auto next = [&]() -> std::optional<json> {
-      while (seen < candidates.size() && !is_time_up()) {
+      while (seen < candidates.size() && !found && !is_time_up()) {
         const auto index = seen++;
         auto document = with_attempt(candidates[index].document, scenario_, candidates[index].attempt);
         const auto key = key_of(document);
-        if (const auto known = fails_alike_.find(key); known != fails_alike_.end() && !known->second) continue;
+        if (const auto known = outcomes_.find(key); known != outcomes_.end()) {
+          accept(index, known->second); // an earlier candidate that is under way may still replace it
+          continue;
+        }
         under_way.emplace_back(index, key);
         return std::make_optional(std::move(document));
       }
@@ -77,13 +96,24 @@ private:
     runs_.run(next, [&](trial t) {
       const auto [index, key] = under_way.front();
       under_way.pop_front();
-      fails_alike_[key] = t.fails_like(best_.outcome);
-      if (fails_alike_[key] && t.failed_steps <= best_.outcome.failed_steps) found = index;
-      candidates[index].outcome = std::move(t);
-      return !found;
+      return !accept(index, outcomes_[key] = std::move(t));
     });
+    return found;
+  }
+
+  std::optional<std::size_t> take_first_failing(std::vector<failing_run> candidates) {
+    const auto found = first_failing(candidates);
     if (found) best_ = std::move(candidates[*found]);
     return found;
+  }
+
+  /// Returns the candidates after the last one that passes. Precondition: something lasts longer in each than in the
+  /// one before it. Runs them from the end, because the longest is the likeliest to fail.
+  std::vector<failing_run> long_enough(std::vector<failing_run> candidates) {
+    auto first = candidates.end();
+    while (first != candidates.begin() && first_failing({std::prev(first), first})) --first;
+    candidates.erase(candidates.begin(), first);
+    return candidates;
   }
 
   /// Returns whether the same failure happens if only the work of `run` is left.
@@ -93,12 +123,12 @@ private:
     rules.clear();
     const auto document = with_attempt(run.document, scenario_, run.attempt);
     const auto key = key_of(document);
-    if (!fails_alike_.contains(key)) {
-      const auto t = runs_.run_one(document);
+    if (!outcomes_.contains(key)) {
+      auto t = runs_.run_one(document);
       if (!t) return false;
-      fails_alike_[key] = t->fails_like(run.outcome);
+      outcomes_[key] = *std::move(t);
     }
-    return fails_alike_[key];
+    return outcomes_[key].fails_like(run.outcome);
   }
 
   /// Takes the first candidate that fails for the same reason. If the original failure needs faults, a candidate that
@@ -132,15 +162,15 @@ private:
   }
 
   /// Lets each attack and misdeed name the handler, the position and the value of what it has hit.
-  bool name_positions() {
-    if (best_.outcome.restated.empty()) return false;
+  void name_positions() {
+    if (best_.outcome.restated.empty()) return;
     auto all = schedule();
     std::erase_if(all, [](const sim::action& a) { return intercepts(a.what); });
     all.insert(all.end(), best_.outcome.restated.begin(), best_.outcome.restated.end());
     auto candidate = with_schedule(std::move(all));
-    return candidate.attempt.faults.schedule != schedule() &&
-           runs_.parse(with_attempt(candidate.document, scenario_, candidate.attempt)).has_value() &&
-           take_first_failing({std::move(candidate)}).has_value();
+    if (candidate.attempt.faults.schedule != schedule() &&
+        runs_.parse(with_attempt(candidate.document, scenario_, candidate.attempt)))
+      take_first_failing({std::move(candidate)});
   }
 
   /// Lets the attacks that name a position last for the whole run, if they need no times. They then survive changes of
@@ -159,34 +189,42 @@ private:
     }
   }
 
-  /// Leaves out the actions that the failing run has not reached. If no steps decide how long a run takes, it also ends
-  /// the faults soon after the failure, so that the candidates that pass are short, too.
+  /// Leaves out the actions that the failing run has not reached, and the attacks that have hit nothing. If no steps
+  /// decide how long a run takes, it also ends the faults soon after the failure, so that the candidates that pass are
+  /// short, too.
   void end_with_the_failure() {
     if (best_.outcome.has_died) return; // nobody knows when
     const auto failed_at = best_.outcome.work_ms;
     auto reached = schedule();
-    if (std::erase_if(reached, [&](const sim::action& a) { return a.at > failed_at; }) > 0)
-      take_first_failing({with_schedule(std::move(reached))});
+    const auto is_idle = [&](const sim::action& a) {
+      return a.at > failed_at || (is_attack(a) && best_.outcome.idle_attacks.contains(describe(a, scenario_)));
+    };
+    if (std::erase_if(reached, is_idle) > 0) take_first_failing({with_schedule(std::move(reached))});
     const auto end = failed_at + failure_delay_max_ms;
     if (best_.document.contains("steps") || end >= duration_ms_) return;
     auto shorter = with_value(json::json_pointer{"/duration_ms"}, end);
     if (shorter && take_first_failing({*std::move(shorter)})) duration_ms_ = end;
   }
 
-  void leave_out_actions() {
+  void leave_out_actions(sim::shrink_passes passes) {
     end_with_the_failure();
-    const auto first_failing = [this](const std::vector<actions>& schedules) {
+    const auto take_fewer = [this](const std::vector<actions>& schedules) {
       std::vector<failing_run> candidates;
       for (const auto& fewer : schedules) candidates.push_back(with_schedule(fewer));
       return take_first_failing(std::move(candidates));
     };
-    sim::minimize(schedule(), {first_failing, schedule_runs_max, runs_.jobs()});
+    sim::minimize(schedule(), {take_fewer, schedule_runs_max, runs_.jobs()}, passes);
+  }
+
+  /// Returns when the first action happens that is not there from the start, or 0.
+  time_ms first_action_time() const {
+    const auto first = std::ranges::find_if(schedule(), [](const sim::action& a) { return a.at > 0; });
+    return first == schedule().end() ? 0 : first->at;
   }
 
   /// Moves all actions by quarters of a second, after which loads and timers are often in the same phase again.
-  bool begin_earlier() {
-    const auto first = std::ranges::find_if(schedule(), [](const sim::action& a) { return a.at > 0; });
-    const auto quarters = first == schedule().end() ? 0 : first->at / 250;
+  void begin_earlier() {
+    const auto quarters = first_action_time() / 250;
     std::vector<failing_run> candidates;
     for (time_ms kept = 0; kept < quarters; kept += 1 + quarters / shifts_max) {
       const auto by = 250 * (quarters - kept);
@@ -195,12 +233,11 @@ private:
         if (a.at > 0) set_period(a, a.at - by, end_of(a) - by);
       candidates.push_back(with_schedule(std::move(moved)));
     }
-    return take_first_failing(std::move(candidates)).has_value();
+    take_first_failing(std::move(candidates));
   }
 
-  bool shorten_faults() {
+  void shorten_faults() {
     const auto count = sim::whole_faults(schedule()).size();
-    bool has_changed = false;
     for (std::size_t i = 0; i < count && count <= shortened_faults_max; ++i) {
       std::vector<failing_run> candidates;
       for (const time_ms eighths : {1U, 4U, 6U}) {
@@ -211,10 +248,11 @@ private:
         for (const auto& fault : faults) shorter.insert(shorter.end(), fault.begin(), fault.end());
         candidates.push_back(with_schedule(std::move(shorter)));
       }
-      has_changed = take_first_failing(std::move(candidates)).has_value() || has_changed;
+      take_first_failing(long_enough(std::move(candidates)));
     }
-    return has_changed;
   }
+
+  void shorten_steps() { lower_each("steps", "seconds", 1, effect::ends_earlier); }
 
   /// Returns the failure with another value in its document, and without the actions of nodes that are gone then.
   /// Returns nothing if that is no valid scenario.
@@ -236,7 +274,7 @@ private:
   }
 
   /// Lowers a whole number of the document, which may be a variable.
-  void lower(const json::json_pointer& place, std::uint64_t least) {
+  void lower(const json::json_pointer& place, std::uint64_t least, effect of_less) {
     if (!best_.document.contains(place)) return;
     auto value = best_.document[place];
     fill_variables(value, [this](const std::string& name, const std::string&) {
@@ -247,6 +285,7 @@ private:
       std::vector<failing_run> candidates;
       for (const auto lower : std::set{least, least + (most - least) / 4, (least + most) / 2, most - 1})
         if (auto candidate = with_value(place, lower)) candidates.push_back(*std::move(candidate));
+      if (of_less == effect::ends_earlier) candidates = long_enough(std::move(candidates));
       if (!take_smaller_scenario(std::move(candidates))) return;
       const auto reached = best_.document[place].get<std::uint64_t>();
       if (reached + 1 == most) return; // further steps of one would take many runs
@@ -255,9 +294,9 @@ private:
   }
 
   /// Applies `lower` to a key of each item in a list of the document.
-  void lower_each(const std::string& list, const std::string& key, std::uint64_t least) {
+  void lower_each(const std::string& list, const std::string& key, std::uint64_t least, effect of_less) {
     for (std::size_t i = 0; best_.document.contains(list) && i < best_.document[list].size(); ++i)
-      lower(json::json_pointer{} / list / i / key, least);
+      lower(json::json_pointer{} / list / i / key, least, of_less);
   }
 
   void end_with_the_schedule() {
@@ -265,8 +304,9 @@ private:
     for (const auto& a : schedule()) end = std::max(end, end_of(a) + 1);
     if (end >= duration_ms_) return;
     const json::json_pointer duration{"/duration_ms"};
+    // A fault may wait beyond its own end, as a disk error does for the next commit.
     if (auto candidate = with_value(duration, end); candidate && !take_smaller_scenario({*std::move(candidate)}))
-      lower(duration, end + 1); // a fault may wait beyond its own end, as a disk error does for the next commit
+      lower(duration, end + 1, effect::any);
   }
 
   failing_run& best_;
@@ -274,7 +314,7 @@ private:
   trial_runs& runs_;
   const steady_time began_ = steady_now();
   time_ms duration_ms_ = scenario_.duration_ms; ///< of `best_`
-  std::map<digest, bool> fails_alike_; ///< for each document that has run: whether it has failed in the same place
+  std::map<digest, trial> outcomes_;            ///< of each document that has run
 };
 
 } // namespace
