@@ -41,11 +41,10 @@ class Search(Case):
                             status=1)["failure"]
         self.assertEqual(again["seed"], failure["seed"])
 
-    def test_bugs_that_need_a_crash_a_late_message_or_an_outcast_are_found(self):
+    def test_bugs_that_need_a_crash_or_a_late_message_are_found(self):
         for protocol, bug, problem in [("two_phase", "commit_is_not_stored", "all decide alike"),
                                        ("two_phase", "votes_count_twice", "all decide alike"),
-                                       ("chain", "old_tail_reads", "not linearizable"),
-                                       ("chain", "view_is_not_stored", "not linearizable")]:
+                                       ("chain", "old_tail_reads", "not linearizable")]:
             with self.subTest(bug):
                 search = self.start(HANSE, "sim", "search", ROOT / f"test/search/{protocol}.json", "--set", f"plugin={PLUGIN}",
                                     "--set", f"bug={bug}", stdout=subprocess.PIPE, stderr=subprocess.PIPE)

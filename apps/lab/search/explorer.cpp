@@ -10,8 +10,6 @@ namespace {
 constexpr std::size_t features_max = 100'000;    // bounds the memory if a protocol's messages have random words
 constexpr std::uint64_t adversary_faults = 16;   // it counts as so many faults if it acts for a whole run
 constexpr std::uint64_t shallow_attempts = 1000; // fewer: simple bugs are found later; more: deep ones are
-constexpr std::uint64_t outcasts_after = 100;    // attempts; the same
-constexpr std::uint64_t outcast_every = 10;      // attempts; fewer: adversaries and storms get fewer runs
 
 /// Returns how many results an attempt depends on. The gap lets attempts run side by side, and grows with the search
 /// so that a long one keeps any number of processors busy.
@@ -62,11 +60,6 @@ fault_plan explorer::fresh_faults(std::uint64_t seed) {
 fault_plan explorer::chosen_faults(std::uint64_t seed) {
   auto listed = plan_faults(scenario_, seed);
   if (seed == first_seed_) return listed;
-  // Independent faults hardly ever keep a node behind for long and also let it reach nodes that have just restarted.
-  if (known_.has_engine_messages && attempts_ > outcasts_after && attempts_ % outcast_every == 0) {
-    storms_.add_outcast(listed.schedule, calm_from(scenario_));
-    return listed;
-  }
   if (known_.has_engine_messages && chance(adversary_percent())) {
     if (const auto lies = random_.below(20); lies < 9)
       std::erase_if(listed.schedule, [](const action& a) { return a.what == action_kind::faulty; });

@@ -1,6 +1,6 @@
 // Chooses the next run of a search from what the runs so far have reached. For each feature it keeps a run that gets
 // there with few faults. It returns to rare features, and varies the run from there (Ecoffet and others, "First return,
-// then explore", Nature 2021). The other runs begin anew: with an adversary, a storm, an outcast, or random faults.
+// then explore", Nature 2021). The other runs begin anew: with an adversary, a storm, or random faults.
 #pragma once
 
 #include "hanse/lab/plan/random_faults.hpp"

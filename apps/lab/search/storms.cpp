@@ -14,7 +14,6 @@ constexpr std::size_t routes_max = 1000;        // bounds the memory if messages
 constexpr std::size_t storm_nodes_max = 4;      // of one group; more: longer schedules, and less progress
 constexpr std::uint64_t storm_phases_max = 50;  // of one fault that goes on and off
 constexpr std::uint32_t meeting_nodes_max = 10; // silencing more nodes takes too many actions
-constexpr time_ms outcast_meetings_max = 12;    // roughly, in a long run; more: less progress between them
 constexpr std::uint32_t drift_permille = 20;    // with more, a search blames leases that real clocks keep
 
 } // namespace
@@ -79,30 +78,6 @@ void storms::add(std::vector<action>& schedule, time_ms begin, time_ms end) {
   const bool spares_messages = nodes_ == 1 || (lies && chance(is_deaf ? 80 : 20));
   for (auto count = spares_messages ? 0 : chance(70) ? 1 : 2; count > 0; --count) hinder_messages();
   std::ranges::move(std::exchange(faults_, {}), std::back_inserter(schedule));
-  std::ranges::stable_sort(schedule, {}, &action::at);
-}
-
-void storms::add_outcast(std::vector<action>& schedule, time_ms end) {
-  if (end == 0) return;
-  auto peers = some_like(random_node());
-  if (peers.size() == 1) peers = some_like(random_node()); // a node without peers can only be cut off
-  const auto outcast = peers.back();
-  peers.pop_back();
-  std::vector<std::uint32_t> thirds;
-  for (std::uint32_t node = 0; node < std::min(nodes_, meeting_nodes_max); ++node)
-    if (node != outcast && std::ranges::count(peers, node) == 0) thirds.push_back(node);
-  const auto gap_max_ms = std::max(2 * rejoining_ms, end / outcast_meetings_max) << random_.below(2);
-  auto alone_from = random_.below(1 + end / 4);
-  for (const auto third : thirds) schedule.push_back(loss_of_messages(outcast, third, alone_from, end));
-  for (auto at = alone_from + random_.below(1 + end / 3); alone_from < end;
-       at = alone_from + random_.below(gap_max_ms)) {
-    schedule.push_back(loss_of_messages(outcast, any_node, alone_from, std::min(end, at + 1)));
-    schedule.push_back(loss_of_messages(any_node, outcast, alone_from, std::min(end, at + 1)));
-    alone_from = at + 2 * rejoining_ms;
-    if (alone_from > end) break;
-    for (const auto peer : peers) schedule.push_back({.at = at, .what = action_kind::crash, .a = peer});
-    for (const auto third : thirds) schedule.push_back(loss_of_messages(third, any_node, at, alone_from));
-  }
   std::ranges::stable_sort(schedule, {}, &action::at);
 }
 

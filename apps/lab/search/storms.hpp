@@ -40,10 +40,6 @@ public:
   /// off. Meanwhile, nodes may crash again and again, and a faulty replica may lie in each message of one kind.
   void add(std::vector<action>& schedule, time_ms begin, time_ms end);
 
-  /// Cuts one node off until `end`, so that it falls behind. Again and again, others of its group restart together and
-  /// hear it before anybody else. If they have failed to store what makes it outdated, they follow it.
-  void add_outcast(std::vector<action>& schedule, time_ms end);
-
   /// Lets a faulty replica of the schedule, if it has one, lie in each message of one kind instead of its other
   /// misdeeds. The other kinds stay true, so that the protocol gets far enough for the lie to matter.
   void add_lies(std::vector<action>& schedule, time_ms end);
