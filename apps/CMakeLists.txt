@@ -79,8 +79,10 @@ hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)
-# The command line waits for people and for the network; more optimisation would only take a minute more to build.
-target_compile_options(hanse_app PRIVATE $<$<OR:$<CONFIG:Release>,$<BOOL:${HANSE_QUICK_BUILD}>>:-O1>)
+# Little of a node's work passes these two, and small code takes a third less time to compile.
+foreach(target hanse_app hanse_runtime)
+  target_compile_options(${target} PRIVATE $<$<OR:$<CONFIG:Release>,$<BOOL:${HANSE_QUICK_BUILD}>>:-Os>)
+endforeach()
 hanse_compile_quickly(hanse_app hanse_runtime)
 target_compile_definitions(hanse_runtime PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 
@@ -89,6 +91,7 @@ set_target_properties(hanse_program PROPERTIES OUTPUT_NAME hanse)
 target_link_libraries(hanse_program PRIVATE hanse_runtime hanse_build_options)
 # Plug-ins take Hanse from the program, so it exports its symbols and contains every layer as a whole.
 set_target_properties(hanse_program PROPERTIES ENABLE_EXPORTS ON)
+target_link_options(hanse_program PRIVATE LINKER:-z,now) # or each run of a search would look up the same symbols
 foreach(layer crypto protocols transport domains actors)
   target_sources(hanse_program PRIVATE $<TARGET_OBJECTS:hanse_${layer}>)
 endforeach()

@@ -50,7 +50,7 @@ if(NOT DEFINED CMAKE_UNITY_BUILD)
   set(CMAKE_UNITY_BUILD ON)
 endif()
 if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
-  set(CMAKE_UNITY_BUILD_BATCH_SIZE 64) # more files would save little time, and need more memory
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 72) # more files would save little time, and need more memory
 endif()
 
 # Compilers are up to a fifth quicker with huge pages.
@@ -82,6 +82,12 @@ endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
   # GCC is quicker if it makes no functions of std::move and its like, and collects its garbage only beyond 1 GB.
   target_compile_options(hanse_build_options INTERFACE -ffold-simple-inlines --param=ggc-min-heapsize=1000000)
+endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT HANSE_PROFILE)
+  # These passes of -O2 take a sixth of the time to compile, and gain little. A build with a profile keeps them.
+  target_compile_options(hanse_build_options INTERFACE
+    -fno-code-hoisting -fno-crossjumping -fno-gcse -fno-ipa-cp -fno-ipa-icf -fno-ipa-sra -fno-reorder-blocks-and-partition
+    -fno-schedule-insns2 -fno-tree-pre -fno-tree-pta -fno-tree-tail-merge -fno-tree-vectorize)
 endif()
 if(HANSE_SANITIZE)
   add_compile_options(-fsanitize=${HANSE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
