@@ -84,10 +84,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GRE
   target_compile_options(hanse_build_options INTERFACE -ffold-simple-inlines --param=ggc-min-heapsize=1000000)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT HANSE_PROFILE)
-  # These passes of -O2 take a sixth of the time to compile, and gain little. A build with a profile keeps them.
-  target_compile_options(hanse_build_options INTERFACE
-    -fno-code-hoisting -fno-crossjumping -fno-gcse -fno-ipa-cp -fno-ipa-icf -fno-ipa-sra -fno-reorder-blocks-and-partition
-    -fno-schedule-insns2 -fno-tree-pre -fno-tree-pta -fno-tree-tail-merge -fno-tree-vectorize)
+  # These passes of -O2 take 7% of the time to compile, and mostly only shrink or reorder code. A build with a profile has them.
+  target_compile_options(hanse_build_options INTERFACE -fno-code-hoisting -fno-crossjumping -fno-gcse -fno-ipa-icf
+                         -fno-reorder-blocks-and-partition -fno-schedule-insns2 -fno-tree-tail-merge)
 endif()
 if(HANSE_SANITIZE)
   add_compile_options(-fsanitize=${HANSE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
