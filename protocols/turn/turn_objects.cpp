@@ -568,7 +568,10 @@ expected<unit> turn_objects::hold_failed() {
   constexpr std::size_t tried_at_once = 4096; // the others keep their pauses
   if (std::exchange(holds_failed_, true)) return ok();
   HANSE_TRY(const auto earlier, scan_failed_turns(rows_, 0, tried_at_once));
-  for (const auto& failed : earlier) HANSE_CHECK(retry_postponed(failed.key, 0));
+  for (const auto& failed : earlier) {
+    const bool would_end_each_start = failed.tries >= turn_tries_max && failed.why.detail == program_ended_detail;
+    if (!would_end_each_start) HANSE_CHECK(retry_postponed(failed.key, 0));
+  }
   return ok();
 }
 

@@ -16,6 +16,7 @@
 #include "hanse/protocols/routing/gate.hpp"
 #include "hanse/protocols/routing/open_calls.hpp"
 #include "hanse/protocols/routing/punctuality.hpp"
+#include "hanse/protocols/turn/internal/failed_turns.hpp"
 #include "hanse/protocols/turn/internal/value_write.hpp"
 #include "hanse/protocols/turn/object_message.hpp"
 
@@ -100,7 +101,7 @@ public:
     if (std::exchange(has_ended_, true)) return false;
     engine_->pause();
     if (turn_ == turn::message && counts_as_try)
-      engine_->abort({errc::engine_error, "the engine's program has ended"}, true);
+      engine_->abort({errc::engine_error, std::string{internal::program_ended_detail}}, true);
     if (turn_ == turn::start || (turn_ == turn::message && !counts_as_try)) engine_->close();
     return true;
   }
@@ -137,7 +138,6 @@ private:
 
   void give_turn(turn kind, json line) {
     turn_ = kind;
-    line["now_ms"] = host_.services().now_ms();
     json note;
     note["turn"] = std::move(line);
     program_.progress(std::move(note));

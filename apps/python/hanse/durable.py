@@ -148,7 +148,7 @@ class Context:
 
     def now(self) -> float:
         """Returns the node's clock, in seconds since the Unix epoch. It never goes back, and it is virtual in a simulation."""
-        return self._turn().now_ms() / 1000
+        return int(self._turn().ask({"do": "now"})[0]["ms"]) / 1000
 
     def set_timer(self, name: str, seconds: float, *message: Any) -> None:
         """Sends the engine this message once, after `seconds`, or when it next runs after that. The message begins with

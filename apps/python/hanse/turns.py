@@ -5,14 +5,12 @@ from __future__ import annotations
 import math
 import queue
 import threading
-import time
 
 from .connection import Line, encode, error_in
 from .errors import BadType, BadValue, Error
 from .session import LINE_BYTES, Session
 
 KNOWN_BYTES_MAX = 16 << 20  # of the values that a turn remembers; with less, it reads more of them again
-CLOCK_SECONDS = 0.001  # how long a reading of the node's clock serves; the clock counts milliseconds
 
 _thread = threading.local()
 
@@ -26,9 +24,7 @@ class Turn:
         self._known: dict[str, bytes] = {}  # what the turn has read or written; empty if the key has no value
         self._known_bytes = 0
         self._end_of_scan: tuple[str, str] | None = None  # a prefix and a start for which the store has no key
-        self._now_ms: int | None = message.get("now_ms")  # a node of 0.5 brings neither this nor a promise
-        self._now_read_at = 0.0
-        self._promise: int | None = message.get("promise")
+        self._promise: int | None = message.get("promise")  # a node of 0.5 brings none
         self.session = session
         self.message = message
         self.holds_failed_objects = False
@@ -44,7 +40,6 @@ class Turn:
     def __enter__(self) -> None:
         """Makes this the current turn of the thread, and sends its last steps in the end."""
         _thread.turn = self
-        self._now_read_at = time.monotonic()
 
     def __exit__(self, *_: object) -> None:
         _thread.turn = None
@@ -63,12 +58,6 @@ class Turn:
         line = b'{"channel":%d,"steps":[%b]}' % (self.session.channel.number, b",".join(self._steps))
         self._steps, self._size = [], 0
         self.session.connection.write(line)
-
-    def now_ms(self) -> int:
-        if self._now_ms is None or time.monotonic() - self._now_read_at >= CLOCK_SECONDS:
-            self._now_ms = int(self.ask({"do": "now"})[0]["ms"])
-            self._now_read_at = time.monotonic()
-        return self._now_ms
 
     def open_object(self, key: str) -> bytes | None:
         """Returns the stored state of the message's object, or None if the message waits or has gone to another engine."""

@@ -12,6 +12,9 @@ namespace hanse::internal {
 
 inline constexpr time_ms failed_pause_min_ms = 100, failed_pause_max_ms = 600'000; ///< it doubles with each try
 
+/// The detail of the error of a turn during which the engine's program has ended.
+inline constexpr std::string_view program_ended_detail = "the engine's program has ended";
+
 struct failed_turn {
   std::string key;
   std::uint64_t number = 0; ///< of its postponed message

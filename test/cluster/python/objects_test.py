@@ -1,10 +1,10 @@
 """Durable objects in Python. Usage: run.sh HANSE objects_test.py"""
 
 import asyncio
+import contextlib
 import dataclasses
 import hashlib
 import json
-import math
 import signal
 import subprocess
 import sys
@@ -133,10 +133,8 @@ class Shelf:
         except hanse.Error:
             return self.store["k001"]
 
-    def clock(self, caller, pause: float):
-        before = self.context.now()
-        time.sleep(pause)
-        return before, self.context.now()
+    def clock(self, caller):
+        return self.context.now()
 
     def promise(self, caller, item: hanse.Object[int], has_postponed: bool):
         if has_postponed:
@@ -244,17 +242,18 @@ class ObjectsTest(NodeTest):
     async def test_a_scan_finds_a_later_key_that_its_turn_adds(self):
         self.assertEqual(await (await self.open_shelf(2)).grow(), ["k000", "k001", "last"])
 
-    async def test_the_time_comes_with_the_turn(self):
+    async def test_the_clock_is_right_although_the_turn_has_waited_for_the_program(self):
         shelf = await self.open_shelf(0)
-        lines = self.watch_steps()
-        with unittest.mock.patch.object(hanse.turns, "CLOCK_SECONDS", math.inf):
-            before, _ = await shelf.clock(0)
-        self.assertEqual(lines, [["commit"]])
-        self.assertLess(abs(before - time.time()), 60)
+        take, taken_at = hanse.turns.Turn.__init__, []
 
-    async def test_the_clock_goes_on_during_a_turn(self):
-        before, after = await (await self.open_shelf(0)).clock(0.02)
-        self.assertGreater(after, before)
+        def take_late(*arguments):
+            time.sleep(0.05)
+            taken_at.append(time.time())
+            take(*arguments)
+
+        with unittest.mock.patch.object(hanse.turns.Turn, "__init__", take_late):
+            now = await shelf.clock()
+        self.assertGreater(now, taken_at[0] - 0.01)
 
     async def test_a_promise_comes_with_the_turn(self):
         shelf = await self.open_shelf(0)
@@ -272,9 +271,12 @@ class ObjectsTest(NodeTest):
             self.assertEqual((await self.error_of(tanks(*body))).code, "schema_mismatch")
         self.assertEqual(await tanks.pour("north", 2), [2])
 
+    async def run_crashing_tanks(self):
+        return await asyncio.create_subprocess_exec(sys.executable, "-c", CRASHING_TANKS, self.folder / "a/data/client.sock",
+                                                    stdout=subprocess.PIPE)
+
     async def start_crashing_tanks(self):
-        program = await asyncio.create_subprocess_exec(sys.executable, "-c", CRASHING_TANKS, self.folder / "a/data/client.sock",
-                                                       stdout=subprocess.PIPE)
+        program = await self.run_crashing_tanks()
         identity = (await program.stdout.readline()).decode().strip()
         return program, self.node.remote(identity, "tanks/1.0", reliable=True, timeout=60)
 
@@ -292,6 +294,25 @@ class ObjectsTest(NodeTest):
         self.assertNotIn("holds the object", await self.shell("engine", "failed", "tanks"))
         await self.node.durable_engine("tanks/1.0", name="tanks")(Tanks)
         self.assertEqual(await poured, [2])
+
+    async def test_a_message_that_ends_its_program_each_time_lets_the_engine_start_in_the_end(self):
+        program, tanks = await self.start_crashing_tanks()
+        poured = asyncio.ensure_future(tanks.pour("north", 2))
+        await program.wait()
+        served = asyncio.ensure_future(tanks.ready())
+        for _ in range(20):
+            program = await self.run_crashing_tanks()
+            ended = asyncio.ensure_future(program.wait())
+            await asyncio.wait([served, ended], return_when=asyncio.FIRST_COMPLETED)
+            if served.done():
+                break
+        self.assertTrue(served.done(), "each start has tried the message at once")
+        await served
+        self.assertIn('holds the object "north"', await self.shell("engine", "failed", "tanks"))
+        with contextlib.suppress(ProcessLookupError):
+            program.kill()
+        await ended
+        poured.cancel()
 
     async def test_a_program_that_ends_in_the_handler_of_an_object_holds_its_key(self):
         program, tanks = await self.start_crashing_tanks()
