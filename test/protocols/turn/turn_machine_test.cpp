@@ -58,9 +58,13 @@ struct rig {
   void write(turn_commit& commit) {
     const bool fits = std::ranges::all_of(commit.records, [this](auto& r) { return r.value.size() <= row_size_max; });
     if (fits)
-      for (auto& r : commit.records)
-        disk[std::string{as_text(r.key).substr(identity::size_bytes)}] = std::move(r.value);
-    std::erase_if(disk, [](const auto& row) { return row.second.empty(); });
+      for (auto& r : commit.records) {
+        const std::string key{as_text(r.key).substr(identity::size_bytes)};
+        if (r.value.empty())
+          disk.erase(key);
+        else
+          disk[key] = std::move(r.value);
+      }
     machine->committed(fits);
   }
 
