@@ -275,7 +275,7 @@ void turn_shell::perform(std::vector<turn_effect> effects) {
 
 void turn_shell::write(turn_commit commit) {
   std::size_t size = 0;
-  for (const auto& r : commit.records) size += r.key.size() - identity::size_bytes + r.value.size();
+  for (const auto& [key, value] : commit.rows) size += key.size() + value.size();
   backlog_->add(size);
   last_commit_us_ = services_->now_us();
   auto done = [self = shared_from_this(), size](const error& why) {
@@ -284,7 +284,10 @@ void turn_shell::write(turn_commit commit) {
   };
   const auto core = core_.lock();
   if (!core) return done({errc::cancelled});
-  core->durable->write(*core, std::move(commit.records), std::move(done));
+  std::vector<record> records;
+  records.reserve(commit.rows.size());
+  for (auto& [key, value] : commit.rows) records.push_back(internal::record_of_row(id_, key, std::move(value)));
+  core->durable->write(*core, std::move(records), std::move(done));
 }
 
 /// An `io_error` here is the disk's, so it stops the node as well.

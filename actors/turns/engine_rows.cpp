@@ -3,6 +3,17 @@
 
 namespace hanse::internal {
 
+bytes record_key_of(const identity& engine, std::string_view row) {
+  bytes key(identity::size_bytes + row.size());
+  std::copy_n(engine.wire().data(), identity::size_bytes, key.data());
+  std::copy_n(as_byte_view(row).data(), row.size(), key.data() + identity::size_bytes);
+  return key;
+}
+
+record record_of_row(const identity& engine, std::string_view key, bytes value) {
+  return {std::string{state_table}, record_key_of(engine, key), std::move(value)};
+}
+
 turn_rows rows_of(std::weak_ptr<record_store> disk, const identity& engine) {
   return turn_rows{[disk = std::move(disk), engine](auto from, auto to, auto limit) -> expected<turn_rows::list> {
     const auto store = disk.lock();

@@ -1357,10 +1357,7 @@ void turn_machine::submit() {
   static_cast<void>(given_.trim(now())); // if the disk cannot be read, `survives` halts the engine
   marks_.write(now());
   rows_.next[row_key(row_kind::header)] = encode(header_);
-  turn_commit batch;
-  batch.records.reserve(rows_.next.size());
-  for (const auto& [key, value] : rows_.next) batch.records.push_back(record_of_row(config_.engine, key, value));
-  ready_.effects.emplace_back(std::move(batch));
+  ready_.effects.emplace_back(turn_commit{{rows_.next.begin(), rows_.next.end()}});
   rows_.committing = std::exchange(rows_.next, {});
   commits_.submit();
   if (suspect_ == suspect::counted) suspect_ = suspect::committing;

@@ -3,7 +3,6 @@
 
 #include "hanse/protocols/routing/local_messages.hpp"
 #include "hanse/protocols/wire/capacity.hpp"
-#include "hanse/protocols/wire/durable.hpp"
 
 #include <variant>
 
@@ -16,9 +15,9 @@ inline constexpr time_ms outbox_patience_ms = 7 * 24 * 3'600'000ULL; ///< then a
 inline constexpr time_ms durable_memory_ms = 2 * outbox_patience_ms; ///< a receiver remembers a durable sender so long
 inline constexpr std::size_t set_aside_slots = 64;                   ///< per engine; a new message replaces the oldest
 
-/// Write these records in one transaction, then call `committed`. An empty value erases its record.
+/// Write these rows in one transaction, then call `committed`. An empty value erases its row.
 struct turn_commit {
-  std::vector<record> records;
+  std::vector<std::pair<std::string, bytes>> rows;
 };
 
 /// Tell the handle that sent a message what has become of it.

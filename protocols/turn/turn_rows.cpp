@@ -36,17 +36,6 @@ std::string row_key(row_kind kind, std::string_view first, std::string_view seco
   return key;
 }
 
-bytes record_key_of(const identity& engine, std::string_view row) {
-  bytes key(identity::size_bytes + row.size());
-  std::copy_n(engine.wire().data(), identity::size_bytes, key.data());
-  std::copy_n(as_byte_view(row).data(), row.size(), key.data() + identity::size_bytes);
-  return key;
-}
-
-record record_of_row(const identity& engine, std::string_view key, bytes value) {
-  return {std::string{state_table}, record_key_of(engine, key), std::move(value)};
-}
-
 std::string sortable(std::uint64_t number) {
   const std::uint64_t big_endian = htobe64(number);
   return {reinterpret_cast<const char*>(&big_endian), sizeof big_endian};

@@ -1,4 +1,5 @@
-// The rows of one durable engine in the node's store.
+// The rows of one durable engine in the node's store. They are records of the table "state", whose keys begin with the
+// engine's identity.
 #pragma once
 
 #include "hanse/actors/engine_data.hpp"
@@ -6,6 +7,11 @@
 #include "hanse/protocols/turn/internal/turn_rows.hpp"
 
 namespace hanse::internal {
+
+inline constexpr std::string_view state_table = "state";
+
+bytes record_key_of(const identity& engine, std::string_view row);
+record record_of_row(const identity& engine, std::string_view key, bytes value);
 
 turn_rows rows_of(std::weak_ptr<record_store> disk, const identity& engine);
 

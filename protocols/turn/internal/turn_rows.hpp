@@ -4,8 +4,6 @@
 
 #include "hanse/crypto/bytes.hpp"
 #include "hanse/crypto/error.hpp"
-#include "hanse/crypto/identity.hpp"
-#include "hanse/protocols/wire/durable.hpp"
 
 #include <algorithm>
 #include <functional>
@@ -55,12 +53,6 @@ inline bool is_row_key(std::string_view key) {
 /// Returns the letter of `kind`, followed by the parts.
 std::string row_key(row_kind kind, std::string_view first = {}, std::string_view second = {},
                     std::string_view third = {});
-
-/// In the node's store, rows are records of this table, whose keys begin with the engine's identity.
-inline constexpr std::string_view state_table = "state";
-
-bytes record_key_of(const identity& engine, std::string_view row);
-record record_of_row(const identity& engine, std::string_view key, bytes value);
 
 /// Orders keys by their bytes. Most keys differ in their kind, which saves the call of `memcmp`.
 struct row_order {

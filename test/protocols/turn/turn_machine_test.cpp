@@ -56,14 +56,13 @@ struct rig {
   }
 
   void write(turn_commit& commit) {
-    const bool fits = std::ranges::all_of(commit.records, [this](auto& r) { return r.value.size() <= row_size_max; });
+    const bool fits = std::ranges::all_of(commit.rows, [this](auto& row) { return row.second.size() <= row_size_max; });
     if (fits)
-      for (auto& r : commit.records) {
-        const std::string key{as_text(r.key).substr(identity::size_bytes)};
-        if (r.value.empty())
+      for (auto& [key, value] : commit.rows) {
+        if (value.empty())
           disk.erase(key);
         else
-          disk[key] = std::move(r.value);
+          disk[key] = std::move(value);
       }
     machine->committed(fits);
   }
