@@ -482,6 +482,7 @@ bool directory::put(any_signed_advert advert, advert_origin origin, const identi
       pinned_.insert(subject);
       publish_standing(subject);
     }
+    if (from != subject && !connected(subject)) former_.erase(subject); // another node vouches for it
     was_known = store_.node(subject) != nullptr;
     done = store_.put(std::move(*node), origin, effects, from);
   } else {
@@ -566,6 +567,7 @@ std::vector<bytes> directory::introduction() const {
 void directory::set_connected(const identity& node, bool up) {
   for (auto& [engine, hidden] : hidden_) hidden.shown_to.erase(node);
   if (up) {
+    if (!connected(node)) former_.erase(node); // it lives on
     connected_[node];
     undialable_.erase(node);
     store_.note_use(node);
@@ -592,10 +594,9 @@ void directory::forget_if_gone(const identity& node) {
     return d.second.contains(node) || std::ranges::count(d.second.introducers, node) > 0;
   };
   if (pinned_.contains(node) || std::ranges::any_of(domains_, has_it)) return;
-  if (connected(node)) {
-    former_.insert(node);
-    return;
-  }
+  if (former_.size() >= forgotten_adverts_max && !former_.contains(node)) former_.erase(former_.begin());
+  former_.insert(node);
+  if (connected(node)) return;
   run([&](auto& fx) {
     for (const auto& engine : store_.engines_of(node)) {
       shown_.erase(engine);
@@ -648,6 +649,7 @@ void directory::note(const identity& node, reputation_event event) {
 
 void directory::not_dialled(const identity& node, const error& why) {
   if (!connected(node)) note_failure(undialable_, node, why);
+  if (former_.contains(node)) forget_if_gone(node); // a search that had it as a contact has brought its advert back
   change();
 }
 

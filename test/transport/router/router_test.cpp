@@ -888,6 +888,22 @@ TEST_CASE("a member that has left is forgotten, and comes back with its last adv
   CHECK(here.known.learn({advert(0)}, here.stranger) == 1);
 }
 
+TEST_CASE("a member that has left and cannot be dialled is forgotten again, unless another node has named it") {
+  time_us clock = 1'700'000'000'000'000;
+  advert_listener here{clock};
+  const auto member = key_pair::generate(here.random);
+  const auto self = here.node.key.identity(), id = member.identity();
+  const auto advert = sign(node_advert{id, clock / 1000, {}, {}, {}}, member).wire;
+  REQUIRE(here.known.set_domain({here.other, {self, id}, {}}));
+  REQUIRE(here.known.learn({advert}, here.stranger) == 1);
+  REQUIRE(here.known.set_domain({here.other, {self}, {}}));
+  for (const auto& from : {id, id, here.stranger}) { // a search hands in a contact's advert in the contact's name
+    REQUIRE(here.known.learn({advert}, from) == 1);
+    here.known.not_dialled(id, {errc::unreachable, "refused"});
+    CHECK((here.known.adverts().node(id) != nullptr) == (from != id));
+  }
+}
+
 TEST_CASE("a node can watch engines in its own name, but not in the name of its engines") {
   router_pair nodes;
   nodes.connect();
