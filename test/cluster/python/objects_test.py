@@ -299,7 +299,16 @@ class ObjectsTest(NodeTest):
         program, tanks = await self.start_crashing_tanks()
         poured = asyncio.ensure_future(tanks.pour("north", 2))
         await program.wait()
-        served = asyncio.ensure_future(tanks.ready())
+
+        async def call_another_handler():
+            while True:
+                try:
+                    return await tanks.ready()
+                except hanse.Error as e:
+                    self.assertEqual(e.code, "engine_down")  # between two of its lives
+                    await asyncio.sleep(0.02)
+
+        served = asyncio.ensure_future(call_another_handler())
         for _ in range(20):
             program = await self.run_crashing_tanks()
             ended = asyncio.ensure_future(program.wait())
@@ -313,6 +322,7 @@ class ObjectsTest(NodeTest):
             program.kill()
         await ended
         poured.cancel()
+        await asyncio.gather(poured, return_exceptions=True)
 
     async def test_a_program_that_ends_in_the_handler_of_an_object_holds_its_key(self):
         program, tanks = await self.start_crashing_tanks()
