@@ -281,7 +281,7 @@ private:
   std::map<identity, hidden_engine> hidden_;      ///< of this node
   std::map<identity, engine_advert> shown_;       ///< whole adverts of hidden engines that are in the store
   std::set<identity> pinned_;                     ///< nodes whose addresses the operator gave
-  std::set<identity> former_;                     ///< connected nodes that have left a domain of this node
+  std::set<identity> former_;                     ///< they have left a domain, and go when they have no link
   std::map<identity, advert_claim> forgotten_;    ///< the last adverts of those that have gone or were evicted
   std::map<identity, link_load> connected_;       ///< with the last measurement
   std::set<identity> datagram_links_;             ///< nodes with a datagram session
