@@ -87,8 +87,9 @@ expected<unit> turn_inputs::add_due_timers(const inbound& pattern, time_ms now) 
 }
 
 void turn_inputs::add_first(std::string due_row) {
-  queue_.push_front(
-      {.in = {}, .name = due_row, .made_ms = from_sortable(due_row.substr(1)), .timer = std::move(due_row)});
+  turn_input input{.in = {}, .name = due_row, .made_ms = from_sortable(due_row.substr(1))};
+  input.timer = std::move(due_row);
+  queue_.push_front(std::move(input));
 }
 
 expected<unit> turn_inputs::add_skipped() {

@@ -2,6 +2,7 @@
 #include "hanse/lab/workload/internal/liar.hpp"
 
 #include "hanse/actors/base/post_queue.hpp"
+#include "hanse/actors/topics.hpp"
 #include "hanse/actors/topics/topic_shell.hpp"
 #include "hanse/lab/workload/internal/bodies.hpp"
 #include "hanse/protocols/topics/internal/topics_state.hpp"
