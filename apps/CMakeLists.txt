@@ -79,7 +79,7 @@ hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)
-# Little of a node's work passes these two, and small code takes a third less time to compile.
+# Little of a node's work passes these two, and small code is quicker to compile.
 foreach(target hanse_app hanse_runtime)
   target_compile_options(${target} PRIVATE $<$<OR:$<CONFIG:Release>,$<BOOL:${HANSE_QUICK_BUILD}>>:-Os>)
 endforeach()

@@ -76,7 +76,7 @@ expected<turn_rows::list> turn_rows::read(std::string_view from, std::string_vie
   return rows;
 }
 
-/// Returns null if only the disk knows the row.
+/// Returns null if the row is not in memory. It may still be on the disk.
 const bytes* turn_rows::find_in_memory(std::string_view key) const {
   for (const auto* layer : {&turn, &next, &committing})
     if (const auto found = layer->find(key); found != layer->end()) return &found->second;

@@ -38,7 +38,7 @@ constexpr std::size_t burst_field_count = 4;
 
 constexpr std::size_t delegation_field_count = 3;
 
-/// Bytes that suffice for the head of a message, and for its fields without causal dependencies.
+/// Room for the head or the fields of a message. Fields with causal dependencies may need more.
 constexpr std::size_t part_room = 256;
 
 /// Fields of the whole array. A whole batch with delegations has one more.

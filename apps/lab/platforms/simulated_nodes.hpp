@@ -59,8 +59,8 @@ public:
   virtual sim::run_result result() = 0; ///< ends the trace, so it is called once
 };
 
-/// Does the part of the start that all simulations share, so that copies of this process need not. It loads no plug-in:
-/// that runs the user's code, which may crash, hang or draw a random number, and so belongs to each run.
+/// Registers Hanse's message types. Call it before forking, so that no run repeats this work. Each run loads its own
+/// plug-ins, because they may crash, hang or draw a random number while they load.
 void prepare_simulations();
 
 /// Creates the simulation for nodes whose directories will be in `directory`. apps/program/runtime implements this;

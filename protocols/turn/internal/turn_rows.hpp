@@ -54,7 +54,7 @@ inline bool is_row_key(std::string_view key) {
 std::string row_key(row_kind kind, std::string_view first = {}, std::string_view second = {},
                     std::string_view third = {});
 
-/// Orders keys by their bytes. Most keys differ in their kind, which saves the call of `memcmp`.
+/// Orders keys by their bytes. The first byte mostly decides, which saves a call of `memcmp`.
 struct row_order {
   using is_transparent = void;
 

@@ -189,9 +189,8 @@ private:
     }
   }
 
-  /// Leaves out the actions that the failing run has not reached, and the attacks that have hit nothing. If no steps
-  /// decide how long a run takes, it also ends the faults soon after the failure, so that the candidates that pass are
-  /// short, too.
+  /// Leaves out the actions after the failure, and the attacks that have hit nothing. In a scenario without steps, it
+  /// also ends the faults soon after the failure. This keeps the candidates that pass short.
   void end_with_the_failure() {
     if (best_.outcome.has_died) return; // nobody knows when
     const auto failed_at = best_.outcome.work_ms;
