@@ -1,19 +1,26 @@
 #!/usr/bin/env bash
-# scripts/bootstrap takes CAF from Debian's own site, refuses any other source than the pinned one, and accepts a source folder or
-# an installed CAF instead. It names what a CAF lacks, and how to get missing libraries with and without root.
-# The sites are local folders, and a tiny project stands in for CAF. Usage: bootstrap.sh SOURCE_DIR
+# scripts/bootstrap takes CAF from Debian's own site or from its makers, refuses any other source than the pinned one, and accepts a
+# source folder or an installed CAF instead. It names what a CAF lacks, and how to get missing libraries with and without root.
+# The sites are local folders and a server on loopback, and a tiny project stands in for CAF. Usage: bootstrap.sh SOURCE_DIR
 set -euo pipefail
 real_apt=$(command -v apt-get) || { echo "skipped: there is no apt"; exit 77; }
+command -v python3 >/dev/null || { echo "skipped: there is no python3"; exit 77; }
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-mkdir -p "$work"/{hanse/scripts,apt/bin,apt/lists/partial,apt/cache,apt/none}
+mkdir -p "$work"/{upstream,hanse/scripts,apt/bin,apt/lists/partial,apt/cache,apt/none}
+exec {server}< <(exec timeout 300 python3 -u -m http.server --bind 127.0.0.1 --directory "$work/upstream" 0 2>/dev/null)
+server_pid=$!
+trap 'kill $server_pid; rm -rf "$work"' EXIT
+read -r -u "$server" _ _ _ _ _ port _ # "Serving HTTP on 127.0.0.1 port …"
+export no_proxy=127.0.0.1
 cp "$1/scripts/bootstrap" "$work/hanse/scripts"
+sed -i "s|^caf_url=.*|caf_url=http://127.0.0.1:$port/caf.tar.gz|" "$work/hanse/scripts/bootstrap"
 cp -r "$1/cmake" "$work/hanse"
 cd "$work"
 unset CMAKE_PREFIX_PATH HANSE_CAF_SOURCE CAF_ROOT CAF_DIR
 
 fail() { echo "$1; it said: $(cat said)" >&2; exit 1; }
 bootstrap() { rm -rf hanse/.deps asked && hanse/scripts/bootstrap "$@" >said 2>&1; }
+builds_caf() { bootstrap && [ -f hanse/.deps/caf/lib/cmake/CAF/CAFConfig.cmake ]; }
 refuses_with() {
   if bootstrap; then fail "it went on instead of saying: $1"; fi
   grep -q "$1" said || fail "it does not say: $1"
@@ -63,19 +70,26 @@ PATH=$work/apt/bin:$PATH
 make_site a-third-party Vendor Vendor
 make_site b-security Debian Debian-Security
 if bootstrap; then echo "skipped: this machine has a CAF of its own"; exit 77; fi
-refuses_with "none of apt's package sources is Debian's own"
+refuses_with "CAF 0.18.7 is not to be had"
+[ ! -e asked ] || fail "it asked $(cat asked)"
+
+make_caf caf 0.18.7
+tar -czf upstream/caf.tar.gz caf
+refuses_with "does not have the SHA-256"
+sed -i "s/^caf_sha256=.*/caf_sha256=$(sha256sum <upstream/caf.tar.gz | cut -c1-64)/" hanse/scripts/bootstrap
+builds_caf || fail "it needs Debian"
 
 make_site debian Debian Debian
-make_caf caf 0.18.7
-tar -czf debian/actor-framework_9.0.0.orig.tar.gz caf
-refuses_with "CAF 0.18.7 is not to be had"
+echo "another upload" >debian/actor-framework_9.0.0.orig.tar.gz
+builds_caf || fail "it stops when Debian has moved on to another version"
 [ "$(cat asked)" = "file:$work/debian" ] || fail "it asked $(cat asked)"
 
+mv upstream/caf.tar.gz .
 mv debian/actor-framework_{9.0.0,0.18.7}.orig.tar.gz
 refuses_with "does not have the SHA-256"
 
-sed -i "s/^caf_sha256=.*/caf_sha256=$(cat debian/*.tar.gz | sha256sum | cut -c1-64)/" hanse/scripts/bootstrap
-{ bootstrap && [ -f hanse/.deps/caf/lib/cmake/CAF/CAFConfig.cmake ]; } || fail "it does not build the pinned source"
+mv caf.tar.gz debian/actor-framework_0.18.7.orig.tar.gz
+builds_caf || fail "it does not build Debian's copy"
 licence=hanse/.deps/caf/share/licenses/caf/LICENSE
 cmp caf/LICENSE $licence || fail "it does not keep CAF's licence"
 rm $licence
@@ -110,4 +124,4 @@ printf 'set(CMAKE_DISABLE_FIND_PACKAGE_%s ON)\n' CLI11 doctest >hidden.cmake
 if CMAKE_TOOLCHAIN_FILE=$work/hidden.cmake bootstrap; then fail "it went on without two libraries"; fi
 grep -q "sudo apt-get install libcli11-dev doctest-dev$" said || fail "it does not name just their packages"
 grep -q "conda env create -f environment.yml" said || fail "it does not name the way without root"
-echo "bootstrap: Debian's site, the pinned source, a source folder and an installed CAF"
+echo "bootstrap: Debian's site, CAF's makers, the pinned source, a source folder and an installed CAF"
