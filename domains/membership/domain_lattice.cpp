@@ -48,6 +48,8 @@ void domain_lattice::start(time_ms now, membership_effects& out) {
   update_peers();
   values_->start(now);
   values_->flush(now, out);
+  if (map_.level_of(lace_.self()) <= level_introducer && !map_.retired_introducers().empty())
+    sync_.note_arrival(true, now); // it may have stopped while it was fetching the history
   confirm_by_ = now + config_.confirm_ms;
   const bool is_alone = contacts_.empty() && map_.member_count() <= (map_.is_member(lace_.self()) ? 1U : 0U);
   if (is_alone) assume_current(now, out);
@@ -223,7 +225,7 @@ void domain_lattice::tick(time_ms now, membership_effects& out) {
 /// not seen that advert. A narrower permission to write is recorded in the same way.
 void domain_lattice::settle_introducers(time_ms now, membership_effects& out) {
   if (map_.level_of(lace_.self()) > level_introducer || !may_write() || !has_current_values()) return;
-  if (sync_.is_amid_history(now)) return; // a demotion would cancel the rest
+  if (lacks_history(now)) return; // a demotion would cancel the rest
   if (map_.has_entries() && map_.has_unsettled_permission()) (void)configure(map_.newest_advert(), now, out);
   if (!map_.may(lace_.self(), domain_action::admit)) return;
   for (auto& m : map_.retired_introducers()) (void)admit(m.member, m.level, std::move(m.value), now, out);
@@ -253,10 +255,16 @@ bool domain_lattice::takes_power(const map_op& op) const {
   return op.level > map_.level_of(std::get<identity>(op.key));
 }
 
+/// A peer's word that more follows counts only briefly. The owner's signature proves that a checkpoint exists.
+bool domain_lattice::lacks_history(time_ms now) const {
+  return sync_.is_amid_history(now) || map_.checkpoint_version() < offered_version_;
+}
+
 expected<unit> domain_lattice::check_caught_up(time_ms now) const {
-  if (sync_.is_amid_history(now))
+  if (lacks_history(now))
     return error{errc::in_doubt, "this node is still fetching the domain's history, and what that member has decided "
-                                 "would be cancelled; try again"};
+                                 "would be cancelled; try again. If no member has that history any more, the owner "
+                                 "runs `hanse domain checkpoint` at this node"};
   if (!values_->is_catching_up(config_.confirm_ms, now)) return ok();
   return error{errc::in_doubt, "this node is still fetching the domain's values, and those of that member would be "
                                "lost; try again"};

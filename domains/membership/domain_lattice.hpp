@@ -140,7 +140,9 @@ private:
   void begin_values(bool is_own_block, time_ms now);
   bool takes_power(const map_op& op) const;
   expected<unit> check_caught_up(time_ms now) const;
+  bool lacks_history(time_ms now) const;
   bool wants_archive() const;
+  void drop_superseded(byte_view archive, time_ms now, membership_effects& out);
   void keep_archive(time_ms now, membership_effects& out);
   void use_archive(block_index checkpoint, membership_effects& out);
   expected<unit> hear_stranger(const identity& from, byte_view body, time_ms now, membership_effects& out);
@@ -180,7 +182,8 @@ private:
   time_ms keeps_at_ = 0;            ///< the next try to get a newer archive
   std::size_t keep_tries_ = 0;
   bool takes_archives_ = false;
-  bool misses_archive_ = false; ///< the last archive that a peer has named did not arrive
+  bool misses_archive_ = false;       ///< the last archive that a peer has named did not arrive
+  std::uint64_t offered_version_ = 0; ///< of the newest checkpoint that a peer has named and the owner has signed
   std::size_t covered_ = 0;
   std::optional<arrival> arrival_;
   std::uint64_t archives_taken_ = 0, archives_failed_ = 0;

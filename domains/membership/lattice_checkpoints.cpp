@@ -42,7 +42,7 @@ expected<checkpoint_request> decode_checkpoint_request(byte_view wire) {
 // --- made here ---
 
 expected<checkpoint_proposal> domain_lattice::propose_checkpoint() const {
-  checkpoint_proposal p{{map_.checkpoint_version() + 1, lace_.name(), {}}, {}};
+  checkpoint_proposal p{{std::max(map_.checkpoint_version() + 1, offered_version_), lace_.name(), {}}, {}};
   const auto& g = lace_.graph();
   auto dropped = map_.strippable(g, no_block);
   std::ranges::sort(dropped);
@@ -130,13 +130,17 @@ void domain_lattice::consider(const archive_offer& offer, time_ms now, membershi
   const auto op = decode_map_op(offer.voucher);
   if (!op || op->archive.empty() || !(map_.is_by_owner(*op) || map_.is_by_owner_0_1(*op)))
     return end_archive(false, now, out);
+  offered_version_ = std::max(offered_version_, op->version);
   out.emplace_back(archive_wanted{*decode_eris_capability(op->archive)});
 }
 
 void domain_lattice::archive_came(std::optional<shared_bytes> data, time_ms now, membership_effects& out) {
   if (!arrival_ || arrival_->bytes) return; // given up meanwhile
   if (!data || data->size() > archive_bytes_max) return end_archive(false, now, out);
-  if (arrival_->kept_for != no_block) return end_archive(true, now, out);
+  if (arrival_->kept_for != no_block) {
+    drop_superseded(data->view(), now, out);
+    return end_archive(true, now, out);
+  }
   msgpack_writer head;
   head.text(archive_context);
   if (data->size() < head.size() || !equal(data->view().first(head.size()), head.view()))
@@ -172,7 +176,29 @@ void domain_lattice::archive_step(time_ms now, membership_effects& out) {
       std::ranges::any_of(lace_effects_, [](const auto& e) { return std::holds_alternative<lace_refused>(e); });
   perform(now, out);
   if (refused) return end_archive(false, now, out);
-  if (a.at == all.size()) end_archive(lace_.accepted().size() > a.before, now, out);
+  if (a.at < all.size()) return;
+  drop_superseded(all, now, out);
+  end_archive(lace_.accepted().size() > a.before, now, out);
+}
+
+/// Drops the values whose payloads an archive lacks. The archive also lacks the payloads of the Removes that erased
+/// them, so a node that has missed such a Remove learns of it only in this way.
+void domain_lattice::drop_superseded(byte_view archive, time_ms now, membership_effects& out) {
+  const auto& g = lace_.graph();
+  std::vector<block_index> bare;
+  msgpack_reader in{archive, archive_bytes_max};
+  if (in.text(archive_context.size()) != archive_context) return;
+  while (in.good() && in.peek()) {
+    const auto id = id_if_bare(in.blob(block_size_max));
+    if (const auto b = id ? g.find(*id) : no_block; b != no_block) bare.push_back(b);
+  }
+  map_effects changes;
+  strip(map_.supersede(g, bare, changes), out);
+  if (changes.empty()) return;
+  membership_effects effects;
+  note(std::move(changes), effects);
+  follow_values(effects, false, now);
+  std::ranges::move(effects, std::back_inserter(out));
 }
 
 void domain_lattice::end_archive(bool taken, time_ms now, membership_effects& out) {

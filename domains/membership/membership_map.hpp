@@ -180,6 +180,10 @@ public:
   /// no longer needed: acknowledgements, and values that were replaced or removed later.
   std::vector<block_index> strippable(const lace_graph& lace, block_index c) const;
 
+  /// Takes the Puts and Removes of registers among `blocks` out of the state, as if they had come without payloads.
+  /// Returns these, so that the caller drops their payloads.
+  std::vector<block_index> supersede(const lace_graph& lace, std::span<const block_index> blocks, map_effects& out);
+
   /// Whether a member whose last block is `last` has used up its share.
   bool is_share_used(const lace_graph& lace, block_index last) const;
 

@@ -274,6 +274,20 @@ std::vector<block_index> membership_map::strippable(const lace_graph& lace, bloc
   return covered;
 }
 
+std::vector<block_index> membership_map::supersede(const lace_graph& lace, std::span<const block_index> blocks,
+                                                   map_effects& out) {
+  std::vector<block_index> superseded;
+  for (const auto b : blocks) {
+    auto& r = records_[b];
+    if (r.key == no_key || !std::holds_alternative<std::string>(keys_[r.key].key)) continue;
+    std::erase(keys_[r.key].live, b);
+    mark(std::exchange(r.key, no_key));
+    superseded.push_back(b);
+  }
+  apply(lace, {}, out);
+  return superseded;
+}
+
 bool membership_map::was_member(const identity& who) const noexcept {
   const auto k = find_key(who);
   if (k == no_key || keys_[k].shown.level != level_none) return false;

@@ -84,6 +84,16 @@ struct world {
   checkpoint_status at_fresh() const { return fresh.lattice.status().checkpoint; }
 };
 
+/// Starts a machine on these rows, and lets it do what it does unasked.
+void restart(domain_lattice& lattice, const std::map<bytes, bytes>& disk) {
+  for (const auto& [k, v] : disk) REQUIRE(lattice.restore(k, v));
+  membership_effects out;
+  lattice.take_archives(true);
+  lattice.start(0, out);
+  lattice.assume_current(0, out);
+  lattice.tick(1, out);
+}
+
 std::size_t bare_in(byte_view archive) {
   std::size_t count = 0;
   msgpack_reader in{archive};
@@ -127,6 +137,62 @@ TEST_CASE("archive: a new introducer demotes the old one only when it has the wh
   CHECK(w.fresh.lattice.map().retired_introducers().empty());
   CHECK(w.fresh.lattice.is_member(id(4)));
   CHECK(w.fresh.lattice.is_member(id(5)));
+}
+
+TEST_CASE("archive: a new introducer demotes and expels nobody while the archive is not to be had") {
+  world w{60, 3};
+  REQUIRE(w.checkpoint());
+  REQUIRE(w.old.add(id(5), 10));
+  w.old.seen.clear();
+  const auto kept = std::exchange(w.contents, {});
+  REQUIRE(w.fresh.write(configure_op(fake_advert(2, {id(3)}), 1)));
+  w.run(100'000);
+  REQUIRE(w.fresh.lattice.is_member(id(1))); // the blocks before the first dropped payload have come
+  CHECK(w.fresh.lattice.expel(id(1), w.now, w.fresh.out).code() == errc::in_doubt);
+  SUBCASE("until it arrives") {
+    w.contents = kept;
+    w.run(100'000);
+    CHECK(w.fresh.lattice.map().retired_introducers().empty());
+    CHECK(w.fresh.lattice.is_member(id(5)));
+  }
+  SUBCASE("until the owner signs the history that is here") {
+    const auto request = w.fresh.lattice.propose_checkpoint()->request;
+    REQUIRE(w.fresh.lattice.checkpoint(request, by_owner(request), w.now, w.fresh.out));
+    CHECK(w.fresh.lattice.expel(id(1), w.now, w.fresh.out));
+  }
+  SUBCASE("also after a restart") {
+    domain_lattice again{domain_id(), key(3), judge_fake, w.fresh.random, small_archives()};
+    restart(again, w.fresh.disk);
+    CHECK(again.map().retired_introducers().size() == 1);
+  }
+}
+
+TEST_CASE("archive: a member that was away learns from the archive which values were erased") {
+  world w{6, 3};
+  w.run(20'000);
+  REQUIRE(w.fresh.lattice.value_of("k0"));
+  auto disk = w.fresh.disk;
+  REQUIRE(w.old.write(remove_op(std::string{"k0"}, 1)));
+  REQUIRE(w.old.put("k1", "changed"));
+  REQUIRE(w.checkpoint());
+  w.run(20'000);
+  REQUIRE(w.agree());
+  const auto state = w.old.lattice.map().state_hash();
+  CHECK_FALSE(w.fresh.lattice.value_of("k0"));
+  CHECK(w.fresh.lattice.map().state_hash() == state);
+  domain_lattice again{domain_id(), key(3), judge_fake, w.fresh.random, small_archives()};
+  SUBCASE("and no earlier value returns after a restart") {
+    restart(again, w.fresh.disk);
+  }
+  SUBCASE("also if it has stored the value beside a Remove without payload") {
+    disk.insert(w.fresh.disk.begin(), w.fresh.disk.end());
+    restart(again, disk);
+    REQUIRE(again.value_of("k0"));
+    membership_effects out;
+    again.archive_came(shared_bytes::copy_of(w.contents.begin()->second), 1, out);
+    CHECK(std::ranges::count_if(out, [](const auto& e) { return std::holds_alternative<value_changed>(e); }) == 1);
+  }
+  CHECK(again.map().state_hash() == state);
 }
 
 TEST_CASE("archive: a newcomer gets what a checkpoint covers from the archive, and the rest from a member") {
@@ -351,9 +417,7 @@ TEST_CASE("archive: a restart restores the checkpoint and its archive") {
   hand_node again{1, small_archives()};
   seeded_random random{1};
   domain_lattice lattice{domain_id(), key(1), judge_fake, random, small_archives()};
-  for (const auto& [k, v] : w.old.disk) REQUIRE(lattice.restore(k, v));
-  membership_effects out;
-  lattice.start(0, out);
+  restart(lattice, w.old.disk);
   CHECK(lattice.root() == w.old.lattice.root());
   CHECK(lattice.status().checkpoint.archived);
   CHECK(lattice.status().checkpoint.dropped == 57);
