@@ -18,6 +18,7 @@ list(APPEND CMAKE_PREFIX_PATH ${PROJECT_SOURCE_DIR}/.deps/caf) # where scripts/b
 
 include(cmake/dependencies.cmake)
 include(cmake/layers.cmake)
+include(cmake/build_speed.cmake)
 include(cmake/plugin.cmake)
 
 enable_testing()

@@ -27,7 +27,6 @@ hanse_gather(hanse_sim_core fault_files hanse::sim fault_types plan/fault_type.h
 hanse_layer(sim
   FOLDERS ${lab_NODES}
   USES hanse::actors hanse::sim_core)
-hanse_compile_quickly(hanse_sim)
 add_library(hanse_test INTERFACE)
 add_library(hanse::test ALIAS hanse_test)
 set_target_properties(hanse_test PROPERTIES EXPORT_NAME test)
@@ -79,11 +78,7 @@ hanse_sources(runtime_sources ${CMAKE_CURRENT_SOURCE_DIR}/program/runtime)
 add_library(hanse_runtime OBJECT ${runtime_sources})
 target_link_libraries(hanse_runtime PUBLIC hanse::app hanse::test PRIVATE nlohmann_json::nlohmann_json httplib::httplib
                                     hanse_build_options)
-# Little of a node's work passes these two, and small code is quicker to compile.
-foreach(target hanse_app hanse_runtime)
-  target_compile_options(${target} PRIVATE $<$<OR:$<CONFIG:Release>,$<BOOL:${HANSE_QUICK_BUILD}>>:-Os>)
-endforeach()
-hanse_compile_quickly(hanse_app hanse_runtime)
+hanse_choose_optimisation(runtime)
 target_compile_definitions(hanse_runtime PRIVATE HANSE_VERSION="${PROJECT_VERSION}")
 
 add_executable(hanse_program program/main.cpp)

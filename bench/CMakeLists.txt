@@ -58,7 +58,7 @@ if(HANSE_BUILD_PROGRAM)
 endif()
 
 # With another preset than release, benchmarks are only built to see that they compile.
-hanse_compile_quickly(end_to_end lattice dissemination primitives simulation lookup paths blocks children topics content durable overload scheduler values)
+hanse_compile_quickly(end_to_end lattice dissemination primitives certificates simulation lookup paths blocks children topics content durable overload scheduler values)
 
 if(HANSE_BUILD_TESTS) # a short run shows that the nodes of the benchmarks still start and talk
   add_test(NAME bench_end_to_end COMMAND end_to_end --quick --rounds 1 --only small,many,large,calls,many_calls,reliable,round_trip,local)

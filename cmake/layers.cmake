@@ -44,29 +44,6 @@ set(HANSE_LAB_CORE scenario faults plan keys network checks shrink trials)
 set(HANSE_LAB_NODES world workload replicas)
 set(HANSE_LAB_PROGRAM files reader cluster runner steps platforms record figures search)
 
-# A unity build compiles several files of a target as one, in a quarter of the time. If you often edit the same few
-# files, -DCMAKE_UNITY_BUILD=OFF is faster.
-if(NOT DEFINED CMAKE_UNITY_BUILD)
-  set(CMAKE_UNITY_BUILD ON)
-endif()
-if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
-  set(CMAKE_UNITY_BUILD_BATCH_SIZE 72) # more files would save little time, and need more memory
-endif()
-
-# Compilers are up to a fifth quicker with huge pages.
-if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  set(CMAKE_CXX_COMPILER_LAUNCHER env GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864)
-endif()
-
-# GNU ld takes five times as long as lld, and twice as long as gold.
-foreach(linker lld gold)
-  find_program(HANSE_LD_${linker} ld.${linker})
-  if(HANSE_LD_${linker})
-    add_link_options(-fuse-ld=${linker})
-    break()
-  endif()
-endforeach()
-
 add_library(hanse_build_options INTERFACE)
 target_compile_features(hanse_build_options INTERFACE cxx_std_20)
 target_compile_options(hanse_build_options INTERFACE -Wall -Wextra -Wpedantic)
@@ -83,60 +60,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GRE
   # GCC is quicker if it makes no functions of std::move and its like, and collects its garbage only beyond 1 GB.
   target_compile_options(hanse_build_options INTERFACE -ffold-simple-inlines --param=ggc-min-heapsize=1000000)
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT HANSE_PROFILE)
-  # These passes of -O2 take 7% of the time to compile, and mostly only shrink or reorder code. A build with a profile has them.
-  target_compile_options(hanse_build_options INTERFACE -fno-code-hoisting -fno-crossjumping -fno-gcse -fno-ipa-icf
-                         -fno-reorder-blocks-and-partition -fno-schedule-insns2 -fno-tree-tail-merge)
-endif()
 if(HANSE_SANITIZE)
   add_compile_options(-fsanitize=${HANSE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${HANSE_SANITIZE})
 endif()
-
-# hanse_compile_quickly(TARGETS...) is for code whose speed matters less than its time to compile.
-option(HANSE_QUICK_BUILD "Compile examples and tests with the least effort, and libraries where that is quicker" OFF)
-set(HANSE_QUICKEST $<IF:$<CXX_COMPILER_ID:GNU>,-Og,-O0>) # with -O0, GCC takes longer, because it emits every small function
-if(HANSE_QUICK_BUILD AND HANSE_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
-  add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -optimize-regalloc=0") # a sixth quicker, with the same checks
-  add_compile_options(-fsanitize-ignorelist=${CMAKE_CURRENT_LIST_DIR}/unchecked_pointers.txt -D_GLIBCXX_ASSERTIONS)
-  if(CMAKE_CXX_COMPILER_VERSION MATCHES "^14" AND HANSE_SANITIZE MATCHES address)
-    add_compile_options(-fsanitize-address-use-after-return=never) # its runtime leaves this check off anyway
-    add_compile_options(-fsanitize-address-outline-instrumentation) # checks are calls: a fifth less to compile
-    add_compile_options("SHELL:-mllvm -instcombine-max-iterations=1") # as later versions do
-  endif()
-endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT HANSE_SANITIZE)
-  set(HANSE_OPTIMISES_LIBRARIES ON) # with -Og, GCC would take as long for them, and the tests a third longer
-endif()
-function(hanse_compile_quickly)
-  foreach(target IN LISTS ARGN)
-    get_target_property(type ${target} TYPE)
-    if(HANSE_QUICK_BUILD AND NOT (HANSE_OPTIMISES_LIBRARIES AND type MATCHES "STATIC|OBJECT"))
-      target_compile_options(${target} PRIVATE ${HANSE_QUICKEST})
-      hanse_use_precompiled_header(${target})
-    endif()
-  endforeach()
-endfunction()
-
-# hanse_use_precompiled_header(TARGET) gives hanse.hpp, compiled once, to a plug-in or a program with actors. Our libraries have
-# too few units to gain from it. Builds with sanitizers and scripts/check-compiler do without, so they find a missing #include.
-function(hanse_use_precompiled_header target)
-  get_target_property(type ${target} TYPE)
-  get_target_property(libraries ${target} LINK_LIBRARIES)
-  if(HANSE_SANITIZE OR NOT "${type};${libraries}" MATCHES "^MODULE_LIBRARY|^EXECUTABLE.*;hanse(::actors|::test|_runtime)")
-    return()
-  endif()
-  if(NOT TARGET hanse_precompiled)
-    file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cpp CONTENT "")
-    add_library(hanse_precompiled OBJECT EXCLUDE_FROM_ALL ${PROJECT_BINARY_DIR}/empty.cpp)
-    target_link_libraries(hanse_precompiled PRIVATE hanse::actors hanse_build_options)
-    target_compile_options(hanse_precompiled PRIVATE ${HANSE_QUICKEST} -fPIC)
-    target_precompile_headers(hanse_precompiled PRIVATE <hanse/hanse.hpp>)
-  endif()
-  target_precompile_headers(${target} REUSE_FROM hanse_precompiled)
-  target_compile_options(${target} PRIVATE -fPIC) # this flag and -pthread must be those of the header
-  target_link_libraries(${target} PRIVATE Threads::Threads)
-endfunction()
 
 # Profile-guided optimisation of the layers that each message passes; see scripts/optimise.
 set(HANSE_PROFILE "" CACHE STRING "'collect' or 'use' a profile of the hot layers; needs GCC")
@@ -181,22 +108,13 @@ function(hanse_layer name)
   if(name MATCHES "^(protocols|transport|actors)$")
     hanse_apply_profile(hanse_${name})
   endif()
-  # The linker keeps the first copy of an inline function. So optimised layers go before a program's own code, whose
-  # unoptimised copies would make them up to three times as slow.
-  if(HANSE_QUICK_BUILD AND NOT name STREQUAL app AND (HANSE_OPTIMISES_LIBRARIES OR NOT name MATCHES "^(actors|sim)$"))
-    set(has_layers $<BOOL:$<TARGET_PROPERTY:ENABLE_EXPORTS>>) # `hanse` already links whole layers for its plug-ins
-    set(is_program $<AND:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>,$<NOT:${has_layers}>>)
-    set(whole "LINKER:SHELL:--whole-archive \"$<TARGET_FILE:hanse_${name}>\" --no-whole-archive")
-    target_link_options(hanse_${name} INTERFACE "$<BUILD_INTERFACE:$<${is_program}:${whole}>>")
-  endif()
+  hanse_choose_optimisation(${name})
 endfunction()
 
 set(HANSE_TEST_TIMEOUT_S 600) # five times as long as the slowest test on two idle cores
 if(HANSE_SANITIZE)
   set(HANSE_TEST_TIMEOUT_S 1500)
 endif()
-
-add_custom_target(unit_tests) # what `ctest -L unit` needs; `scripts/test -L unit` builds only this
 
 # hanse_test(NAME LABEL unit|sim|cluster [SOURCES ...] USES ...) defines one doctest program, which CTest runs as one
 # test. Without SOURCES, it has all .cpp files below the current folder.
@@ -212,11 +130,8 @@ function(hanse_test name)
                                              HANSE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
   if(NOT arg_LABEL STREQUAL sim)
     target_compile_options(${name} PRIVATE ${HANSE_QUICKEST}) # optimising these tests takes longer than running them
-    hanse_compile_quickly(${name})
   endif()
+  hanse_compile_quickly(${name})
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${HANSE_TEST_TIMEOUT_S})
-  if(arg_LABEL STREQUAL unit)
-    add_dependencies(unit_tests ${name})
-  endif()
 endfunction()

@@ -12,8 +12,17 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang AND CMAKE_CXX_COMPILER_VERSION VERSION_G
   target_compile_options(hanse_test_main PUBLIC -Wno-c2y-extensions)
 endif()
 if(HANSE_SANITIZE)
-  target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED) # long tests do less
+  target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED)
 endif()
+if(HANSE_SANITIZE OR HANSE_QUICK_LIBRARIES STREQUAL ".*")
+  target_compile_definitions(hanse_test_main PUBLIC HANSE_SLOW_BUILD) # long tests do less
+endif()
+
+# hanse_test_needs(TEST TARGETS…) names targets that a test finds by itself, so that scripts/test builds them for it.
+function(hanse_test_needs test)
+  list(TRANSFORM ARGN REPLACE ".+" "$<TARGET_FILE:\\0>")
+  set_property(TEST ${test} APPEND PROPERTY REQUIRED_FILES ${ARGN})
+endfunction()
 
 # hanse_vectors_test(NAME PROGRAM CASE LABEL) runs a doctest case that reads external vectors as a test of its own, so that CTest
 # reports "skipped" when they are missing. The case is marked with doctest::skip() and then prints "SKIPPED: ".

@@ -46,11 +46,11 @@ endif()
 foreach(example compare_gossip flood_dissemination cordial_miners)
   add_executable(${example} ${example}.cpp)
   target_link_libraries(${example} PRIVATE hanse::sim_core hanse_build_options)
+  hanse_compile_quickly(${example})
 endforeach()
 
 if(HANSE_BUILD_TESTS)
   add_test(NAME example_first_engine COMMAND first_engine)
-  add_dependencies(unit_tests first_engine)
   set_tests_properties(example_first_engine PROPERTIES LABELS unit PASS_REGULAR_EXPRESSION "hello, world" TIMEOUT 60)
   add_test(NAME example_calculator COMMAND ${PROJECT_SOURCE_DIR}/test/users/calculator.sh
     $<TARGET_FILE:local_calculator> $<TARGET_FILE:networked_calculator>)

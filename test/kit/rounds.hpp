@@ -5,9 +5,9 @@
 
 namespace hanse::test {
 
-/// Returns `usual`, or a quarter of it under sanitizers, where each round takes many times as long.
+/// Returns `usual`, or a quarter of it if sanitizers or a lack of optimisation make each round much slower.
 constexpr std::uint64_t rounds(std::uint64_t usual) {
-#ifdef HANSE_SANITIZED
+#ifdef HANSE_SLOW_BUILD
   return usual / 4;
 #else
   return usual;

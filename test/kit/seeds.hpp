@@ -13,7 +13,7 @@
 
 namespace hanse::test {
 
-#ifdef HANSE_SANITIZED
+#ifdef HANSE_SLOW_BUILD
 inline constexpr std::uint64_t usual_seeds = 1; ///< each takes many times as long
 #else
 inline constexpr std::uint64_t usual_seeds = 3;

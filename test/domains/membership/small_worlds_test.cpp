@@ -336,7 +336,7 @@ private:
 
 TEST_CASE("small worlds: every small history keeps the rules of authority, in every order of arrival") {
   const auto* wanted = std::getenv("HANSE_SMALL_WORLDS");
-#ifdef HANSE_SANITIZED
+#ifdef HANSE_SLOW_BUILD
   constexpr auto usual = 3;
 #else
   constexpr auto usual = 4; // half a minute; 5: a quarter of an hour
