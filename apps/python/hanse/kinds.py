@@ -20,12 +20,15 @@ Memo = dict[tuple[str, int, int], Any]
 
 
 class StateMemo(Memo):
-    """The memo for the stored state of an object. A message may have fields that its type lacks, but a state would lose them."""
+    """The memo for the stored state of an object. A message may lose the fields that its type lacks, but a state must not."""
 
     def __init__(self, may_upgrade: bool, keeps_misfits: bool = False):
         """With `keeps_misfits`, a field whose value has another type gets that value as it is."""
         self.may_upgrade, self.keeps_misfits = may_upgrade, keeps_misfits
         self.has_misfit = False  # a value of another type may have been read
+        self.keeps_unknown = may_upgrade  # a handler may not add unknown fields, but an earlier version may have stored some
+        self.unknown: dict[int, tuple[Any, dict[str, Any]]] = {}  # by `id`: a dataclass, and the stored fields that it lacks
+        self.new_fields: list[str] = []  # they are not stored, and have got their defaults
 
 
 class Loss(ValueError):
@@ -88,6 +91,19 @@ class Instance(Kind):
         if not isinstance(value, self._class):
             raise TypeError(f"expected {self._class.__name__}, found {type(value).__name__}; declare a type that a message can hold")
         return value
+
+
+class WholeNumber(Kind):
+    def read(self, value: Any, memo: Memo) -> Any:
+        if isinstance(value, int):
+            return value
+        is_exact = isinstance(value, float) and value.is_integer() and abs(value) <= 1 << 53
+        return int(value) if is_exact else self._refuse(value, memo)
+
+
+class Boolean(Kind):
+    def read(self, value: Any, memo: Memo) -> Any:
+        return bool(value) if isinstance(value, int) and value in (0, 1) else self._refuse(value, memo)
 
 
 class Text(Kind):
@@ -188,7 +204,7 @@ def _spelling(value: Any) -> bytes | int:
 
 
 SINGLE_VALUES: dict[Any, Kind] = {
-    None: NOTHING, type(None): NOTHING, bool: Kind("bool", bool), int: Kind("int64", int), float: Kind("double", (float, int)),
+    None: NOTHING, type(None): NOTHING, bool: Boolean("bool", bool), int: WholeNumber("int64", int), float: Kind("double", (float, int)),
     str: Text("text", str), bytes: Bytes("bytes", bytes),
     Identity: IdentityText("identity", Identity), Signed: SignedBytes("bytes", bytes)}
 
@@ -389,7 +405,8 @@ class Dataclass(Record):
         if len(kinds) > 1:
             raise _ambiguity(kinds)
         [kind] = kinds
-        kind._check_loss(value, given, memo)
+        if not (isinstance(memo, StateMemo) and memo.keeps_unknown and isinstance(value, dict)):
+            kind._check_loss(value, given, memo)
         fields = {}
         for position, (name, field) in enumerate(kind.fields.items()):
             if name in given:
@@ -406,6 +423,10 @@ class Dataclass(Record):
         made = kind._class(**fields)
         for name, item in later:
             object.__setattr__(made, name, item)  # the class may be frozen
+        if isinstance(memo, StateMemo) and given.keys() != kind.fields.keys():
+            memo.new_fields += [f"{kind.name}.{name}" for name in kind.fields if name not in given]
+            if unknown := {name: item for name, item in given.items() if name not in kind.fields}:
+                memo.unknown[id(made)] = made, unknown
         return made
 
     def _classes_of(self, value: dict[str, Any]) -> list[Dataclass]:
@@ -422,15 +443,24 @@ class UpgradingDataclass(Dataclass):
     can_upgrade = True
 
     def read(self, value: Any, memo: Memo) -> Any:
-        if isinstance(memo, StateMemo) and memo.keeps_misfits and isinstance(value, dict):
-            try:
-                return self.read(value, StateMemo(memo.may_upgrade))
-            except (TypeError, ValueError) as e:
+        if not isinstance(memo, StateMemo):
+            return super().read(value, memo)
+        strict = StateMemo(memo.may_upgrade, memo.keeps_misfits and not isinstance(value, dict))
+        strict.keeps_unknown, strict.new_fields = False, memo.new_fields
+        try:
+            return self._read_stored(value, strict)
+        except (TypeError, ValueError) as e:
+            if memo.keeps_misfits and isinstance(value, dict):
                 raise Loss(str(e)) from None
+            raise
+        finally:
+            memo.has_misfit |= strict.has_misfit
+
+    def _read_stored(self, value: Any, memo: StateMemo) -> Any:
         try:
             return super().read(value, memo)
         except (TypeError, ValueError):
-            if not isinstance(memo, StateMemo) or not memo.may_upgrade:
+            if not memo.may_upgrade:
                 raise
         return super().read(getattr(self._class, "upgrade_stored")(value), memo)
 

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import collections
+import dataclasses
 import logging
+from collections.abc import Mapping
 from typing import Any
 
 from .declared import ObjectKey, read_as
@@ -18,12 +21,12 @@ class StoredState:
 
     def __init__(self, key: str, declared: ObjectKey, stored: bytes):
         self._key, self._kind = key, declared.state
-        memo = StateMemo(may_upgrade=True)
         try:
-            self.value = _read_whole(self._kind, stored, memo) if stored else declared.make()
+            self.value, memo = _read_whole(self._kind, stored, may_upgrade=True) if stored else (declared.make(), StateMemo(False))
         except (TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the stored state of the object "{key}" does not fit its type: {e}; go back to the '
                                               "earlier type, or convert the state in the dataclass's method upgrade_stored") from None
+        self._unknown = memo.unknown
         try:
             self._unchanged = _bytes_of(self.value)  # unlike `stored`, these have the defaults of new fields
         except Error:  # the handler may still replace or erase a value that cannot be stored
@@ -40,11 +43,25 @@ class StoredState:
         if packed == self._unchanged:
             return None
         try:
-            _read_whole(self._kind, packed, StateMemo(may_upgrade=False))
+            _read_whole(self._kind, packed, may_upgrade=False)
+            if self._unknown:
+                packed = _bytes_of(self._with_unknown_fields(value, self.value if type(value) is type(self.value) else value))
+                _read_whole(self._kind, packed, may_upgrade=True)
         except (Error, TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the handler has left the object "{self._key}" in a state that does not fit its '
                                               f"type: {e}; change the value or the annotation") from None
         return packed
+
+    def _with_unknown_fields(self, value: Any, original: Any) -> Any:
+        """Returns a plain value, with the fields that the dataclasses lacked when they were read. `value` replaces `original`."""
+        if dataclasses.is_dataclass(value):
+            _, unknown = self._unknown.get(id(value)) or self._unknown.get(id(original), (None, {}))
+            value = unknown | {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        if isinstance(value, Mapping):
+            return {key: self._with_unknown_fields(item, item) for key, item in value.items()}
+        if isinstance(value, (list, tuple, collections.deque)):
+            return [self._with_unknown_fields(item, item) for item in value]
+        return value
 
     def _warn_of_misfit(self) -> bool:
         """Returns False if the state has none, as after an upgrade."""
@@ -57,18 +74,25 @@ class StoredState:
         return False
 
 
-def _read_whole(kind: Kind, stored: bytes, memo: StateMemo) -> Any:
+def _read_whole(kind: Kind, stored: bytes, may_upgrade: bool) -> tuple[Any, StateMemo]:
     """Python lets a handler leave a value of any type in a state. Such a value stays as it is, so that its object still opens."""
+    memo = StateMemo(may_upgrade)
     try:
-        return read_as(kind, unpack(stored), memo)
+        value = read_as(kind, unpack(stored), memo)
     except (TypeError, ValueError):
+        memo = StateMemo(may_upgrade, keeps_misfits=True)
         memo.has_misfit = True
-    try:
-        return read_as(kind, unpack(stored), StateMemo(memo.may_upgrade, keeps_misfits=True))
-    except (TypeError, ValueError) as e:
-        if isinstance(e, Loss) or kind.has_fields:
-            raise
-        return unpack(stored)
+        try:
+            value = read_as(kind, unpack(stored), memo)
+        except (TypeError, ValueError) as e:
+            if isinstance(e, Loss) or kind.has_fields:
+                raise
+            value = unpack(stored)
+    if memo.unknown and memo.new_fields:  # the handler would take the default of a renamed field for its value
+        made, unknown = next(iter(memo.unknown.values()))
+        raise Loss(f"{type(made).__name__} lacks the stored field {', '.join(map(str, unknown))}, which may have become "
+                   f"{memo.new_fields[0]}")
+    return value, memo
 
 
 def _bytes_of(value: Any) -> bytes:

@@ -35,7 +35,7 @@ def record(**fields):
     return dataclasses.make_dataclass("Record", defaults)
 
 
-def keeper(state):
+def keeper(state, how):
     class Keeper:
         def __init__(self, context):
             pass
@@ -45,6 +45,15 @@ def keeper(state):
 
         def get(self, caller, o: hanse.Object[state]):
             return (o.state,)
+
+        def change(self, caller, o: hanse.Object[state]) -> None:
+            how(o)
+
+        def add(self, caller, o: hanse.Object[state], amount: int) -> None:
+            o.state += amount
+
+        def add_half_later(self, caller, o: hanse.Object[state], amount: int) -> None:
+            o.set_timer("half", 0, self.add, amount / 2)
 
     return Keeper
 
@@ -86,11 +95,10 @@ def holds(newer, older):
     return holds(newer[0], older[0]) if isinstance(newer, list) and isinstance(older, list) else newer == older
 
 
-def loses(newer, older):
-    """Whether one form lacks a field of another."""
-    if isinstance(newer, dict) and isinstance(older, dict):
-        return any(name not in newer or loses(newer[name], inner) for name, inner in older.items())
-    return isinstance(newer, list) and isinstance(older, list) and loses(newer[0], older[0])
+def lacks_a_field(form, other):
+    if isinstance(form, dict) and isinstance(other, dict):
+        return any(name not in form or lacks_a_field(form[name], inner) for name, inner in other.items())
+    return isinstance(form, list) and isinstance(other, list) and lacks_a_field(form[0], other[0])
 
 
 class States(NodeTest):
@@ -98,8 +106,8 @@ class States(NodeTest):
         await super().asyncSetUp()
         self.node = await self.start()
 
-    async def version(self, state):
-        return self.node.remote(await self.node.durable_engine("keeper/1.0", name="keeper")(keeper(state)), timeout=60)
+    async def version(self, state, how=None):
+        return self.node.remote(await self.node.durable_engine("keeper/1.0", name="keeper")(keeper(state, how)), timeout=60)
 
     async def release(self):
         (self.folder / "released.json").write_text(await self.shell("--json", "engine", "describe", "keeper"))
@@ -118,7 +126,7 @@ class States(NodeTest):
                 await self.release()
                 engine = await self.version(type_of(newer))
                 self.assertEqual(await self.fits(), holds(newer, older))
-                if loses(newer, older):
+                if lacks_a_field(newer, older) and lacks_a_field(older, newer):
                     self.assertEqual((await self.error_of(engine.get(key))).code, "schema_mismatch")
                 else:
                     await engine.get(key)
@@ -137,6 +145,37 @@ class States(NodeTest):
         self.assertTrue(await self.fits())
         await engine.put("k", Account(701))
         self.assertIn("lacks the stored field cents", (await self.error_of((await self.version(record(euros=int))).get("k"))).detail)
+
+    async def test_a_field_that_a_type_has_dropped_stays_in_the_state(self):
+        def drop_first(o):
+            o.state = dataclasses.replace(o.state, parts=o.state.parts[1:])
+            o.state.parts[0].sum += 10
+
+        older = record(fax=str, parts=list[record(sum=int, note=str)])
+        await (await self.version(older)).put("k", {"fax": "555", "parts": [{"sum": 1, "note": "a"}, {"sum": 2, "note": "b"}]})
+        engine = await self.version(record(parts=list[record(sum=int)]), drop_first)
+        await engine.change("k")
+        self.assertEqual(await engine.get("k"), {"parts": [{"sum": 12}]})
+        self.assertEqual(await (await self.version(older)).get("k"), {"fax": "555", "parts": [{"sum": 12, "note": "b"}]})
+
+    async def test_a_field_that_has_moved_is_refused_or_upgraded(self):
+        await (await self.version(record(inner=record(a=int, b=int)))).put("k", {"inner": {"a": 1, "b": 2}})
+        moved = await self.version(record(inner=record(a=int), b=int))
+        self.assertIn("lacks the stored field b", (await self.error_of(moved.get("k"))).detail)
+        added = record(inner=record(a=int))
+        added.upgrade_stored = lambda stored: {"inner": {"a": sum(stored["inner"].values())}}
+        self.assertEqual(await (await self.version(added)).get("k"), {"inner": {"a": 3}})
+
+    async def test_a_number_becomes_the_declared_type_if_that_loses_nothing(self):
+        self.assertEqual(repr(hanse.convert([5.0, 1, 0], tuple[int, bool, bool])), "(5, True, False)")
+        for value, declared in (2.5, int), (1e300, int), (float("nan"), int), (2, bool), ("1", bool):
+            self.assertRaises(hanse.Error, hanse.convert, value, declared)
+        engine = await self.version(int)
+        await engine.add_half_later("k", 10)
+        async with asyncio.timeout(60):
+            while not (total := await engine.get("k")):
+                pass
+        self.assertEqual(repr(total), "5")
 
     async def test_a_tuple_keeps_the_places_of_its_fields(self):
         class Older(NamedTuple):
