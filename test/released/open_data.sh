@@ -78,6 +78,16 @@ objects_go_on() {
 }
 [ ! -f desk.identity ] || objects_go_on
 
+# Values of the new form, a large event in a log, spread keys, and a held object whose handler has been mended.
+data_of_0_6_is_whole() {
+  says 'shade 5' on b domain get lab colour
+  refused not_found on b domain get lab draft
+  timeout 60 "$hanse" --socket b/data/control.sock sub scans --history 1 --count 1 | grep -cFf scan.event || fail "b lacks the scan"
+  # shellcheck source=test/cluster/python/python.bash
+  (. "$released/../cluster/python/python.bash" && "$python" "$released/ledger.py" "$hanse" b/data read)
+}
+[ ! -f scan.event ] || data_of_0_6_is_whole
+
 # The formats of pictures, and the keys of answers, that 0.1 had.
 says 'digraph lace' on a domain graph lab --format dot
 on a domain graph lab --out lab.html
@@ -92,7 +102,8 @@ joins() { # joins NODE TICKET_OR_FILE
   new_nodes '' "$1"
   meets "$1" a
   on "$1" domain join "$2" --psk-file lab.psk >/dev/null
-  until_says '"archives_taken": 1' on "$1" --json domain status lab
+  # The new form has no values in its history, so a short one needs no archive.
+  [ -f scan.event ] || until_says '"archives_taken": 1' on "$1" --json domain status lab
   on "$1" domain put lab newcomer "$1" >/dev/null
   until_says "$(value "$(on "$1" --json domain status lab)" state)" on a --json domain status lab
   until_says news on "$1" topic list
@@ -180,6 +191,7 @@ if [ -d backup ]; then
   agrees b
   [ "$version" = 0.2 ] || durable_engines_go_on
   [ ! -f desk.identity ] || objects_go_on
+  [ ! -f scan.event ] || data_of_0_6_is_whole
   if [ -f notary.identity ]; then
     meets d b
     signed_values_hold

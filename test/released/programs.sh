@@ -12,6 +12,10 @@ cd "$folder"
 
 if [ "$version" = 0.1 ]; then # the headers that its documents and programs name
   grep -rhoE 'hanse/(crypto|protocols|transport|domains|actors|sim)/[a-z_]+\.hpp' README.md docs apps/examples apps/templates
+elif at_least "$version" 0.6; then # those that it installs
+  cmake -B configured -G Ninja -DCMAKE_CXX_COMPILER="$cxx" -DCMAKE_PREFIX_PATH="$caf" -DHANSE_BUILD_{PROGRAM,TESTS,BENCH}=OFF >/dev/null
+  cmake -Dsource="$PWD/configured/include/hanse" -Ddestination="$PWD/installed/hanse" -P cmake/install_headers.cmake >/dev/null
+  find installed -name '*.hpp' -printf '%P\n'
 else
   folders=(apps/sim apps/test_kit)
   if at_least "$version" 0.4; then
@@ -23,7 +27,7 @@ else
     -not -path '*/internal/*' |
     sed 's|^apps/test_kit|test|; s|^apps/||; s|^|hanse/|'
 fi | sort -u >headers.txt
-if at_least "$version" 0.5; then # it has not installed its new headers that the interface does not include
+if [ "$version" = 0.5 ]; then # it has not installed its new headers that the interface does not include
   sed -i -E '/carriers.circuit_(flow|message|relay)\.hpp|link.link_backlog\.hpp/d' headers.txt
 fi
 (cd "$prefix/include" && xargs ls >/dev/null) <headers.txt

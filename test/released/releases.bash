@@ -10,6 +10,7 @@ commit_of() { # commit_of VERSION
   0.3) echo ea0bef8e ;;
   0.4) echo c8becbb6 ;;
   0.5) echo 02dad0e8 ;;
+  0.6) echo 28473928 ;;
   *) echo "no release has the version $1" >&2 && return 1 ;;
   esac
 }

@@ -150,6 +150,18 @@ if at_least "$version" 0.4; then
     on b --json engine waiting desk >waiting.json
   fi
 
+  # Spread keys and a held object, an erased value of the new form, and a log with a large event.
+  if at_least "$version" 0.6; then
+    PYTHONPATH=release/apps/python /usr/bin/python3 "$released/ledger.py" "$hanse" b/data write
+    on a domain set lab draft unfinished
+    until_says unfinished on b domain get lab draft
+    on b domain erase lab draft
+    until_says "$(value "$(on b --json domain status)" state)" on a --json domain status
+    on a topic create --domain lab --name scans
+    on a topic keep scans
+    printf '["%0300000d"]\n' 7 | tee scan.event | on a pub scans --stdin
+  fi
+
   # Generations: a copy at a has taken over from the one at b, which is stale. So is the file that both began with.
   spawn b traveller --type diary
   on b send traveller --protocol diary/1.0 --body '["packed"]' --reliable --expect-reply
