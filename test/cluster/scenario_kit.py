@@ -58,8 +58,11 @@ def main():
 
 
 def seeds(count):
-    """Returns the seeds of a generated test. HANSE_SEEDS=100 asks for more, and HANSE_SEED=17 for one."""
-    return [int(os.environ["HANSE_SEED"])] if "HANSE_SEED" in os.environ else range(1, 1 + int(os.environ.get("HANSE_SEEDS", count)))
+    """Returns the seeds of a generated test. HANSE_SEEDS=100 asks for more, HANSE_FIRST_SEED=500 for others, and HANSE_SEED=17 for one."""
+    if "HANSE_SEED" in os.environ:
+        return [int(os.environ["HANSE_SEED"])]
+    first = int(os.environ.get("HANSE_FIRST_SEED", 1))
+    return range(first, first + int(os.environ.get("HANSE_SEEDS", count)))
 
 
 def for_each_seed(count):
