@@ -23,9 +23,9 @@ domain_members domain_node::own_view(const entry& e) const {
     if (e.overlay) m.distant = e.overlay->distant();
     std::ranges::copy_if(m.distant, std::back_inserter(m.distant_online),
                          [&](const identity& node) { return e.overlay->is_online(node); });
-  } else if (e.role == domain_role::member && e.membership && e.membership->member_count() == 0) {
-    // A node that has just joined may have to fetch an archive from the domain before it knows the members. Until then
-    // it uses the introducers, which the owner has signed.
+  } else if (e.role == domain_role::member && e.membership && !e.membership->was_member(self_)) {
+    // A node that has just joined may have to fetch an archive from the domain before it finds itself in the
+    // history. Until then it uses the introducers, which the owner has signed.
     m.members = m.introducers;
     m.members.push_back(self_);
     std::ranges::sort(m.members);
