@@ -116,10 +116,10 @@ if(HANSE_SANITIZE)
   set(HANSE_TEST_TIMEOUT_S 1500)
 endif()
 
-# hanse_test(NAME LABEL unit|sim|cluster [SOURCES ...] USES ...) defines one doctest program, which CTest runs as one
-# test. Without SOURCES, it has all .cpp files below the current folder.
+# hanse_test(NAME LABEL unit|sim|cluster [OPTIMISED] [SOURCES ...] USES ...) defines one doctest program, which CTest runs as one
+# test. Without SOURCES, it has all .cpp files below the current folder. OPTIMISED is for a test that spends its time in its own code.
 function(hanse_test name)
-  cmake_parse_arguments(arg "" "LABEL" "SOURCES;USES" ${ARGN})
+  cmake_parse_arguments(arg "OPTIMISED" "LABEL" "SOURCES;USES" ${ARGN})
   if(NOT arg_SOURCES)
     hanse_sources(arg_SOURCES ${CMAKE_CURRENT_SOURCE_DIR})
   endif()
@@ -131,7 +131,9 @@ function(hanse_test name)
   if(NOT arg_LABEL STREQUAL sim)
     target_compile_options(${name} PRIVATE ${HANSE_QUICKEST}) # optimising these tests takes longer than running them
   endif()
-  hanse_compile_quickly(${name})
+  if(NOT arg_OPTIMISED OR HANSE_QUICK_LIBRARIES)
+    hanse_compile_quickly(${name})
+  endif()
   add_test(NAME ${name} COMMAND ${name})
   set_tests_properties(${name} PROPERTIES LABELS ${arg_LABEL} TIMEOUT ${HANSE_TEST_TIMEOUT_S})
 endfunction()

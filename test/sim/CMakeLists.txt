@@ -3,7 +3,7 @@ set(multicast_sources ${sources})
 list(FILTER multicast_sources INCLUDE REGEX "multicast|overlay")
 list(REMOVE_ITEM sources ${multicast_sources})
 hanse_test(sim_test LABEL sim USES hanse::sim hanse::domains SOURCES ${sources})
-hanse_test(multicast_sim_test LABEL sim USES hanse::sim_core SOURCES ${multicast_sources})
+hanse_test(multicast_sim_test LABEL sim OPTIMISED USES hanse::sim_core SOURCES ${multicast_sources})
 hanse_vectors_test(linearizability_vectors sim_test "the checker agrees with the public verdicts*" sim)
 
 # All attacks at once. The counters show that they arrive: invented versions and nodes, silent connections, invented destinations and events.
