@@ -37,6 +37,9 @@ expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, tim
     start = topic_cursor{context_.host.topic};
   } else if (is_current_) {
     HANSE_TRY(start, start_of(history, began_ms < now ? began_ms : UINT64_MAX, now));
+  } else if (history == 0) { // retention may drop these old events, and their dates, while others are asked
+    HANSE_TRY(auto old, log_->cursor_before(0, began_ms, now));
+    if (old) r.at = *std::move(old);
   }
   if (start) {
     begin(token, r, *std::move(start));
@@ -48,6 +51,7 @@ expected<unit> log_readers::open(std::uint64_t token, std::uint32_t history, tim
 }
 
 void log_readers::begin(std::uint64_t token, reader& r, topic_cursor start) {
+  for (const auto& [chain, seq] : r.at.marks) start.pass(chain, seq);
   r.untold_start = r.at = std::move(start);
   r.searches.reset();
   r.fetch.clear();
