@@ -14,7 +14,8 @@ endif()
 if(HANSE_SANITIZE)
   target_compile_definitions(hanse_test_main PUBLIC HANSE_SANITIZED)
 endif()
-if(HANSE_SANITIZE OR HANSE_QUICK_LIBRARIES STREQUAL ".*")
+string(COMPARE EQUAL "${HANSE_QUICK_LIBRARIES}" ".*" HANSE_UNOPTIMISED) # 1 or 0
+if(HANSE_SANITIZE OR HANSE_UNOPTIMISED)
   target_compile_definitions(hanse_test_main PUBLIC HANSE_SLOW_BUILD) # long tests do less
 endif()
 

@@ -3,7 +3,7 @@ add_executable(lives fleet.cpp judge.cpp main.cpp)
 target_include_directories(lives PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(lives PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(lives)
-add_test(NAME sim_lives COMMAND lives 40 1)
+add_test(NAME sim_lives COMMAND lives $<IF:${HANSE_UNOPTIMISED},10,40> 1)
 set_tests_properties(sim_lives PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 foreach(seed IN ITEMS
     55 # a reader asks another node where its history begins, and that node lacks events

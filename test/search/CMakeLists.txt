@@ -12,8 +12,11 @@ if(HANSE_PYTHON3)
                                      $<TARGET_FILE:hanse_program> $<TARGET_FILE:planted_plugin>)
   set_tests_properties(sim_planted_bugs sim_verdicts PROPERTIES LABELS sim TIMEOUT 600)
 endif()
+if(HANSE_UNOPTIMISED) # these give each verdict, and need no long search
+  set(cases_of_drawn_flaws -k none -k answer -k judge -k missing_module)
+endif()
 foreach(test endings drawn_flaws)
   add_test(NAME sim_${test} COMMAND ${PROJECT_SOURCE_DIR}/test/cluster/python/run.sh $<TARGET_FILE:hanse_program> ../../search/${test}.py
-                                    $<TARGET_FILE:hanse_program>)
+                                    $<TARGET_FILE:hanse_program> ${cases_of_${test}})
   set_tests_properties(sim_${test} PROPERTIES LABELS sim TIMEOUT 600 SKIP_RETURN_CODE 77)
 endforeach()

@@ -3,7 +3,7 @@ add_executable(years club.cpp main.cpp)
 target_include_directories(years PRIVATE ${PROJECT_SOURCE_DIR}/test)
 target_link_libraries(years PRIVATE hanse::test hanse_build_options)
 hanse_compile_quickly(years)
-add_test(NAME sim_years COMMAND years 40 1)
+add_test(NAME sim_years COMMAND years $<IF:${HANSE_UNOPTIMISED},10,40> 1)
 set_tests_properties(sim_years PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S} COST 30)
 add_test(NAME sim_years_seed_7700136 COMMAND years) # a new introducer cannot get the archive of the last checkpoint
 set_tests_properties(sim_years_seed_7700136 PROPERTIES LABELS sim ENVIRONMENT HANSE_SEED=7700136:1,2,3,4,7,9)
