@@ -34,8 +34,14 @@ class SimulatedTheatre(Theatre):
 class TinyTheatre(SimulatedTheatre):
     features = SimulatedTheatre.features | {"rush": 0, "ghosts": 0.3}
 
+    def __init__(self, seed, *others):
+        super().__init__(seed, *others)
+        self.desk_crashes = any(step["do"] == "kill" and step["node"] == "desk" for step in scenario(seed)["steps"])
+
     async def ghosts(self):
         """Large questions go to engines that do not exist, until they find no room."""
+        if self.desk_crashes:  # it then cannot know that they never arrived, and keeps their recalls for seven days
+            self.last_luggage_bytes = 0
         for size in (24_000, 8_000, 2_000):
             ghost = str(hanse.Key().identity)
             for _ in range(6):

@@ -33,6 +33,7 @@ class Theatre:
     pace = 1.0  # a factor for all drawn times
     patience = 600.0  # the seconds after which a condition counts as never coming true
     poll_seconds = 1.0
+    last_luggage_bytes = 20_000  # a tiny outbox has room for them only if it is empty again
 
     def __init__(self, seed, client, desk, halls):
         self.draw = random.Random(seed)
@@ -181,7 +182,7 @@ class Theatre:
         await self.settle()
         for seat in SEATS:
             assert not (await self.peek(seat))["holder"], "no seat stays locked"
-        last = await self.send(SEATS[0], luggage_bytes=20_000)
+        last = await self.send(SEATS[0], luggage_bytes=self.last_luggage_bytes)
         sweeps = (await self.peek(SEATS[0]))["count"]
         await self.until("a periodic timer outlasts an outage", is_swept)
         await self.settle()
