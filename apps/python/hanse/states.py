@@ -55,7 +55,7 @@ class StoredState:
     def _with_unknown_fields(self, value: Any, original: Any) -> Any:
         """Returns a plain value, with the fields that the dataclasses lacked when they were read. `value` replaces `original`."""
         if dataclasses.is_dataclass(value):
-            _, unknown = self._unknown.get(id(value)) or self._unknown.get(id(original), (None, {}))
+            _, unknown = self._unknown.get(id(value)) or self._unknown.get(id(original)) or (None, {})
             value = unknown | {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
         if isinstance(value, Mapping):
             return {key: self._with_unknown_fields(item, item) for key, item in value.items()}
