@@ -95,7 +95,7 @@ public:
     const bool is_slow = below(3) == 0;
     halls_->tell(is_slow ? below(3) : SIZE_MAX);
     is_impaired_ |= is_slow;
-    for (int i = 0; i < 1000 && halls_->are_all_told() && !halls_->has_begun(); ++i) w.run_for(10);
+    for (int i = 0; i < 1000 && !is_slow && !halls_->has_begun(); ++i) w.run_for(10);
     watch();
   }
 
@@ -422,6 +422,7 @@ private:
 
   std::vector<hanse::identity> next_list() {
     repair();
+    if (!watches_.empty()) w.run_for(500); // a call that is still on its way may follow a list that is about to end
     auto next = halls_->draw_list(random);
     if (halls_->drops_hall(next) || !halls_->is_finished()) settle();
     return next;

@@ -75,8 +75,6 @@ public:
     }
   }
 
-  bool are_all_told() const { return untold_.empty(); }
-
   /// Precondition of these two: all nodes run, and all halls were told.
   bool has_begun() {
     return std::ranges::all_of(all, [this](const place& hall) {
