@@ -432,10 +432,11 @@ TEST_CASE_FIXTURE(block_fixture, "a malformed message of a member is counted, an
 }
 
 TEST_CASE_FIXTURE(block_fixture, "after a disk failure, the node acknowledges nothing more and stops") {
+  const test::temporary_directory dir; // for puts.db, which is on the real disk
   test::fault_disk disk{1};
   std::atomic<int> fatal = 0;
-  auto a =
-      host(222, {.on_fatal = [&fatal](const error&) { ++fatal; }}, {.blocks = {.directory = "/", .vfs = disk.vfs()}});
+  auto a = host(222, {.on_fatal = [&fatal](const error&) { ++fatal; }},
+                {.blocks = {.directory = dir.path, .vfs = disk.vfs()}});
   const auto domain = domain_of(261, {a.get()});
   REQUIRE(a->blocks->put({.domain = domain}, content_of(10, some)));
   CHECK(fatal == 0);
