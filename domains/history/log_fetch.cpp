@@ -288,7 +288,8 @@ std::vector<entry_ptr> log_fetch::refusals(time_ms now) {
 }
 
 /// Returns the ranges that all logs lack. A log that names no obstacle in a chain has nothing more of it. One that has
-/// the next events of a chain saves them, if it is a keeper's, or with `heeds_all`.
+/// the next events of a chain saves them, if it is a keeper's, or with `heeds_all`. If this log or a keeper's has passed
+/// the first events of a chain by the cursor's date, their range comes first, with a date that hides it.
 std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const {
   std::map<chain_key, log_obstacle> lacked;
   std::set<chain_key> held;
@@ -304,18 +305,27 @@ std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& h
       if (common.gap == gap_reason::lost) common.gap = o.gap; // a tail does not know why keepers lack them
     }
   };
+  topic_cursor old;
+  const auto note_old = [&old](const std::vector<log_obstacle>& obstacles) {
+    for (const auto& o : obstacles) old.pass(o.range.chain, o.range.first - 1);
+  };
   note(here, heeds_all || context_.company.retention);
+  note_old(here);
   for (const auto& [node, s] : sources_) {
     if (!s.obstacles) continue;
     const bool is_keeper = context_.company.keepers.contains(node);
     note(*s.obstacles, heeds_all || is_keeper);
+    if (is_keeper) note_old(*s.obstacles);
     if (is_keeper && s.obstacles->size() == log_obstacles_max)
       known_until = std::min(known_until.value_or(s.obstacles->back().range.chain), s.obstacles->back().range.chain);
   }
   std::vector<entry_ptr> gaps;
-  for (const auto& [chain, o] : lacked)
-    if (!held.contains(chain) && chain <= known_until.value_or(chain))
-      gaps.push_back(gap_entry(o.range, *o.gap, o.stored_ms));
+  for (const auto& [chain, o] : lacked) {
+    if (held.contains(chain) || chain > known_until.value_or(chain)) continue;
+    const auto last_old = old.mark_of(chain);
+    gaps.push_back(last_old < o.range.first ? gap_entry(o.range, *o.gap, o.stored_ms)
+                                            : gap_entry({chain, o.range.first, last_old}, *o.gap, 0));
+  }
   return gaps;
 }
 

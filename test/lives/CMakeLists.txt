@@ -17,6 +17,7 @@ foreach(seed IN ITEMS
     9100057 # a restored keeper lacks an event that only a node has which no longer takes part
     3294395926021 # a tail has skipped events among the last ones
     1798831979070 # old events expire while a new reader asks other nodes where it begins
+    1426401523114 # tails lack the old events of a chain, and a restored keeper lacks only the next one
     244) # events expire while they wait for a durable engine that restarts
   add_test(NAME sim_lives_seed_${seed} COMMAND lives 1 ${seed})
   set_tests_properties(sim_lives_seed_${seed} PROPERTIES LABELS sim TIMEOUT ${HANSE_TEST_TIMEOUT_S})
