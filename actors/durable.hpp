@@ -49,11 +49,11 @@ public:
   }
 
   /// Sets the value of a key. Throws `table_full` beyond the engine's quota, `too_long`, `bad_value` (the key is not
-  /// UTF-8), and `schema_mismatch`. The last means that the type cannot be encoded, or that the engine has read this
-  /// key as a T and skipped fields of a later version. To drop these, erase the key first.
+  /// UTF-8), and `schema_mismatch` (the type cannot be encoded). If the engine has read this key as a T and skipped
+  /// fields of a later version, these stay, or the put throws `schema_mismatch`. To drop them, erase the key first.
   template <class T>
   void put(std::string_view key, const T& value) const {
-    check_write_back(key, typeid(T));
+    note_writing_type(key, typeid(T));
     if constexpr (std::is_convertible_v<const T&, std::string_view>)
       write(key, encode_body(std::string{std::string_view{value}}));
     else
@@ -82,15 +82,14 @@ private:
 
   template <class T>
   T decode(std::string_view key, byte_view body) const {
-    if (T whole{}; load_whole(body, loader_of(whole))) return whole;
+    if (T whole{}; load_whole(key, body, typeid(T), loader_of(whole))) return whole;
     T part{};
     load_part(key, body, typeid(T), loader_of(part));
     return part;
   }
-  static bool load_whole(byte_view body, const loader& load);
+  bool load_whole(std::string_view key, byte_view body, const std::type_info& type, const loader& load) const;
   void load_part(std::string_view key, byte_view body, const std::type_info& type, const loader& load) const;
-  void check_write_back(std::string_view key, const std::type_info& type) const;
-  void replace(std::string_view key, bytes value) const;
+  void note_writing_type(std::string_view key, const std::type_info& type) const;
   bytes read(std::string_view key) const;
   page read_page(std::string_view prefix, std::string_view from) const;
   void write(std::string_view key, const expected<bytes>& body) const;

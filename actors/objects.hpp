@@ -65,8 +65,9 @@ private:
 };
 
 /// The first argument of an object's handlers. It is valid until the handler returns. The `State` of a new object is
-/// default-constructed. It needs an `inspect`, and is stored when a handler has changed it. A stored state that it
-/// cannot read whole is refused, unless it has a function `static State upgrade_stored(Earlier)` whose type can.
+/// default-constructed. It needs an `inspect`, and is stored when a handler has changed it. Stored fields that it
+/// does not know are kept. If it has a function `static State upgrade_stored(Earlier)`, that gets each stored state
+/// which the type cannot read whole.
 template <class State>
 class object {
 public:

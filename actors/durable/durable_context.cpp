@@ -52,8 +52,13 @@ std::string numbered_key(std::string_view prefix, std::uint64_t number) {
   return std::string{prefix}.append(20 - digits.size(), '0').append(digits);
 }
 
-bool engine_store::load_whole(byte_view body, const loader& load) {
-  return internal::read_without_loss(body, load).has_value();
+bool engine_store::load_whole(std::string_view key, byte_view body, const std::type_info& type,
+                              const loader& load) const {
+  internal::unknown_fields unknown;
+  if (!internal::read_without_loss(body, load, &unknown)) return false;
+  if (!unknown.paths.empty() || !unknown.can_be_kept)
+    engine_->notes.partly_read.insert_or_assign(std::string{key}, std::pair{std::type_index{type}, std::move(unknown)});
+  return true;
 }
 
 void engine_store::load_part(std::string_view key, byte_view body, const std::type_info& type,
@@ -62,21 +67,15 @@ void engine_store::load_part(std::string_view key, byte_view body, const std::ty
     throw store_error{
         {errc::schema_mismatch, "the stored value of \"" + std::string{key} +
                                     "\" does not fit the type that reads it: " + to_string(done.error())}};
-  engine_->notes.partly_read.insert_or_assign(std::string{key}, std::type_index{type});
+  engine_->notes.partly_read.insert_or_assign(std::string{key},
+                                              std::pair{std::type_index{type}, internal::unknown_fields{{}, false}});
 }
 
-void engine_store::check_write_back(std::string_view key, const std::type_info& type) const {
-  const auto& partly_read = engine_->notes.partly_read;
-  if (const auto known = partly_read.find(key); known != partly_read.end() && known->second == std::type_index{type})
-    throw store_error{{errc::schema_mismatch, "the stored value of \"" + std::string{key} +
-                                                  "\" has more than its type can hold, and writing it back would drop "
-                                                  "that; run the version that has written it, or erase the key first"}};
-}
-
-void engine_store::replace(std::string_view key, bytes value) const {
-  value_or_throw(engine_->put(key, std::move(value)));
+/// A value of another type replaces all that is stored.
+void engine_store::note_writing_type(std::string_view key, const std::type_info& type) const {
   auto& partly_read = engine_->notes.partly_read;
-  if (const auto known = partly_read.find(key); known != partly_read.end()) partly_read.erase(known);
+  if (const auto known = partly_read.find(key); known != partly_read.end() && known->second.first != type)
+    partly_read.erase(known);
 }
 
 bytes engine_store::read(std::string_view key) const {
@@ -92,7 +91,14 @@ engine_store::page engine_store::read_page(std::string_view prefix, std::string_
 
 void engine_store::write(std::string_view key, const expected<bytes>& body) const {
   if (!body) throw store_error{{body.code(), "the value of \"" + std::string{key} + "\": " + body.error().detail}};
-  replace(key, to_bytes(byte_view{*body}.subspan(1)));
+  expected<bytes> value = to_bytes(byte_view{*body}.subspan(1));
+  const auto& partly_read = engine_->notes.partly_read;
+  if (const auto known = partly_read.find(key); known != partly_read.end())
+    value = internal::with_unknown_fields(*std::move(value), value_or_throw(engine_->get(key)), known->second.second);
+  if (!value)
+    throw store_error{{value.code(), "the stored value of \"" + std::string{key} + "\": " + value.error().detail +
+                                         "; run the version that has written it, or erase the key first"}};
+  value_or_throw(engine_->put(key, *std::move(value)));
 }
 
 /// Writes a value. If it is too large, the collectors in it keep only their members' shares.
@@ -108,7 +114,8 @@ void engine_store::write_fitted(std::string_view key, const std::function<expect
 }
 
 void engine_store::erase(std::string_view key) const {
-  replace(key, {});
+  value_or_throw(engine_->put(key, {}));
+  note_writing_type(key, typeid(void));
 }
 
 durable_context::durable_context(internal::durable_parts parts)

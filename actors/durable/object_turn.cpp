@@ -185,11 +185,12 @@ bool object_turn::open(const state_reader& read, const state_writer& write, cons
   }
   if (!stored->empty()) {
     stored->insert(stored->begin(), std::byte{0x91});
-    const auto done = read_without_loss(*stored, read);
+    const auto done = read_without_loss(*stored, read, upgrade ? nullptr : &unknown_);
     if (!done && !(upgrade && read_without_loss(*stored, upgrade)))
       throw store_error{{errc::schema_mismatch, "the stored state of the object \"" + key_ +
                                                     "\" does not fit its type: " + to_string(done.error()) +
                                                     "; go back to the earlier type, or let upgrade_stored take it"}};
+    stored_body_ = *std::move(stored);
   }
   state_before_ = encoded_state(key_, write()); // another version of the type may have stored other bytes
   return true;
@@ -198,6 +199,13 @@ bool object_turn::open(const state_reader& read, const state_writer& write, cons
 void object_turn::close(const state_writer& write) {
   auto state = is_done_ ? std::nullopt : std::optional{encoded_state(key_, write())};
   if (state == state_before_) state.reset();
+  if (state && !stored_body_.empty()) {
+    auto whole = with_unknown_fields(*std::move(state), byte_view{stored_body_}.subspan(1), unknown_);
+    if (!whole)
+      throw store_error{{whole.code(), "the stored state of the object \"" + key_ + "\": " + whole.error().detail +
+                                           "; run the version that has written it, or let upgrade_stored take it"}};
+    state = *std::move(whole);
+  }
   use_objects([&](turn_objects& objects, turn_machine&) { return objects.close(std::move(state)); });
 }
 

@@ -112,6 +112,8 @@ private:
   const std::optional<caf::type_id_list> results_;
   std::span<const question_outcome> outcomes_;
   bytes state_before_;
+  bytes stored_body_;
+  unknown_fields unknown_;
   bool keeps_message_ = false, is_done_ = false;
 };
 

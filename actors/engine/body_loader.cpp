@@ -44,6 +44,8 @@ struct loading_object : internal::inspected_object {
   std::optional<std::map<std::string_view, byte_view>> named; ///< the remaining fields, if it came as a map
   std::vector<caf::type_id_t> types;                          ///< of a caf::message
   bool has_fields = false;                                    ///< its `inspect` has named one
+  std::size_t fields_read = 0;
+  bool is_in_variant = false;
   bool is_argument = false;
   bool is_wrapper = false; ///< of an optional or a variant, which cannot grow
 };
@@ -64,9 +66,10 @@ public:
   body_loader(const body_loader&) = delete;
   body_loader& operator=(const body_loader&) = delete;
 
-  bool as_oldest = false;    ///< see load_message
-  bool is_exact = true;      ///< see body_fit
-  bool refuses_loss = false; ///< see read_without_loss
+  bool as_oldest = false;                      ///< see load_message
+  bool is_exact = true;                        ///< see body_fit
+  bool refuses_loss = false;                   ///< see read_without_loss
+  internal::unknown_fields* unknown = nullptr; ///< likewise
 
   msgpack_reader& in() noexcept { return detours_.empty() ? body_ : detours_.back().in; }
 
@@ -129,7 +132,8 @@ public:
     if (ended.fields != 0) is_exact = false; // a later version of the type has added these fields
     for (auto left = ended.fields; left > 0 && in().good(); --left) {
       if (in().nil()) continue; // it equals its fallback
-      if (refuses_loss) return refuse({errc::schema_mismatch, "the value has more fields than its type"});
+      if (refuses_loss && !unknown) return refuse({errc::schema_mismatch, "the value has more fields than its type"});
+      if (unknown) note_unknown_field();
       (void)in().raw();
     }
     const bool is_handle = ended.type == caf::type_id_v<caf::strong_actor_ptr>;
@@ -173,6 +177,8 @@ public:
     }
     if (within.named ? !end_detour() : !in().good()) return false;
     within.field = {};
+    within.is_in_variant = false;
+    ++within.fields_read;
     return true;
   }
   bool begin_tuple(size_t size) override {
@@ -286,6 +292,16 @@ private:
   bool refuse(error why) {
     in().fail(std::move(why));
     return false;
+  }
+
+  void note_unknown_field() {
+    std::vector<std::size_t> path;
+    unknown->can_be_kept &= lists_.empty() && detours_.empty();
+    for (std::size_t i = 0; i + 1 < objects_.size(); ++i) {
+      path.push_back(objects_[i].fields_read);
+      unknown->can_be_kept &= !objects_[i].is_in_variant;
+    }
+    if (unknown->can_be_kept) unknown->paths.push_back(std::move(path));
   }
 
   void charge_to_outer(std::size_t size) {
@@ -402,6 +418,7 @@ private:
   }
 
   bool read_alternative(caf::span<const caf::type_id_t> types, size_t& index) {
+    objects_.back().is_in_variant = true;
     in().array_exactly(2);
     const auto name = in().text(256);
     error why{errc::bad_value, "no such alternative"};
@@ -456,8 +473,10 @@ expected<unit> internal::read_body(byte_view body, std::size_t arguments,
 }
 
 expected<unit> internal::read_without_loss(byte_view body,
-                                           const std::function<bool(caf::deserializer&, std::size_t&)>& read) {
+                                           const std::function<bool(caf::deserializer&, std::size_t&)>& read,
+                                           unknown_fields* unknown) {
   body_loader f{body, 1};
+  f.unknown = unknown;
   f.refuses_loss = true;
   std::size_t done = 0;
   return read_arguments(f, done, read);

@@ -12,6 +12,7 @@
 #pragma once
 
 #include "hanse/actors/base/node_core.hpp"
+#include "hanse/actors/engine/body.hpp"
 #include "hanse/actors/engine_data.hpp"
 #include "hanse/protocols/turn/given_up_message.hpp"
 #include "hanse/protocols/turn/turn_ready.hpp"
@@ -149,7 +150,8 @@ public:
   /// What belongs to that actor, and begins anew with the next one. The same thread may use it.
   struct actor_notes {
     std::map<identity, std::function<void(const topic_notice&)>> gap_handlers; ///< by topic
-    std::map<std::string, std::type_index, std::less<>> partly_read; ///< keys, and the type that has skipped fields
+    /// By key, the type that has skipped fields, and where they are.
+    std::map<std::string, std::pair<std::type_index, internal::unknown_fields>, std::less<>> partly_read;
     bool has_quit = false; ///< it has ended on purpose, whatever its exit reason says
   };
   actor_notes notes;

@@ -24,6 +24,16 @@ struct grown {
   }
 };
 
+/// It reads only a state in which the new field is stored.
+struct with_limit {
+  std::int64_t sum = 0;
+  std::int64_t limit = 0;
+
+  friend bool inspect(auto& f, with_limit& x) {
+    return f.object(x).fields(f.field("sum", x.sum), f.field("limit", x.limit));
+  }
+};
+
 struct in_cents {
   std::string currency;
   std::int64_t sum = 0;
@@ -84,19 +94,19 @@ struct versions {
 
 } // namespace
 
-TEST_CASE("a handler that only reads stores nothing, and a type that would drop a stored field is refused") {
+TEST_CASE("a handler that only reads stores nothing, and an earlier type keeps the fields of a later one") {
   versions v;
   CHECK(v.take(7) == "yes");
   v.change_to<grown>();
   CHECK(v.take(-7) == "yes");
-  v.change_to<first>();
-  CHECK(v.take(-7) == "yes");
+  v.change_to<with_limit>();
+  CHECK(mentions(v.take(-7), "is missing"));
   v.change_to<grown>();
   CHECK(v.take(1) == "yes");
   v.change_to<first>();
-  CHECK(mentions(v.take(-8), "more fields than its type"));
-  v.change_to<grown>();
-  CHECK(v.take(-8) == "yes");
+  CHECK(v.take(1) == "yes");
+  v.change_to<with_limit>();
+  CHECK(v.take(-9) == "yes");
 }
 
 TEST_CASE("a type upgrades the state of an earlier one, which is stored with the first change") {

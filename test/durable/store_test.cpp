@@ -92,22 +92,36 @@ TEST_CASE("a stored struct may gain fields with a fallback, which older versions
   CHECK(run(w, "a", "") == "40");
 }
 
-TEST_CASE("an older version cannot write a value back without the fields that it has skipped, unless it erases it") {
+TEST_CASE("an older version writes a value back with the fields that it has skipped, unless it erases it") {
   world w{test::seed()};
   w.start("client");
   host_script(w, "a", [](scripted& e, const std::string& word) -> std::string {
-    if (word == "18" || word == "40") e.store.put("ann", new_person{"Ann", std::stoi(word)});
-    const auto ann = *e.store.get<old_person>("ann");
+    if (word == "new") e.store.put("ann", std::optional{new_person{"Ann", 40}});
+    auto ann = *e.store.get<std::optional<old_person>>("ann");
+    ann->name += '!';
     if (word == "replace") e.store.erase("ann");
-    if (word == "write back" || word == "replace") e.store.put("ann", ann);
-    return std::to_string(e.store.get<new_person>("ann")->age);
+    for (int i = 0; i < 2; ++i) e.store.put("ann", ann);
+    const auto stored = **e.store.get<std::optional<new_person>>("ann");
+    return stored.name + std::to_string(stored.age);
+  });
+  CHECK(run(w, "a", "new") == "Ann!40");
+  CHECK(run(w, "a", "") == "Ann!!40");
+  CHECK(run(w, "a", "replace") == "Ann!!!18");
+}
+
+TEST_CASE("an older version cannot write back a list whose items have fields that it has skipped") {
+  world w{test::seed()};
+  w.start("client");
+  host_script(w, "a", [](scripted& e, const std::string& word) -> std::string {
+    if (word == "18" || word == "40") e.store.put("all", std::vector{new_person{"Ann", std::stoi(word)}});
+    if (word == "write back") e.store.put("all", *e.store.get<std::vector<old_person>>("all"));
+    return std::to_string(e.store.get<std::vector<new_person>>("all")->at(0).age);
   });
   CHECK(run(w, "a", "18") == "18");
   CHECK(run(w, "a", "write back") == "18"); // the field equals its fallback
   CHECK(run(w, "a", "40") == "40");
   CHECK(mentions(run(w, "a", "write back"), "schema_mismatch"));
   CHECK(run(w, "a", "") == "40");
-  CHECK(run(w, "a", "replace") == "18");
 }
 
 TEST_CASE("a write beyond the quota or a limit undoes its turn, and erasing makes room") {

@@ -14,7 +14,13 @@ struct body_fit {
 /// Like decode_message. `as_oldest`: skips optional fields, as the earliest version of the types may do.
 expected<caf::message> load_message(caf::type_id_list types, byte_view body, body_fit& fit, bool as_oldest = false);
 
-/// Like read_body with one argument, but refuses a value of which its type would drop a part.
-expected<unit> read_without_loss(byte_view body, const std::function<bool(caf::deserializer&, std::size_t&)>& read);
+/// Like read_body with one argument, but refuses a value of which its type would drop a part. With `unknown`, it notes
+/// further fields instead of refusing them.
+expected<unit> read_without_loss(byte_view body, const std::function<bool(caf::deserializer&, std::size_t&)>& read,
+                                 unknown_fields* unknown = nullptr);
+
+/// Returns `value` with the unknown fields of `stored`, which it replaces. Error: `schema_mismatch` if it has no place
+/// for them.
+expected<bytes> with_unknown_fields(bytes value, byte_view stored, const unknown_fields& unknown);
 
 } // namespace hanse::internal

@@ -107,9 +107,9 @@ class Signature:
             self._bind(*[None] * count)
             self._fitting_count = count
 
-    def read(self, values: list[Any]) -> list[Any]:
+    def read(self, values: list[Any], memo: type[kinds.Memo] = dict) -> list[Any]:
         """Returns the values as the declared types. Raises ValueError or TypeError if one does not fit."""
-        return [read_as(self.kind_at(position), value) for position, value in enumerate(values)]
+        return [read_as(self.kind_at(position), value, memo()) for position, value in enumerate(values)]
 
     def kind_at(self, position: int) -> Kind:
         return self.arguments[position] if position < len(self.arguments) else self.rest or ANY

@@ -19,16 +19,21 @@ from .values import Identity, check_hashes, dict_of, identity_bytes, identity_if
 Memo = dict[tuple[str, int, int], Any]
 
 
-class StateMemo(Memo):
+class StoredMemo(Memo):
+    """The memo for a value that the engine itself has stored."""
+
+    has_misfit = False  # a value of another type may have been read
+
+
+class StateMemo(StoredMemo):
     """The memo for the stored state of an object. A message may lose the fields that its type lacks, but a state must not."""
 
     def __init__(self, may_upgrade: bool, keeps_misfits: bool = False):
         """With `keeps_misfits`, a field whose value has another type gets that value as it is."""
         self.may_upgrade, self.keeps_misfits = may_upgrade, keeps_misfits
-        self.has_misfit = False  # a value of another type may have been read
         self.keeps_unknown = may_upgrade  # a handler may not add unknown fields, but an earlier version may have stored some
         self.unknown: dict[int, tuple[Any, dict[str, Any]]] = {}  # by `id`: a dataclass, and the stored fields that it lacks
-        self.new_fields: list[str] = []  # they are not stored, and have got their defaults
+        self.new_fields: list[tuple[str, Kind, Any]] = []  # the names, types and defaults of the fields that are not stored
 
 
 class Loss(ValueError):
@@ -65,8 +70,8 @@ class Kind:
         return value if isinstance(value, self._arrives_as) else self._refuse(value, memo)
 
     def _refuse(self, value: Any, memo: Memo) -> Any:
-        """Python lets a handler leave None or any number in a state, and that must not lock its object."""
-        if isinstance(memo, StateMemo) and (value is None or isinstance(value, (int, float)) and self._arrives_as in (int, bool)):
+        """Python lets a handler leave None or any number in a state or a timer, and that must not lock its object."""
+        if isinstance(memo, StoredMemo) and (value is None or isinstance(value, (int, float)) and self._arrives_as in (int, bool)):
             memo.has_misfit = True
             return value
         raise TypeError(f"expected {self.name}, found {'None' if value is None else type(value).__name__}")
@@ -424,7 +429,8 @@ class Dataclass(Record):
         for name, item in later:
             object.__setattr__(made, name, item)  # the class may be frozen
         if isinstance(memo, StateMemo) and given.keys() != kind.fields.keys():
-            memo.new_fields += [f"{kind.name}.{name}" for name in kind.fields if name not in given]
+            memo.new_fields += [(f"{kind.name}.{name}", field.kind, getattr(made, name, None))
+                                for name, field in kind.fields.items() if name not in given]
             if unknown := {name: item for name, item in given.items() if name not in kind.fields}:
                 memo.unknown[id(made)] = made, unknown
         return made

@@ -13,6 +13,7 @@ from .connection import Line
 from .declared import ObjectKey, Signature, read_as
 from .errors import BadType, BadValue, Error, with_outcome
 from .handlers import Handlers, Unhandled, methods_of, why_of
+from .kinds import StoredMemo
 from .states import StoredState
 from .turns import Turn, milliseconds, text_of
 from .values import Identity, identity_bytes, pack, pack_results, unpack
@@ -199,7 +200,7 @@ class ObjectHandlers(Handlers):
                 raise ValueError("the engine has no such method any more")
             method, signature = self._of_objects[name]
             self.name_of(method, len(values) + len(message["outcomes"]))
-            key, *values = signature.read([message["object"], *values])
+            key, *values = signature.read([message["object"], *values], StoredMemo)
         except (TypeError, ValueError) as e:
             raise BadValue("schema_mismatch", f'the object "{message["object"]}" cannot go on with "{name}": {e}') from None
         values += [_outcome(item, signature, 1 + len(values) + i) for i, item in enumerate(message["outcomes"])]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
+import itertools
 import logging
 from collections.abc import Mapping
 from typing import Any
@@ -88,11 +89,17 @@ def _read_whole(kind: Kind, stored: bytes, may_upgrade: bool) -> tuple[Any, Stat
             if isinstance(e, Loss) or kind.has_fields:
                 raise
             value = unpack(stored)
-    if memo.unknown and memo.new_fields:  # the handler would take the default of a renamed field for its value
-        made, unknown = next(iter(memo.unknown.values()))
-        raise Loss(f"{type(made).__name__} lacks the stored field {', '.join(map(str, unknown))}, which may have become "
-                   f"{memo.new_fields[0]}")
+    _refuse_renamed_fields(memo)
     return value, memo
+
+
+def _refuse_renamed_fields(memo: StateMemo) -> None:
+    """A handler would take the default of a renamed field for its value."""
+    new_fields = {name: (kind, default) for name, kind, default in memo.new_fields}
+    for made, unknown in memo.unknown.values():
+        for (old, stored), (new, (kind, default)) in itertools.product(unknown.items(), new_fields.items()):
+            if stored != default and (kind.fit(stored, {}) or isinstance(stored, float) and kind.fit(0, {})):
+                raise Loss(f"{type(made).__name__} lacks the stored field {old}, which may have become {new}")
 
 
 def _bytes_of(value: Any) -> bytes:

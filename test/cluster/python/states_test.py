@@ -158,6 +158,13 @@ class States(NodeTest):
         self.assertEqual(await engine.get("k"), {"parts": [{"sum": 12}]})
         self.assertEqual(await (await self.version(older)).get("k"), {"fax": "555", "parts": [{"sum": 12, "note": "b"}]})
 
+    async def test_a_type_may_drop_a_field_and_add_one_that_cannot_be_its_new_name(self):
+        older = record(fax=str, sum=int)
+        for key, (fax, added) in enumerate((("555", int), ("", str))):
+            await (await self.version(older)).put(str(key), {"fax": fax, "sum": 1})
+            await (await self.version(record(sum=int, added=added), lambda o: setattr(o.state, "sum", 2))).change(str(key))
+            self.assertEqual(await (await self.version(older)).get(str(key)), {"fax": fax, "sum": 2})
+
     async def test_a_field_that_has_moved_is_refused_or_upgraded(self):
         await (await self.version(record(inner=record(a=int, b=int)))).put("k", {"inner": {"a": 1, "b": 2}})
         moved = await self.version(record(inner=record(a=int), b=int))
@@ -171,11 +178,12 @@ class States(NodeTest):
         for value, declared in (2.5, int), (1e300, int), (float("nan"), int), (2, bool), ("1", bool):
             self.assertRaises(hanse.Error, hanse.convert, value, declared)
         engine = await self.version(int)
-        await engine.add_half_later("k", 10)
-        async with asyncio.timeout(60):
-            while not (total := await engine.get("k")):
-                pass
-        self.assertEqual(repr(total), "5")
+        for amount, half in (10, "5"), (5, "2.5"):  # an object's own timer keeps any number
+            await engine.add_half_later(half, amount)
+            async with asyncio.timeout(60):
+                while not (total := await engine.get(half)):
+                    pass
+            self.assertEqual(repr(total), half)
 
     async def test_a_tuple_keeps_the_places_of_its_fields(self):
         class Older(NamedTuple):
