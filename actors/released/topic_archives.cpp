@@ -10,6 +10,8 @@ namespace hanse {
 namespace {
 
 constexpr std::chrono::milliseconds import_pause{20};
+constexpr std::uint32_t copy_wait_ms = 3000;        ///< for content that another member may have by chance
+constexpr std::uint32_t publisher_wait_ms = 60'000; ///< for a large body that its publisher still has to keep
 constexpr std::size_t uncommitted_import_bytes = 8 << 20;
 constexpr std::size_t shown_bytes_max = 32 << 20; ///< of a log; an older node waits only 2 s for its answer
 constexpr std::size_t shown_segment_bytes = 256 * 1024;
@@ -108,28 +110,46 @@ void topic_shell::archives::await_blocks(const identity& topic) {
           [](const caf::error&) {}); // the node stops
 }
 
-/// Calls `then` with the content, or with no bytes if it is gone. After another failure, the import tries again.
-void topic_shell::archives::load(const identity& topic, const eris_capability& content, std::size_t size_max,
-                                 std::function<void(own_archive&, shared_bytes)> then) {
+/// Calls `then` with the content, or with no bytes if it is gone. The topic waits meanwhile. So if the content of a
+/// source has not come within `wait_ms`, only this node's blocks are searched for more of that source.
+void topic_shell::archives::load(const identity& topic, wanted_content wanted) {
   const auto domain = shell_.logs_->find(topic)->log().label().domain;
-  const auto go_on = [this, topic, then = std::move(then)](shared_bytes data) {
-    if (own_.contains(topic) && shell_.logs_->find(topic)) then(own_.at(topic), std::move(data));
-    import_more(topic);
-  };
+  if (own_.at(topic).silent_sources.contains(wanted.source)) wanted.wait_ms = 0;
   shell_.ask_for_secret(domain);
-  compat::request(shell_.self_, shell_.blocks_, caf::infinite, load_atom_v,
-                  get_request{.domain = domain, .content = content, .size_max = size_max})
-      .then([go_on](std::vector<bytes>& data) { go_on(shared_bytes{std::move(data.at(0))}); },
-            [this, topic, go_on](const caf::error& failure) {
-              const auto why = to_hanse(failure);
-              if (why.code == errc::cancelled || why.code == errc::table_full || why.code == errc::queue_full) {
-                shell_.self_->run_delayed(50 * import_pause, [this, topic] { import_more(topic); });
-                return;
-              }
-              shell_.core_->services->log(log_level::warning, "archive_content_lost",
-                                          {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
-              go_on({});
-            });
+  compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v,
+                  get_request{.domain = domain, .content = wanted.content, .size_max = wanted.size_max})
+      .then([this, topic, wanted](std::uint64_t token) { load_more(topic, wanted, token); },
+            [this, topic, wanted](const caf::error& why) { end_load(topic, wanted, to_hanse(why)); });
+}
+
+void topic_shell::archives::load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token) {
+  compat::request(shell_.self_, shell_.blocks_, caf::infinite, find_atom_v, token, wanted.wait_ms)
+      .then(
+          [this, topic, wanted, token](const content_part& part) {
+            append(*wanted.data, part.bytes);
+            if (part.done) return end_load(topic, wanted, {});
+            if (!part.bytes.empty()) return load_more(topic, wanted, token);
+            compat::send(shell_.self_, shell_.blocks_, remove_atom_v, token);
+            end_load(topic, wanted, {errc::not_found, "this node lacks it, and no member has sent it"});
+          },
+          [this, topic, wanted](const caf::error& why) { end_load(topic, wanted, to_hanse(why)); });
+}
+
+void topic_shell::archives::end_load(const identity& topic, const wanted_content& wanted, const error& why) {
+  if (why.code == errc::cancelled || why.code == errc::table_full || why.code == errc::queue_full) {
+    shell_.self_->run_delayed(50 * import_pause, [this, topic] { import_more(topic); });
+    return;
+  }
+  if (const auto archive = own_.find(topic); archive != own_.end() && shell_.logs_->find(topic)) {
+    if (why.code != errc::none) {
+      shell_.core_->services->log(log_level::warning, "archive_content_lost",
+                                  {{"topic", to_short_string(topic)}, {"reason", to_string(why)}});
+      if (wanted.wait_ms != 0) archive->second.silent_sources.insert(wanted.source);
+      wanted.data->clear();
+    }
+    wanted.then(archive->second, shared_bytes{std::move(*wanted.data)});
+  }
+  import_more(topic);
 }
 
 void topic_shell::archives::read_segment(const identity& topic, own_archive& archive, const shared_bytes& wire) {
@@ -153,6 +173,7 @@ void topic_shell::archives::read_segment(const identity& topic, own_archive& arc
       if (!is_event_content(e->body.view())) continue;
       const auto content = decode_event_content(e->body.view());
       runs.back().body = content ? *content : eris_capability{};
+      runs.back().published_ms = e->published_ms;
     }
 }
 
@@ -178,7 +199,7 @@ void topic_shell::archives::import_more(const identity& topic) {
   if (!log) return;
   for (; !a.runs.empty() && !a.runs.front().body; a.runs.pop_front()) import_run(topic, a.runs.front(), {});
   const bool is_read = a.runs.empty() && a.next == a.segments.entries.size();
-  if (is_read)
+  if (is_read && !a.silent_sources.contains(topic)) // otherwise other keepers fill the chains from their beginnings
     for (const auto& [chain, seq] : std::exchange(a.loss.last, {}))
       log->import(internal::gap_entry({chain, 1, seq}, gap_reason::lost, shell_.now()), shell_.now());
   if (is_read ? !log->log().is_committed() : log->log().uncommitted_bytes() > uncommitted_import_bytes) {
@@ -191,16 +212,21 @@ void topic_shell::archives::import_more(const identity& topic) {
         {{"topic", to_short_string(topic)}, {"events", std::to_string(log->log().totals().events)}});
     forget(topic);
   } else if (!a.runs.empty()) {
-    load(topic, *a.runs.front().body, event_content_max, [this, topic](own_archive& archive, shared_bytes body) {
-      import_run(topic, archive.runs.front(), std::move(body));
+    const auto& run = a.runs.front();
+    const auto& publisher = run.range.chain.publisher;
+    const bool is_leased = shell_.now() < run.published_ms + topic_content_lease_ms;
+    const auto wait_ms = !is_leased ? 0 : publisher == shell_.core_->services->self ? copy_wait_ms : publisher_wait_ms;
+    const auto take = [this, topic](own_archive& archive, const shared_bytes& body) {
+      import_run(topic, archive.runs.front(), body);
       archive.runs.pop_front();
-    });
+    };
+    load(topic, {*run.body, event_content_max, publisher, wait_ms, take});
   } else {
-    load(topic, a.segments.entries[a.next].content, archive_segment_max,
-         [this, topic](own_archive& archive, const shared_bytes& wire) {
-           ++archive.next;
-           read_segment(topic, archive, wire);
-         });
+    const auto take = [this, topic](own_archive& archive, const shared_bytes& wire) {
+      ++archive.next;
+      read_segment(topic, archive, wire);
+    };
+    load(topic, {a.segments.entries[a.next].content, archive_segment_max, topic, copy_wait_ms, take});
   }
 }
 

@@ -45,6 +45,7 @@ private:
     chain_range range;
     std::shared_ptr<const event_parcel> parcel;
     std::optional<eris_capability> body = {};
+    time_ms published_ms = 0; ///< of the event with that body
   };
   struct own_archive {
     topic_archive rows;
@@ -52,7 +53,16 @@ private:
     archive_loss loss = {};
     std::size_t next = 0;
     std::deque<imported_run> runs = {};
+    std::set<identity> silent_sources = {};
     bool is_importing = false;
+  };
+  struct wanted_content {
+    eris_capability content;
+    std::size_t size_max = 0;
+    identity source; ///< the publisher of a large body, or the topic for a segment
+    std::uint32_t wait_ms = 0;
+    std::function<void(own_archive&, const shared_bytes&)> then;
+    std::shared_ptr<bytes> data = std::make_shared<bytes>(); ///< that has come so far
   };
   struct replay {
     identity topic, domain;
@@ -73,8 +83,9 @@ private:
 
   void await_blocks(const identity& topic);
   void import_more(const identity& topic);
-  void load(const identity& topic, const eris_capability& content, std::size_t size_max,
-            std::function<void(own_archive&, shared_bytes)> then);
+  void load(const identity& topic, wanted_content wanted);
+  void load_more(const identity& topic, const wanted_content& wanted, std::uint64_t token);
+  void end_load(const identity& topic, const wanted_content& wanted, const error& why);
   void read_segment(const identity& topic, own_archive& archive, const shared_bytes& wire);
   void import_run(const identity& topic, const imported_run& run, shared_bytes body);
   expected<unit> answer(const identity& to, const identity& topic, std::uint32_t count);

@@ -213,7 +213,7 @@ expected<unit> topic_shell::logs::open(const identity& topic, const identity& do
       [&machine, topic](const chain_key& chain) { return machine.mark_of(topic, chain); }};
   const auto labels = std::move(closed_[topic]);
   closed_.erase(topic);
-  open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now())});
+  open_.emplace(topic, open_log{std::make_unique<kept_topic>(std::move(host), labels, shell_.now()), shell_.now()});
   shell_.archives_->import(topic);
   for (const auto& d : earlier) out.emplace_back(topic_deliver{d.event, d.id, of_earlier_, d.where});
   shell_.perform(std::move(out));
@@ -329,16 +329,27 @@ expected<kept_topic*> topic_shell::logs::touch_reviewed(const identity& topic) {
   return touch(topic);
 }
 
+/// An older node may pass on an event from before its publisher's upgrade, which is in no log.
+bool topic_shell::logs::may_predate_logs(const topic_event& event) const {
+  if (event.published_ms >= open_.at(event.topic).opened_ms) return false;
+  const auto info = shell_.machine().info(event.topic);
+  const auto lacks_logs = [&](const identity& node) { return shell_.machine().lacks_logs(event.topic, node); };
+  return info && std::ranges::any_of(info->nodes, lacks_logs);
+}
+
 live_origin topic_shell::logs::origin_of(const topic_deliver& d) const {
   const auto& topic = d.event.topic;
   const auto hosts = shell_.machine().hosts_of(topic, d.event.chain.publisher);
   if (d.to == of_earlier_) return live_origin::earlier;
-  const auto lacks_logs = [&](const identity& node) { return shell_.machine().lacks_logs(topic, node); };
+  const auto lacks_logs = [&](const identity& node) {
+    return node == shell_.core_->services->self ? may_predate_logs(d.event) : shell_.machine().lacks_logs(topic, node);
+  };
   return !hosts.empty() && std::ranges::all_of(hosts, lacks_logs) ? live_origin::unlogged : live_origin::logged;
 }
 
 bool topic_shell::logs::fetches_body(const topic_deliver& d) const {
-  return open_.contains(d.event.topic) && d.where.parcel && origin_of(d) == live_origin::logged;
+  return open_.contains(d.event.topic) && d.where.parcel && origin_of(d) == live_origin::logged &&
+         !may_predate_logs(d.event);
 }
 
 void topic_shell::logs::offer(const topic_deliver& d) {

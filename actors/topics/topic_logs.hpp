@@ -60,6 +60,7 @@ private:
   };
   struct open_log {
     std::unique_ptr<internal::kept_topic> machine;
+    time_ms opened_ms = 0;
     std::optional<live_run> run = {};
     time_ms due_ms = UINT64_MAX;
     bool is_kept = true, is_used = true; ///< otherwise it closes when it is idle
@@ -78,6 +79,7 @@ private:
   void erase_if_ended(const identity& topic);
   void erase(internal::log_label label);
   void sweep(std::uint64_t number);
+  bool may_predate_logs(const topic_event& event) const;
   internal::live_origin origin_of(const topic_deliver& d) const;
   void end_run(const identity& topic, open_log& log, internal::large_body large = {});
   void perform(const identity& topic, open_log& log);
