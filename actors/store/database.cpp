@@ -13,7 +13,6 @@ namespace {
 
 constexpr std::size_t small_value_max = 512; ///< bytes; the migration has this number, too
 constexpr std::size_t batch_bytes = 256 * 1024;
-constexpr int database_version = 4;
 
 /// `name` is a buffer to reuse.
 bytes name_of(std::string_view table, byte_view key, bytes name = {}) {
@@ -87,7 +86,7 @@ sqlite_format database_format() {
                                        "INSERT INTO large VALUES(?1, ?2)", "DELETE FROM large WHERE name = ?1",
                                        "SELECT name FROM large WHERE name >= ?1 ORDER BY name LIMIT 1"});
   return {.application_id = 0x48616e73, // "Hans"
-          .version = database_version,
+          .version = database::version,
           .settings = {"PRAGMA auto_vacuum=INCREMENTAL", "PRAGMA journal_mode=WAL", "PRAGMA synchronous=FULL",
                        "PRAGMA journal_size_limit=8388608"},
           .schema = HANSE_DATABASE_SCHEMA,
@@ -235,8 +234,13 @@ struct database::reader {
   std::optional<sqlite_file> file; ///< none for a database in memory, which has one connection only
 };
 
-expected<database> database::open(const std::filesystem::path& path) {
-  HANSE_TRY(auto file, sqlite_file::open(path, database_format()));
+expected<database> database::open_as(const std::filesystem::path& path, int written_as) {
+  if (written_as < first_version_with_checksums || written_as > version)
+    return error{errc::bad_version, "this program cannot write data of format " + std::to_string(written_as) +
+                                        "; use the release that has written the data"};
+  auto format = database_format();
+  format.version = written_as;
+  HANSE_TRY(auto file, sqlite_file::open(path, format));
   const auto r = std::make_shared<reader>();
   if (path != ":memory:") {
     HANSE_TRY(r->file, file.open_reader(read_statements));
@@ -246,10 +250,9 @@ expected<database> database::open(const std::filesystem::path& path) {
 
 expected<std::vector<record>> database::inspect(const std::filesystem::path& path, const batch_taker& take) {
   HANSE_TRY(auto file, sqlite_file::inspect(path, database_format().check));
-  HANSE_TRY(const auto version, file.read_number("PRAGMA user_version"));
-  if (version > database_version)
-    return error{errc::bad_version, path.string() + ": a newer version of Hanse wrote it"};
-  if (version < database_version) {
+  HANSE_TRY(const auto written_as, file.read_number("PRAGMA user_version"));
+  if (written_as > version) return error{errc::bad_version, path.string() + ": a newer version of Hanse wrote it"};
+  if (written_as < first_version_with_checksums) {
     HANSE_CHECK(read_earlier_file(file, take));
     return std::vector<record>{};
   }

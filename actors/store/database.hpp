@@ -11,8 +11,15 @@ namespace hanse {
 
 class database final : public record_store {
 public:
+  /// The version of the stored form. Releases refuse a file with a higher one than theirs.
+  static constexpr int version = 5;
+  static constexpr int first_version_with_checksums = 4; ///< later ones have its tables, and differ in their records
+
   /// Opens or creates. Errors: those of sqlite_file::open.
-  static expected<database> open(const std::filesystem::path& path);
+  static expected<database> open(const std::filesystem::path& path) { return open_as(path, version); }
+
+  /// The same, for a copy of data that stays readable for the release which has written it.
+  static expected<database> open_as(const std::filesystem::path& path, int written_as);
 
   /// Reads all of a file that no node has open, also of an earlier release, and gives `take` its sound records. Returns
   /// the damaged ones, without values. Errors: those of sqlite_file::inspect, `bad_version`.

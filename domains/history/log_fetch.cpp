@@ -288,8 +288,8 @@ std::vector<entry_ptr> log_fetch::refusals(time_ms now) {
 }
 
 /// Returns the ranges that all logs lack. A log that names no obstacle in a chain has nothing more of it. One that has
-/// the next events of a chain saves them, if it is a keeper's, or with `heeds_all`. If this log or a keeper's has passed
-/// the first events of a chain by the cursor's date, their range comes first, with a date that hides it.
+/// the next events of a chain saves them, if it is a keeper's, or with `heeds_all`. If this log or a keeper's has
+/// passed the first events of a chain by the cursor's date, their range comes first, with a date that hides it.
 std::vector<entry_ptr> log_fetch::common_gaps(const std::vector<log_obstacle>& here, bool heeds_all) const {
   std::map<chain_key, log_obstacle> lacked;
   std::set<chain_key> held;

@@ -45,6 +45,8 @@ class LastingDomains(Case):
         return self.on(name, "domain", "keys", "lab", status=None).split()
 
     def test_an_upgrade_names_the_old_nodes_and_keeps_the_values(self):
+        if "upgrade" in self.call(PREVIOUS, "domain", "--help"):
+            self.skipTest("it needs a program of 0.5; scripts/check-release runs it with one")
         self.found_lab(PREVIOUS, "ann", "bob")
         upgrade = "domain", "upgrade", "lab", "--key", "lab.key", "--out", "lab-2.json"
         for name in ("gate", "ann"):

@@ -9,6 +9,11 @@ endforeach()
 hanse_test(released_test LABEL unit SOURCES released_test.cpp interfaces_test.cpp ../actors/store/fault_disk.cpp
   USES hanse_runtime SQLite::SQLite3)
 target_compile_definitions(released_test PRIVATE HANSE_RELEASED_DATA="${data}")
+find_program(HANSE_PYTHON3 python3)
+if(HANSE_PYTHON3)
+  add_test(NAME released_stored_form COMMAND ${HANSE_PYTHON3} -B ${CMAKE_CURRENT_SOURCE_DIR}/stored_form.py)
+  set_tests_properties(released_stored_form PROPERTIES LABELS released SKIP_RETURN_CODE 77)
+endif()
 if(HANSE_SANITIZE) # the others preload a library, or link to the installed ones
   return()
 endif()

@@ -14,6 +14,7 @@ namespace fs = std::filesystem;
 using nlohmann::json;
 
 constexpr const char* backup_contents = "contents.json";
+constexpr std::array content_databases{"blocks.db", "puts.db"};
 constexpr std::size_t stored_json_size_max = 64 << 20;
 
 /// Returns the paths of all files below `folder`, relative to it.
@@ -27,7 +28,7 @@ expected<std::vector<fs::path>> files_below(const fs::path& folder) {
   return files;
 }
 
-expected<unit> write_backup_piece(const fs::path& folder, database& db, const json& piece) try {
+expected<unit> write_backup_piece(const fs::path& folder, std::optional<database>& db, const json& piece) try {
   if (piece.contains("records")) {
     std::vector<record> records;
     for (const auto& r : piece.at("records")) {
@@ -35,7 +36,11 @@ expected<unit> write_backup_piece(const fs::path& folder, database& db, const js
       HANSE_TRY(auto value, from_hex(r.at(2).get<std::string>()));
       records.push_back({r.at(0).get<std::string>(), std::move(key), std::move(value)});
     }
-    return db.write(records);
+    if (!db) { // nodes up to 0.6 name no format
+      HANSE_TRY(db,
+                database::open_as(folder / "node.db", piece.value("format", database::first_version_with_checksums)));
+    }
+    return db->write(records);
   }
   const fs::path name = piece.at("file").get<std::string>();
   auto place = folder;
@@ -50,10 +55,12 @@ expected<unit> write_backup_piece(const fs::path& folder, database& db, const js
   return error{errc::bad_value, x.what()};
 }
 
-expected<unit> fill_backup(const fs::path& folder, const backup_source& source) {
+/// Writes the files of a backup to a folder, and returns its database.
+using backup_writer = std::function<expected<database>(const fs::path& folder)>;
+
+expected<unit> fill_backup(const fs::path& folder, const backup_writer& write) {
   {
-    HANSE_TRY(auto db, database::open(folder / "node.db"));
-    HANSE_CHECK(source([&](const json& piece) { return write_backup_piece(folder, db, piece); }));
+    HANSE_TRY(auto db, write(folder));
     HANSE_CHECK(db.write({copy_mark()})); // a node that starts with the mark knows that it may have missed something
   }
   if (std::error_code ignored; fs::exists(folder / "node.db-wal", ignored)) // closing could not empty it
@@ -184,7 +191,7 @@ expected<identity> stored_engine_named(const node_asker& node, const std::string
                                     "; take an identity from `hanse engine list`"};
 }
 
-expected<unit> copy_from_backup(const fs::path& from, const fs::path& to) {
+expected<unit> copy_durably(const fs::path& from, const fs::path& to) {
   std::error_code failed;
   fs::copy(from, to, fs::copy_options::recursive, failed);
   std::error_code unknown;
@@ -192,6 +199,30 @@ expected<unit> copy_from_backup(const fs::path& from, const fs::path& to) {
     return io_failure(to, ENOSPC);
   if (failed) return error{errc::io_error, to.string() + ": " + failed.message()};
   return sync_tree(to);
+}
+
+/// Adds the files with content that `folder` has, and their places in a data directory. After a crash, the journal of a
+/// database is a part of it.
+void add_content_files(const fs::path& folder, const fs::path& data,
+                       std::vector<std::pair<std::string, fs::path>>& files) {
+  std::error_code ignored;
+  for (const std::string name : content_databases)
+    for (const auto& file : {name, name + "-wal", name + "-journal"})
+      if (fs::exists(folder / file, ignored)) files.emplace_back(file, data / file);
+}
+
+expected<unit> make_backup(const fs::path& folder, const backup_writer& write) {
+  const auto place = folder.has_filename() ? folder : folder.parent_path();
+  std::error_code failed;
+  if (fs::exists(fs::symlink_status(place, failed))) return error{errc::already_exists, folder.string()};
+  if (::access(place.parent_path().c_str(), W_OK) != 0) return io_failure(folder, errno);
+  const auto temporary = temporary_name_beside(place);
+  HANSE_CHECK(make_private_directory(temporary));
+  auto done = fill_backup(temporary, write);
+  if (done && ::rename(temporary.c_str(), place.c_str()) != 0) done = io_failure(folder, errno);
+  if (done) return sync_tree(place);
+  fs::remove_all(temporary, failed);
+  return done;
 }
 
 } // namespace
@@ -203,21 +234,35 @@ json backup_piece(const fs::path& name, byte_view content) {
 json backup_piece(const std::vector<record>& records) {
   auto list = json::array();
   for (const auto& r : records) list.push_back(json::array({r.table, to_hex(r.key), to_hex(r.value)}));
-  return {{"records", std::move(list)}};
+  return {{"records", std::move(list)}, {"format", database::version}};
 }
 
 expected<unit> write_backup(const fs::path& folder, const backup_source& source) {
-  const auto place = folder.has_filename() ? folder : folder.parent_path();
-  std::error_code failed;
-  if (fs::exists(fs::symlink_status(place, failed))) return error{errc::already_exists, folder.string()};
-  if (::access(place.parent_path().c_str(), W_OK) != 0) return io_failure(folder, errno);
-  const auto temporary = temporary_name_beside(place);
-  HANSE_CHECK(make_private_directory(temporary));
-  auto done = fill_backup(temporary, source);
-  if (done && ::rename(temporary.c_str(), place.c_str()) != 0) done = io_failure(folder, errno);
-  if (done) return sync_tree(place);
-  fs::remove_all(temporary, failed);
-  return done;
+  return make_backup(folder, [&source](const fs::path& to) -> expected<database> {
+    std::optional<database> db;
+    HANSE_CHECK(source([&](const json& piece) { return write_backup_piece(to, db, piece); }));
+    if (!db) return error{errc::truncated, "the node has sent no database"};
+    return *std::move(db);
+  });
+}
+
+expected<unit> back_up_stopped_node(const fs::path& node, const fs::path& folder) {
+  std::error_code ignored;
+  HANSE_TRY(const auto config, load_node_config(fs::is_directory(node, ignored) ? node / "config.json" : node));
+  const auto data = config.data_path();
+  HANSE_TRY(auto locked, sqlite_file::inspect(data / "node.db", "PRAGMA quick_check(1)")); // keeps the node out
+  HANSE_TRY(const auto version, locked.read_number("PRAGMA user_version"));
+  auto files = files_to_back_up(config);
+  add_content_files(data, data, files);
+  if (fs::exists(data / "node.db-wal", ignored)) files.emplace_back("node.db-wal", data / "node.db-wal");
+  return make_backup(folder, [&](const fs::path& to) -> expected<database> {
+    for (const auto& [name, place] : files)
+      if (name != "engines" || fs::exists(place, ignored)) HANSE_CHECK(copy_durably(place, to / name));
+    const auto checked = folder_check{to}.run(false); // it also rolls back what a crash has left unfinished
+    if (!checked.problems.empty())
+      return error{errc::bad_value, "the node's data is damaged; run `hanse node check`: " + checked.problems.front()};
+    return database::open_as(to / "node.db", version);
+  });
 }
 
 check_result check_stored_data(const fs::path& folder) {
@@ -233,6 +278,7 @@ expected<unit> restore_backup(const fs::path& backup, const fs::path& directory)
   HANSE_TRY(const auto text, read_text_file(backup / "config.json", json_file_size_max));
   HANSE_TRY(const auto config, parse_node_config(text, directory / "config.json"));
   auto files = files_to_back_up(config);
+  add_content_files(backup, config.data_path(), files);
   std::error_code failed;
   for (const auto& [name, place] : files)
     if (fs::exists(place, failed))
@@ -242,8 +288,7 @@ expected<unit> restore_backup(const fs::path& backup, const fs::path& directory)
   HANSE_CHECK(make_private_directory(config.data_dir));
   std::ranges::reverse(files); // a node cannot start before its configuration is there
   for (const auto& [name, place] : files) {
-    auto copied =
-        name == "engines" && !fs::exists(backup / name, failed) ? ok() : copy_from_backup(backup / name, place);
+    auto copied = name == "engines" && !fs::exists(backup / name, failed) ? ok() : copy_durably(backup / name, place);
     if (copied) continue;
     for (const auto& written : files) fs::remove_all(written.second, failed);
     return copied;

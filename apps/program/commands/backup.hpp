@@ -23,6 +23,10 @@ using backup_source = std::function<expected<unit>(const std::function<expected<
 /// `io_error`, those of `source`.
 expected<unit> write_backup(const std::filesystem::path& folder, const backup_source& source);
 
+/// Writes a backup of a node that does not run, with its content. `node` is its directory or its configuration. The
+/// data keeps its format, so the release that has written it can run the restored node. Errors: those of write_backup.
+expected<unit> back_up_stopped_node(const std::filesystem::path& node, const std::filesystem::path& folder);
+
 struct check_result {
   std::uint64_t records = 0; ///< that were read from the node's database
   std::vector<std::string> problems;

@@ -259,6 +259,12 @@ control_result fetch_backup(const fs::path& socket, const fs::path& directory) {
 
 void node_backup(command_context& c, const backup_options& o) {
   const auto directory = fs::absolute(o.backup);
+  if (!o.directory.empty()) {
+    if (const auto done = back_up_stopped_node(o.directory, directory); !done)
+      return c.fail("make a backup", done.error());
+    const json result{{"directory", directory.string()}};
+    return c.print(result, [&] { print_members(c, result); });
+  }
   const auto let_node_write = [&] {
     return ask_node(c.socket(), {{"command", "backup"}, {"directory", directory.string()}}, backup_timeout);
   };
@@ -390,9 +396,11 @@ void add_node_commands(CLI::App& program, command_context& context) {
   drain.add_option("--timeout", d.patience_ms, "Milliseconds that the engines may take to finish")
       ->capture_default_str();
 
-  auto [backup, b] = add_command(node, context, "backup", "Copy the keys, configuration and database of a running node",
+  auto [backup, b] = add_command(node, context, "backup", "Copy the keys, configuration and database of a node",
                                  node_backup, "Example:\n  hanse node backup /mnt/backup/alice-monday");
   backup.add_option("DIR", b.backup, "A new directory, 0700. It holds the node's keys")->required();
+  backup.add_option("--stopped", b.directory, "Copy the stopped node that has this directory, with its content")
+      ->type_name("DIR");
 
   auto [restored, s] =
       add_command(node, context, "restore", "Restore a node from a backup after its data was lost", node_restore,

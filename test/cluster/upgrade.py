@@ -1,0 +1,190 @@
+#!/usr/bin/env python3
+"""Three nodes live through a rolling upgrade. Usage: upgrade.py HANSE PREVIOUS_HANSE
+
+A seed draws the work, the order of the nodes, kills, backups and rollbacks. The test notes all that was confirmed, and every node
+must have that after each step.
+"""
+import copy
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from scenario_kit import HANSE, ROOT, Case, for_each_seed, main, node_process, skip
+
+PREVIOUS = os.path.abspath(sys.argv.pop(2))
+ENGINES = [{"name": "echo", "type": "echo"}]
+COUNTER = """
+import asyncio, sys, hanse
+
+class Counter:
+    def __init__(self, context):
+        pass
+
+    def add(self, caller, o: hanse.Object[int], amount: int) -> int:
+        o.state += amount
+        return o.state
+
+async def main():
+    async with hanse.connect(sys.argv[1]) as node:
+        engine = await node.durable_engine("counter/1.0", name="counter")(Counter)
+        print("ready", flush=True)
+        await engine.serve()
+
+asyncio.run(main())
+"""
+
+
+@for_each_seed(2)
+class Upgrade(Case):
+    def at(self, node, *words, **more):
+        """The client is that of the previous release, so it has to work with both."""
+        return self.call("timeout", "30", PREVIOUS, "--socket", node.socket, *words, **more)
+
+    def settles(self, what, read, wanted):
+        found = []
+        try:
+            self.until(lambda: found.append(read()) or found[-1] == wanted, 45)
+        except AssertionError:
+            self.fail(f"{what}: {found[-1:]} in place of {wanted}")
+
+    def begin(self, node):
+        """Starts a node, and a durable engine that has the Python package of the previous release."""
+        node.start()
+        node.counter = self.start("env", "PYTHONPATH=apps/python", sys.executable, "-c", COUNTER, node.data / "client.sock", stdout=subprocess.PIPE)
+        self.assertEqual(node.counter.stdout.readline(), "ready\n")
+
+    def found_domain(self):
+        release = re.search(r"0\.\d+", self.call(PREVIOUS, "--version"))[0]
+        self.call("bash", "-c", '. "$0" && extract "$1" . apps/python', ROOT / "test/released/releases.bash", release)
+        self.nodes = [node_process.NodeProcess(PREVIOUS, self.work / name, engines=ENGINES) for name in "abc"]
+        self.events, self.values = [], {}
+        for node in self.nodes:
+            self.addCleanup(node.kill)
+            self.begin(node)
+            node.own = {"count": 0, "contents": {}}  # what only this node stores
+        self.call(PREVIOUS, "id", "new", "--no-passphrase", "--out", "lab.key")
+        self.call(PREVIOUS, "domain", "create", "--owner", "lab.key", "--name", "lab", "--introducer", self.nodes[0].ticket, "--out", "lab.json")
+        for node in self.nodes:
+            self.at(node, "domain", "publish" if node is self.nodes[0] else "join", "lab.json")
+        for node in self.nodes:
+            self.at(node, "topic", "create", "--domain", "lab", "--name", "news")
+        self.keepers = self.draw.sample(self.nodes, self.draw.choice([2, 2, 3]))
+        for node in self.keepers:
+            self.at(node, "topic", "keep", "news")
+        for node in self.keepers:
+            self.until(lambda: '"joined": true' in self.at(node, "--json", "topic", "show", "news"))
+
+    def count(self, caller, node, amount):
+        said = self.at(caller, "--json", "send", f"{node.name}/counter", "--protocol", "counter/1.0", "--body", f'["add", "k", {amount}]',
+                       "--reliable", "--expect-reply", status=None)
+        return json.loads(said)["reply"][0] if '"reply"' in said else said
+
+    def history_at(self, node):
+        said = self.call("timeout", "10", *node.command("sub", "news", "--history", 1_000_000, "--count", len(self.events)), status=None)
+        return sorted(int(part.partition('"')[0]) for part in said.split('"event ')[1:])
+
+    def do_work(self):
+        running = [node for node in self.nodes if node.is_up()]
+        for _ in range(self.draw.randint(2, 4)):
+            body = [f"event {len(self.events)}", "x" * self.draw.choice([1, 1, 150_000, 300_000])]
+            self.at(self.draw.choice(running), "pub", "news", "--stdin", input=json.dumps(body) + "\n")
+            self.events.append(len(self.events))
+        node, text = self.draw.choice(running), f"after {len(self.events)} events"
+        node.own["contents"][self.at(node, "put", "-", "--replicas", "0", input=text).split()[0]] = text
+        node.own["count"] += 1
+        self.assertEqual(self.count(self.draw.choice(running), node, 1), node.own["count"])
+        key = self.draw.choice("xyz")
+        self.at(node, "domain", "set", "lab", key, text)
+        self.values[key] = text
+        self.check()
+
+    def check(self):
+        running = [node for node in self.nodes if node.is_up()]
+        for node in running:
+            if self.events:
+                self.settles(f"the events at {node.name}", lambda: self.history_at(node), self.events)
+            for key, text in self.values.items():
+                self.settles(f"{key} at {node.name}", lambda: text in self.at(node, "domain", "get", "lab", key, status=None), True)
+            for content, text in node.own["contents"].items():
+                self.assertIn(text, self.at(node, "get", content, "-o", "-"))
+            for caller in running:
+                self.settles(f"the counter of {node.name}", lambda: self.count(caller, node, 0), node.own["count"])
+
+    def end(self, node):
+        is_killed = self.draw.random() < 0.6
+        print(node.name, "is killed" if is_killed else "stops", flush=True)
+        node.counter.kill()
+        (node.process.kill if is_killed else node.process.terminate)()
+        node.process.wait()
+
+    def run_as(self, program, node):
+        print(node.name, "runs", program, flush=True)
+        node.program = program
+        self.begin(node)
+        self.check()
+
+    def restore(self, node, backup, own):
+        print(node.name, "is restored from", backup, flush=True)
+        shutil.rmtree(node.folder)
+        self.call(HANSE, "node", "restore", backup, node.folder)
+        node.own = own
+
+    def check_that_the_previous_release_refuses(self, node):
+        def stored():
+            return {file: file.read_bytes() for file in node.data.rglob("*") if file.is_file() and file.stat().st_size}
+
+        before, node.program = stored(), PREVIOUS
+        with self.assertRaisesRegex(node_process.Refusal, "a newer version of Hanse wrote it"):
+            node.start()
+        node.process.wait()
+        after = stored()
+        self.assertEqual([file for file in before | after if before.get(file) != after.get(file)], [])
+
+    def upgrade(self, node, mishap):
+        self.end(node)
+        own = copy.deepcopy(node.own)
+        if mishap == "rollback":
+            self.call(HANSE, "node", "backup", "before-upgrade", "--stopped", node.folder)
+        caller = self.draw.choice([other for other in self.nodes if other is not node])
+        call = self.start(*caller.command("send", f"{node.name}/echo", "--protocol", "echo/1.0", "--body", '["kept"]', "--reliable",
+                                          "--expect-reply", "--timeout", 120_000), stdout=subprocess.PIPE)
+        self.run_as(HANSE, node)
+        self.assertIn("kept", call.stdout.read())
+        self.do_work()
+        if not mishap:
+            return
+        self.end(node)
+        if mishap == "rollback":
+            self.restore(node, "before-upgrade", own)
+            self.run_as(PREVIOUS, node)
+            self.end(node)
+        else:
+            self.check_that_the_previous_release_refuses(node)
+            self.do_work()
+        self.run_as(HANSE, node)
+
+    def draws_an_upgrade_that_keeps_all_data(self, draw):
+        self.draw = draw
+        self.found_domain()
+        self.check()
+        self.do_work()
+        self.do_work()
+        keeper = draw.choice(self.keepers)
+        self.call(draw.choice([HANSE, PREVIOUS]), "--socket", keeper.socket, "node", "backup", "running")
+        self.call(PREVIOUS, "node", "check", "running")
+        own = {**keeper.own, "contents": {}}  # a running node's backup has none
+        for node, mishap in zip(draw.sample(self.nodes, 3), draw.sample(["rollback", "old program", None, None, None], 3)):
+            self.upgrade(node, mishap)
+        self.end(keeper)
+        self.restore(keeper, "running", own)
+        self.run_as(HANSE, keeper)
+        self.do_work()
+
+
+if not Path(PREVIOUS).exists():
+    skip("there is no program of the previous release; test/released/build_release.sh builds it")
+main()
